@@ -61,9 +61,9 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'writes-behind-a-refused-one',
     what: 'a write is proposed although one before it in its run was refused',
-    file: 'src/replica/write_run.ts',
-    find: 'for (let at = 0; at < end; at++) {',
-    replace: 'for (let at = 0; at < writes.length; at++) {',
+    file: 'src/replica/replica.ts',
+    find: 'if (refusal !== null) break;',
+    replace: 'if (refusal !== null) continue;',
   },
   {
     name: 'returned-run-repeated',

@@ -213,11 +213,16 @@ class CoreTrial {
       const { term } = raft;
       const index = raft.propose(payload);
       if (typeof index !== 'number') return;
-      node.proposals.add(index, {
+      node.proposals.add({
+        first: index,
+        last: index,
+        refusal: null,
+        results: [],
         term,
         bytes: payload.length,
         deadlineMs: Number.POSITIVE_INFINITY,
-        done: (result) => {
+        done: ({ results, refusal }) => {
+          const result = refusal ?? results[0];
           if (result.type !== 'error') {
             if (this.#applied[index] === term) return;
             throw new Error(`the write ${index} in ${term} is acknowledged, and was not executed`);

@@ -4,9 +4,8 @@
  * executed a prefix of it, and refuses the rest. One that stops in order answers all that it has taken before it is gone.
  */
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { errorResult, isWrite, type Request, type Result, type Write } from '../../src/kv/request.ts';
+import { errorResult, isWrite, type Request, type Result } from '../../src/kv/request.ts';
 import type { Run, RunDone } from '../../src/kv/run.ts';
-import { proposeRun } from '../../src/replica/write_run.ts';
 import type { RoutedReplica } from '../../src/server/router.ts';
 import type { SimRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -156,11 +155,24 @@ export class UnansweredGroup {
       servesReads: false,
       isAlone: false,
       execute: (run, done) => {
-        if (isWrite(run[0]))
-          proposeRun(run as readonly Write[], (write, told) => this.#take(id, write, told), done);
+        if (isWrite(run[0])) this.#write(id, run, done);
         else this.#read(id, run, done);
       },
     };
+  }
+
+  /** Answers when each write is decided, with those in front of the first one that was refused. */
+  #write(id: number, run: Run, done: RunDone): void {
+    const results: Result[] = [];
+    let open = run.length;
+    for (const [at, write] of run.entries()) {
+      this.#take(id, write, (result) => {
+        results[at] = result;
+        if (--open > 0) return;
+        const end = results.indexOf(REFUSED);
+        done(end < 0 ? { results, refusal: null } : { results: results.slice(0, end), refusal: REFUSED });
+      });
+    }
   }
 
   /** As of the time at which it is answered: all of the run, or as much of it as is long enough. */

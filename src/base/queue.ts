@@ -19,6 +19,11 @@ export class Queue<T> {
     return this.#size === 0 ? null : this.#ring[this.#head];
   }
 
+  /** The one pushed last, or null. */
+  get last(): T | null {
+    return this.#size === 0 ? null : this.at(this.#size - 1);
+  }
+
   /** @param position From 0, the next to be taken. */
   at(position: number): T | null {
     return position < this.#size ? this.#ring[(this.#head + position) & (this.#ring.length - 1)] : null;

@@ -2,7 +2,9 @@
  * Runs a node over the real seams in this process: the edge where callbacks become promises and signals become an
  * orderly stop.
  */
+
 import { mkdirSync } from 'node:fs';
+import { setFlagsFromString } from 'node:v8';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Logger, LogLevel } from '../io/logger.ts';
 import type { Address } from '../io/network.ts';
@@ -40,6 +42,11 @@ export const SCRUB_BYTES_PER_SECOND = 4 * 1024 * 1024;
 export const COMPRESSIONS: readonly string[] = ['none', ...nodeCompressions.map(({ name }) => name)];
 /** Of the descriptors that the system allows; half of them where it allows fewer than twice as many. */
 const RESERVED_FILES = 256;
+/**
+ * V8 counts buffers towards the next full collection. A node's heap is some 12 MB, and more than that passes through its
+ * sockets in a fraction of a second: left alone, a follower under load collects everything five times a second.
+ */
+const HEAP_GROWTH_PERCENT = 300;
 const LISTEN_POLL_MS = 5;
 /** How tables may be read; the first unless said otherwise. See `Reads`. */
 export const TABLE_READS: readonly string[] = ['mapped', 'pieces'];
@@ -65,6 +72,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const { directory } = options;
   const logger = new NodeLogger({ level: options.logLevel });
   logger.log('info', 'starting', { version: version(), nodejs: process.version, directory });
+  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
   mkdirSync(directory, { recursive: true });
   const lock = lockDirectory(directory);
   // A group that does not take this node must not cost it what it holds.

@@ -63,8 +63,8 @@ export function strictUtf8(bytes: Uint8Array): string | null {
 }
 
 /** From this many bytes on a call copies faster than a loop; where it needs a view of the source, from the higher one. */
-const CALL_BYTES_MIN = 32;
-const CALL_WITH_VIEW_BYTES_MIN = 128;
+const CALL_BYTES_MIN = 16;
+const CALL_WITH_VIEW_BYTES_MIN = 48;
 
 /** Copies `source[start, end)` to `target` from `at` on, and returns the place behind it. They are not the same memory. */
 export function copyRange(

@@ -3,9 +3,11 @@
  *
  * The checksum is ours because TCP's is weak; a frame that fails it means that the stream can't be trusted any more.
  */
+
 import { EnvelopeError } from '../base/errors.ts';
 import { concatBytes } from './bytes.ts';
 import { crc32 } from './crc32.ts';
+import { slabBytes } from './slab.ts';
 
 export const FRAME_HEADER_BYTES = 8;
 
@@ -16,7 +18,7 @@ export class FrameError extends EnvelopeError {
 }
 
 export function writeFrame(body: Uint8Array): Uint8Array {
-  const frame = new Uint8Array(FRAME_HEADER_BYTES + body.length);
+  const frame = slabBytes(FRAME_HEADER_BYTES + body.length);
   writeUint32(frame, 0, body.length);
   writeUint32(frame, 4, crc32(body));
   frame.set(body, FRAME_HEADER_BYTES);

@@ -12,7 +12,9 @@
  * - `00 't'`: the time of the state machine;
  * - `00 'x' time key`: the store key `key` expires then.
  */
+
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
+import { slabBytes } from '../codec/slab.ts';
 import type { KeyRange } from './key_value_store.ts';
 
 const USER_SPACE = 0x01;
@@ -32,15 +34,29 @@ export function storeKey(bucket: string, key: Uint8Array): Uint8Array {
   return whole;
 }
 
-let lent = new Uint8Array(0);
+interface LentKey {
+  readonly key: Uint8Array;
+  /** What it begins with. */
+  prefix: Uint8Array | null;
+}
 
-/** As `storeKey` of `bytes[start, end)`, in memory that the next call writes over: keys are often as long as the one before. */
+/** One for each usual length. */
+const lent: readonly LentKey[] = Array.from({ length: 128 }, (_none, length) => ({
+  key: new Uint8Array(length),
+  prefix: null,
+}));
+
+/** As `storeKey` of `bytes[start, end)`, in memory that the next call may write over. */
 export function lentStoreKey(bucket: string, bytes: Uint8Array, start: number, end: number): Uint8Array {
   const prefix = bucketPrefix(bucket);
   const length = prefix.length + end - start;
-  if (lent.length !== length) lent = new Uint8Array(length);
-  copyRange(lent, copyRange(lent, 0, prefix, 0, prefix.length), bytes, start, end);
-  return lent;
+  const slot: LentKey = length < lent.length ? lent[length] : { key: slabBytes(length), prefix: null };
+  if (slot.prefix !== prefix) {
+    slot.key.set(prefix);
+    slot.prefix = prefix;
+  }
+  copyRange(slot.key, prefix.length, bytes, start, end);
+  return slot.key;
 }
 
 /** All keys of a bucket. */
@@ -70,12 +86,6 @@ export function bucketOf(key: Uint8Array): { bucket: string; end: Uint8Array } {
   const separator = key.indexOf(SEPARATOR, 1);
   const prefix = key.slice(0, separator + 1);
   return { bucket: fromUtf8(prefix.subarray(1, separator)), end: behindBucket(prefix) };
-}
-
-/** In UTF-8. */
-export function bucketName(bucket: string): Uint8Array {
-  const prefix = bucketPrefix(bucket);
-  return prefix.subarray(1, prefix.length - 1);
 }
 
 export function bucketPrefix(bucket: string): Uint8Array {

@@ -7,8 +7,10 @@
  * | varint | only after 2: when it expires, in milliseconds since the epoch |
  * | rest   | the value                                                    |
  */
+
 import { CorruptionError } from '../base/errors.ts';
 import { copyRange, copyWords, WORDS_BYTES_MAX } from '../codec/bytes.ts';
+import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
 
@@ -50,8 +52,11 @@ export class StoredValue {
     return this.bytes.subarray(this.start, this.end);
   }
 
+  /** Outlasts the turn; see `slab.ts` before keeping it for long. */
   copy(): Uint8Array {
-    return this.bytes.slice(this.start, this.end);
+    const copy = slabBytes(this.length);
+    copyRange(copy, 0, this.bytes, this.start, this.end);
+    return copy;
   }
 }
 

@@ -9,10 +9,9 @@
  */
 import { Decoder, Encoder } from '@msgpack/msgpack';
 import { EnvelopeError } from '../base/errors.ts';
-import { copyRange, fromUtf8 } from '../codec/bytes.ts';
+import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import { checkEdits } from './batch.ts';
-import { bucketName } from './key_space.ts';
 import { BUCKET_BYTES_MAX, isAdministration, isWrite, TIME_MS_MAX, type Write } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 
@@ -56,7 +55,7 @@ function encode(write: Write, timeMs: number, allocate: (bytes: number) => Uint8
   const time = Math.min(Math.max(0, Math.floor(timeMs)), TIME_MS_MAX);
   switch (write.type) {
     case 'set': {
-      const bucket = bucketName(write.bucket);
+      const bucket = encodeBucket(write.bucket);
       const { key, value } = write;
       const bytes = allocate(1 + 3 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
       bytes[0] = OpCode.Set;
@@ -64,7 +63,7 @@ function encode(write: Write, timeMs: number, allocate: (bytes: number) => Uint8
       return bytes.subarray(0, copyRange(bytes, at, value, 0, value.length));
     }
     case 'delete': {
-      const bucket = bucketName(write.bucket);
+      const bucket = encodeBucket(write.bucket);
       let size = 1 + 3 * VARINT_BYTES_MAX + bucket.length;
       for (const key of write.keys) size += VARINT_BYTES_MAX + key.length;
       const bytes = allocate(size);
@@ -103,16 +102,16 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
   if (timeMs < 0 || timeMs > TIME_MS_MAX) throw malformed('its time is not one');
   switch (bytes[0]) {
     case OpCode.Set: {
-      const bucket = fromUtf8(readBytes(bytes, reader, BUCKET_BYTES_MAX));
-      const key = readBytes(bytes, reader, bytes.length);
+      const bucket = readBucket(bytes, reader);
+      const key = readBytes(bytes, reader);
       return { timeMs, write: { type: 'set', bucket, key, value: bytes.subarray(reader.offset) } };
     }
     case OpCode.Delete: {
-      const bucket = fromUtf8(readBytes(bytes, reader, BUCKET_BYTES_MAX));
+      const bucket = readBucket(bytes, reader);
       const count = reader.read();
       if (count < 0 || count > bytes.length) throw malformed(`a delete of ${count} keys`);
       const keys: Uint8Array[] = [];
-      for (let i = 0; i < count; i++) keys.push(readBytes(bytes, reader, bytes.length));
+      for (let i = 0; i < count; i++) keys.push(readBytes(bytes, reader));
       if (reader.offset !== bytes.length) throw malformed('bytes behind the last key');
       return { timeMs, write: { type: 'delete', bucket, keys } };
     }
@@ -147,13 +146,39 @@ function writeBytes(target: Uint8Array, offset: number, bytes: Uint8Array): numb
   return copyRange(target, writeVarint(target, offset, bytes.length), bytes, 0, bytes.length);
 }
 
-function readBytes(bytes: Uint8Array, reader: VarintReader, bytesMax: number): Uint8Array {
+function readBytes(bytes: Uint8Array, reader: VarintReader): Uint8Array {
+  return bytes.subarray(skipField(bytes, reader, bytes.length), reader.offset);
+}
+
+/** Returns where the field's bytes begin; they end at the reader's offset. */
+function skipField(bytes: Uint8Array, reader: VarintReader, bytesMax: number): number {
   const length = reader.read();
   const start = reader.offset;
   if (length < 0 || length > bytesMax || start + length > bytes.length)
     throw malformed('a field is cut short');
   reader.offset = start + length;
-  return bytes.subarray(start, start + length);
+  return start;
+}
+
+/** Most writes name the same bucket as the one before. */
+let lastEncoded = { name: '', bytes: utf8('') };
+let lastDecoded = lastEncoded;
+
+function encodeBucket(name: string): Uint8Array {
+  if (name !== lastEncoded.name) lastEncoded = { name, bytes: utf8(name) };
+  return lastEncoded.bytes;
+}
+
+function readBucket(bytes: Uint8Array, reader: VarintReader): string {
+  const start = skipField(bytes, reader, BUCKET_BYTES_MAX);
+  const known = lastDecoded.bytes;
+  let isSame = known.length === reader.offset - start;
+  for (let at = 0; isSame && at < known.length; at++) isSame = known[at] === bytes[start + at];
+  if (!isSame) {
+    const name = bytes.subarray(start, reader.offset);
+    lastDecoded = { name: fromUtf8(name), bytes: new Uint8Array(name) };
+  }
+  return lastDecoded.name;
 }
 
 function malformed(what: string): EnvelopeError {

@@ -100,27 +100,22 @@ export class BatchBuffer {
     this.#held = null;
   }
 
-  /** The `bytes` bytes at a place of the log that was written through this buffer; null when they are not held any more. */
-  find(segment: number, offset: number, bytes: number): Uint8Array | null {
-    let low = 0;
-    let high = this.#blocks.length - 1;
-    while (low <= high) {
-      const middle = (low + high + 1) >>> 1;
-      const block = this.#blocks[middle];
-      if (segment < block.segment || (segment === block.segment && offset < block.start)) high = middle - 1;
-      else if (low === middle) {
-        const at = offset - block.start;
-        if (segment !== block.segment || at + bytes > block.used) return null;
-        block.isLent = true;
-        return block.bytes.subarray(at, at + bytes);
-      } else low = middle;
+  /** The block with the `bytes` bytes at a place of the log; null when they are not held any more. Views of it stay valid. */
+  find(segment: number, offset: number, bytes: number): Pick<Block, 'start' | 'bytes'> | null {
+    // From the end: nearly everything that is read was written a moment ago.
+    for (let at = this.#blocks.length - 1; at >= 0; at--) {
+      const block = this.#blocks[at];
+      if (segment !== block.segment || offset < block.start) continue;
+      if (offset + bytes > block.start + block.used) return null;
+      block.isLent = true;
+      return block;
     }
     return null;
   }
 
   /** Whether a record there may be held; where this is false, `find` finds nothing. */
   mayHold(segment: number, offset: number): boolean {
-    const [{ used, segment: firstSegment, start }] = this.#blocks;
+    const { used, segment: firstSegment, start } = this.#blocks[0];
     return used > 0 && (segment > firstSegment || (segment === firstSegment && offset >= start));
   }
 

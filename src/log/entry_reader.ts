@@ -102,8 +102,10 @@ export class EntryReader {
     }
     const cached = this.#options.batch.find(segment, offset, RECORD_HEADER_BYTES + payloadBytes);
     if (cached !== null) {
-      const kind = cached[RecordField.EntryKind] as EntryKind;
-      return { index, term, kind, payload: cached.subarray(RECORD_HEADER_BYTES) };
+      const record = offset - cached.start;
+      const kind = cached.bytes[record + RecordField.EntryKind] as EntryKind;
+      const from = record + RECORD_HEADER_BYTES;
+      return { index, term, kind, payload: cached.bytes.subarray(from, from + payloadBytes) };
     }
     sometimes('an entry is read back from its segment');
     const isAhead = ahead !== null && mended === null && holds(ahead, state, index);
@@ -131,6 +133,7 @@ export class EntryReader {
   #readAhead(state: GroupState, from: Index, toExclusive: Index, maxBytes: number): Ahead | null {
     const segment = state.segmentAt(from);
     const start = state.offsetAt(from);
+    if (this.#options.batch.mayHold(segment, start)) return null;
     let end = start;
     let payloads = 0;
     let index = from;

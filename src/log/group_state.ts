@@ -182,10 +182,7 @@ export class GroupState {
 
   /** From `firstIndex - 1`; 0 for index 0. */
   termAt(index: Index): Term {
-    if (!(index >= this.firstIndex - 1 && index <= this.lastIndex)) {
-      const { group, lastIndex } = this;
-      assert(false, 'the index is in the log', { group, index, lastIndex });
-    }
+    if (!(index >= this.firstIndex - 1 && index <= this.lastIndex)) this.#refuse(index);
     return index < this.firstIndex ? this.#baseTerm : this.#page(index).terms[(index - 1) & PAGE_MASK];
   }
 
@@ -220,12 +217,13 @@ export class GroupState {
   }
 
   #page(index: Index): Page {
-    assert(index >= this.firstIndex && index <= this.lastIndex, 'the index is in the log', {
-      group: this.group,
-      index,
-      lastIndex: this.lastIndex,
-    });
+    if (!(index >= this.firstIndex && index <= this.lastIndex)) this.#refuse(index);
     return this.#pages[pageOf(index) - this.#firstPage];
+  }
+
+  /** Apart from its callers, which run for every entry and should be short enough to be inlined. */
+  #refuse(index: Index): void {
+    assert(false, 'the index is in the log', { group: this.group, index, lastIndex: this.lastIndex });
   }
 
   #pageFor(index: Index): Page {

@@ -19,7 +19,7 @@ export class Holes {
   }
 
   has(index: Index): boolean {
-    return this.#indices[this.#rank(index)] === index;
+    return this.#indices.length > 0 && this.#indices[this.#rank(index)] === index;
   }
 
   /** The lowest at or above `index`; infinity: there is none. O(log n). */

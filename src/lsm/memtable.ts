@@ -225,7 +225,8 @@ export class Memtable implements NodeKeys {
     words[node + 1] = value.length;
     words[node + 2] = sequence | 0;
     words[node + 3] = Math.floor(sequence / TWO_TO_32) | (kind << KIND_SHIFT);
-    words[node + LINK] = words[before + LINK];
+    // The index knows the next node: reading the link of the one before would wait for memory.
+    words[node + LINK] = index.behind;
     words[before + LINK] = node;
     const keyStart = (node + NODE_WORDS) * WORD_BYTES;
     this.#put(key, keyStart);

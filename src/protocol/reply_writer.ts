@@ -2,7 +2,9 @@
  * Replies as bytes. Both dialects use RESP2's forms; they differ in what `answer` chooses, not in how it is written.
  * Line breaks inside a simple or error text would break the framing: they become spaces.
  */
-import { concatBytes, utf8 } from '../codec/bytes.ts';
+
+import { utf8 } from '../codec/bytes.ts';
+import { joinInSlab, slabBytes } from '../codec/slab.ts';
 import { OK, PONG, type Reply } from './reply.ts';
 
 const CRLF = utf8('\r\n');
@@ -31,16 +33,16 @@ export function writeReply(reply: Reply): Uint8Array {
     case 'no-array':
       return NO_ARRAY_BYTES;
     case 'array':
-      return concatBytes([utf8(`*${reply.items.length}`), CRLF, ...reply.items.map(writeReply)]);
+      return joinInSlab([utf8(`*${reply.items.length}`), CRLF, ...reply.items.map(writeReply)]);
   }
 }
 
-/** One allocation and one copy of the value: the most frequent large reply. */
+/** One copy of the value: the most frequent large reply. */
 function writeBulk(value: Uint8Array): Uint8Array {
   const { length } = value;
   let digits = 1;
   for (let rest = length; rest >= 10; rest = Math.floor(rest / 10)) digits++;
-  const bytes = new Uint8Array(1 + digits + 2 + length + 2);
+  const bytes = slabBytes(1 + digits + 2 + length + 2);
   bytes[0] = DOLLAR;
   let rest = length;
   for (let at = digits; at >= 1; at--) {

@@ -72,7 +72,8 @@ export class GroupTime {
     // A leader that has not been asked for the time yet decides it now.
     if (this.#options.leads()) this.nowMs();
     const time = this.#steady.told;
-    return time === null ? message : { ...message, time };
+    // With the spread first, V8 copies the object on its slow path.
+    return time === null ? message : { time, ...message };
   }
 
   /** Before consensus sees the message: it may make this node the leader. */

@@ -6,6 +6,7 @@
 
 import { unreachable } from '../base/assert.ts';
 import { EnvelopeError } from '../base/errors.ts';
+import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import type { ToldTime } from '../kv/steady_time.ts';
 import { type Entry, EntryKind, type Index } from '../log/entry.ts';
@@ -207,7 +208,7 @@ export function decodeMessage(fields: readonly unknown[]): TimedMessage {
 function packEntries(entries: readonly Entry[]): Uint8Array {
   let size = VARINT_BYTES_MAX;
   for (const entry of entries) size += 2 * VARINT_BYTES_MAX + 1 + entry.payload.length;
-  const packed = new Uint8Array(size);
+  const packed = slabBytes(size);
   let at = writeVarint(packed, 0, entries.length);
   for (const { term, kind, payload } of entries) {
     at = writeVarint(packed, at, term);

@@ -21,8 +21,8 @@ import {
   type Result,
   type Write,
 } from '../kv/request.ts';
-import { outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
-import { encodeWrite } from '../kv/write_codec.ts';
+import { isUnavailable, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
+import { lendEncodedWrite } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -43,7 +43,6 @@ import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { StateCare } from './state_care.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
-import { proposeRun } from './write_run.ts';
 
 /** Entries that a follower may have to apply and still answers reads itself. */
 const SERVING_LAG_MAX = 10_000;
@@ -246,36 +245,68 @@ export class Replica {
    * certainly not executed; `unknown` when that cannot be told.
    */
   propose(write: Write, done: Done): void {
-    if (this.#stopped || this.#raft.role !== 'leader' || maybe('spurious-refusal')) {
-      done(NOT_LEADER);
-      return;
-    }
-    if (this.#canApplyNothing) {
-      rarely('a leader refuses a write that it could not apply');
-      done(LEADER_REBUILDS);
-      return;
-    }
-    if (this.#care.lacksSpace) {
-      rarely('a leader refuses a write for want of space');
-      done(LEADER_OUT_OF_SPACE);
+    this.#proposeRun([write], ({ results, refusal }) => done(refusal ?? results[0]));
+  }
+
+  /** Appends an entry for each write, up to the first one that is refused. */
+  #proposeRun(writes: readonly Write[], done: RunDone): void {
+    let refusal = this.#refusalToWrite();
+    if (refusal !== null) {
+      done({ results: [], refusal });
       return;
     }
     if (maybe('unasked-transfer')) this.transferLeadership(null);
-    const payload = encodeWrite(write, this.#time.nowMs());
-    const { bytes } = this.#proposals;
-    if (bytes > 0 && bytes + payload.length > this.#options.proposalBytesMax) {
-      done(refusalResult('overloaded', this.#options));
+    const { log, clock, answerTimeoutMs } = this.#options;
+    const first = log.lastIndex + 1;
+    const timeMs = this.#time.nowMs();
+    let bytes = 0;
+    for (const write of writes) {
+      // The log copies it.
+      const payload = lendEncodedWrite(write, timeMs);
+      refusal = this.#append(payload, this.#proposals.bytes + bytes);
+      if (refusal !== null) break;
+      bytes += payload.length;
+    }
+    const last = log.lastIndex;
+    if (refusal !== null && last < first) {
+      // An overloaded leader says so of the whole run: handed back, the rest would come again at once.
+      if (isUnavailable(refusal)) done({ results: [], refusal });
+      else done({ results: Array<Result>(writes.length).fill(refusal), refusal: null });
       return;
     }
-    const index = this.#raft.propose(payload);
-    if (typeof index !== 'number') {
-      if (index === 'handing-over') sometimes('a write is refused while leadership is handed over');
-      done(refusalResult(index, this.#options));
-      return;
-    }
-    const deadlineMs = this.#options.clock.monotonicMs() + this.#options.answerTimeoutMs;
-    this.#proposals.add(index, { term: this.#raft.term, bytes: payload.length, deadlineMs, done });
+    const deadlineMs = clock.monotonicMs() + answerTimeoutMs;
+    this.#proposals.add({
+      first,
+      last,
+      term: this.#raft.term,
+      bytes,
+      deadlineMs,
+      refusal,
+      results: [],
+      done,
+    });
     this.#planTurn();
+  }
+
+  #refusalToWrite(): Result | null {
+    if (this.#stopped || this.#raft.role !== 'leader') return NOT_LEADER;
+    if (this.#canApplyNothing) {
+      rarely('a leader refuses a write that it could not apply');
+      return LEADER_REBUILDS;
+    }
+    if (!this.#care.lacksSpace) return null;
+    rarely('a leader refuses a write for want of space');
+    return LEADER_OUT_OF_SPACE;
+  }
+
+  /** Returns why it was not appended, or null. */
+  #append(payload: Uint8Array, pendingBytes: number): Result | null {
+    if (maybe('spurious-refusal')) return NOT_LEADER;
+    const isFull = pendingBytes > 0 && pendingBytes + payload.length > this.#options.proposalBytesMax;
+    const index = isFull ? 'overloaded' : this.#raft.propose(payload);
+    if (typeof index === 'number') return null;
+    if (index === 'handing-over') sometimes('a write is refused while leadership is handed over');
+    return refusalResult(index, this.#options);
   }
 
   /** Answers a question about the group, or changes who belongs to it; `done` as in `propose`. */
@@ -299,8 +330,7 @@ export class Replica {
   execute(run: Run, done: RunDone): void {
     const [first] = run;
     if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));
-    else if (isWrite(first))
-      proposeRun(run as readonly Write[], (write, answered) => this.propose(write, answered), done);
+    else if (isWrite(first)) this.#proposeRun(run as readonly Write[], done);
     else this.read(run as readonly Read[], done);
   }
 
@@ -411,8 +441,7 @@ export class Replica {
     this.#care.takeOffer(output);
     this.#outbox.persistAndSend(output);
     if (output.isUnfinished) this.#planTurn();
-    // Behind the sends: the followers work while this node writes.
-    this.#options.flushLog();
+    this.#options.flush();
     this.#applier.apply();
     this.#care.review(nowMs);
     this.#reads.review(output.reads, nowMs);

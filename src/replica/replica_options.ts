@@ -48,8 +48,8 @@ export interface ReplicaOptions {
   readonly send: (to: NodeId, message: TimedMessage) => void;
   /** As `send`, of what nodes say to each other to fetch a snapshot. */
   readonly sendSnapshot: (to: NodeId, message: SnapshotMessage) => void;
-  /** Writes the log's pending records and starts their sync. */
-  readonly flushLog: () => void;
+  /** Sends the gathered messages, writes the log's pending records and starts their sync. */
+  readonly flush: () => void;
   /** The replica met damage or a failed disk and must not go on. */
   readonly onFailure: (error: Error) => void;
 }

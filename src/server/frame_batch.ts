@@ -1,5 +1,5 @@
 /** Frames on their way out by one connection: those of one turn of the loop leave together. */
-import { concatBytes } from '../codec/bytes.ts';
+import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Connection } from '../io/network.ts';
 import { encodePeerFrame, type PeerFrame } from './peer_protocol.ts';
@@ -31,7 +31,7 @@ export class FrameBatch {
   /** Sends now what has been gathered. */
   flush(): void {
     if (this.#frames.length === 0) return;
-    const bytes = this.#frames.length === 1 ? this.#frames[0] : concatBytes(this.#frames);
+    const bytes = joinInSlab(this.#frames);
     this.#frames = [];
     this.#connection.write(bytes);
     if (this.#connection.bufferedBytes > BUFFER_BYTES_MAX) this.#onOverflow();

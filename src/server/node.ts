@@ -172,7 +172,11 @@ export class Node {
         const fields = encodeSnapshotMessage(message);
         this.#peers.send(to, { kind: 'snapshot', group, message: fields });
       },
-      flushLog: () => log.flush(),
+      flush: () => {
+        // Messages first: the followers work while this node writes.
+        this.#peers.flush();
+        log.flush();
+      },
       onFailure: (error) => this.#fail(error),
     });
     const router = new Router({

@@ -148,6 +148,11 @@ export class PeerLink {
     return true;
   }
 
+  /** Sends the gathered frames now instead of at the end of the turn. */
+  flush(): void {
+    this.#frames?.flush();
+  }
+
   /** @param how `in-order`: what was sent, answers among it, still leaves. */
   close(how: 'in-order' | 'at-once'): void {
     if (how === 'in-order' && this.#isUp) this.#frames?.flush();

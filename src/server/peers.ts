@@ -71,6 +71,11 @@ export class Peers {
     return this.#links.get(to)?.send(frame) ?? false;
   }
 
+  /** See `PeerLink.flush`. */
+  flush(): void {
+    for (const link of this.#links.values()) link.flush();
+  }
+
   /** As the peer has said by the connection that it is sent to by. */
   takesRuns(peer: NodeId): boolean {
     return (this.#links.get(peer)?.revision ?? 0) >= RUNS_REVISION;

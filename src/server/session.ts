@@ -11,7 +11,8 @@
 import { unreachable } from '../base/assert.ts';
 import { toError } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
-import { concatBytes, utf8 } from '../codec/bytes.ts';
+import { utf8 } from '../codec/bytes.ts';
+import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../io/network.ts';
 import {
@@ -329,7 +330,7 @@ export class Session implements ConnectionHandler {
     }
     if (this.#hasClosed) return;
     this.#answeredAtMs = this.#options.clock.monotonicMs();
-    this.#connection.write(answers.length === 1 ? answers[0] : concatBytes(answers));
+    this.#connection.write(joinInSlab(answers));
     if (this.#ending === 'after-answers' && this.#slots.length === 0) this.#close();
   }
 

@@ -20,9 +20,10 @@ function run(isKept: (record: number) => boolean): { kept: [number, Uint8Array][
     expect(buffer.takeBatch()).toHaveLength(RECORD_BYTES);
     buffer.release();
     if (isKept(record)) {
-      const view = buffer.find(1, record * RECORD_BYTES, RECORD_BYTES);
-      expect(view).not.toBeNull();
-      if (view !== null) kept.push([record, view]);
+      const block = buffer.find(1, record * RECORD_BYTES, RECORD_BYTES);
+      if (block === null) throw new Error(`record ${record} is not held`);
+      const start = record * RECORD_BYTES - block.start;
+      kept.push([record, block.bytes.subarray(start, start + RECORD_BYTES)]);
     }
   }
   return { kept, buffers: buffers.size };

@@ -77,7 +77,9 @@ export class NodeConnection implements Connection {
 
   write(bytes: Uint8Array): boolean {
     if (this.#state !== 'open' || bytes.length === 0) return true;
-    return this.#socket.write(bytes);
+    // A short view that waits for a slow reader would keep all of its buffer alive, which `bufferedBytes` does not count.
+    const wouldPin = this.bufferedBytes > 0 && bytes.buffer.byteLength > 2 * bytes.length;
+    return this.#socket.write(wouldPin ? new Uint8Array(bytes) : bytes);
   }
 
   pause(): void {
