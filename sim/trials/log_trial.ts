@@ -251,7 +251,7 @@ class LogTrial {
       this.#machine.scheduler.runUntil(this.#machine.scheduler.nowUs + random.below((3 * SYNC_US.max) >> 1));
     }
     if (isOver || this.#failure !== null) return;
-    if (!isShort && this.#fates.chance(RESTING_PERMILLE)) this.#rest(group);
+    if (!isShort && this.#fates.chance(RESTING_PERMILLE)) this.#rest(group, () => isOver);
     // Half of the lives end without space.
     if (!isShort || random.chance(500)) return;
     this.#machine.disk.restoreSpace();
@@ -262,9 +262,11 @@ class LogTrial {
   }
 
   /** Nothing else happens until all is done: no segment is kept that nobody needs. */
-  #rest(group: GroupLog): void {
+  #rest(group: GroupLog, hasFailed: () => boolean): void {
     const { disk, scheduler } = this.#machine;
     scheduler.runUntil(scheduler.nowUs + RETRY_US);
+    // The sync that was set to fail may be that of a removal.
+    if (hasFailed()) return;
     if (this.#failure !== null || group.durableIndex !== group.lastIndex || this.#compacted === 0) return;
     const useless = uselessSegments(disk, DIRECTORY, { needed: group.firstIndex - 1, isOpen: true });
     if (useless.length > 0)

@@ -61,4 +61,10 @@ describe('a trial', () => {
       for (let seed = 0; seed < SEEDS; seed++) expect(run(new SimRandom(`${seed}`))).toBeNull();
     });
   }
+
+  it.each([
+    ['a sync fails while the log rests', '7000285/log trial', tryLog],
+  ])('raises no false alarm when %s', (_what, seed, run) => {
+    expect(run(new SimRandom(seed))).toBeNull();
+  });
 });
