@@ -10,10 +10,12 @@
  * while others are added; the arena may move when it grows, the addresses in it do not. Range tombstones are kept beside
  * the list.
  */
+
 import { assert } from '../base/assert.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { KeyClues } from './key_clues.ts';
+import { MemtableFilter } from './memtable_filter.ts';
 import { NodeIndex, type NodeKeys } from './node_index.ts';
 import { type RangeTombstone, RangeTombstones } from './range_tombstones.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
@@ -68,6 +70,7 @@ export class Memtable implements NodeKeys {
   /** The last node of the list. */
   #tail = HEAD;
   readonly #index = new NodeIndex(this);
+  readonly #filter: MemtableFilter;
   /** False: another thread has it. */
   #hasIndex = true;
   readonly #clues = new KeyClues();
@@ -91,6 +94,7 @@ export class Memtable implements NodeKeys {
 
   /** @param capacityBytes What it should hold; it grows when it must hold more. */
   constructor(capacityBytes: number) {
+    this.#filter = new MemtableFilter(capacityBytes);
     this.#firstBytes = arenaBytes(capacityBytes);
     const buffer = new SharedArrayBuffer(this.#firstBytes);
     this.#buffer = buffer;
@@ -105,6 +109,7 @@ export class Memtable implements NodeKeys {
     this.#words[HEAD + LINK] = 0;
     this.#tail = HEAD;
     this.#index.clear();
+    this.#filter.clear();
     this.#nextChoice = FIRST_CHOICE;
     this.#rangeTombstones.length = 0;
     this.#ranges = null;
@@ -211,6 +216,7 @@ export class Memtable implements NodeKeys {
     }
     this.#reserve(key.length + value.length);
     const clue = this.#clues.of(key, 0, key.length);
+    this.#filter.add(key);
     const index = this.#index;
     // It stands before every older version of the key: a reader finds the newest first.
     let before = this.#tail;
@@ -300,6 +306,7 @@ export class Memtable implements NodeKeys {
 
   /** Address of the newest version of the key; 0 when there is none. */
   find(key: Uint8Array): number {
+    if (this.#hasIndex && !this.#filter.mayHold(key)) return 0;
     const node = this.seek(key);
     return node !== 0 && this.#words[node] === key.length && this.compareKey(node, key) === 0 ? node : 0;
   }

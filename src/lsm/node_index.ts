@@ -9,7 +9,7 @@
  * the directory.
  */
 
-const LEAF_NODES = 128;
+const LEAF_NODES = 64;
 /** Room grows from here on: many memtables hold a few keys. */
 const FIRST_NODES = 16;
 

@@ -1,0 +1,39 @@
+/**
+ * A Bloom filter over the keys of a memtable, with both bits of a key in one word. Most reads of a large store are for keys
+ * that its memtables lack: the filter says so after one access to memory, where the index needs half a dozen.
+ */
+import { hashKey } from './bloom_filter.ts';
+
+/** Of the memtable, for each word of the filter: 20 bits for a record of 160 bytes. */
+const BYTES_PER_WORD = 256;
+/** The ten highest bits of a hash choose the bits within a word. */
+const WORDS_MAX = 2 ** 22;
+
+export class MemtableFilter {
+  readonly #words: Int32Array;
+
+  constructor(capacityBytes: number) {
+    let words = 1;
+    while (words * BYTES_PER_WORD < capacityBytes && words < WORDS_MAX) words *= 2;
+    this.#words = new Int32Array(words);
+  }
+
+  add(key: Uint8Array): void {
+    const hash = hashKey(key);
+    this.#words[hash & (this.#words.length - 1)] |= bitsOf(hash);
+  }
+
+  mayHold(key: Uint8Array): boolean {
+    const hash = hashKey(key);
+    const bits = bitsOf(hash);
+    return (this.#words[hash & (this.#words.length - 1)] & bits) === bits;
+  }
+
+  clear(): void {
+    this.#words.fill(0);
+  }
+}
+
+function bitsOf(hash: number): number {
+  return (1 << (hash >>> 27)) | (1 << ((hash >>> 22) & 31));
+}
