@@ -1,0 +1,81 @@
+import { describe, expect, it } from 'vitest';
+import type { Result } from '../../src/kv/request.ts';
+import { EntryKind } from '../../src/log/entry.ts';
+import { NOT_LEADER, Proposals } from '../../src/replica/proposals.ts';
+
+function leader() {
+  const proposals = new Proposals();
+  const answers: string[] = [];
+  const word = (result: Result) => (result.type === 'error' ? result.code : result.type);
+  const propose = (first: number, last: number, term: number, refusal: Result | null = null) =>
+    proposals.add({
+      first,
+      last,
+      term,
+      refusal,
+      bytes: 10,
+      deadlineMs: 100 * first,
+      results: [],
+      done: ({ results, refusal: why }) =>
+        answers.push(`${first}: ${results.map(word).join(' ')}${why === null ? '' : `, rest ${word(why)}`}`),
+    });
+  const apply = (term: number, ...indices: number[]) => {
+    for (const index of indices) {
+      const entry = { index, term, kind: EntryKind.Command, payload: new Uint8Array(0) };
+      proposals.onApplied(entry, proposals.holds(entry) ? { type: 'ok' } : null);
+    }
+  };
+  return { proposals, answers, propose, apply };
+}
+
+describe('a proposed run', () => {
+  it('is answered when its last entry is applied, with the reason why it was cut short', () => {
+    const { proposals, answers, propose, apply } = leader();
+    propose(2, 3, 1, NOT_LEADER);
+    apply(1, 1, 2);
+    expect([answers, proposals.bytes]).toEqual([[], 10]);
+    apply(1, 3);
+    expect([answers, proposals.bytes]).toEqual([['2: ok ok, rest unavailable'], 0]);
+  });
+
+  it("is refused from the place on where another leader's entry is applied", () => {
+    const { answers, propose, apply } = leader();
+    propose(1, 3, 1);
+    propose(4, 4, 1);
+    apply(1, 1);
+    apply(2, 2, 3, 4);
+    expect(answers).toEqual(['1: ok, rest unavailable', '4: , rest unavailable']);
+  });
+
+  it('is of unknown outcome when a later leadership takes one of its places', () => {
+    const { proposals, answers, propose, apply } = leader();
+    propose(1, 1, 1);
+    propose(2, 3, 1);
+    propose(4, 4, 1);
+    propose(3, 3, 3);
+    apply(1, 1);
+    apply(3, 2, 3);
+    expect(answers).toEqual(['4: unknown', '2: unknown unknown', '1: ok', '3: ok']);
+    expect(proposals.bytes).toBe(0);
+  });
+
+  it('is of unknown outcome as far as a snapshot covers it', () => {
+    const { proposals, answers, propose, apply } = leader();
+    propose(1, 3, 1);
+    proposals.onSnapshot(2);
+    apply(1, 3);
+    expect(answers).toEqual(['1: unknown unknown ok']);
+  });
+
+  it('keeps the results that it has when its time is up or the node stops', () => {
+    const { proposals, answers, propose, apply } = leader();
+    propose(1, 2, 1);
+    propose(3, 4, 1);
+    apply(1, 1);
+    proposals.expire(100);
+    expect(proposals.deadlineMs).toBe(300);
+    apply(1, 2, 3);
+    proposals.stop();
+    expect([answers, proposals.isIdle]).toEqual([['1: ok unknown', '3: ok unknown'], true]);
+  });
+});
