@@ -3,9 +3,9 @@
  * what they mean, told anew and not by the server's parsers. `connection_commands.ts` has those that are about the connection.
  */
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Verb } from '../../src/protocol/commands.ts';
+import { COMMANDS, type Verb } from '../../src/protocol/commands.ts';
 import type { Dialect } from '../dialect.ts';
-import { refused } from '../reference/answer.ts';
+import { type Answer, refused } from '../reference/answer.ts';
 import type { Draws } from './draws.ts';
 import { expiryOf, type Meaning, says, setIf } from './meaning.ts';
 
@@ -17,6 +17,15 @@ export interface StoreCommand {
 
 const WHENS = { NX: 'never-expires', XX: 'expires', GT: 'later', LT: 'sooner' } as const;
 const VALUE = 'VALUE';
+/** What COMMAND INFO says of one command of each shape. */
+const INFOS: Readonly<Record<string, Answer>> = {
+  get: ['get', 2, ['readonly'], 1, 1, 1, ['@read']],
+  DEL: ['del', -2, ['write'], 1, -1, 1, ['@write']],
+  MSET: ['mset', -3, ['write'], 1, -1, 2, ['@write']],
+  TXN: ['txn', -2, ['write', 'movablekeys'], 0, 0, 0, ['@write']],
+  PING: ['ping', -1, [], 0, 0, 0, ['@connection']],
+  NONE: null,
+};
 
 /** Of one key and nothing else. */
 function ofKey(make: (key: Uint8Array) => Meaning): StoreCommand {
@@ -252,8 +261,10 @@ export const STORE_COMMANDS = {
     means: ([word]) => says(word === 'GET' ? [] : refused('unknown subcommand')),
   },
   COMMAND: {
-    draw: (draws) => draws.pick([[], ['COUNT']]),
-    means: ([word]) => says(word === 'COUNT' ? 0 : []),
+    draw: (draws) =>
+      draws.pick([['DOCS'], ['COUNT'], ['INFO', ...draws.some(() => draws.pick(Object.keys(INFOS)))]]),
+    means: ([word, ...names]) =>
+      says(word === 'COUNT' ? Object.keys(COMMANDS).length : names.map((name) => INFOS[name])),
   },
 } as const satisfies Partial<Record<Verb, StoreCommand>>;
 

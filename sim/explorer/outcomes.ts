@@ -60,7 +60,7 @@ export const OUTCOMES: Readonly<Record<ExplorerVerb, readonly string[]>> = {
   PING: ['a value'],
   ECHO: ['a value'],
   CONFIG: ['an empty list', 'unknown subcommand'],
-  COMMAND: ['an empty list', '0'],
+  COMMAND: ['an empty list', 'a list', 'a number'],
   MULTI: ['OK', 'MULTI calls can not be nested', 'QUEUED', 'is not allowed in a transaction'],
   EXEC: [
     'a list',

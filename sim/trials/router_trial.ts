@@ -251,7 +251,7 @@ class RouterTrial {
     });
   }
 
-  /** Stops in order, as `src/server/departure.ts` does it: now, or once nothing that was asked here is open any more. */
+  /** Stops in order, as `src/server/shutdown.ts` does it: now, or once nothing that was asked here is open any more. */
   #leave(node: RouterNode): void {
     const { router } = node;
     if (router === null || node.isLeaving) return;

@@ -5,11 +5,13 @@
  *
  * Holds a bounded number of bytes whatever the client sends.
  */
+
 import { UTF8_MARK } from '../codec/text_encoding.ts';
 import { DEFAULT_BUCKET } from '../kv/request.ts';
 import type { Dialect } from './answer.ts';
 import { ClientInput } from './client_input.ts';
-import type { ClientCommand, ProtocolLimits } from './command.ts';
+import type { ClientCommand, CommandContext, Commands, ProtocolLimits } from './command.ts';
+import { COMMAND_TABLE } from './commands.ts';
 import { RespParser } from './resp_parser.ts';
 import { TextParser } from './text_parser.ts';
 
@@ -17,7 +19,7 @@ const STAR = 0x2a;
 
 export class ClientParser {
   readonly #input = new ClientInput();
-  readonly #context: ProtocolLimits & { bucket: string };
+  readonly #context: Omit<CommandContext, 'bucket'> & { bucket: string };
   readonly #text: TextParser;
   readonly #resp: RespParser;
   #dialect: Dialect = 'text';
@@ -25,8 +27,8 @@ export class ClientParser {
   /** After a fatal command nobody can tell where the next one begins. */
   #isOver = false;
 
-  constructor(limits: ProtocolLimits) {
-    this.#context = { ...limits, bucket: DEFAULT_BUCKET };
+  constructor(limits: ProtocolLimits, commands: Commands = COMMAND_TABLE) {
+    this.#context = { commands, bucket: DEFAULT_BUCKET, ...limits };
     this.#text = new TextParser(this.#input, this.#context);
     this.#resp = new RespParser(this.#input, this.#context);
   }

@@ -56,8 +56,37 @@ export type AnswerForm = 'plain' | 'deleted' | 'page';
 
 export type Ask = Extract<ClientCommand, { verb: 'ask' }>;
 
+/** An entry of the command table. */
+export interface Description {
+  /** `write`: it may change what is stored. `connection`: it touches nothing but its connection. */
+  readonly access: 'read' | 'write' | 'admin' | 'connection';
+  /** Which arguments are keys. `pairs`: every other one; `carried`: those of the commands that it carries. */
+  readonly keys: 'none' | 'first' | 'all' | 'pairs' | 'carried';
+  /** After the verb: at least, and at most. */
+  readonly args: readonly [number, number];
+  readonly parse: (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand;
+  readonly text?: TextForm | undefined;
+}
+
+/** How a line of text with this command differs from plain words. */
+export type TextForm =
+  /** The last argument is a value, and the rest of the line: after so many words, or after the word VALUE. */
+  { readonly valueBehind: number | 'VALUE' } | { readonly argsMax: number };
+
+export interface FoundCommand extends Description {
+  readonly verb: string;
+  readonly bytes: Uint8Array;
+}
+
+export interface Commands {
+  readonly all: readonly FoundCommand[];
+  /** In any letter case. */
+  find(verb: Uint8Array): FoundCommand | null;
+}
+
 /** What a command means depends on. */
 export interface CommandContext extends ProtocolLimits {
+  readonly commands: Commands;
   /** The one in use. */
   readonly bucket: string;
 }

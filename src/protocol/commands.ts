@@ -1,12 +1,15 @@
 /**
- * All commands of clients, each described once: how many arguments it takes, what they mean, and how a line of text is cut
- * into them. A dialect cuts its bytes into a verb and arguments; `makeCommand` does the rest.
+ * The command table: every command of clients, described once. Both dialects and COMMAND read it; the simulator does not
+ * compile, and the test of the manual fails, until they know a new entry.
  */
-import { fromUtf8, utf8 } from '../codec/bytes.ts';
+
+import { fromUtf8 } from '../codec/bytes.ts';
 import { BUCKET_BYTES_MAX, DEFAULT_BUCKET } from '../kv/request.ts';
-import { integerIn, invalid, isWord, printable, unwatched, wrongCount } from './arguments.ts';
+import { integerIn, invalid, isWord, printable, wrongCount } from './arguments.ts';
 import { refuseCarried } from './carried.ts';
-import { ask, type ClientCommand, type CommandContext } from './command.ts';
+import { ask, type ClientCommand, type CommandContext, type Description } from './command.ts';
+import { commandInfo } from './command_info.ts';
+import { CommandTable, makeCommand } from './command_table.ts';
 import { feed } from './feed_command.ts';
 import { member } from './member_commands.ts';
 import * as points from './point_commands.ts';
@@ -16,164 +19,155 @@ import { keys, range, scan } from './scan_commands.ts';
 import { session } from './session_commands.ts';
 import { transaction } from './transaction_commands.ts';
 
-interface Description {
-  /** Behind the verb: at least, and at most. */
-  readonly args: readonly [number, number];
-  readonly parse: (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand;
-  readonly text?: TextForm | undefined;
-}
-
-/** What is odd about a line of text with this command. */
-export type TextForm =
-  /** The last argument is a value, and the rest of the line: behind so many words, or behind the word VALUE. */
-  { readonly valueBehind: number | 'VALUE' } | { readonly argsMax: number };
-
 const ANY = Number.POSITIVE_INFINITY;
+const READS_KEY = { access: 'read', keys: 'first' } as const;
+const WRITES_KEY = { access: 'write', keys: 'first' } as const;
+const READS_BUCKET = { access: 'read', keys: 'none' } as const;
+const ADMIN = { access: 'admin', keys: 'none' } as const;
+const CONNECTION = { access: 'connection', keys: 'none' } as const;
 const DATABASES = 16;
 const GROUP_MAX = 2 ** 32 - 1;
-const TO_UPPER = 0xdf;
 
-const COMMANDS = {
-  GET: { args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'get', bucket, key })) },
-  SET: { args: [2, ANY], parse: points.set, text: { valueBehind: 1 } },
-  SETX: { args: [3, ANY], parse: points.setOptionsFirst, text: { valueBehind: 'VALUE' } },
-  SETNX: { args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
-  GETSET: { args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
-  SETEX: { args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
-  PSETEX: { args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
-  GETDEL: { args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'get-delete', bucket, key })) },
-  GETEX: { args: [1, 3], parse: points.getExpiring },
-  GETREV: { args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'get-revision', bucket, key })) },
-  APPEND: { args: [2, 2], parse: points.append, text: { valueBehind: 1 } },
-  STRLEN: { args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'length', bucket, key })) },
-  TYPE: { args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'kind', bucket, key })) },
+export const COMMANDS = {
+  GET: { ...READS_KEY, args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'get', bucket, key })) },
+  SET: { ...WRITES_KEY, args: [2, ANY], parse: points.set, text: { valueBehind: 1 } },
+  SETX: { ...WRITES_KEY, args: [3, ANY], parse: points.setOptionsFirst, text: { valueBehind: 'VALUE' } },
+  SETNX: { ...WRITES_KEY, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
+  GETSET: { ...WRITES_KEY, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
+  SETEX: { ...WRITES_KEY, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
+  PSETEX: { ...WRITES_KEY, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
+  GETDEL: {
+    ...WRITES_KEY,
+    args: [1, 1],
+    parse: points.ofKey((key, bucket) => ({ type: 'get-delete', bucket, key })),
+  },
+  GETEX: { ...WRITES_KEY, args: [1, 3], parse: points.getExpiring },
+  GETREV: {
+    ...READS_KEY,
+    args: [1, 1],
+    parse: points.ofKey((key, bucket) => ({ type: 'get-revision', bucket, key })),
+  },
+  APPEND: { ...WRITES_KEY, args: [2, 2], parse: points.append, text: { valueBehind: 1 } },
+  STRLEN: {
+    ...READS_KEY,
+    args: [1, 1],
+    parse: points.ofKey((key, bucket) => ({ type: 'length', bucket, key })),
+  },
+  TYPE: { ...READS_KEY, args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'kind', bucket, key })) },
   DEL: {
+    access: 'write',
+    keys: 'all',
     args: [1, ANY],
     parse: points.ofKeys((all, bucket) => ask({ type: 'delete', bucket, keys: all }, 'deleted')),
     text: { argsMax: 1 },
   },
   EXISTS: {
+    access: 'read',
+    keys: 'all',
     args: [1, ANY],
     parse: points.ofKeys((all, bucket) => ask({ type: 'exists', bucket, keys: all })),
     text: { argsMax: 1 },
   },
-  INCR: { args: [1, 1], parse: points.add },
-  DECR: { args: [1, 1], parse: points.add },
-  INCRBY: { args: [2, 2], parse: points.add },
-  DECRBY: { args: [2, 2], parse: points.add },
+  INCR: { ...WRITES_KEY, args: [1, 1], parse: points.add },
+  DECR: { ...WRITES_KEY, args: [1, 1], parse: points.add },
+  INCRBY: { ...WRITES_KEY, args: [2, 2], parse: points.add },
+  DECRBY: { ...WRITES_KEY, args: [2, 2], parse: points.add },
   MGET: {
+    access: 'read',
+    keys: 'all',
     args: [1, ANY],
     parse: points.ofKeys((all, bucket) => ask({ type: 'get-many', bucket, keys: all })),
   },
-  MSET: { args: [2, ANY], parse: points.setMany },
-  MSETNX: { args: [2, ANY], parse: points.setMany },
-  EXPIRE: { args: [2, 3], parse: points.expire },
-  PEXPIRE: { args: [2, 3], parse: points.expire },
-  EXPIREAT: { args: [2, 3], parse: points.expire },
-  PEXPIREAT: { args: [2, 3], parse: points.expire },
-  TTL: { args: [1, 1], parse: points.expiry('now', 's') },
-  PTTL: { args: [1, 1], parse: points.expiry('now', 'ms') },
-  EXPIRETIME: { args: [1, 1], parse: points.expiry('epoch', 's') },
-  PEXPIRETIME: { args: [1, 1], parse: points.expiry('epoch', 'ms') },
-  PERSIST: { args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'persist', bucket, key })) },
-  JGET: { args: [2, 2], parse: points.jsonGet },
-  JSET: { args: [3, 3], parse: points.jsonSet, text: { valueBehind: 2 } },
-  JDEL: { args: [2, 2], parse: points.jsonDelete },
-  JINCR: { args: [3, 3], parse: points.jsonAdd },
-  SCAN: { args: [1, ANY], parse: scan },
-  KEYS: { args: [1, 1], parse: keys },
-  RANGE: { args: [2, 5], parse: range },
-  FEED: { args: [1, 7], parse: feed },
-  DBSIZE: { args: [0, 0], parse: (_none, { bucket }) => ask({ type: 'count', bucket }) },
-  LIST: { args: [1, 1], parse: list },
-  DROP: { args: [2, 2], parse: drop },
-  FLUSHDB: { args: [0, 0], parse: (_none, { bucket }) => ask({ type: 'drop-bucket', bucket }) },
+  MSET: { access: 'write', keys: 'pairs', args: [2, ANY], parse: points.setMany },
+  MSETNX: { access: 'write', keys: 'pairs', args: [2, ANY], parse: points.setMany },
+  EXPIRE: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
+  PEXPIRE: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
+  EXPIREAT: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
+  PEXPIREAT: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
+  TTL: { ...READS_KEY, args: [1, 1], parse: points.expiry('now', 's') },
+  PTTL: { ...READS_KEY, args: [1, 1], parse: points.expiry('now', 'ms') },
+  EXPIRETIME: { ...READS_KEY, args: [1, 1], parse: points.expiry('epoch', 's') },
+  PEXPIRETIME: { ...READS_KEY, args: [1, 1], parse: points.expiry('epoch', 'ms') },
+  PERSIST: {
+    ...WRITES_KEY,
+    args: [1, 1],
+    parse: points.ofKey((key, bucket) => ({ type: 'persist', bucket, key })),
+  },
+  JGET: { ...READS_KEY, args: [2, 2], parse: points.jsonGet },
+  JSET: { ...WRITES_KEY, args: [3, 3], parse: points.jsonSet, text: { valueBehind: 2 } },
+  JDEL: { ...WRITES_KEY, args: [2, 2], parse: points.jsonDelete },
+  JINCR: { ...WRITES_KEY, args: [3, 3], parse: points.jsonAdd },
+  SCAN: { ...READS_BUCKET, args: [1, ANY], parse: scan },
+  KEYS: { ...READS_BUCKET, args: [1, 1], parse: keys },
+  RANGE: { ...READS_BUCKET, args: [2, 5], parse: range },
+  FEED: { ...READS_BUCKET, args: [1, 7], parse: feed },
+  DBSIZE: { ...READS_BUCKET, args: [0, 0], parse: (_none, { bucket }) => ask({ type: 'count', bucket }) },
+  LIST: { ...READS_BUCKET, args: [1, 1], parse: list },
+  DROP: { access: 'write', keys: 'none', args: [2, 2], parse: drop },
+  FLUSHDB: {
+    access: 'write',
+    keys: 'none',
+    args: [0, 0],
+    parse: (_none, { bucket }) => ask({ type: 'drop-bucket', bucket }),
+  },
   READ: {
+    access: 'read',
+    keys: 'carried',
     args: [2, ANY],
     parse: (args, context) => read(args, (words) => carried('READ', words, context)),
   },
-  CONSISTENCY: { args: [0, 6], parse: consistency },
-  ERRORS: { args: [1, 1], parse: ([form]) => errors(form) },
-  MULTI: { args: [0, 0], parse: () => ({ verb: 'multi' }) },
-  EXEC: { args: [0, 0], parse: () => ({ verb: 'exec', once: null }) },
-  DISCARD: { args: [0, 0], parse: () => ({ verb: 'discard' }) },
+  CONSISTENCY: { ...CONNECTION, args: [0, 6], parse: consistency },
+  ERRORS: { ...CONNECTION, args: [1, 1], parse: ([form]) => errors(form) },
+  MULTI: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'multi' }) },
+  EXEC: { access: 'write', keys: 'none', args: [0, 0], parse: () => ({ verb: 'exec', once: null }) },
+  DISCARD: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'discard' }) },
   WATCH: {
+    access: 'read',
+    keys: 'all',
     args: [1, ANY],
     parse: points.ofKeys((all, bucket) => ({
       verb: 'watch',
       request: { type: 'revisions', bucket, keys: all },
     })),
   },
-  UNWATCH: { args: [0, 0], parse: () => ({ verb: 'unwatch' }) },
+  UNWATCH: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'unwatch' }) },
   TXN: {
+    access: 'write',
+    keys: 'carried',
     args: [1, ANY],
     parse: (args, context) => transaction(args, context, (words) => carried('TXN', words, context)),
   },
   SESSION: {
+    access: 'write',
+    keys: 'carried',
     args: [1, ANY],
     parse: (args, context) => session(args, (words) => carried('SESSION DO', words, context)),
   },
-  USE: { args: [1, 1], parse: ([name]) => use(name) },
-  SELECT: { args: [1, 1], parse: ([index]) => select(index) },
-  GROUP: { args: [1, 1], parse: ([number]) => group(number) },
-  MEMBER: { args: [1, 3], parse: member },
-  MERGE: { args: [0, 0], parse: () => ({ verb: 'merge' }) },
-  FLUSH: { args: [0, 0], parse: () => ({ verb: 'flush' }) },
-  INFO: { args: [0, ANY], parse: () => ({ verb: 'info' }) },
+  USE: { ...CONNECTION, args: [1, 1], parse: ([name]) => use(name) },
+  SELECT: { ...CONNECTION, args: [1, 1], parse: ([index]) => select(index) },
+  GROUP: { ...CONNECTION, args: [1, 1], parse: ([number]) => group(number) },
+  MEMBER: { ...ADMIN, args: [1, 3], parse: member },
+  MERGE: { ...ADMIN, args: [0, 0], parse: () => ({ verb: 'merge' }) },
+  FLUSH: { ...ADMIN, args: [0, 0], parse: () => ({ verb: 'flush' }) },
+  INFO: { ...ADMIN, args: [0, ANY], parse: () => ({ verb: 'info' }) },
   PING: {
+    ...CONNECTION,
     args: [0, 1],
     parse: ([message]) => say('ping', message === undefined ? PONG : bulkReply(message)),
   },
-  ECHO: { args: [1, 1], parse: ([message]) => say('echo', bulkReply(message)) },
-  CONFIG: { args: [1, ANY], parse: config },
-  COMMAND: { args: [0, ANY], parse: command },
-  QUIT: { args: [0, 0], parse: () => ({ verb: 'quit' }) },
+  ECHO: { ...CONNECTION, args: [1, 1], parse: ([message]) => say('echo', bulkReply(message)) },
+  CONFIG: { ...ADMIN, args: [1, ANY], parse: config },
+  COMMAND: {
+    ...CONNECTION,
+    args: [0, ANY],
+    parse: (args, { commands }) => say('command', commandInfo(args, commands)),
+  },
+  QUIT: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'quit' }) },
 } as const satisfies Record<string, Description>;
 
 export type Verb = keyof typeof COMMANDS;
 
-export interface FoundCommand extends Description {
-  readonly verb: string;
-  readonly bytes: Uint8Array;
-}
-
-/** By length of the verb, so that a lookup compares with two or three. */
-const BY_LENGTH: FoundCommand[][] = [];
-for (const [verb, { args, parse, text }] of Object.entries<Description>(COMMANDS)) {
-  while (BY_LENGTH.length <= verb.length) BY_LENGTH.push([]);
-  // All of one shape: they are looked at for each command.
-  BY_LENGTH[verb.length].push({ verb, bytes: utf8(verb), args, parse, text });
-}
-
-/** @param args Views of the arguments, the verb not among them. */
-export function makeCommand(
-  verb: Uint8Array,
-  args: readonly Uint8Array[],
-  context: CommandContext,
-): ClientCommand {
-  const found = findCommand(verb);
-  return found === null ? invalid(`unknown command '${printable(verb)}'`) : understand(found, args, context);
-}
-
-export function findCommand(verb: Uint8Array): FoundCommand | null {
-  for (const found of BY_LENGTH[verb.length] ?? []) {
-    const { bytes } = found;
-    let at = 0;
-    while (at < verb.length && (verb[at] & TO_UPPER) === bytes[at]) at++;
-    if (at === verb.length) return found;
-  }
-  return null;
-}
-
-export function understand(
-  { verb, args: bounds, parse }: FoundCommand,
-  args: readonly Uint8Array[],
-  context: CommandContext,
-): ClientCommand {
-  const isCounted = args.length >= bounds[0] && args.length <= bounds[1];
-  const made = isCounted ? parse(args, context, verb) : wrongCount(verb);
-  return verb === 'WATCH' && made.verb === 'invalid' ? unwatched(made.message) : made;
-}
+export const COMMAND_TABLE = new CommandTable(COMMANDS);
 
 /** Of a command that `carrier` carries, its verb among the words. */
 function carried(
@@ -237,10 +231,4 @@ function select(index: Uint8Array): ClientCommand {
 function config(args: readonly Uint8Array[]): ClientCommand {
   if (!isWord(args[0], 'GET')) return invalid(`unknown subcommand '${printable(args[0])}'`);
   return args.length < 2 ? wrongCount('CONFIG GET') : say('config', { type: 'array', items: [] });
-}
-
-/** Clients of Redis ask it when they connect. */
-function command(args: readonly Uint8Array[]): ClientCommand {
-  const isCount = args.length > 0 && isWord(args[0], 'COUNT');
-  return say('command', isCount ? { type: 'integer', value: 0 } : { type: 'array', items: [] });
 }

@@ -7,7 +7,7 @@
 import { fatal, invalid, isWord, tooManyWords, unwatched, WORDS_MAX } from './arguments.ts';
 import type { ClientInput, Reading } from './client_input.ts';
 import type { ClientCommand, CommandContext } from './command.ts';
-import { makeCommand } from './commands.ts';
+import { makeCommand } from './command_table.ts';
 
 const CR = 0x0d;
 const LF = 0x0a;

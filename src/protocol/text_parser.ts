@@ -9,8 +9,8 @@ import { concatBytes } from '../codec/bytes.ts';
 import { fatal, invalid, isWord, tooManyWords, unwatched, WORDS_MAX, wrongCount } from './arguments.ts';
 import { refuseCarried } from './carried.ts';
 import type { ClientInput, Reading } from './client_input.ts';
-import type { ClientCommand, CommandContext } from './command.ts';
-import { findCommand, makeCommand, type TextForm, understand } from './commands.ts';
+import type { ClientCommand, CommandContext, TextForm } from './command.ts';
+import { makeCommand, understand } from './command_table.ts';
 import { refuseForeign } from './foreign_text.ts';
 import { joinSmallPieces } from './pieces.ts';
 import { takesArgument } from './point_commands.ts';
@@ -119,7 +119,7 @@ export class TextParser {
       while (start < line.length && line[start] === SPACE) start++;
       return start === line.length ? null : this.#parse(line.subarray(start), place);
     }
-    const found = findCommand(verb);
+    const found = this.#context.commands.find(verb);
     if (found === null) return makeCommand(verb, NO_ARGUMENTS, this.#context);
     if (found.verb === 'SESSION') {
       const command = this.#parseOnce(line, verbEnd + 1);

@@ -33,10 +33,8 @@ import { DEFAULT_SNAPSHOT_LIMITS, mendLog } from '../replica/transfer/snapshots.
 import { careStatus } from './care_status.ts';
 import { ConnectionLimit } from './connection_limit.ts';
 import { CursorTable } from './cursor_table.ts';
-import { Departure } from './departure.ts';
 import type { GroupParts, HostedGroup } from './hosted_group.ts';
 import { HttpRefusals } from './http_refusals.ts';
-import { Lookout } from './lookout.ts';
 import { directoryOf, type NodeParts, openParts, releaseParts } from './node_opening.ts';
 import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.ts';
 import { type Answer, PeerAcceptor } from './peer_acceptor.ts';
@@ -45,17 +43,14 @@ import { Peers } from './peers.ts';
 import { RefusedClient } from './refused_client.ts';
 import { Router, type RouterTimeouts } from './router.ts';
 import { Session } from './session.ts';
+import { Shutdown } from './shutdown.ts';
 import { UnheardConnection } from './unheard_connection.ts';
 
 export type { NodeOptions } from './node_options.ts';
 
 const WAITING_MAX = 10_000;
-/** How long requests under way may delay a stop. */
-const DRAIN_MS = 1000;
 /** A client that has asked or connected no longer ago than this is about to ask. */
 const BUSY_MS = 500;
-/** Who came in for the last so many milliseconds before nobody was let in any more has had no time to ask. */
-const NEWCOMER_MS = 100;
 const PROPOSAL_BYTES_MAX = 64 * 1024 * 1024;
 
 export const DEFAULT_TIMEOUTS: RouterTimeouts = { noLeaderMs: 3000, answerMs: 10_000 };
@@ -79,10 +74,9 @@ export class Node {
   /** Until those who have left the group are not talked to any more. */
   #farewell: Timer | null = null;
   #listener: Listener | null = null;
-  /** Of each group, once the node is to stop. */
-  #departures: readonly Departure[] = [];
-  /** Whether somebody who came in at the last moment is still to be told that the node stops. */
-  #lastLook: Lookout | null = null;
+  /** Connections accepted so far. */
+  #accepted = 0;
+  #shutdown: Shutdown | null = null;
   #stopped = false;
 
   /** Recovers and starts a node. `done` comes once it listens. */
@@ -214,7 +208,7 @@ export class Node {
 
   /** Has stopped, or is about to. */
   get isStopped(): boolean {
-    return this.#stopped || this.#departures.length > 0;
+    return this.#stopped || this.#shutdown !== null;
   }
 
   /** What INFO shows: lined-up `name:value` pairs, flat. */
@@ -253,56 +247,28 @@ export class Node {
    * durable, closes the files. A node that is stopping already is left to it: then `done` comes at once.
    */
   stop(done: (error: Error | null) => void): void {
-    if (this.#stopped || this.#departures.length > 0) {
+    if (this.isStopped) {
       done(null);
       return;
     }
     const { clock, logger, timing = DEFAULT_TIMING } = this.#options;
-    let left = this.#groups.size;
-    this.#departures = [...this.#groups.values()].map(
-      ({ replica, router }) =>
-        new Departure({
-          replica,
-          router,
-          clock,
-          logger,
-          handOverMs: timing.electionTimeoutMs,
-          drainMs: DRAIN_MS,
-          hasClientsToTell: (sinceMs) => this.#hasClientsToTell(sinceMs),
-          done: () => {
-            left--;
-            if (left === 0) this.#closeDoor(done);
-          },
-        }),
-    );
-    for (const departure of this.#departures) departure.start();
+    this.#shutdown = new Shutdown({
+      groups: [...this.#groups.values()],
+      clock,
+      logger,
+      handOverMs: timing.electionTimeoutMs,
+      accepted: () => this.#accepted,
+      closeListener: () => this.#listener?.close(),
+      expectsRequests: (sinceMs) => this.#expectsRequests(sinceMs),
+      done: () => this.#close(done),
+    });
+    this.#shutdown.start();
   }
 
-  #hasClientsToTell(sinceMs: number): boolean {
+  #expectsRequests(sinceMs: number): boolean {
     for (const { handler } of this.#connections) {
       const mayAsk = handler instanceof Session || handler instanceof UnheardConnection;
       if (mayAsk && handler.isExpected(sinceMs, BUSY_MS)) return true;
-    }
-    return false;
-  }
-
-  /** Nobody is let in any more; who came in at the last moment is still told. */
-  #closeDoor(done: (error: Error | null) => void): void {
-    const { clock } = this.#options;
-    const closedAtMs = clock.monotonicMs();
-    // Behind what this turn brings: who is still in the queue of a listener that closes is thrown out.
-    clock.later(() => this.#listener?.close());
-    this.#lastLook = new Lookout(clock, () => {
-      const isLate = clock.monotonicMs() >= closedAtMs + BUSY_MS;
-      if (!isLate && this.#hasNewcomers(closedAtMs - NEWCOMER_MS)) return 'again';
-      this.#close(done);
-      return 'over';
-    });
-  }
-
-  #hasNewcomers(sinceMs: number): boolean {
-    for (const { handler } of this.#connections) {
-      if (handler instanceof UnheardConnection && handler.isExpected(sinceMs, 0)) return true;
     }
     return false;
   }
@@ -349,6 +315,7 @@ export class Node {
       handlerFor: (firstByte) => this.#handlerFor(connection, firstByte),
       onClose: (closed) => this.#connections.delete(closed),
     });
+    this.#accepted++;
     this.#connections.add(connection);
   }
 
@@ -386,6 +353,7 @@ export class Node {
     }
     return new Session(connection, {
       limits: this.#limits,
+      commands: this.#options.commands,
       clock: this.#options.clock,
       group: this.#groupOf(FIRST_GROUP),
       groupOf: (group) => this.#groups.get(group) ?? null,
@@ -467,9 +435,8 @@ export class Node {
 
   #shutDown(how: 'in-order' | 'at-once'): void {
     this.#stopped = true;
-    for (const departure of this.#departures) departure.cancel();
+    this.#shutdown?.cancel();
     this.#farewell?.cancel();
-    this.#lastLook?.cancel();
     this.#listener?.close();
     for (const { router, replica } of this.#groups.values()) {
       router.stop();

@@ -7,7 +7,7 @@ import type { Random } from '../io/random.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { LogOptions } from '../log/log.ts';
 import type { StoreOptions } from '../lsm/store_options.ts';
-import type { ProtocolLimits } from '../protocol/command.ts';
+import type { Commands, ProtocolLimits } from '../protocol/command.ts';
 import type { Addresses } from '../raft/configuration.ts';
 import type { RaftTiming } from '../raft/core.ts';
 import type { FlowLimits } from '../raft/flow.ts';
@@ -57,6 +57,8 @@ export interface NodeOptions {
   /** See `StateDigest`; 1024 unless said. Nodes that do not agree on it do not compare what they have applied. */
   readonly digestWindowEntries?: number;
   readonly limits?: ProtocolLimits;
+  /** What clients may send; `COMMAND_TABLE` unless said otherwise. */
+  readonly commands?: Commands;
   readonly timeouts?: RouterTimeouts;
   readonly log?: Tuning<LogOptions>;
   readonly store?: Tuning<StoreOptions>;

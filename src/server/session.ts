@@ -30,7 +30,7 @@ import type { GroupId } from '../log/entry.ts';
 import type { Store } from '../lsm/store.ts';
 import { answer, answerExec, type Dialect } from '../protocol/answer.ts';
 import { ClientParser } from '../protocol/client_parser.ts';
-import type { ClientCommand, ProtocolLimits } from '../protocol/command.ts';
+import type { ClientCommand, Commands, ProtocolLimits } from '../protocol/command.ts';
 import { formatTerms, keepTo } from '../protocol/read_terms.ts';
 import { bulkReply, errorReply, failureReply, OK, type Reply, withCodes } from '../protocol/reply.ts';
 import { writeReply } from '../protocol/reply_writer.ts';
@@ -48,6 +48,7 @@ export interface SessionGroup {
 
 export interface SessionOptions {
   readonly limits: ProtocolLimits;
+  readonly commands?: Commands | undefined;
   readonly clock: Clock;
   /** The group that the connection addresses until it says otherwise. */
   readonly group: SessionGroup;
@@ -137,7 +138,7 @@ export class Session implements ConnectionHandler {
     this.#options = options;
     this.#group = options.group;
     this.#transaction = new TransactionQueue(options.limits);
-    this.#parser = new ClientParser(options.limits);
+    this.#parser = new ClientParser(options.limits, options.commands);
   }
 
   /**

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
-import { makeCommand } from '../../src/protocol/commands.ts';
+import { makeCommand } from '../../src/protocol/command_table.ts';
 import { formatCursor } from '../../src/protocol/scan_commands.ts';
 import { runs } from '../long.ts';
 import { CONTEXT, readable } from './readable.ts';

@@ -1,0 +1,69 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { STORE_COMMANDS } from '../../sim/explorer/commands.ts';
+import { Draws } from '../../sim/explorer/draws.ts';
+import { SimRandom } from '../../sim/random.ts';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { isPoint, isWrite } from '../../src/kv/request.ts';
+import { ask } from '../../src/protocol/command.ts';
+import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
+import { COMMANDS, type Verb } from '../../src/protocol/commands.ts';
+import { CONTEXT } from '../protocol/readable.ts';
+import { ServerRig } from './rig.ts';
+
+describe('the command table', () => {
+  it('makes a new entry known to both dialects, pipelines, transactions, sessions and COMMAND', () => {
+    const commands = new CommandTable({
+      ...COMMANDS,
+      DOZEN: {
+        access: 'write',
+        keys: 'first',
+        args: [1, 1],
+        parse: ([key], { bucket }) => ask({ type: 'add', bucket, key, by: 12n }),
+      },
+    });
+    const rig = new ServerRig(3, { commands });
+    const client = rig.connect((rig.leader() % 3) + 1);
+    const say = (lines: string) => client.ask(`${lines}\r\n`).replaceAll('\r\n', ' ').trim();
+    expect(say('dozen n\nGET n\nDOZEN n\nGET n')).toBe(':12 $2 12 :24 $2 24');
+    expect(say('*2\r\n$5\r\nDOZEN\r\n$1\r\nn')).toBe(':36');
+    expect(say('MULTI\nDOZEN n\nEXEC')).toBe('+OK +QUEUED *1 :48');
+    const once = `SESSION DO ${say('SESSION OPEN').slice(1)} 1 DOZEN n`;
+    expect(say(`${once}\n${once}`)).toBe(':60 :60');
+    expect(say('DOZEN')).toMatch(/^-ERR wrong number of arguments/);
+    expect(say('READ STALE DOZEN n')).toMatch(/^-ERR READ takes a read/);
+    expect(say('COMMAND INFO dozen')).toBe('*1 *7 $5 dozen :2 *1 +write :1 :1 :1 *1 +@write');
+    expect(say('COMMAND')).toContain('$5 dozen');
+    expect(say('COMMAND COUNT')).toBe(`:${Object.keys(COMMANDS).length + 1}`);
+  });
+
+  it('tells of each command the access and the keys that its requests have', () => {
+    const draws = new Draws(new SimRandom('table'), 'resp');
+    const checked = new Set();
+    for (const [verb, { draw }] of Object.entries(STORE_COMMANDS)) {
+      const { access, keys } = COMMANDS[verb as Verb];
+      for (let n = 0; n < 20; n++) {
+        const args = draw(draws).map((word) => (word.startsWith('<') ? '1' : word));
+        const command = makeCommand(utf8(verb), args.map(utf8), CONTEXT);
+        if (command.verb !== 'ask') continue;
+        const { request } = command;
+        const pairs = args.filter((_word, at) => at % 2 === 0);
+        const told = { none: [], carried: [], first: args.slice(0, 1), all: args, pairs }[keys];
+        const named = !isPoint(request) ? [] : 'key' in request ? [request.key] : request.keys;
+        expect([verb, access, told]).toEqual([
+          verb,
+          isWrite(request) ? 'write' : 'read',
+          named.map(fromUtf8),
+        ]);
+        checked.add(verb);
+      }
+    }
+    const unchecked = Object.keys(STORE_COMMANDS).filter((verb) => !checked.has(verb));
+    expect(unchecked).toEqual(['PING', 'ECHO', 'CONFIG', 'COMMAND']);
+  });
+
+  it('has no command that the manual lacks', () => {
+    const manual = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8');
+    expect(Object.keys(COMMANDS).filter((verb) => !new RegExp(`\`${verb}[ \`]`).test(manual))).toEqual([]);
+  });
+});
