@@ -305,7 +305,7 @@ export class Invariants {
   #checkWrite(id: number, { index, term, payload }: Entry): void {
     const timed = decodeWrite(payload);
     this.onWrite(index, term, payload, timed);
-    const problem = this.#writes.onEntry(index, term, timed.write, this.committedTermAt);
+    const problem = this.#writes.onEntry(index, term, timed.write, this.committedTermAt, this.commitIndex);
     if (problem !== null) fail('each write is proposed once', { id, problem });
   }
 

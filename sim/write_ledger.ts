@@ -1,8 +1,8 @@
 /**
  * Every write that clients have asked for, by the entries that hold it. Simulated clients never ask for the same write
  * twice without a number (each value has a word of its own), so a value in a second entry means that the store has proposed it again. It
- * may do so only when the first entry can never take effect: when another has been committed in its place. Otherwise
- * both may, and a client that was told of one outcome may see two.
+ * may do so only when the first entry can never take effect: when another has been committed in its place, or one of a later
+ * term in front of it. Otherwise both may, and a client that was told of one outcome may see two.
  */
 import type { Write } from '../src/kv/request.ts';
 import { isOfExplorer } from './explorer/buckets.ts';
@@ -25,6 +25,7 @@ export class WriteLedger {
    * Takes down an entry that has appeared in some node's log for the first time.
    *
    * @param committedTermAt The term of what is committed at an index; null: nothing yet.
+   * @param commitIndex The last entry that is committed.
    * @returns what is wrong with it; null: nothing.
    */
   onEntry(
@@ -32,6 +33,7 @@ export class WriteLedger {
     term: number,
     write: Write,
     committedTermAt: (index: number) => number | null,
+    commitIndex: number,
   ): string | null {
     const isNumbered = write.type === 'session-write';
     const name = nameOf(isNumbered ? write.write : write);
@@ -43,6 +45,8 @@ export class WriteLedger {
     if (before === undefined || isNumbered) return null;
     const committed = committedTermAt(before.index);
     if (committed !== null && committed !== before.term) return null;
+    // Terms never fall along a log.
+    if (commitIndex < before.index && (committedTermAt(commitIndex) ?? 0) > before.term) return null;
     return (
       `the write of ${name} is in entry ${index} of term ${term}, ` +
       `while entry ${before.index} of term ${before.term} may yet take effect or has done so`

@@ -233,6 +233,7 @@ class InstallTrial {
   #makeSnapshots(store: Store, group: GroupLog, source: Store, liveOf: () => Live | null): Snapshots {
     const { process, disk, clock } = this.#machine;
     const given = new RangeSource({
+      firstIndex: () => source.appliedIndex + 1,
       store: source,
       clock,
       termAt: () => TERM,
@@ -241,6 +242,7 @@ class InstallTrial {
       idleMs: 1000,
     });
     const snapshots = new Snapshots({
+      isEarlier: () => this.#random.chance(300),
       store,
       log: group,
       disk: disk.attach(process),
@@ -250,7 +252,10 @@ class InstallTrial {
       limits: { ...LIMITS, chunkBytes: this.#chunkBytes },
       send: (_to, message) => {
         this.#later(() => {
-          const chunk = given.answer(FOLLOWER, message);
+          const chunk =
+            message.type === 'fetch'
+              ? given.answerEarlier(FOLLOWER, message)
+              : given.answer(FOLLOWER, message);
           this.#later(() => {
             snapshots.onChunk(LEADER, chunk);
             this.#checkFile(store, group);

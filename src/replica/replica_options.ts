@@ -48,6 +48,8 @@ export interface ReplicaOptions {
   readonly send: (to: NodeId, message: TimedMessage) => void;
   /** As `send`, of what nodes say to each other to fetch a snapshot. */
   readonly sendSnapshot: (to: NodeId, message: SnapshotMessage) => void;
+  /** The peer is not known to speak revision 3 of the protocol. */
+  readonly isEarlier: (peer: NodeId) => boolean;
   /** Sends the gathered messages, writes the log's pending records and starts their sync. */
   readonly flush: () => void;
   /** The replica met damage or a failed disk and must not go on. */

@@ -71,6 +71,7 @@ export class StateCare {
       store,
       clock,
       termAt: (index) => log.termAt(index),
+      firstIndex: () => log.firstIndex,
       isSound: () => !this.snapshots.isInstalling && !this.mender.mustRebuild,
       chunkBytes: limits.chunkBytes,
       idleMs: RANGE_IDLE_MS,
@@ -88,6 +89,7 @@ export class StateCare {
     const { sendSnapshot } = this.#options.replica;
     if (message.type === 'range-fetch') sendSnapshot(from, this.#ranges.answer(from, message));
     else if (message.type === 'fetch') sendSnapshot(from, this.#ranges.answerEarlier(from, message));
+    else if (message.type === 'chunk') this.snapshots.onChunk(from, message);
     else if (message.type === 'range-chunk') {
       // To which of the two it is an answer its number tells.
       this.mender.onChunk(from, message);
@@ -190,6 +192,7 @@ export class StateCare {
       limits: snapshots,
       random,
       send: sendSnapshot,
+      isEarlier: this.#options.replica.isEarlier,
       onInstall: () => this.mender.onInstall(),
       onInstalled: (index, term) => this.#onInstalled(index, term),
       onKnown: (index, term) => {

@@ -32,14 +32,14 @@ export function answersValues(command: ClientCommand): boolean {
   return command.verb === 'exec' || (command.verb === 'ask' && requestAnswersValues(command.request));
 }
 
-/** Bytes of keys and values in a command, but for the key of GET and SET. */
+/** Bytes of keys and values in a command. */
 export function bytesOfCommand(command: ClientCommand): number {
   if (command.verb === 'say') return bytesOf(command.reply);
   if (command.verb !== 'ask') return 0;
   const { request } = command;
   // The usual ones: the others are looked through field by field.
-  if (request.type === 'get') return 0;
-  return request.type === 'set' ? request.value.length : bytesOf(request);
+  if (request.type === 'get') return request.key.length;
+  return request.type === 'set' ? request.key.length + request.value.length : bytesOf(request);
 }
 
 /** Paths and JSON are strings; the names that are counted with them are short. */

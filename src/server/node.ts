@@ -166,6 +166,7 @@ export class Node {
         const fields = encodeSnapshotMessage(message);
         this.#peers.send(to, { kind: 'snapshot', group, message: fields });
       },
+      isEarlier: (peer) => !this.#peers.takesRuns(peer),
       flush: () => {
         // Messages first: the followers work while this node writes.
         this.#peers.flush();

@@ -75,6 +75,8 @@ const WAITING_BYTES_MAX = 64 * 1024;
 /** Of the answers to writes of one run, if each is as long as those lately; and what is expected of the first ones. */
 const WRITE_ANSWER_BYTES = 16 * MIB;
 const FIRST_ANSWER_BYTES = 4 * MIB;
+/** Expected of each at least: short answers may be followed by long ones. */
+const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
 
 /** Of a MERGE or FLUSH that is not begun any more. */
 const STOPPING = failureReply('unavailable', 'the node is stopping');
@@ -90,6 +92,7 @@ const FEED_ASK_MS = 1000;
 interface Slot {
   readonly command: ClientCommand;
   readonly dialect: Dialect;
+  readonly saysCodes: boolean;
   /** What the group is asked; its answer comes later. */
   readonly request: Request | null;
   readonly reply: Reply | null;
@@ -263,6 +266,7 @@ export class Session implements ConnectionHandler {
   #take(command: ClientCommand, kind: Kind): void {
     // Nothing is parsed behind it before this.
     const { dialect } = this.#parser;
+    const saysCodes = this.#saysCodes;
     const request = this.#requestOf(command);
     if (kind !== 'local') this.#kind = kind;
     this.#bytes += bytesOfCommand(command);
@@ -270,21 +274,22 @@ export class Session implements ConnectionHandler {
       if (kind === 'write' && answersValues(command)) this.#valueWrites++;
       this.#terms = this.#termsOf(command);
       this.#requests.push(request);
-      this.#slots.push({ command, dialect, request, reply: null });
+      this.#slots.push({ command, dialect, saysCodes, request, reply: null });
       return;
     }
     const isMaintenance = request === null && (command.verb === 'merge' || command.verb === 'flush');
     const reply = isMaintenance ? null : (request ?? this.#answerLocal(command));
-    this.#slots.push({ command, dialect, request: null, reply });
+    this.#slots.push({ command, dialect, saysCodes, request: null, reply });
     if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
       this.#ending = 'after-answers';
   }
 
   #carryOut(): void {
-    const { command } = this.#slots[this.#slots.length - 1];
+    const { command, reply } = this.#slots[this.#slots.length - 1];
     const [request] = this.#requests;
     if (request === undefined) {
-      if (command.verb === 'merge' || command.verb === 'flush') this.#maintain(command.verb);
+      if (reply === null && (command.verb === 'merge' || command.verb === 'flush'))
+        this.#maintain(command.verb);
       else this.#answer([]);
       return;
     }
@@ -312,16 +317,17 @@ export class Session implements ConnectionHandler {
     let next = 0;
     let answered = 0;
     let longest = 0;
-    for (const { command, dialect, request, reply } of this.#slots) {
+    for (const { command, dialect, saysCodes, request, reply } of this.#slots) {
       if (request !== null && next === results.length) break;
       answered++;
       const said = request === null ? reply : this.#replyTo(dialect, command, request, results[next++]);
       if (said === null) continue;
-      const bytes = writeReply(this.#saysCodes ? withCodes(said) : said);
+      const bytes = writeReply(saysCodes ? withCodes(said) : said);
       longest = Math.max(longest, bytes.length);
       answers.push(bytes);
     }
-    if (this.#valueWrites > 0) this.#answerBytes = Math.max(longest, Math.floor(this.#answerBytes * 0.75));
+    if (this.#valueWrites > 0)
+      this.#answerBytes = Math.max(ANSWER_BYTES_MIN, longest, Math.floor(this.#answerBytes * 0.75));
     this.#slots = answered === this.#slots.length ? [] : this.#slots.slice(answered);
     this.#requests = this.#slots.length === 0 ? [] : this.#requests.slice(next);
     if (this.#slots.length === 0) {

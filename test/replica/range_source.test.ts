@@ -15,6 +15,7 @@ class Bench {
   readonly rig = new Rig('ranges');
   readonly store: Store = this.rig.open();
   readonly source: RangeSource;
+  firstIndex = 1;
 
   constructor(keys: number) {
     const { scheduler, process } = this.rig;
@@ -23,6 +24,7 @@ class Bench {
       store: this.store,
       clock: new SimClock(scheduler, process, { offsetMs: 0, driftPpm: 0 }),
       termAt: () => 7,
+      firstIndex: () => this.firstIndex,
       isSound: () => true,
       chunkBytes: 30,
       idleMs: IDLE_MS,
@@ -57,7 +59,15 @@ describe('the state that a replica gives out', () => {
     const bench = new Bench(9);
     const expected = Array.from({ length: 9 }, (_none, n) => `key${n}`);
     expect(bench.fetchEarlier(() => bench.put('key5x'))).toEqual({ index: 9, keys: expected });
-    expect(bench.fetchEarlier().keys).toHaveLength(10);
+  });
+
+  it('stays the same when such a node repeats its first request, as long as the log goes on from it', () => {
+    const bench = new Bench(9);
+    bench.fetchEarlier(() => bench.put('key5x'));
+    bench.firstIndex = 10;
+    expect(bench.fetchEarlier().index).toBe(9);
+    bench.firstIndex = 11;
+    expect(bench.fetchEarlier().index).toBe(10);
   });
 
   it('is to be fetched anew when another one is held by now, or none', () => {

@@ -102,6 +102,12 @@ describe('the commands of a connection', () => {
     expect(rig.answer()).toEqual(['set', 'set', 'set']);
   });
 
+  it.each(['FLUSH', 'MERGE'])('do not include a %s that MULTI has refused', (verb) => {
+    const rig = new Waiting();
+    rig.ask(`MULTI\n${verb}\n`);
+    expect(rig.written).toBe(`+OK\r\n-ERR '${verb.toLowerCase()}' is not allowed in a transaction\r\n`);
+  });
+
   it('are carried out before a client that has ended is left', () => {
     const rig = new Waiting();
     let closed = 0;
@@ -124,6 +130,10 @@ describe('what a connection holds', () => {
     expect(rig.answer()).toHaveLength(1);
     rig.answer();
     expect(rig.ask(`SET k ${'v'.repeat(5 * MIB)}\n`.repeat(2))).toHaveLength(1);
+  });
+
+  it('is bounded in long keys', () => {
+    expect(new Waiting().ask(`GET ${'k'.repeat(MIB / 16)}\n`.repeat(40))).toHaveLength(16);
   });
 
   const long = 'v'.repeat(0.6 * MIB);
@@ -155,7 +165,7 @@ describe('what a connection holds', () => {
       expect(rig.answer({ type: 'value', value: new Uint8Array(bytes) })).toHaveLength(next);
     }
     while (rig.run.length > 0) rig.answer({ type: 'value', value: new Uint8Array(1) });
-    expect(rig.ask('GETDEL k\n'.repeat(1000))).toHaveLength(1000);
+    expect(rig.ask('GETDEL k\n'.repeat(1000))).toHaveLength(128);
   });
 
   it('keeps no more than a little of what comes behind', () => {
@@ -199,6 +209,13 @@ describe('a connection that asks for codes', () => {
   const NO_LEADER: Result = { type: 'error', code: 'unavailable', message: 'no leader' };
   const LOST: Result = { type: 'error', code: 'unknown', message: 'the leader was lost' };
   const WRONG: Result = { type: 'error', code: 'invalid', message: 'not an integer' };
+
+  it('is told them for the commands between asking and taking that back, also within one run', () => {
+    const rig = new Waiting();
+    rig.ask('SET k v\nERRORS CODES\nSET k v\nERRORS PLAIN\nSET k v\n');
+    rig.answer(NO_LEADER);
+    expect(rig.written.match(/-\w+/g)).toEqual(['-ERR', '-UNAVAILABLE', '-ERR']);
+  });
 
   it('is told them for what became of a command, wherever that stands, and else the words alone', () => {
     const rig = new Waiting();

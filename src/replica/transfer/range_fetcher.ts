@@ -8,7 +8,13 @@ import type { Disk } from '../../io/disk.ts';
 import type { Index } from '../../log/entry.ts';
 import type { Borders } from '../../lsm/table.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { lastKeyIn, type RangeChunk, type RangeFetch } from './codec.ts';
+import {
+  type EarlierChunk,
+  type EarlierFetch,
+  lastKeyIn,
+  type RangeChunk,
+  type RangeFetch,
+} from './codec.ts';
 import { SnapshotFileWriter, type SnapshotIdentity } from './snapshot_file.ts';
 
 export interface RangeFetcherOptions {
@@ -25,6 +31,8 @@ export interface RangeFetcherOptions {
   /** Entries up to here must be in it. */
   readonly atLeast: Index;
   readonly send: (to: NodeId, message: RangeFetch) => void;
+  /** In place of `send`, to fetch everything from a node of before revision 3. */
+  readonly sendEarlier?: (to: NodeId, message: EarlierFetch) => void;
   readonly bytesPerSecondMax: number;
   /** An answer that has not come after this long is asked for again. */
   readonly retryMs: number;
@@ -58,23 +66,18 @@ export class RangeFetcher {
 
   readonly ask = (): void => {
     if (this.#state !== 'fetching') return;
-    const { send, from, range, request, atLeast, retryMs, clock } = this.#options;
+    const { send, sendEarlier, from, range, request, atLeast, retryMs, clock } = this.#options;
     this.#askedAtMs = clock.monotonicMs();
-    send(from, {
-      type: 'range-fetch',
-      request,
-      low: range?.low ?? EMPTY,
-      end: range?.end ?? null,
-      atLeast,
-      number: this.#number,
-      after: this.#lastKey,
-    });
+    const next = { number: this.#number, after: this.#lastKey };
+    const keys = { low: range?.low ?? EMPTY, end: range?.end ?? null };
+    if (sendEarlier === undefined) send(from, { type: 'range-fetch', request, atLeast, ...keys, ...next });
+    else sendEarlier(from, { type: 'fetch', index: this.#identity?.index ?? 0, ...next });
     this.#askIn(retryMs);
   };
 
   /** @throws EnvelopeError `FORMAT` when the records are malformed. */
-  onChunk(message: RangeChunk): void {
-    if (this.#state !== 'fetching' || message.request !== this.#options.request) return;
+  onChunk(message: RangeChunk | EarlierChunk): void {
+    if (this.#state !== 'fetching' || !this.#isAnswer(message)) return;
     if (message.number === -1) {
       this.#options.onRefused();
       return;
@@ -94,7 +97,14 @@ export class RangeFetcher {
     this.#file?.file.close();
   }
 
-  #take({ index, term, records, isLast }: RangeChunk): void {
+  /** Not to an attempt before this one. */
+  #isAnswer(message: RangeChunk | EarlierChunk): boolean {
+    if (message.type === 'range-chunk') return message.request === this.#options.request;
+    const isOfState = this.#identity === null || message.index === this.#identity.index;
+    return this.#options.sendEarlier !== undefined && isOfState;
+  }
+
+  #take({ index, term, records, isLast }: RangeChunk | EarlierChunk): void {
     const { disk, path, bytesPerSecondMax } = this.#options;
     // Also looks at every record: what is malformed is not taken.
     const lastKey = lastKeyIn(records) ?? this.#lastKey;

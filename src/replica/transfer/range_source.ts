@@ -28,6 +28,8 @@ export interface RangeSourceOptions {
   readonly clock: Clock;
   /** The term of an entry that the log still knows. */
   readonly termAt: (index: Index) => Term;
+  /** Of the log. */
+  readonly firstIndex: () => Index;
   /** Whether this replica may be asked at all. */
   readonly isSound: () => boolean;
   readonly chunkBytes: number;
@@ -68,7 +70,9 @@ export class RangeSource {
 
   /** For nodes of before revision 3. @throws DiskError when tables can't be read. */
   answerEarlier(from: NodeId, { index, number, after }: EarlierFetch): EarlierChunk {
-    if (number === 0) this.#letGo(from);
+    // A first request that is repeated gets the same state, unless the log has moved on.
+    const heldIndex = this.#held.get(from)?.snapshot.sequence ?? 0;
+    if (number === 0 && heldIndex < this.#options.firstIndex() - 1) this.#letGo(from);
     const fetch = { low: NOTHING, end: null, atLeast: 0, number, after } as const;
     const chunk = this.answer(from, { type: 'range-fetch', request: EARLIER_REQUEST, ...fetch });
     const { request: _request, ...rest } = chunk;

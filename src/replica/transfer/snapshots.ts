@@ -17,7 +17,7 @@ import type { Index, Term } from '../../log/entry.ts';
 import type { GroupLog } from '../../log/group_log.ts';
 import type { Store } from '../../lsm/store.ts';
 import type { NodeId } from '../../raft/message.ts';
-import type { RangeChunk, RangeFetch } from './codec.ts';
+import type { EarlierChunk, EarlierFetch, RangeChunk, RangeFetch } from './codec.ts';
 import { RangeFetcher } from './range_fetcher.ts';
 import { readSnapshotIdentity, SnapshotFileCursor, type SnapshotIdentity } from './snapshot_file.ts';
 
@@ -51,7 +51,9 @@ export interface SnapshotsOptions {
   readonly directory: string;
   readonly limits: SnapshotLimits;
   readonly random: Pick<Random, 'below'>;
-  readonly send: (to: NodeId, message: RangeFetch) => void;
+  readonly send: (to: NodeId, message: RangeFetch | EarlierFetch) => void;
+  /** Such a leader keeps its log for a follower only while it is asked by `EarlierFetch`. */
+  readonly isEarlier: (peer: NodeId) => boolean;
   /** The store is about to change over; nobody may hold anything of it. */
   readonly onInstall: () => void;
   /** The store holds the state as of `index`, durably. */
@@ -113,7 +115,7 @@ export class Snapshots {
     if (this.#options.clock.monotonicMs() < this.#notBeforeMs) return;
     this.#fetch?.cancel();
     this.#hasFile = true;
-    const { disk, clock, directory, random, send, limits, onFailure } = this.#options;
+    const { disk, clock, directory, random, send, isEarlier, limits, onFailure } = this.#options;
     this.#fetch = new RangeFetcher({
       disk,
       clock,
@@ -123,6 +125,7 @@ export class Snapshots {
       range: null,
       request: random.below(2 ** 32),
       atLeast: index,
+      ...((isEarlier(from) || maybe('earlier-fetch')) && { sendEarlier: send }),
       send,
       bytesPerSecondMax: limits.bytesPerSecondMax,
       retryMs: RETRY_MS,
@@ -163,7 +166,7 @@ export class Snapshots {
   }
 
   /** @throws EnvelopeError `FORMAT` when the records are malformed. */
-  onChunk(from: NodeId, chunk: RangeChunk): void {
+  onChunk(from: NodeId, chunk: RangeChunk | EarlierChunk): void {
     if (this.#fetch?.from === from) this.#fetch.onChunk(chunk);
   }
 

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { WriteLedger } from '../../sim/write_ledger.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+
+it.each([
+  ['nothing is committed', [], false],
+  ['its own term is committed in front of it', [1, 2], false],
+  ['it is committed', [1, 2, 2, 3], false],
+  ['another entry is committed in its place', [1, 1, 1], true],
+  ['a later term is committed in front of it', [1, 3], true],
+])('judges a second proposal of entry 3 of term 2 when %s', (_what, terms, isAllowed) => {
+  const ledger = new WriteLedger();
+  const write = { type: 'set', bucket: 'default', key: utf8('k'), value: utf8('v') } as const;
+  const termAt = (index: number) => terms[index - 1] ?? null;
+  ledger.onEntry(3, 2, write, termAt, 0);
+  expect(ledger.onEntry(9, 3, write, termAt, terms.length) === null).toBe(isAllowed);
+});
