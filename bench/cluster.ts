@@ -1,61 +1,129 @@
 /**
- * `npm run bench -- cluster`: SET and GET by 50 unpipelined connections with 100-byte values on a 3-node cluster with
- * default durability, and, in the same run, the floor: a bare program that only appends, syncs and copies. Rounds
- * alternate, so that a noisy machine disturbs both alike; medians are reported, and their ratio.
+ * `npm run bench -- cluster`: three nodes with default durability, in turn with etcd and Redis where they are installed, and
+ * with the floor: a bare program that only appends, syncs and copies.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ProcessCluster } from '../test/process/cluster.ts';
+import { parseArgs } from 'node:util';
+import { count } from '../sim/commands/arguments.ts';
+import { DataSet } from './data_set.ts';
+import { type EtcdLoad, loadEtcd, startEtcd } from './etcd.ts';
 import { frame } from './floor/frames.ts';
 import { startFloor } from './floor/start.ts';
-import { type LoadOptions, type LoadResult, runLoad } from './load.ts';
-import { measureInTurns, type Row } from './rounds.ts';
+import type { Script } from './load.ts';
+import { writePlot } from './plot.ts';
+import { cellsOf, type Figures, measure, measureInTurns, measureScript, TITLES } from './rounds.ts';
+import { isInstalled, type Server, startCluster, startRedis } from './servers.ts';
+import { formatTable } from './table.ts';
 
-const CONNECTIONS = 50;
+const USAGE = `Usage: npm run bench -- cluster [--rounds 3] [--seconds 2] [--alone] [--plots DIRECTORY]
+
+  --seconds S        of each row in each round
+  --alone            without the floor, etcd (needs etcd and h2load) and Redis (needs redis-server)
+  --plots DIRECTORY  write cluster.svg there
+`;
+
+type System = 'EnvelopeDB' | 'etcd' | 'Redis' | 'floor';
+
+interface Workload {
+  readonly name: string;
+  readonly script: Script;
+  readonly connections?: number;
+  readonly to?: 'all';
+  /** The same for those that speak no RESP. */
+  readonly etcd?: EtcdLoad['method'];
+  readonly floor?: Script;
+}
+
 const VALUE_BYTES = 100;
-const KEYS = 10_000;
-const ROUNDS = 5;
-const OPERATIONS = 30_000;
-const WARMUP = 5000;
+const DATA = new DataSet({ keys: 100_000, valueBytes: VALUE_BYTES });
+const [SETS, GETS] = [DATA.sets(), DATA.gets()];
 
-export async function benchCluster(): Promise<void> {
-  const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-bench-'));
-  const floor = await startFloor({ directory: scratch });
-  const cluster = await ProcessCluster.start();
-  try {
-    const leader = await cluster.leader();
-    const value = 'v'.repeat(VALUE_BYTES);
-    const sets = Array.from({ length: KEYS }, (_none, n) => Buffer.from(`SET key:${n} ${value}\r\n`));
-    const gets = Array.from({ length: KEYS }, (_none, n) => Buffer.from(`GET key:${n}\r\n`));
-    const frames = sets.map((set) => frame(set));
-    const everyNode = [...cluster.ports];
-    const measure = (
-      ports: readonly number[],
-      requests: Buffer[],
-      reply: LoadOptions['reply'],
-    ): Promise<LoadResult> =>
-      runLoad({
-        ports,
-        connections: CONNECTIONS,
-        operations: OPERATIONS,
-        warmupOperations: WARMUP,
-        requests,
-        reply,
-      });
-    const bulk = { bulkBytes: VALUE_BYTES };
-    const rows: Row[] = [
-      { name: 'floor: append, sync, copy to two', run: () => measure([floor.port], frames, 'line') },
-      { name: 'SET, connections to the leader', run: () => measure([leader], sets, 'line') },
-      { name: 'SET, spread over the three nodes', run: () => measure(everyNode, sets, 'line') },
-      { name: 'GET, connections to the leader', run: () => measure([leader], gets, bulk) },
-      { name: 'GET, spread over the three nodes', run: () => measure(everyNode, gets, bulk) },
-    ];
-    const title = `${CONNECTIONS} connections, ${VALUE_BYTES}-byte values`;
-    process.stdout.write(await measureInTurns(rows, { title, ratioTitle: 'of the floor', rounds: ROUNDS }));
-  } finally {
-    await floor.stop();
-    await cluster.stop();
-    rmSync(scratch, { recursive: true, force: true });
+const WORKLOADS: readonly Workload[] = [
+  { name: 'SET', script: SETS, etcd: 'Put', floor: framed(SETS) },
+  { name: 'GET', script: GETS, etcd: 'Range' },
+  { name: 'SET pipelined by 16', script: DATA.sets(16) },
+  { name: 'GET pipelined by 16', script: DATA.gets(16) },
+  { name: 'SET, 500 connections', script: SETS, connections: 500, etcd: 'Put' },
+  { name: 'SET and GET in turn', script: (step) => (step % 2 === 0 ? SETS : GETS)(step) },
+  { name: 'SET to all nodes', script: SETS, to: 'all' },
+  { name: 'GET to all nodes', script: GETS, to: 'all' },
+];
+
+export async function benchCluster(args: readonly string[]): Promise<void> {
+  const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
+  const options = { rounds: text, seconds: text, plots: text, alone: flag, help: flag };
+  const { values } = parseArgs({ args: [...args], options });
+  if (values.help === true) {
+    process.stdout.write(USAGE);
+    return;
   }
+  const [rounds, seconds] = [count(values.rounds, 'rounds', 3, 1), count(values.seconds, 'seconds', 2, 1)];
+  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-bench-'));
+  const servers = new Map<System, Server>();
+  try {
+    servers.set('EnvelopeDB', await startCluster());
+    if (values.alone !== true) {
+      if (isInstalled('etcd') && isInstalled('h2load')) servers.set('etcd', await startEtcd(directory));
+      if (isInstalled('redis-server')) servers.set('Redis', await startRedis(directory));
+      servers.set('floor', await startFloor({ directory }));
+    }
+    for (const [system, { ports }] of servers)
+      if (system === 'EnvelopeDB' || system === 'Redis') await DATA.fill(ports[0]);
+    const rows = WORKLOADS.flatMap((workload) =>
+      [...servers].flatMap(([system, server]) => {
+        const run = runOf(workload, system, server, { seconds, directory });
+        return run === null ? [] : [{ name: `${workload.name}: ${system}`, run }];
+      }),
+    );
+    const figures = await measureInTurns(rows, rounds);
+    const lines = rows.map(({ name }, at) => [name, ...cellsOf(figures[at])]);
+    process.stdout.write(formatTable([['50 connections, 100-byte values', ...TITLES], ...lines]));
+    const rates = new Map(rows.map(({ name }, at) => [name, figures[at].rate]));
+    if (values.plots !== undefined) await plot(values.plots, [...servers.keys()], rates);
+  } finally {
+    for (const server of servers.values()) await server.stop();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/** Null: the system has no such workload. */
+function runOf(
+  workload: Workload,
+  system: System,
+  server: Server,
+  { seconds, directory }: Pick<EtcdLoad, 'seconds' | 'directory'>,
+): (() => Promise<Figures>) | null {
+  const { connections = 50, to = 'leader', etcd: method } = workload;
+  if (system === 'etcd') {
+    if (method === undefined) return null;
+    const load = { method, connections, seconds, valueBytes: VALUE_BYTES, directory };
+    return () => measure(server, () => loadEtcd(server, load));
+  }
+  const script = system === 'floor' ? workload.floor : workload.script;
+  if (script === undefined || (system === 'Redis' && to === 'all')) return null;
+  return () => measureScript(server, script, { connections, seconds, to });
+}
+
+function framed(script: Script): Script {
+  return (step) => {
+    const exchange = script(step);
+    return exchange && { request: frame(exchange.request), reply: exchange.reply, operations: 1 };
+  };
+}
+
+/** Of the workloads that all systems have: beside pipelined ones their bars could not be told apart. */
+function plot(
+  directory: string,
+  systems: readonly System[],
+  rates: ReadonlyMap<string, number>,
+): Promise<void> {
+  const categories = WORKLOADS.filter(({ etcd }) => etcd !== undefined).map(({ name }) => name);
+  const series = systems.map((system) => [
+    system === 'Redis' ? 'Redis, one node' : system,
+    categories.map((name) => rates.get(`${name}: ${system}`) ?? null),
+  ]);
+  const title = 'Operations a second, three nodes, without pipelining';
+  return writePlot(join(directory, 'cluster.svg'), { title, categories, series: Object.fromEntries(series) });
 }

@@ -1,129 +1,124 @@
 /**
- * A closed loop of clients without pipelining: each connection sends a request when its last one is answered. As lean as
- * it can be, because it shares the processors with what it measures; requests are made beforehand.
+ * A closed loop of clients: each connection sends when its last request is answered, and every answer is compared with the
+ * one expected. Lean, because it shares the processors with what it measures.
  */
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
-export interface LoadOptions {
-  /** Connections are dealt out over these in turn. */
-  readonly ports: readonly number[];
-  readonly connections: number;
+/** What is sent in one write, and the answer to all of it. */
+export interface Exchange {
+  readonly request: Buffer;
+  readonly reply: Buffer;
   readonly operations: number;
-  /** Run before the clock starts. */
-  readonly warmupOperations: number;
-  /** Sent in turn. */
-  readonly requests: readonly Buffer[];
-  /** A line, or a bulk of exactly so many bytes. */
-  readonly reply: 'line' | { readonly bulkBytes: number };
 }
 
+/** @param step Exchanges that the connection has had. @returns null when there is no more to send. */
+export type Script = (step: number) => Exchange | null;
+
 export interface LoadResult {
-  readonly operationsPerSecond: number;
+  readonly operations: number;
   readonly seconds: number;
-  /** Replies that are errors or not of the expected length. */
-  readonly errors: number;
-  readonly firstError: string | null;
-  readonly latencyUs: {
-    readonly p50: number;
-    readonly p99: number;
-    readonly p999: number;
-    readonly max: number;
-  };
+  /** Of each exchange. */
+  readonly latenciesMs: readonly number[];
+}
+
+interface Client {
+  readonly socket: Socket;
+  onBytes: (length: number) => void;
 }
 
 const HOST = '127.0.0.1';
-const MINUS = 0x2d;
-const LF = 0x0a;
+const incoming = Buffer.alloc(256 * 1024);
 
-export async function runLoad(options: LoadOptions): Promise<LoadResult> {
-  const run = new Load(options);
-  return await run.start();
+export class Load {
+  readonly #clients: Client[] = [];
+
+  /** Connections are dealt out over the ports in turn. */
+  static async connect(ports: readonly number[], connections: number): Promise<Load> {
+    const load = new Load();
+    for (let n = 0; n < connections; n++) {
+      const callback = (length: number): boolean => {
+        client.onBytes(length);
+        return true;
+      };
+      const port = ports[n % ports.length];
+      const socket = connect({ host: HOST, port, noDelay: true, onread: { buffer: incoming, callback } });
+      const client: Client = { socket, onBytes: () => {} };
+      load.#clients.push(client);
+      await once(socket, 'connect');
+      // The close that follows is what fails a run.
+      socket.on('error', () => {});
+    }
+    return load;
+  }
+
+  /** Rejects at the first wrong answer. */
+  async run(script: Script, seconds = Number.POSITIVE_INFINITY): Promise<LoadResult> {
+    const startMs = performance.now();
+    const tally = { operations: 0, latenciesMs: [] };
+    await Promise.all(this.#clients.map((client) => drive(client, script, startMs + seconds * 1000, tally)));
+    return { ...tally, seconds: (performance.now() - startMs) / 1000 };
+  }
+
+  close(): void {
+    for (const { socket } of this.#clients) socket.destroy();
+  }
 }
 
-class Load {
-  readonly #options: LoadOptions;
-  readonly #latencies: Float64Array;
-  readonly #total: number;
-  #sent = 0;
-  #answered = 0;
-  #measuredFrom = 0;
-  #errors = 0;
-  #firstError: string | null = null;
-  #finish: (result: LoadResult) => void = () => {};
-  #fail: (error: Error) => void = () => {};
-  readonly #sockets: Socket[] = [];
-
-  constructor(options: LoadOptions) {
-    this.#options = options;
-    this.#total = options.warmupOperations + options.operations;
-    this.#latencies = new Float64Array(options.operations);
+export async function withLoad<T>(
+  ports: readonly number[],
+  connections: number,
+  use: (load: Load) => Promise<T>,
+): Promise<T> {
+  const load = await Load.connect(ports, connections);
+  try {
+    return await use(load);
+  } finally {
+    load.close();
   }
+}
 
-  start(): Promise<LoadResult> {
-    return new Promise((resolve, reject) => {
-      this.#finish = resolve;
-      this.#fail = reject;
-      for (let i = 0; i < this.#options.connections; i++) this.#connect(i);
-    });
-  }
-
-  #connect(number: number): void {
-    const { ports, reply } = this.#options;
-    const port = ports[number % ports.length];
-    const socket = connect({ host: HOST, port: port ?? 0, noDelay: true });
-    this.#sockets.push(socket);
-    // `$100 CRLF` and the value and CRLF, or `+OK CRLF`: the length tells when a reply is whole.
-    const replyBytes = reply === 'line' ? 5 : 1 + String(reply.bulkBytes).length + 4 + reply.bulkBytes;
+function drive(
+  client: Client,
+  script: Script,
+  endMs: number,
+  tally: { operations: number; latenciesMs: number[] },
+): Promise<void> {
+  const { socket } = client;
+  return new Promise((resolve, reject) => {
+    let exchange: Exchange | null = null;
+    let step = 0;
     let received = 0;
-    let sentAt = 0;
-    const next = (): void => {
-      if (this.#sent >= this.#total) return;
-      sentAt = performance.now();
-      socket.write(this.#options.requests[this.#sent++ % this.#options.requests.length] as Buffer);
+    let sentAtMs = 0;
+    const onClose = (): void => reject(new Error('the server has closed a connection'));
+    const send = (nowMs: number): void => {
+      exchange = nowMs < endMs ? script(step++) : null;
+      received = 0;
+      sentAtMs = nowMs;
+      if (exchange !== null) socket.write(exchange.request);
+      else {
+        socket.off('close', onClose);
+        resolve();
+      }
     };
-    socket.on('connect', next);
-    socket.on('error', (error) => this.#fail(error));
-    socket.on('data', (bytes) => {
-      received += bytes.length;
-      const isError = received === bytes.length && bytes[0] === MINUS;
-      if (isError || received > replyBytes || (received < replyBytes && isShort(received, bytes))) {
-        this.#errors++;
-        this.#firstError ??= bytes.subarray(0, 120).toString().trim();
-      } else if (received < replyBytes) {
+    client.onBytes = (length) => {
+      const end = received + length;
+      if (
+        exchange === null ||
+        end > exchange.reply.length ||
+        exchange.reply.compare(incoming, 0, length, received, end) !== 0
+      ) {
+        reject(new Error(`unexpected answer: ${incoming.toString('latin1', 0, Math.min(length, 200))}`));
         return;
       }
-      received = 0;
-      this.#onAnswer(performance.now() - sentAt);
-      next();
-    });
-  }
-
-  #onAnswer(latencyMs: number): void {
-    const { warmupOperations } = this.#options;
-    this.#answered++;
-    if (this.#answered === warmupOperations) this.#measuredFrom = performance.now();
-    if (this.#answered > warmupOperations)
-      this.#latencies[this.#answered - warmupOperations - 1] = latencyMs * 1000;
-    if (this.#answered === this.#total) this.#report();
-  }
-
-  #report(): void {
-    const seconds = (performance.now() - this.#measuredFrom) / 1000;
-    for (const socket of this.#sockets) socket.destroy();
-    const sorted = this.#latencies.sort();
-    const at = (share: number): number =>
-      sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0;
-    this.#finish({
-      operationsPerSecond: this.#options.operations / seconds,
-      seconds,
-      errors: this.#errors,
-      firstError: this.#firstError,
-      latencyUs: { p50: at(0.5), p99: at(0.99), p999: at(0.999), max: at(1) },
-    });
-  }
-}
-
-/** A whole reply that is shorter than expected: `$-1`, say. A part of a longer one ends elsewhere than behind a line. */
-function isShort(received: number, bytes: Buffer): boolean {
-  return received === bytes.length && received <= 5 && bytes[bytes.length - 1] === LF;
+      received = end;
+      if (received < exchange.reply.length) return;
+      const nowMs = performance.now();
+      tally.operations += exchange.operations;
+      tally.latenciesMs.push(nowMs - sentAtMs);
+      send(nowMs);
+    };
+    socket.once('close', onClose);
+    send(performance.now());
+  });
 }

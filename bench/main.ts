@@ -1,4 +1,5 @@
 /** `npm run bench -- NAME`: measurements, apart from the tests because they need a quiet machine to mean something. */
+
 import { ProcessCluster } from '../test/process/cluster.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
@@ -8,12 +9,14 @@ import { benchQueue } from './queue.ts';
 import { benchReads } from './reads.ts';
 import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
+import { benchScale } from './scale.ts';
 
 const BENCHES: Readonly<
   Record<string, { readonly what: string; readonly run: (args: readonly string[]) => Promise<void> }>
 > = {
   engine: { what: 'the embedded store against classic-level and lmdb', run: benchEngine },
-  cluster: { what: 'SET and GET on a 3-node cluster, against the floor', run: benchCluster },
+  cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
+  scale: { what: 'how cost grows with keys, values, connections and nodes', run: benchScale },
   queue: { what: 'the embedded store as a queue, beside classic-level', run: benchQueue },
   reads: { what: 'reads by a round of messages, by lease, and stale', run: benchReads },
   failover: { what: 'how long writes wait when the leader is killed', run: benchFailover },

@@ -1,55 +1,91 @@
-/** Rows of a bench that take turns, and the table of their medians. */
-import type { LoadResult } from './load.ts';
-import { formatTable } from './table.ts';
+/** Figures of a server under a load, rows of a bench that take turns, and their medians. */
+import { type LoadResult, type Script, withLoad } from './load.ts';
+import { memoryBytes, processorUs, type Server } from './servers.ts';
+
+/** Title and decimals of each figure. */
+const COLUMNS = {
+  rate: ['ops/s', 0],
+  meanMs: ['mean ms', 1],
+  p50Ms: ['p50 ms', 1],
+  p99Ms: ['p99 ms', 1],
+  /** Processor time for an operation. */
+  leaderUs: ['leader us', 1],
+  followerUs: ['follower us', 1],
+  /** The most that a node held. */
+  memoryMb: ['MB', 0],
+} as const;
+const MEMORY_POLL_MS = 100;
+
+type Figure = keyof typeof COLUMNS;
+export type Figures = Readonly<Record<Figure, number>>;
+const FIGURES = Object.keys(COLUMNS) as Figure[];
+export const TITLES: readonly string[] = FIGURES.map((figure) => COLUMNS[figure][0]);
 
 export interface Row {
   readonly name: string;
-  readonly run: () => Promise<LoadResult>;
+  readonly run: () => Promise<Figures>;
 }
 
-export interface RowTable {
-  /** Above the names of the rows. */
-  readonly title: string;
-  /** Above the ratios of the rows' rates to that of the first row. */
-  readonly ratioTitle: string;
-  readonly rounds: number;
+export async function measure({ pids }: Server, run: () => Promise<LoadResult>): Promise<Figures> {
+  const before = pids.map(processorUs);
+  let bytes = 0;
+  const poll = setInterval(() => {
+    bytes = Math.max(bytes, ...pids.map(memoryBytes));
+  }, MEMORY_POLL_MS);
+  const { operations, seconds, latenciesMs } = await run().finally(() => clearInterval(poll));
+  const [leaderUs, ...followers] = pids.map((pid, at) => (processorUs(pid) - before[at]) / operations);
+  return {
+    rate: operations / seconds,
+    meanMs: mean(latenciesMs),
+    p50Ms: percentile(latenciesMs, 0.5),
+    p99Ms: percentile(latenciesMs, 0.99),
+    leaderUs,
+    followerUs: mean(followers),
+    memoryMb: bytes / 1e6,
+  };
 }
 
-/** Runs all rows once a round, so that a noisy machine disturbs all of them alike; says on stderr what is run. */
-export async function measureInTurns(rows: readonly Row[], table: RowTable): Promise<string> {
-  const results = rows.map((): LoadResult[] => []);
-  for (let round = 1; round <= table.rounds; round++) {
-    for (const [index, row] of rows.entries()) {
-      process.stderr.write(`round ${round}/${table.rounds}: ${row.name}\n`);
-      results[index]?.push(await row.run());
+export function measureScript(
+  server: Server,
+  script: Script,
+  options: { readonly connections: number; readonly seconds: number; readonly to?: 'leader' | 'all' },
+): Promise<Figures> {
+  const ports = options.to === 'all' ? server.ports : [server.ports[0]];
+  return withLoad(ports, options.connections, (load) =>
+    measure(server, () => load.run(script, options.seconds)),
+  );
+}
+
+/** Runs all rows once a round, so that a noisy machine disturbs them alike. Medians; of memory the maximum. */
+export async function measureInTurns(rows: readonly Row[], rounds: number): Promise<Figures[]> {
+  const results = rows.map((): Figures[] => []);
+  for (let round = 1; round <= rounds; round++) {
+    for (const [at, row] of rows.entries()) {
+      process.stderr.write(`round ${round}/${rounds}: ${row.name}\n`);
+      results[at].push(await row.run());
     }
   }
-  const base = median(ratesOf(results[0] ?? []));
-  return formatTable([
-    [table.title, 'ops/s (median)', 'min', 'max', 'p50 us', 'p99 us', table.ratioTitle, 'errors'],
-    ...rows.map(({ name }, index) => {
-      const rounds = results[index] ?? [];
-      const rates = ratesOf(rounds);
-      return [
-        name,
-        median(rates).toFixed(0),
-        Math.min(...rates).toFixed(0),
-        Math.max(...rates).toFixed(0),
-        median(rounds.map((round) => round.latencyUs.p50)).toFixed(0),
-        median(rounds.map((round) => round.latencyUs.p99)).toFixed(0),
-        `${(median(rates) / base).toFixed(2)}x`,
-        String(rounds.reduce((sum, round) => sum + round.errors, 0)),
-      ];
-    }),
-  ]);
+  return results.map((all) => {
+    const of = (figure: Figure): number =>
+      percentile(
+        all.map((one) => one[figure]),
+        figure === 'memoryMb' ? 1 : 0.5,
+      );
+    return Object.fromEntries(FIGURES.map((figure) => [figure, of(figure)])) as Figures;
+  });
 }
 
-function ratesOf(rounds: readonly LoadResult[]): number[] {
-  return rounds.map((round) => round.operationsPerSecond);
+/** In the order of `TITLES`; empty where there is nothing to measure. */
+export function cellsOf(figures: Figures): string[] {
+  return FIGURES.map((figure) =>
+    Number.isNaN(figures[figure]) ? '' : figures[figure].toFixed(COLUMNS[figure][1]),
+  );
 }
 
-/** The upper one of the two in the middle, where their number is even. */
-function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.floor(sorted.length / 2)] ?? 0;
+function percentile(values: readonly number[], share: number): number {
+  return Float64Array.from(values).sort()[Math.min(values.length - 1, Math.floor(values.length * share))];
+}
+
+function mean(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0) / values.length;
 }

@@ -1,19 +1,16 @@
 /** Starts the floor's three processes on free loopback ports. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LOADER } from '../../test/loader.ts';
 import { freePorts } from '../../test/process/ports.ts';
+import { type Server, serverOf } from '../servers.ts';
 
 const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
 
-export interface Floor {
-  readonly port: number;
-  stop(): Promise<void>;
-}
-
 /** @param options `directory` takes the three files. */
-export async function startFloor(options: { readonly directory: string }): Promise<Floor> {
+export async function startFloor(options: { readonly directory: string }): Promise<Server> {
   const [port, first, second] = await freePorts(3);
   const children: ChildProcess[] = [];
   const start = (role: string, own: number | undefined, ...rest: (number | undefined)[]): Promise<void> => {
@@ -33,16 +30,5 @@ export async function startFloor(options: { readonly directory: string }): Promi
   };
   await Promise.all([start('follower', first), start('follower', second)]);
   await start('primary', port, first, second);
-  return {
-    port: port ?? 0,
-    stop: async () => {
-      await Promise.all(
-        children.map((child) => {
-          const gone = new Promise((resolve) => child.once('exit', resolve));
-          child.kill('SIGKILL');
-          return gone;
-        }),
-      );
-    },
-  };
+  return serverOf([port], children.reverse());
 }

@@ -80,6 +80,10 @@ export class ProcessCluster {
     this.#children.set(port, child);
   }
 
+  pidOf(port: number): number {
+    return this.#children.get(port)?.pid ?? 0;
+  }
+
   isRunning(port: number): boolean {
     const child = this.#children.get(port);
     return child !== undefined && child.exitCode === null && child.signalCode === null;

@@ -1,0 +1,76 @@
+/** Servers under measurement, on loopback, and what their processes use by Linux's /proc; elsewhere that is NaN. */
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { eventually, ProcessCluster } from '../test/process/cluster.ts';
+import { freePorts } from '../test/process/ports.ts';
+import { withLoad } from './load.ts';
+
+export interface Server {
+  /** The leader's first. */
+  readonly ports: readonly number[];
+  readonly pids: readonly number[];
+  stop(): Promise<void>;
+}
+
+export const START_MS = 30_000;
+/** /proc counts in hundredths of a second, whatever the kernel's own tick is. */
+const TICK_US = 10_000;
+
+export async function startCluster(nodes = 3): Promise<Server> {
+  const cluster = await ProcessCluster.prepare([], nodes);
+  try {
+    for (const port of cluster.ports) cluster.start(port);
+    await cluster.allAnswer();
+    const leader = nodes === 1 ? cluster.ports[0] : await cluster.leader();
+    const ports = [leader, ...cluster.ports.filter((port) => port !== leader)];
+    return { ports, pids: ports.map((port) => cluster.pidOf(port)), stop: () => cluster.stop() };
+  } catch (error) {
+    await cluster.stop();
+    throw error;
+  }
+}
+
+/** A single one that syncs before each answer. */
+export async function startRedis(directory: string): Promise<Server> {
+  const ports = await freePorts(1);
+  const durable = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
+  const args = ['--bind', '127.0.0.1', '--port', `${ports[0]}`, '--dir', directory, ...durable];
+  const server = serverOf(ports, [spawn('redis-server', args, { stdio: 'ignore' })]);
+  return await eventually('Redis listens', START_MS, () =>
+    withLoad(ports, 1, async () => server).catch(() => null),
+  );
+}
+
+export function serverOf(ports: readonly number[], children: readonly ChildProcess[]): Server {
+  const stop = async (): Promise<void> => {
+    for (const child of children) if (child.kill('SIGKILL')) await once(child, 'exit');
+  };
+  return { ports, pids: children.map(({ pid }) => pid ?? 0), stop };
+}
+
+/** Says on standard error which version it is, or that it is left out. */
+export function isInstalled(program: string): boolean {
+  const { status, stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
+  process.stderr.write(
+    status === 0 ? `${stdout.split('\n')[0]}\n` : `${program} is not installed: left out\n`,
+  );
+  return status === 0;
+}
+
+/** Of all threads, in the process and in the kernel. */
+export function processorUs(pid: number): number {
+  const stat = proc(pid, 'stat');
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return (Number(fields[11]) + Number(fields[12])) * TICK_US;
+}
+
+/** Resident, without mapped files: those are the system's page cache. */
+export function memoryBytes(pid: number): number {
+  return Number(/RssAnon:\s*(\d+)/.exec(proc(pid, 'status'))?.[1]) * 1024;
+}
+
+function proc(pid: number, file: string): string {
+  const path = `/proc/${pid}/${file}`;
+  return existsSync(path) ? readFileSync(path, 'utf8') : '';
+}
