@@ -45,8 +45,9 @@ const RESERVED_FILES = 256;
 /**
  * V8 counts buffers towards the next full collection. A node's heap is some 12 MB, and more than that passes through its
  * sockets in a fraction of a second: left alone, a follower under load collects everything five times a second.
+ * More than this would take a node with 10,000 busy connections beyond 400 MB.
  */
-const HEAP_GROWTH_PERCENT = 300;
+const HEAP_GROWTH_PERCENT = 200;
 const LISTEN_POLL_MS = 5;
 /** How tables may be read; the first unless said otherwise. See `Reads`. */
 export const TABLE_READS: readonly string[] = ['mapped', 'pieces'];

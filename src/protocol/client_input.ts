@@ -43,12 +43,11 @@ export class ClientInput {
   /** Whether there is a byte at `at`; goes on to the next chunk when the one at hand is used up. */
   fill(): boolean {
     if (this.at < this.buffer.length) return true;
-    const chunk = this.#waiting.shift();
-    if (chunk === undefined) return false;
-    this.#waitingBytes -= chunk.length;
-    this.buffer = chunk;
+    // An idle connection keeps nothing of what it has read.
+    this.buffer = this.#waiting.shift() ?? EMPTY;
+    this.#waitingBytes -= this.buffer.length;
     this.at = 0;
-    return true;
+    return this.buffer.length > 0;
   }
 
   /** Whether so many bytes lie in one piece from `at` on; puts them together when they have all arrived. */

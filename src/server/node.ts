@@ -42,7 +42,7 @@ import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from './peer_p
 import { Peers } from './peers.ts';
 import { RefusedClient } from './refused_client.ts';
 import { Router, type RouterTimeouts } from './router.ts';
-import { Session } from './session.ts';
+import { Session, type SessionOptions } from './session.ts';
 import { Shutdown } from './shutdown.ts';
 import { UnheardConnection } from './unheard_connection.ts';
 
@@ -66,8 +66,8 @@ export class Node {
   readonly #peers: Peers;
   readonly #connections: ConnectionLimit;
   readonly #encoder = new MessageEncoder();
-  readonly #cursors: CursorTable;
-  readonly #httpRefusals: HttpRefusals;
+  /** Shared by all connections. */
+  readonly #sessionOptions: SessionOptions;
   readonly #limits: ProtocolLimits;
   /** As the log was told last. */
   #membersTold = '';
@@ -99,8 +99,6 @@ export class Node {
 
   private constructor(options: NodeOptions, { log, groups }: NodeParts) {
     this.#options = options;
-    this.#cursors = new CursorTable(options.random);
-    this.#httpRefusals = new HttpRefusals(options);
     this.#connections = new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX);
     this.#log = log;
     this.#limits = options.limits ?? DEFAULT_LIMITS;
@@ -116,6 +114,18 @@ export class Node {
     this.hardState = first.hardState;
     this.groupLog = first.log;
     this.replica = first.replica;
+    this.#sessionOptions = {
+      limits: this.#limits,
+      commands: options.commands,
+      clock: options.clock,
+      group: first,
+      groupOf: (group) => this.#groups.get(group) ?? null,
+      cursors: new CursorTable(options.random),
+      status: () => this.status(),
+      onClose: (closed) => this.#connections.delete(closed),
+      onHttp: new HttpRefusals(options).onRefused,
+      onFailure: (error) => this.#fail(error),
+    };
     this.#peers.linkMembers();
   }
 
@@ -188,13 +198,6 @@ export class Node {
     replica.onLeaderChange = () => router.onLeaderChange();
     replica.onMembersChange = () => this.#onMembersChange();
     return { ...parts, log: groupLog, replica, router };
-  }
-
-  /** @throws AssertionError when this node does not host it. */
-  #groupOf(group: GroupId): HostedGroup {
-    const hosted = this.#groups.get(group);
-    assert(hosted !== undefined, 'the group is hosted here', { group });
-    return hosted;
   }
 
   /** The groups that this node hosts, by number. */
@@ -322,10 +325,7 @@ export class Node {
 
   #handlerFor(connection: Connection, firstByte: number): ConnectionHandler {
     const { id, logger } = this.#options;
-    const onClose = (closed: Connection): void => {
-      this.#connections.delete(closed);
-    };
-    const onFailure = (error: Error): void => this.#fail(error);
+    const { onClose } = this.#sessionOptions;
     const isPeer = firstByte === PREAMBLE[0];
     if (!this.#connections.admits(connection, isPeer ? 'peer' : 'client')) {
       if (!isPeer) return new RefusedClient(connection, this.#connections.max, onClose);
@@ -352,18 +352,7 @@ export class Node {
         },
       });
     }
-    return new Session(connection, {
-      limits: this.#limits,
-      commands: this.#options.commands,
-      clock: this.#options.clock,
-      group: this.#groupOf(FIRST_GROUP),
-      groupOf: (group) => this.#groups.get(group) ?? null,
-      cursors: this.#cursors,
-      status: () => this.status(),
-      onClose,
-      onHttp: this.#httpRefusals.onRefused,
-      onFailure,
-    });
+    return new Session(connection, this.#sessionOptions);
   }
 
   #onPeerFrame(connection: Connection, from: NodeId, frame: PeerFrame, answer: Answer): void {
