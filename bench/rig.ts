@@ -28,7 +28,6 @@ const USAGE = `Usage: npm run bench -- rig [BUG ...] [--against DIRECTORY] [--se
 const BUGS = [
   'table-name-not-synced',
   'deletes-not-digested',
-  'refused-snapshot-holds-tables',
   'promoted-along',
   'copy-lets-go-of-the-log',
   'carried-out-where-answered',
@@ -37,7 +36,6 @@ const BUGS = [
   'replaced-from-the-first',
   'copied-table-not-synced',
   'transfer-never-given-up',
-  'early-reads-answered',
   'backup/live_copy:995992',
   'base/arguments:1ce327',
   'client/reply_reader:cedfa4',
@@ -47,7 +45,6 @@ const BUGS = [
   'log/log:c8354a',
   'lsm/compaction:c9d373',
   'raft/raft:cd6c8b',
-  'replica/snapshot_file:939cb5',
   'server/node:09b0a1',
   'backup/live_copy:b67777',
   'base/queue:0ee80f',

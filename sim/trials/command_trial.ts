@@ -204,7 +204,11 @@ class CommandTrial {
         return { type: 'add', by: BigInt(random.between(-5, 5)), ...of };
       case 'set-if': {
         const condition = this.#drawCondition(of);
-        return { type: 'set-if', value, condition, expiry: { type: 'never' }, answer: 'flag', ...of };
+        // It does not come to expire: the time trial has that. Here it is to be kept, or not, by the next write.
+        const expiry = random.chance(500)
+          ? ({ type: 'at', ms: 2 * START_MS } as const)
+          : ({ type: 'never' } as const);
+        return { type: 'set-if', value, condition, expiry, answer: 'flag', ...of };
       }
       case 'get-delete':
         return { type: 'get-delete', ...of };
@@ -239,6 +243,8 @@ class CommandTrial {
       const get = { type: 'get', bucket: BUCKET, key: utf8(`k${at}`) } as const;
       const what = `get k${at} after ${this.#entries.length} entries`;
       this.#compare(what, asResult(machine.read(get, 0)), this.#model.read(get));
+      const expiry = { ...get, type: 'expiry', from: 'epoch', unit: 'ms' } as const;
+      this.#compare(`the expiry of k${at}`, asResult(machine.read(expiry, 0)), this.#model.read(expiry));
     }
   }
 

@@ -39,6 +39,8 @@ export class CoreNode {
   isSyncing = false;
   /** The latest read that was let through in this life. */
   lastRead = 0;
+  /** By its clock, in whatever life: when it last answered a heartbeat. */
+  #promisedAtMs = Number.NEGATIVE_INFINITY;
   isUp = false;
   /** It goes by a configuration in which nobody else votes. */
   isLastVoter = false;
@@ -80,6 +82,21 @@ export class CoreNode {
     if (index > this.log.lastIndex) this.log.reset(index, term);
     this.raft = this.#make(nowMs);
     this.observed = this.#observe();
+  }
+
+  /** Leases rest on it: for an election timeout after it has answered a leader, a node backs no other. */
+  checkSent(message: Message, nowMs: number): void {
+    if (this.#options.clockDriftPpmMax === null) return;
+    if (message.type === 'heartbeat-reply' && message.sentAtMs !== null) this.#promisedAtMs = nowMs;
+    if (
+      message.type === 'pre-vote-reply' &&
+      message.granted &&
+      nowMs - this.#promisedAtMs < ELECTION_TIMEOUT_MS
+    ) {
+      throw new Error(
+        `node ${this.id} grants a pre-vote ${nowMs - this.#promisedAtMs} ms after it has answered a leader`,
+      );
+    }
   }
 
   crash(): void {

@@ -378,6 +378,7 @@ class CoreTrial {
     }
     for (const { to, message } of output.messages) {
       if (message.type === 'heartbeat-reply') this.#checkPromise(node.id, to, message);
+      node.checkSent(message, node.nowMs(this.#scheduler.nowUs));
       node.heldBack.push({ to, message });
     }
     if (output.hardState !== null) this.#save(node, output.hardState);

@@ -232,11 +232,15 @@ export class DamageGroup {
   }
 
   act(node: DamageNode, action: (raft: Raft, nowMs: number) => void): void {
-    const { raft, process, clock } = node;
+    const { raft, process, clock, groupLog } = node;
     if (raft === null || this.failure !== null) return;
     this.onAct(node);
     process.run(() => {
+      const durableIndex = groupLog?.durableIndex ?? 0;
       action(raft, clock.monotonicMs());
+      if ((groupLog?.durableIndex ?? 0) > durableIndex) {
+        this.fail(`node ${node.id} takes entries after ${durableIndex} for durable without a sync`);
+      }
       if (node.raft === raft) this.#turn(node, raft);
     });
   }

@@ -292,7 +292,8 @@ class DialTrial {
     for (const _call of [1, 2]) writer.close(() => closed++);
     write(true);
     this.#pass(PATIENCE_MS, () => closed > 0);
-    if (this.#cluster.sessions.has(this.#cluster.opened))
+    // Not the one opened last: a request of an abandoned connection may have arrived late.
+    if (this.#cluster.sessions.has(this.#cluster.sessionOf.get(last.word) ?? 0))
       throw new Error('a client that is closed leaves its session');
     const untold = this.#asked.find(({ state }) => state === 'asked');
     if (untold !== undefined) throw new Error(`${untold.word} is neither answered nor given up`);

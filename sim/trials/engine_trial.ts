@@ -179,7 +179,11 @@ class EngineTrial {
       );
       this.#machine.guarded(() => {
         this.#read(store, held);
-        if (iterator !== null) this.#compare(iterator, range, model, 'an iterator that was held:');
+        if (iterator === null) return;
+        // It does not see later writes, and what it finds to be empty must not hide them from others.
+        this.#write(store);
+        this.#compare(iterator, range, model, 'an iterator that was held:');
+        this.#compare(store.iterator(range), range, this.#model, 'after an iterator that was held:');
       });
     }
     if (this.#machine.failure === null && random.chance(400)) this.#settle(store, held);

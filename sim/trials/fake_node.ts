@@ -55,6 +55,8 @@ interface Session {
 export class FakeCluster {
   readonly words: string[] = [];
   readonly sessions = new Map<number, Session>();
+  /** By word: the session that it was carried out in. */
+  readonly sessionOf = new Map<string, number>();
   /** Opened so far; the last one has this number. */
   opened = 0;
   readonly #random: SimRandom;
@@ -129,6 +131,7 @@ export class FakeCluster {
     if (Number(number) > session.number) {
       session.answer = this.#carryOut(words.slice(4));
       session.number = Number(number);
+      this.sessionOf.set(words[words.length - 1], Number(id));
     }
     return session.answer;
   }

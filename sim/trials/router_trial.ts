@@ -36,6 +36,8 @@ const FLAPPING_PERMILLE = 350;
 const FLAPPING_EVERY_US = 2 * US_PER_MS;
 /** Of a thousand of the others: leadership moves and nodes stop, and all of that in order. */
 const ORDERLY_PERMILLE = 250;
+/** Of a thousand stops: connections break just before, so the goodbye comes by others than the requests did. */
+const BREAK_BEFORE_STOP_PERMILLE = 300;
 const DRAIN_LOOK_US = US_PER_MS;
 /** A node that stops in order waits no longer for what it has asked others; by then everything has been answered. */
 const DRAIN_LOOKS_MAX = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs);
@@ -257,6 +259,9 @@ class RouterTrial {
     if (router === null || node.isLeaving) return;
     node.isLeaving = true;
     router.drain();
+    if (!this.#isOrderly && this.#leaving.chance(BREAK_BEFORE_STOP_PERMILLE)) {
+      for (const other of this.#nodes) this.#lose(node, other);
+    }
     if (this.#leaving.chance(this.#impatientPermille)) this.#close(node);
     else this.#closeWhenIdle(node, router, DRAIN_LOOKS_MAX);
   }

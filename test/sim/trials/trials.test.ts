@@ -64,6 +64,7 @@ describe('a trial', () => {
 
   it.each([
     ['a sync fails while the log rests', '7000285/log trial', tryLog],
+    ['a request of an abandoned connection arrives late', '7105192/dial trial', tryDialling],
   ])('raises no false alarm when %s', (_what, seed, run) => {
     expect(run(new SimRandom(seed))).toBeNull();
   });
