@@ -3,7 +3,7 @@ import { crc32 } from '../codec/crc32.ts';
 import type { Disk, ReadFile } from '../io/disk.ts';
 import type { Steps } from './steps.ts';
 
-const PIECE_BYTES = 256 * 1024;
+export const PIECE_BYTES = 256 * 1024;
 
 export interface CopiedFile {
   readonly bytes: number;

@@ -12,7 +12,7 @@ import type { Index } from '../log/entry.ts';
 import type { TableEntry } from '../lsm/manifest.ts';
 import { type OpenedFiles, renewManifest, tablePath } from '../lsm/store_files.ts';
 import { openTable } from '../lsm/table_reader.ts';
-import { type CopiedFile, checksumOf, copyFile } from './file_copy.ts';
+import { type CopiedFile, checksumOf, copyFile, PIECE_BYTES } from './file_copy.ts';
 import { writeList } from './file_list.ts';
 import { type LogPart, writeLog } from './log_writing.ts';
 import { storeFiles } from './paths.ts';
@@ -158,9 +158,12 @@ class Copying {
     const { disk, compressions } = this.#options;
     const table = openTable(disk, path, number, { cache: null, compressions });
     try {
+      // By bytes, not blocks: a block is as long as its longest value.
+      let pauseAt = this.#checkedBytes + PIECE_BYTES;
       for (let block = 0; block < table.blocks; block++) {
         this.#checkedBytes += table.verifyRecords(block);
-        if (block % 64 === 63) {
+        if (this.#checkedBytes >= pauseAt) {
+          pauseAt = this.#checkedBytes + PIECE_BYTES;
           this.#tell();
           yield null;
         }

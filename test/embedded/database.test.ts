@@ -458,6 +458,17 @@ describe('an embedded store', () => {
     expect(await bucket.count()).toBe(100);
   });
 
+  it('checks a backup of long values piece by piece', async () => {
+    for (let n = 0; n < 20; n++) await db.bucket().put(`k${n}`, 'v'.repeat(300_000));
+    await db.flush();
+    const checked = [0];
+    const to = `${directory}-backup`;
+    await db.backup(to, { onProgress: ({ checkedBytes }) => checked.push(checkedBytes) });
+    rmSync(to, { recursive: true });
+    expect(checked.at(-1)).toBeGreaterThan(6_000_000);
+    expect(Math.max(...checked.slice(1).map((bytes, at) => bytes - checked[at]))).toBeLessThan(600_000);
+  });
+
   it('takes the empty key as any other', async () => {
     const bucket = db.bucket();
     await bucket.put('', 'empty');
