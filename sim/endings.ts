@@ -275,7 +275,7 @@ export class Endings {
     for (const { id, disk, node } of this.#world.machines) {
       const { atlas } = this.#world;
       if (node === null || atlas.isDamaged(id) || atlas.isDownForGood(id)) continue;
-      const useless = uselessFiles(disk, DATA);
+      const useless = uselessFiles(disk, DATA, node.store.statistics().backgroundJobs);
       if (useless.length > 0)
         this.#world.fail(
           'leftover',

@@ -104,6 +104,8 @@ export class Invariants {
   /** All that any log has shown, by ascending index. */
   readonly #configurations: KnownConfiguration[] = [];
   /** Of a group that has not changed; null: no node has shown it yet. */
+  /** Leaderships before anything was committed. */
+  #foundingLeaders = 0;
   #founders: Configuration | null = null;
   /** The highest term that has had a leader. */
   #latestTerm = 0;
@@ -154,6 +156,11 @@ export class Invariants {
     const later = this.#configurations.filter((known) => known.index > index);
     const inForce = this.#configurationIn(this.#committed, index)?.configuration ?? this.#founders;
     return [...(inForce === null ? [] : [inForce]), ...later.map(({ configuration }) => configuration)];
+  }
+
+  /** The first leader has told a majority the time. Had nobody heard it, the next would have begun with its own wall clock. */
+  get hasOneTime(): boolean {
+    return this.commitIndex > 0 && this.#foundingLeaders === 1;
   }
 
   /** The write of a value stands in an entry behind all that is committed. */
@@ -350,6 +357,9 @@ export class Invariants {
     if (configuration === shadow.configuration && expected === shadow.expected) return;
     shadow.configuration = configuration;
     shadow.expected = expected;
+    // Before any change there are only the founders to know of, whatever a disk has lost.
+    if (this.#configurations.length === 0 && configuration.members.length > 0)
+      this.#founders ??= configuration;
     if (this.mayBeDamaged(id)) return;
     // A node that joins knows nobody before it is told.
     if (expected === null && configuration.members.length > 0) this.#founders ??= configuration;
@@ -459,6 +469,7 @@ export class Invariants {
     if (other !== undefined) fail('election safety', { term, leaders: [other, id] });
     this.elections++;
     this.#leaders.set(term, id);
+    if (this.commitIndex === 0) this.#foundingLeaders++;
     this.#latestTerm = Math.max(this.#latestTerm, term);
     this.#checkVotes(id, term, inForce);
     for (let node = 1; node <= this.#shadows.length; node++) this.#checkLease(node);

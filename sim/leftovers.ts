@@ -13,21 +13,18 @@ const OF_NODES = /^(vote-[ab]|identity-\d+|(identity|founder)\.json|odd)$/;
 /**
  * Paths in the directory of a node that has stopped in order, but for segments of its log: those are removed one by one, and a
  * stop comes in between.
+ * @param interruptedJobs Flushes and compactions that the stop has cut short: the next start removes their tables.
  */
-export function uselessFiles(disk: SimDisk, directory: string): string[] {
+export function uselessFiles(disk: SimDisk, directory: string, interruptedJobs: number): string[] {
   const others = filesIn(disk, directory).filter((path) => {
     const name = path.slice(directory.length + 1);
     return !name.includes('/') && !OF_NODES.test(name);
   });
-  return [...uselessTables(disk, `${directory}/tables`, 'stopped'), ...others];
+  return interruptedJobs > 0 ? others : [...uselessTables(disk, `${directory}/tables`), ...others];
 }
 
-/** Paths of what the manifest in force does not know. A stop leaves the tables that were being made to the next start. */
-export function uselessTables(
-  disk: SimDisk,
-  directory: string,
-  after: 'rest' | 'stopped' = 'rest',
-): string[] {
+/** Paths of what the manifest in force does not know. */
+export function uselessTables(disk: SimDisk, directory: string): string[] {
   const there = filesIn(disk, directory);
   const current = `${directory}/CURRENT`;
   if (!there.includes(current)) return there;
@@ -35,10 +32,7 @@ export function uselessTables(
   const manifest = `${directory}/manifest-${number}`;
   const { tables } = readManifest(disk.readRaw(manifest), manifest, number);
   const needed = new Set([current, manifest, ...tables.map((table) => `${directory}/table-${table.number}`)]);
-  const last =
-    after === 'rest' ? Number.POSITIVE_INFINITY : Math.max(0, ...tables.map((table) => table.number));
-  const isNewer = (path: string): boolean => Number(/\/table-(\d+)$/.exec(path)?.[1] ?? 0) > last;
-  return there.filter((path) => !needed.has(path) && !isNewer(path));
+  return there.filter((path) => !needed.has(path));
 }
 
 /**

@@ -8,7 +8,7 @@ import type { World } from './world.ts';
 const SETTLED_MS = 2000;
 const WATCHED_MS = 1000;
 /** What has expired is swept now and then, and tables are compacted: by then that has ended, too. */
-const TIMES = 5;
+const TIMES = 20;
 /** Questions and answers, each way between any two nodes, in that time. */
 const LOOKS = 2;
 /** Packets may come in pieces. */

@@ -22,6 +22,7 @@ const STEADY_TIMEOUTS = 3;
 const TRANSFER_PERMILLE = 400;
 /** For that a follower needs no election timeout to run out. */
 const TRANSFER_TIMEOUTS = 1;
+const TRANSFER_ATTEMPTS = 3;
 /** By then a follower that was started anew serves again. */
 const RESTART_TIMEOUTS = 20;
 
@@ -39,6 +40,7 @@ export class Service {
   readonly #paceMs: number;
   /** What was committed so long ago is applied everywhere, and who asked so long ago has been answered. */
   readonly #delayMs: number;
+  readonly #tripMs: number;
   #nextAskMs = 0;
   #asked = 0;
   #commits: Commit[] = [];
@@ -49,6 +51,7 @@ export class Service {
     this.#network = network;
     this.#random = world.random.fork('service');
     const tripMs = 2 * surroundings.networkDelayMsMax + surroundings.syncMsMax;
+    this.#tripMs = tripMs;
     this.#paceMs = 20 + 2 * tripMs;
     const slowMs = surroundings.slowSyncPermille > 0 ? SLOW_SYNC_MS : 0;
     this.#delayMs = timing.electionTimeoutMs + 3 * (tripMs + slowMs);
@@ -61,10 +64,12 @@ export class Service {
     const follower = this.#pickFollower();
     if (follower !== null) {
       sometimes('a follower is started anew in the calm');
+      // It may need a snapshot, whose chunks hold a single record in some worlds.
+      const snapshotMs = (follower.node?.store.statistics().entries ?? 0) * this.#tripMs;
       this.#world.lifecycle.kill(follower);
       this.#world.lifecycle.boot(follower);
       const { electionTimeoutMs } = this.#world.options.timing;
-      const restartMs = RESTART_TIMEOUTS * electionTimeoutMs + 5 * this.#delayMs;
+      const restartMs = RESTART_TIMEOUTS * electionTimeoutMs + 5 * this.#delayMs + snapshotMs;
       this.#settle(`after node ${follower.id} was started anew`, restartMs, () => {});
     }
     for (const client of this.#clients.values()) client.end();
@@ -76,16 +81,24 @@ export class Service {
     const follower = this.#pickFollower();
     if (before === null || follower === null) return true;
     sometimes('leadership is handed over in the calm');
-    this.#world.operate(before.id, `MEMBER TRANSFER ${follower.id}`);
-    const { electionTimeoutMs } = this.#world.options.timing;
-    const boundMs = TRANSFER_TIMEOUTS * electionTimeoutMs + this.#delayMs;
-    for (let waitedMs = 0; follower.node?.replica.isLeader !== true; waitedMs += STEP_MS) {
-      if (waitedMs > boundMs) {
-        const what = `node ${follower.id} was to lead after node ${before.id}`;
-        this.#world.fail('service', `${what}, and does not within ${Math.round(boundMs)} ms`);
-      }
+    const { timing, surroundings } = this.#world.options;
+    const boundMs = TRANSFER_TIMEOUTS * timing.electionTimeoutMs + this.#delayMs;
+    const leads = (): boolean => follower.node?.replica.isLeader === true;
+    // A transfer is rightly given up when a sync outlasts the election timeout: the operator asks again.
+    for (
+      let attempts = surroundings.slowSyncPermille > 0 ? TRANSFER_ATTEMPTS : 1;
+      attempts > 0 && !leads();
+      attempts--
+    ) {
+      this.#world.operate(before.id, `MEMBER TRANSFER ${follower.id}`);
+      for (let waitedMs = 0; !leads() && waitedMs <= boundMs; waitedMs += STEP_MS)
+        this.#world.advance(STEP_MS);
       if (this.#world.failed) return false;
-      this.#world.advance(STEP_MS);
+    }
+    if (!leads()) {
+      const what = `node ${follower.id} was to lead after node ${before.id}`;
+      this.#world.fail('service', `${what}, and does not within ${Math.round(boundMs)} ms`);
+      return false;
     }
     return this.#settle(`after node ${before.id} handed over`, 5 * this.#delayMs + boundMs, () => {});
   }

@@ -11,6 +11,7 @@
  *
  * A world is drawn from a seed, or plays a scenario: the strokes and requests of an earlier run, or a part of them.
  */
+
 import { type RareProbe, setRareProbe } from '../src/base/rare.ts';
 import { fromUtf8, utf8 } from '../src/codec/bytes.ts';
 import type { Address, Network } from '../src/io/network.ts';
@@ -25,6 +26,7 @@ import { EntryLog } from './explorer/entry_log.ts';
 import { Explorer } from './explorer/explorer.ts';
 import { HistoryWatch } from './history_watch.ts';
 import { Invariants } from './invariants.ts';
+import { keepsTime } from './kept_time.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { type Machine, makeMachine } from './machine.ts';
 import { Members, PORT } from './members.ts';
@@ -421,7 +423,10 @@ export class World {
       onAcknowledged: (index) => {
         this.#acknowledgedIndex = Math.max(this.#acknowledgedIndex, index);
       },
-      expirySkewMsMax: () => expirySkewMsMax(this.options, this.#script, this.#stormMs),
+      expirySkewMsMax: () =>
+        this.invariants.hasOneTime || !keepsTime(this.options, this.#script)
+          ? expirySkewMsMax(this.options, this.#script, this.#stormMs)
+          : null,
       mayBeDamaged: () => this.machines.some((machine) => this.atlas.isInjured(machine.id)),
       onWrongAnswer: (what) => this.fail('wrong answer', `client ${id}: ${what}`),
     });

@@ -88,8 +88,12 @@ class BucketTrial {
 
   /** All that waited for its turn has had it, and what was to expire is gone. */
   #settle(engine: Engine): void {
+    const wouldWait = (): boolean => {
+      const { waitingWrites, pressure } = engine.statistics();
+      return waitingWrites > 0 || pressure === 'stop';
+    };
     do this.#pass(SETTLED_US);
-    while (this.#machine.failure === null && engine.statistics().waitingWrites > 0);
+    while (this.#machine.failure === null && wouldWait());
   }
 
   #step(engine: Engine, subject: Subject): void {

@@ -36,6 +36,8 @@ export class CopyAttempt<T> {
   struck: string | null = null;
   /** A file of what is copied that is damaged, or missing: it is named. */
   damaged: string | null = null;
+  /** Of a store that nobody has open: it checks its copy in one go, which keeps nobody waiting. */
+  isOffline = false;
   /** It has made a directory. Before that it removes nothing. */
   hasBegun = false;
   /** What it has told last. */
@@ -146,7 +148,7 @@ export class CopyAttempt<T> {
   }
 
   #onOperation(operation: string, path: string, bytes: number): void {
-    this.#countInEvent(bytes);
+    this.#countInEvent(this.isOffline && operation === 'view' ? 0 : bytes);
     this.#operations++;
     if (operation === 'makeDirectory') this.hasBegun = true;
     if (operation === 'renameDirectory') this.#isNamed = true;

@@ -449,6 +449,7 @@ class CopyTrial {
     const options = { purpose, compressions: [], onProgress: () => {} };
     const attempt = new CopyAttempt<StoreCopy>(this.#machine, this.#fates, to);
     attempt.damaged = damaged;
+    attempt.isOffline = true;
     this.#machine.process.run(() =>
       attempt.run(
         (disk, target) => copyStore(disk, from, target, options),

@@ -377,8 +377,12 @@ class EndingTrial {
       // Segments are removed one at a time.
       this.#pass(REMOVED_US, () => engine.statistics().logBytes <= SEGMENTS_MAX * segmentBytes);
       const { logBytes } = engine.statistics();
+      // The last entry stays, and its segment may be longer by a whole batch; another may have been begun.
+      const isLong =
+        logBytes > SEGMENTS_MAX * segmentBytes &&
+        disk.files().filter((path) => path.endsWith('.log')).length > 2;
       // What could not be removed for want of something goes when there is more to remove.
-      if (!this.#isOver && !this.#wasShort && logBytes > SEGMENTS_MAX * segmentBytes)
+      if (!this.#isOver && !this.#wasShort && isLong)
         machine.fail(
           `tables hold everything, and the log has ${logBytes} bytes in segments of ${segmentBytes}`,
         );

@@ -65,7 +65,10 @@ describe('a trial', () => {
   it.each([
     ['a sync fails while the log rests', '7000285/log trial', tryLog],
     ['a request of an abandoned connection arrives late', '7105192/dial trial', tryDialling],
-  ])('raises no false alarm when %s', (_what, seed, run) => {
+    ['one batch makes a long segment', '9007024/ending trial', tryEndings],
+    ['an offline copy checks long values', '9005951/copy trial', tryCopy],
+    ['the store holds writers up', '9000110/bucket trial/trial', tryBuckets],
+  ])('holds when %s', (_what, seed, run) => {
     expect(run(new SimRandom(seed))).toBeNull();
   });
 });
