@@ -27,6 +27,8 @@ export function expirySkewMsMax(
   const { surroundings, faults } = options;
   const skewMs = SKEW_MS + Math.ceil((2 * DRIFT_PPM_MAX * Math.max(0, stormMs - LONG_STORM_MS)) / 1e6);
   if (keepsTime(options, script)) return skewMs;
+  // A settled time that restarted nodes were told late stays behind the wall clocks, and jumps when all start anew.
+  if (options.tuning.clockSettlingMs === 0) return null;
   const { driftEveryMs, wallJumpEveryMs, freezeEveryMs, frozenLeaderEveryMs } = faults;
   if (surroundings.wallClocks === 'apart' || surroundings.clockDriftPpm > DRIFT_PPM_MAX) return null;
   if (driftEveryMs + wallJumpEveryMs + freezeEveryMs + frozenLeaderEveryMs > 0) return null;

@@ -311,7 +311,7 @@ export function drawOptions(random: SimRandom): WorldOptions {
       flow: drawFlow(random.fork('flow')),
       snapshots: drawSnapshots(random.fork('snapshots')),
       clockDriftPpmMax: drawDriftBound(random.fork('leases'), surroundings, faults),
-      clockSettlingMs: keepsTime ? 0 : keeping.pick([0, SETTLING_MS]),
+      clockSettlingMs: keepsTime ? 0 : keeping.pick([isPunctual ? SETTLING_MS : 0, SETTLING_MS]),
     },
     surroundings,
     faults: { ...faults, ...memberFaults },
