@@ -21,7 +21,7 @@ export async function writePlot(path: string, { title, categories, series }: Plo
     backgroundColor: '#fff',
     color: COLOURS,
     title: { text: title, left: 10, top: 8, textStyle: { fontSize: 14 } },
-    legend: { top: 32, left: 10 },
+    legend: { top: 32, left: 10, itemGap: 24 },
     grid: {
       top: 60,
       bottom: 28,

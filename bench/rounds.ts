@@ -59,6 +59,8 @@ export function measureScript(
 /** Runs all rows once a round, so that a noisy machine disturbs them alike. Medians; of memory the maximum. */
 export async function measureInTurns(rows: readonly Row[], rounds: number): Promise<Figures[]> {
   const results = rows.map((): Figures[] => []);
+  // The first row alone would pay for compiling.
+  await rows[0].run();
   for (let round = 1; round <= rounds; round++) {
     for (const [at, row] of rows.entries()) {
       process.stderr.write(`round ${round}/${rounds}: ${row.name}\n`);

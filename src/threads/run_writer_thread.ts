@@ -31,6 +31,11 @@ const TURNS_PER_STEP = 4;
 let flushes = 0;
 
 class Work {
+  /**
+   * A flushed memtable is freed only when this thread has collected its view of it, and V8 does not count shared memory towards
+   * a collection. This counts in its place; its pages are never touched, so they take no memory.
+   */
+  readonly ballast: ArrayBuffer | null;
   readonly #message: BuildMessage;
   readonly #isFlush: boolean;
   #turns = 0;
@@ -39,7 +44,9 @@ class Work {
 
   constructor(message: BuildMessage) {
     this.#message = message;
-    this.#isFlush = message.order.source.type === 'memtable';
+    const { source } = message.order;
+    this.#isFlush = source.type === 'memtable';
+    this.ballast = source.type === 'memtable' ? new ArrayBuffer(source.memtable.buffer.byteLength) : null;
     if (this.#isFlush) flushes++;
     this.#guarded(() => {
       const build = new OrderedBuild(disk, message.order, PARTS);
