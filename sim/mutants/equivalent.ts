@@ -14,6 +14,12 @@ export interface Equivalent {
 
 export const EQUIVALENT: readonly Equivalent[] = [
   {
+    file: 'src/kv/key_space.ts',
+    before: 'const separator = name.indexOf(SEPARATOR, 1);',
+    after: 'const separator = name.indexOf(SEPARATOR, 0);',
+    why: 'a key of the user space begins with 0x01, which is no separator',
+  },
+  {
     file: 'src/io/path_sync.ts',
     before: 'if (this.#failure === null) for (const path of synced) durable.add(path);',
     after: 'if (true) for (const path of synced) durable.add(path);',

@@ -111,6 +111,17 @@ describe('raft messages', () => {
     );
   });
 
+  it('keep the numbers by which earlier nodes know them', () => {
+    const types = `pre-vote pre-vote-reply vote vote-reply append append-accepted append-rejected heartbeat
+      heartbeat-reply timeout-now read-index read-index-reply snapshot-offer mend-request mend-reply`.split(
+      /\s+/,
+    );
+    const numbers = fc
+      .sample(message, { seed: 1, numRuns: 500 })
+      .map((sent) => [sent.type, new MessageEncoder().encode(sent)[0]]);
+    expect(Object.fromEntries(numbers)).toEqual(Object.fromEntries(types.map((type, at) => [type, at + 1])));
+  });
+
   it('that are malformed are refused, never half understood', () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(fc.integer(), fc.boolean(), fc.string(), fc.uint8Array())), (fields) => {

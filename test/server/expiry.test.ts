@@ -1,6 +1,9 @@
 /** Expiry where the nodes' clocks disagree by seconds and leadership moves between them. */
+
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/random.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { storeKey } from '../../src/kv/key_space.ts';
 import { ServerRig } from './rig.ts';
 
 const KEYS = 60;
@@ -27,6 +30,15 @@ function found(answer: string): boolean[] {
 }
 
 describe('a key that expires', () => {
+  it('leaves the stores of all nodes although nobody asks for anything', () => {
+    const rig = new ServerRig(3);
+    const stored = () => rig.machines.map(({ node }) => node?.store.has(storeKey('default', utf8('k'))));
+    expect(rig.connect(rig.leader()).ask('PSETEX k 1000 v\n')).toBe('+OK\r\n');
+    expect(stored()).toEqual([true, true, true]);
+    rig.run(1000);
+    expect(stored()).toEqual([false, false, false]);
+  });
+
   for (const [at, offsets] of [
     [0, 1000, -1000],
     [-500, 500, 0],
