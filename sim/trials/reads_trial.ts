@@ -28,6 +28,9 @@ const CALM_MS = 2 * ANSWER_MS;
 const EVERY_US_MAX = 3 * US_PER_MS;
 const MAX_AGES_MS: readonly number[] = [1, 3, 20, 100];
 const REQUEST = { type: 'get', bucket: 'b', key: utf8('k') } as const;
+/** Of a key that is often due: its read waits for a tick, and those after it in its run wait too. */
+const EXPIRING = { ...REQUEST };
+const TICK_MS_MAX = 5;
 
 /** What went wrong, or null. */
 export function tryReads(random: SimRandom, mark?: Mark): string | null {
@@ -131,7 +134,8 @@ class ReadsTrial {
         },
       },
       stateMachine: {
-        read: () => ({ type: 'count', count: this.#applied }),
+        read: (read) =>
+          read === EXPIRING && this.#random.chance(500) ? 'due' : { type: 'count', count: this.#applied },
         readLong: () => 'due',
       },
       clock,
@@ -142,7 +146,7 @@ class ReadsTrial {
         stateMachine: { nowMs: 0, hasBacklog: false, isTickDue: () => false },
         leads: () => false,
         isInTheWay: () => false,
-        propose: () => {},
+        propose: (_tick, done) => clock.after(this.#random.below(TICK_MS_MAX), () => done({ type: 'ok' })),
       }),
       answerTimeoutMs: ANSWER_MS,
       staleWaitMs: STALE_WAIT_MS,
@@ -204,11 +208,17 @@ class ReadsTrial {
     const basis: ReadBasis = this.#random.pick(['round', 'lease']);
     const due = this.#committed;
     this.#open++;
-    this.#reads.add(basis, [REQUEST], ({ refusal }) => {
+    const run = Array.from({ length: this.#random.between(1, 3) }, () =>
+      this.#random.pick([REQUEST, EXPIRING]),
+    );
+    this.#reads.add(basis, run, ({ results, refusal }) => {
+      const seen = results.map((result) => (result.type === 'count' ? result.count : -1));
+      if (seen.some((index, at) => index < (seen[at - 1] ?? due)))
+        throw new Error(
+          `reads of one run see the entries ${seen.join(', ')}; ${due} was committed before they were asked for`,
+        );
       this.#open--;
       if (refusal !== null) this.#refused++;
-      else if (this.#applied < due)
-        throw new Error(`a read sees entry ${this.#applied}; ${due} was committed before it was asked for`);
     });
   }
 
