@@ -81,7 +81,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
       "      if (result === 'due' && results.length + 1 < reads.length) {\n" +
       '        const [late, ...others] = reads.slice(results.length);\n' +
       '        this.run(others, run.groupMs, (after) =>\n' +
-      '          this.run([late], 0, (first) =>\n' +
+      '          this.run([late], run.groupMs, (first) =>\n' +
       '            run.done({ results: [...results, ...first.results, ...after.results], refusal: null })));\n' +
       '        return;\n' +
       '      }\n' +

@@ -1,4 +1,5 @@
 /** The trials that each seed runs beside its world, some of them only now and then. */
+import { toError } from '../../src/base/errors.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import type { SimRandom } from '../random.ts';
 import { tryAddresses } from './address_trial.ts';
@@ -95,9 +96,15 @@ export function runTrials(
     const draws = random.fork(name);
     if (permille < 1000 && !draws.chance(permille)) continue;
     setRareProbe({ sometimes: mark, maybe: () => false });
-    const problem = run(permille < 1000 ? draws.fork('trial') : draws, mark);
-    setRareProbe(null);
-    if (problem !== null) return { name, problem };
+    try {
+      const problem = run(permille < 1000 ? draws.fork('trial') : draws, mark);
+      if (problem !== null) return { name, problem };
+    } catch (error) {
+      // It fails its seed, not the whole campaign.
+      return { name, problem: toError(error).stack ?? String(error) };
+    } finally {
+      setRareProbe(null);
+    }
   }
   return null;
 }
