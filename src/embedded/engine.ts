@@ -471,6 +471,7 @@ export class Engine {
 
   #append(index: Index, kind: EntryKind, payload: Uint8Array): void {
     try {
+      if (this.#log.failure !== null) throw this.#log.failure;
       this.#entries.append({ index, term: TERM, kind, payload });
     } catch (error) {
       // The memtable is ahead of the log: no further write may be told to last.
@@ -489,7 +490,6 @@ export class Engine {
     });
   }
 
-  /** A log that has failed in this turn refuses before it says so to all (`Log.onFailure`). */
   #flushLog(): void {
     if (this.#failure !== null) return;
     this.#clockAlarm.review(this.#options.clock.monotonicMs(), () =>

@@ -264,6 +264,11 @@ export class Log {
     return this.#tail.outOfSpace;
   }
 
+  /** Set from the moment of a failure on, before `onFailure` reports it. */
+  get failure(): Error | null {
+    return this.#failure;
+  }
+
   statistics(): LogStatistics {
     return {
       segments: this.#tail.segment - this.#segments.first + 1,
