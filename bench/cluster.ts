@@ -113,7 +113,7 @@ function framed(script: Script): Script {
   };
 }
 
-/** Of the workloads that all systems have: beside pipelined ones their bars could not be told apart. */
+/** Plots the workloads that etcd runs too: pipelined ones would dwarf their bars. */
 function plot(
   directory: string,
   systems: readonly System[],

@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
-/** What is sent in one write, and the answer to all of it. */
+/** One socket write of requests, and the replies that it must get. */
 export interface Exchange {
   readonly request: Buffer;
   readonly reply: Buffer;

@@ -296,7 +296,7 @@ export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
       return 'damage';
     case 'lost-write':
       // Who is told of it later, when the log has gone on, still finds the gap; but it may go on too little for that.
-      // What is written to the spare file is the header of the newest segment.
+      // The spare file receives the header of the newest segment.
       return file === 'log' || file === 'spare' || file === 'vote' ? 'amnesia' : 'damage';
     case 'rot':
     case 'overwritten':

@@ -36,7 +36,7 @@ export class CopyAttempt<T> {
   struck: string | null = null;
   /** A file of what is copied that is damaged, or missing: it is named. */
   damaged: string | null = null;
-  /** Of a store that nobody has open: it checks its copy in one go, which keeps nobody waiting. */
+  /** The source store is closed, so verifying the copy in one turn blocks no client. */
   isOffline = false;
   /** It has made a directory. Before that it removes nothing. */
   hasBegun = false;

@@ -28,7 +28,7 @@ const CALM_MS = 2 * ANSWER_MS;
 const EVERY_US_MAX = 3 * US_PER_MS;
 const MAX_AGES_MS: readonly number[] = [1, 3, 20, 100];
 const REQUEST = { type: 'get', bucket: 'b', key: utf8('k') } as const;
-/** Of a key that is often due: its read waits for a tick, and those after it in its run wait too. */
+/** Reads a key that has often just expired. The read then waits for a tick, and holds up the rest of its run. */
 const EXPIRING = { ...REQUEST };
 const TICK_MS_MAX = 5;
 

@@ -36,7 +36,7 @@ const FLAPPING_PERMILLE = 350;
 const FLAPPING_EVERY_US = 2 * US_PER_MS;
 /** Of a thousand of the others: leadership moves and nodes stop, and all of that in order. */
 const ORDERLY_PERMILLE = 250;
-/** Of a thousand stops: connections break just before, so the goodbye comes by others than the requests did. */
+/** Connections break just before these stops, so the goodbye arrives on a newer connection than the requests used. */
 const BREAK_BEFORE_STOP_PERMILLE = 300;
 const DRAIN_LOOK_US = US_PER_MS;
 /** A node that stops in order waits no longer for what it has asked others; by then everything has been answered. */

@@ -36,7 +36,7 @@ export function storeKey(bucket: string, key: Uint8Array): Uint8Array {
 
 interface LentKey {
   readonly key: Uint8Array;
-  /** What it begins with. */
+  /** The bucket prefix already in `key`, which need not be copied again. */
   prefix: Uint8Array | null;
 }
 

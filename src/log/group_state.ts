@@ -221,7 +221,7 @@ export class GroupState {
     return this.#pages[pageOf(index) - this.#firstPage];
   }
 
-  /** Apart from its callers, which run for every entry and should be short enough to be inlined. */
+  /** A method of its own, so that V8 can inline its callers, which run for every entry. */
   #refuse(index: Index): void {
     assert(false, 'the index is in the log', { group: this.group, index, lastIndex: this.lastIndex });
   }

@@ -75,7 +75,7 @@ const WAITING_BYTES_MAX = 64 * 1024;
 /** Of the answers to writes of one run, if each is as long as those lately; and what is expected of the first ones. */
 const WRITE_ANSWER_BYTES = 16 * MIB;
 const FIRST_ANSWER_BYTES = 4 * MIB;
-/** Expected of each at least: short answers may be followed by long ones. */
+/** Caps a run at 128 writes that answer with values: long answers may follow short ones. */
 const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
 
 /** Of a MERGE or FLUSH that is not begun any more. */

@@ -32,6 +32,7 @@ export class TapeTests {
         if (failed.length > 0) throw new Error(failed.join('\n'));
       });
     },
+    // Part of tape's interface: a suite decides itself which of its tests it skips.
     { skip: (name: string): void => it.skip(name) },
   );
 

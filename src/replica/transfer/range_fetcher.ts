@@ -97,7 +97,7 @@ export class RangeFetcher {
     this.#file?.file.close();
   }
 
-  /** Not to an attempt before this one. */
+  /** False for late chunks of a previous attempt. */
   #isAnswer(message: RangeChunk | EarlierChunk): boolean {
     if (message.type === 'range-chunk') return message.request === this.#options.request;
     const isOfState = this.#identity === null || message.index === this.#identity.index;

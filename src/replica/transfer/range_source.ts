@@ -28,7 +28,7 @@ export interface RangeSourceOptions {
   readonly clock: Clock;
   /** The term of an entry that the log still knows. */
   readonly termAt: (index: Index) => Term;
-  /** Of the log. */
+  /** The first index that the log still holds. */
   readonly firstIndex: () => Index;
   /** Whether this replica may be asked at all. */
   readonly isSound: () => boolean;
