@@ -86,9 +86,7 @@ export class CopyAttempt<T> {
   /** In the process. `onEnd` is called when it ends. */
   run(make: (disk: Disk, target: Target) => Steps<T>, onEnd: () => void): void {
     const disk = this.#machine.disk.attach(this.#machine.process);
-    // A crash may have undone its removal.
-    const files = this.#machine.disk.files();
-    for (const path of this.#places) if (files.includes(path)) disk.remove(path);
+    this.clear();
     // An earlier attempt may have been refused by what was in a directory of that name.
     if (this.#foreign === this.path && disk.exists(this.path)) this.#foreign = `${this.path}/${FOREIGN}`;
     if (this.#foreign !== null) occupy(disk, this.#foreign);
@@ -103,11 +101,10 @@ export class CopyAttempt<T> {
     });
   }
 
-  /** Makes room for the next attempt, after a crash. */
+  /** Removes what is foreign, so that no crash brings it back. */
   clear(): void {
-    const { disk, process } = this.#machine;
-    if (this.#foreign !== null && disk.files().includes(this.#foreign))
-      disk.attach(process).remove(this.#foreign);
+    const { disk } = this.#machine;
+    for (const path of this.#places) if (disk.files().includes(path)) disk.loseName(path);
   }
 
   /** How far it says that it is. */
@@ -129,7 +126,7 @@ export class CopyAttempt<T> {
   #judgeRefusal(disk: Disk, foreign: string, outcome: Outcome<T>): void {
     if (outcome.ok || !(outcome.error instanceof EnvelopeError) || outcome.error.code !== 'EXISTS')
       this.#fail(`is not refused by ${foreign}: ${outcome.ok ? 'it is made' : outcome.error.stack}`);
-    if (disk.exists(foreign)) disk.remove(foreign);
+    if (disk.exists(foreign)) this.clear();
     else this.#fail(`has removed ${foreign}`);
   }
 
