@@ -2,11 +2,13 @@
  * `npm run bench -- cluster`: three nodes with default durability, in turn with etcd and Redis where they are installed, and
  * with the floor: a bare program that only appends, syncs and copies.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { count } from '../sim/commands/arguments.ts';
+import { format } from '../sim/dialect.ts';
 import { DataSet } from './data_set.ts';
 import { type EtcdLoad, loadEtcd, startEtcd } from './etcd.ts';
 import { frame } from './floor/frames.ts';
@@ -14,7 +16,7 @@ import { startFloor } from './floor/start.ts';
 import type { Script } from './load.ts';
 import { writePlot } from './plot.ts';
 import { cellsOf, type Figures, measure, measureInTurns, measureScript, TITLES } from './rounds.ts';
-import { isInstalled, type Server, startCluster, startRedis } from './servers.ts';
+import { isInstalled, type Server, startCluster, startRedis, startTlsCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 
 const USAGE = `Usage: npm run bench -- cluster [--rounds 3] [--seconds 2] [--alone] [--plots DIRECTORY]
@@ -24,13 +26,14 @@ const USAGE = `Usage: npm run bench -- cluster [--rounds 3] [--seconds 2] [--alo
   --plots DIRECTORY  write cluster.svg there
 `;
 
-type System = 'EnvelopeDB' | 'etcd' | 'Redis' | 'floor';
+type System = 'EnvelopeDB' | 'with TLS' | 'etcd' | 'Redis' | 'floor';
 
 interface Workload {
   readonly name: string;
   readonly script: Script;
   readonly connections?: number;
   readonly to?: 'all';
+  readonly tls?: true;
   /** The same for those that speak no RESP. */
   readonly etcd?: EtcdLoad['method'];
   readonly floor?: Script;
@@ -40,13 +43,21 @@ const VALUE_BYTES = 100;
 const DATA = new DataSet({ keys: 100_000, valueBytes: VALUE_BYTES });
 const [SETS, GETS] = [DATA.sets(), DATA.gets()];
 
+const COUNTING = "redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 0) + 1) return 1";
+const EVAL = {
+  request: Buffer.from(format(['EVAL', COUNTING, '1', 'hot'], 'resp')),
+  reply: Buffer.from(':1\r\n'),
+  operations: 1,
+};
+
 const WORKLOADS: readonly Workload[] = [
-  { name: 'SET', script: SETS, etcd: 'Put', floor: framed(SETS) },
-  { name: 'GET', script: GETS, etcd: 'Range' },
+  { name: 'SET', script: SETS, tls: true, etcd: 'Put', floor: framed(SETS) },
+  { name: 'GET', script: GETS, tls: true, etcd: 'Range' },
   { name: 'SET pipelined by 16', script: DATA.sets(16) },
   { name: 'GET pipelined by 16', script: DATA.gets(16) },
   { name: 'SET, 500 connections', script: SETS, connections: 500, etcd: 'Put' },
   { name: 'SET and GET in turn', script: (step) => (step % 2 === 0 ? SETS : GETS)(step) },
+  { name: 'EVAL on one key', script: () => EVAL },
   { name: 'SET to all nodes', script: SETS, to: 'all' },
   { name: 'GET to all nodes', script: GETS, to: 'all' },
 ];
@@ -64,13 +75,14 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
   const servers = new Map<System, Server>();
   try {
     servers.set('EnvelopeDB', await startCluster());
+    servers.set('with TLS', await startTlsCluster());
     if (values.alone !== true) {
       if (isInstalled('etcd') && isInstalled('h2load')) servers.set('etcd', await startEtcd(directory));
       if (isInstalled('redis-server')) servers.set('Redis', await startRedis(directory));
       servers.set('floor', await startFloor({ directory }));
     }
     for (const [system, { ports }] of servers)
-      if (system === 'EnvelopeDB' || system === 'Redis') await DATA.fill(ports[0]);
+      if (system !== 'etcd' && system !== 'floor') await DATA.fill(ports[0]);
     const rows = WORKLOADS.flatMap((workload) =>
       [...servers].flatMap(([system, server]) => {
         const run = runOf(workload, system, server, { seconds, directory });
@@ -96,6 +108,7 @@ function runOf(
   { seconds, directory }: Pick<EtcdLoad, 'seconds' | 'directory'>,
 ): (() => Promise<Figures>) | null {
   const { connections = 50, to = 'leader', etcd: method } = workload;
+  if (system === 'with TLS' && workload.tls !== true) return null;
   if (system === 'etcd') {
     if (method === undefined) return null;
     const load = { method, connections, seconds, valueBytes: VALUE_BYTES, directory };

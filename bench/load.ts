@@ -2,8 +2,10 @@
  * A closed loop of clients: each connection sends when its last request is answered, and every answer is compared with the
  * one expected. Lean, because it shares the processors with what it measures.
  */
+
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 
 /** One socket write of requests, and the replies that it must get. */
 export interface Exchange {
@@ -33,8 +35,8 @@ const incoming = Buffer.alloc(256 * 1024);
 export class Load {
   readonly #clients: Client[] = [];
 
-  /** Connections are dealt out over the ports in turn. */
-  static async connect(ports: readonly number[], connections: number): Promise<Load> {
+  /** Connections are dealt out over the ports in turn; with `ca` they use TLS. */
+  static async connect(ports: readonly number[], connections: number, ca?: string): Promise<Load> {
     const load = new Load();
     for (let n = 0; n < connections; n++) {
       const callback = (length: number): boolean => {
@@ -42,10 +44,11 @@ export class Load {
         return true;
       };
       const port = ports[n % ports.length];
-      const socket = connect({ host: HOST, port, noDelay: true, onread: { buffer: incoming, callback } });
+      const options = { host: HOST, port, onread: { buffer: incoming, callback } };
+      const socket = (ca === undefined ? connect(options) : connectTls({ ...options, ca })).setNoDelay(true);
       const client: Client = { socket, onBytes: () => {} };
       load.#clients.push(client);
-      await once(socket, 'connect');
+      await once(socket, ca === undefined ? 'connect' : 'secureConnect');
       // The close that follows is what fails a run.
       socket.on('error', () => {});
     }
@@ -69,8 +72,9 @@ export async function withLoad<T>(
   ports: readonly number[],
   connections: number,
   use: (load: Load) => Promise<T>,
+  ca?: string,
 ): Promise<T> {
-  const load = await Load.connect(ports, connections);
+  const load = await Load.connect(ports, connections, ca);
   try {
     return await use(load);
   } finally {

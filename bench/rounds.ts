@@ -51,8 +51,11 @@ export function measureScript(
   options: { readonly connections: number; readonly seconds: number; readonly to?: 'leader' | 'all' },
 ): Promise<Figures> {
   const ports = options.to === 'all' ? server.ports : [server.ports[0]];
-  return withLoad(ports, options.connections, (load) =>
-    measure(server, () => load.run(script, options.seconds)),
+  return withLoad(
+    ports,
+    options.connections,
+    (load) => measure(server, () => load.run(script, options.seconds)),
+    server.ca,
   );
 }
 

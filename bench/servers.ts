@@ -1,7 +1,9 @@
 /** Servers under measurement, on loopback, and what their processes use by Linux's /proc; elsewhere that is NaN. */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
+import { makeAuthority } from '../test/process/certificates.ts';
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
 import { freePorts } from '../test/process/ports.ts';
 import { withLoad } from './load.ts';
@@ -10,6 +12,8 @@ export interface Server {
   /** The leader's first. */
   readonly ports: readonly number[];
   readonly pids: readonly number[];
+  /** Loads use TLS, and trust this authority. */
+  readonly ca?: string;
   stop(): Promise<void>;
 }
 
@@ -17,8 +21,8 @@ export const START_MS = 30_000;
 /** /proc counts in hundredths of a second, whatever the kernel's own tick is. */
 const TICK_US = 10_000;
 
-export async function startCluster(nodes = 3): Promise<Server> {
-  const cluster = await ProcessCluster.prepare([], nodes);
+export async function startCluster(nodes = 3, flags: readonly string[] = []): Promise<Server> {
+  const cluster = await ProcessCluster.prepare(flags, nodes);
   try {
     for (const port of cluster.ports) cluster.start(port);
     await cluster.allAnswer();
@@ -29,6 +33,13 @@ export async function startCluster(nodes = 3): Promise<Server> {
     await cluster.stop();
     throw error;
   }
+}
+
+/** With mutual TLS between the nodes. It takes plain clients too, which fill it. */
+export async function startTlsCluster(): Promise<Server> {
+  const { ca, issue, remove } = await makeAuthority();
+  const server = await startCluster(3, [...(await issue()).flags, '--tls-clients', 'accept']);
+  return { ...server, ca, stop: () => server.stop().finally(remove) };
 }
 
 /** A single one that syncs before each answer. */

@@ -245,6 +245,7 @@ export function completeOptions(options: WorldOptions): WorldOptions {
 
 /** Rare paths that a run may widen; the names stand in the code, see `src/base/rare.ts`. */
 const MAYBES = [
+  'slow-script',
   'short-append',
   'earlier-fetch',
   'equal-election-timeout',

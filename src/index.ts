@@ -1,7 +1,13 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The package's public door. */
 export { CorruptionError, DiskError, EnvelopeError, LimitError } from './base/errors.ts';
-export { Client, ClientError, type ReadChoice, type StaleChoice } from './client/client.ts';
+export {
+  Client,
+  ClientError,
+  type ConnectOptions,
+  type ReadChoice,
+  type StaleChoice,
+} from './client/client.ts';
 export { OnceClient, type OnceOptions } from './client/once_client.ts';
 export type { ClientReply } from './client/reply_reader.ts';
 export type { Batch } from './embedded/batch.ts';
@@ -48,4 +54,6 @@ export type { LogFields, Logger, LogLevel } from './io/logger.ts';
 export type { Address, Connection, ConnectionHandler, Listener, Network } from './io/network.ts';
 export type { PageCacheStatistics } from './io/node/page_cache.ts';
 export type { Random } from './io/random.ts';
+export type { Secrets } from './io/secrets.ts';
 export { Node, type NodeOptions } from './server/node.ts';
+export type { SecurityOptions } from './server/security.ts';

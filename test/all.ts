@@ -4,7 +4,7 @@
  * more of each, within about half an hour on two idle cores: see `long.ts`.
  */
 import { spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -30,10 +30,24 @@ const SEEDS = isLong ? 1000 : 40;
 const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');
+const built = join(ROOT, 'node_modules/.cache/built');
+cpSync(join(ROOT, 'package.json'), join(built, 'package.json'));
+process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/main.js');
 
 const steps: readonly Step[] = [
   { name: 'lint', args: ['node_modules/@biomejs/biome/bin/biome', 'check', '.'], count: one },
   { name: 'types', args: ['node_modules/typescript/bin/tsc', '--noEmit'], count: one },
+  {
+    name: 'build',
+    args: [
+      'node_modules/typescript/bin/tsc',
+      '--project',
+      'tsconfig.build.json',
+      '--outDir',
+      join(built, 'dist'),
+    ],
+    count: one,
+  },
   {
     name: 'tests',
     args: [

@@ -9,7 +9,19 @@ import { drawMistake } from './mistakes.ts';
 const TRANSACTION_PERMILLE = 150;
 const PIPELINE_MAX = 16;
 /** They leave something to find, or have much to say. */
-const OFTEN = ['SET', 'SET', 'SETX', 'MSET', 'MSET', 'SESSION', 'JSET', 'JINCR', 'JDEL', 'SCAN'] as const;
+const OFTEN = [
+  'SET',
+  'SET',
+  'SETX',
+  'MSET',
+  'MSET',
+  'SESSION',
+  'JSET',
+  'JINCR',
+  'JDEL',
+  'SCAN',
+  'EVAL',
+] as const;
 const OFTEN_PERMILLE = 300;
 const DROP_PERMILLE = 250;
 const MISTAKE_PERMILLE = 80;
@@ -69,7 +81,7 @@ function drawTransaction(random: SimRandom, draw: Draw): Sent[] {
   if (random.chance(300)) batch.push(draw(drawPoint));
   batch.push(draw(() => ['MULTI']));
   for (let count = random.between(0, 4); count > 0; count--) {
-    const words = random.chance(50) ? drawAny : random.chance(50) ? drawMistake : drawPoint;
+    const words = random.chance(200) ? drawAny : random.chance(50) ? drawMistake : drawPoint;
     batch.push(draw(words));
   }
   const inSession = ['SESSION', 'DO', '<session>', '<number+1>', 'EXEC'];

@@ -15,15 +15,23 @@ export interface StoreCommand {
   readonly means: (args: readonly string[], as: Dialect) => Meaning;
 }
 
-const WHENS = { NX: 'never-expires', XX: 'expires', GT: 'later', LT: 'sooner' } as const;
+const WHENS = {
+  NX: 'never-expires',
+  XX: 'expires',
+  GT: 'later',
+  LT: 'sooner',
+  'XX GT': 'later',
+  'LT XX': 'expires-and-sooner',
+  'NX NX': 'never-expires',
+} as const;
 const VALUE = 'VALUE';
 /** What COMMAND INFO says of one command of each shape. */
 const INFOS: Readonly<Record<string, Answer>> = {
-  get: ['get', 2, ['readonly'], 1, 1, 1, ['@read']],
-  DEL: ['del', -2, ['write'], 1, -1, 1, ['@write']],
-  MSET: ['mset', -3, ['write'], 1, -1, 2, ['@write']],
-  TXN: ['txn', -2, ['write', 'movablekeys'], 0, 0, 0, ['@write']],
-  PING: ['ping', -1, [], 0, 0, 0, ['@connection']],
+  get: ['get', 2, ['readonly'], 1, 1, 1, ['@read', '@string', '@fast']],
+  DEL: ['del', -2, ['write'], 1, -1, 1, ['@write', '@keyspace', '@slow']],
+  MSET: ['mset', -3, ['write'], 1, -1, 2, ['@write', '@string', '@slow']],
+  TXN: ['txn', -2, ['write', 'movablekeys'], 0, 0, 0, ['@write', '@transaction', '@slow']],
+  PING: ['ping', -1, [], 0, 0, 0, ['@connection', '@fast']],
   NONE: null,
 };
 
@@ -55,16 +63,22 @@ function expire(option: 'EX' | 'PX' | 'EXAT' | 'PXAT'): StoreCommand {
         EXAT: draws.pick(['<seconds+2>', '<seconds+9>', '<seconds+500>', '<seconds-1>']),
         PXAT: draws.pick([`<ms+${draws.shortMs()}>`, '<ms+5000>', '<ms+50000>', '<ms-1>']),
       }[option];
-      return [draws.key(), time, ...draws.pick([[], ['NX'], ['XX'], ['GT'], ['LT']])];
+      return [
+        draws.key(),
+        time,
+        ...draws.pick([[], [], ['GT', 'LT'], ...Object.keys(WHENS).map((options) => options.split(' '))]),
+      ];
     },
-    means: ([key, time, when]) => {
+    means: ([key, time, ...options]) => {
       const expiry = expiryOf(option, time, Number.NEGATIVE_INFINITY);
       if (expiry === null) return says(refused('invalid expire time'));
+      const when = options.length === 0 ? 'always' : WHENS[options.join(' ') as 'NX'];
+      if (when === undefined) return says(refused('are not compatible'));
       return {
         type: 'expire',
         key: utf8(key),
         expiry,
-        when: when === undefined ? 'always' : WHENS[when as 'NX'],
+        when,
       };
     },
   };
@@ -102,6 +116,25 @@ function ofKeys(make: (keys: Uint8Array[]) => Meaning): StoreCommand {
     draw: (draws) => (draws.as === 'text' ? [draws.key()] : draws.keys()),
     means: (keys) => make(keys.map(utf8)),
   };
+}
+
+function rename(target: 'any' | 'absent'): StoreCommand {
+  return {
+    draw: (draws) => [draws.key(), draws.key()],
+    means: ([key, to]) => ({ type: 'rename', key: utf8(key), to: utf8(to), target }),
+  };
+}
+
+function describe(word: string, aspect: 'encoding' | 'bytes'): StoreCommand {
+  return {
+    draw: (draws) => [word, draws.key()],
+    means: ([, key]) => ({ type: 'describe', key: utf8(key), aspect }),
+  };
+}
+
+/** Only the keys with the pattern's literal prefix count towards a page. */
+export function patternOf(pattern: string): { prefix: Uint8Array; match: Uint8Array } {
+  return { prefix: utf8(pattern.split(/[*?[]/)[0]), match: utf8(pattern) };
 }
 
 /** At most one condition, one expiry and one kind of answer; now and then one too many. */
@@ -175,6 +208,41 @@ export const STORE_COMMANDS = {
   MSETNX: setMany('all-absent'),
   DEL: ofKeys((keys) => ({ type: 'delete', keys })),
   EXISTS: ofKeys((keys) => ({ type: 'exists', keys })),
+  UNLINK: ofKeys((keys) => ({ type: 'delete', keys })),
+  TOUCH: ofKeys((keys) => ({ type: 'exists', keys })),
+  RENAME: rename('any'),
+  RENAMENX: rename('absent'),
+  COPY: {
+    draw: (draws) => [draws.key(), draws.key(), ...draws.pick([[], ['REPLACE']])],
+    means: ([key, to, option]) =>
+      key === to
+        ? says(refused('objects are the same'))
+        : { type: 'copy', key: utf8(key), to: utf8(to), target: option === undefined ? 'absent' : 'any' },
+  },
+  GETRANGE: {
+    draw: (draws) => [draws.key(), draws.integer(), draws.integer()],
+    means: ([key, start, end]) => ({
+      type: 'get-range',
+      key: utf8(key),
+      start: Number(start),
+      end: Number(end),
+    }),
+  },
+  SETRANGE: {
+    draw: (draws) => [draws.key('text'), draws.pick(['0', '2', '40']), draws.text()],
+    means: ([key, offset, value]) => ({
+      type: 'set-range',
+      key: utf8(key),
+      offset: Number(offset),
+      value: utf8(value),
+    }),
+  },
+  INCRBYFLOAT: {
+    draw: (draws) => [draws.key('number'), draws.pick(['0.5', '-1.5', '3.0', '-2'])],
+    means: ([key, by]) => ({ type: 'add-decimal', key: utf8(key), by: utf8(by) }),
+  },
+  OBJECT: describe('ENCODING', 'encoding'),
+  MEMORY: describe('USAGE', 'bytes'),
   EXPIRE: expire('EX'),
   PEXPIRE: expire('PX'),
   EXPIREAT: expire('EXAT'),
@@ -220,12 +288,10 @@ export const STORE_COMMANDS = {
     }),
   },
   KEYS: {
-    draw: (draws) => [draws.pick(['*', 't*', 'n*', 'text-of*', 'n?'])],
-    means: ([pattern]) =>
-      pattern.endsWith('*')
-        ? { type: 'keys', prefix: utf8(pattern.slice(0, -1)) }
-        : says(refused('is not a prefix')),
+    draw: (draws) => [draws.pattern()],
+    means: ([pattern]) => ({ type: 'keys', ...patternOf(pattern) }),
   },
+  RANDOMKEY: { draw: () => [], means: () => ({ type: 'random-key', seed: 0 }) },
   DBSIZE: { draw: () => [], means: () => ({ type: 'count' }) },
   FEED: {
     draw: (draws) => [
@@ -250,19 +316,19 @@ export const STORE_COMMANDS = {
     draw: (draws) => ['BUCKET', draws.pick(['<main>', '<side>', '<side>', '<side>'])],
     means: ([, bucket]) => ({ type: 'drop-bucket', bucket }),
   },
-  FLUSHDB: { draw: () => [], means: () => ({ type: 'drop-bucket' }) },
+  FLUSHDB: { draw: (draws) => draws.pick([[], ['ASYNC']]), means: () => ({ type: 'drop-bucket' }) },
   PING: {
     draw: (draws) => (draws.chance(500) ? [] : [draws.text()]),
     means: ([message = 'PONG']) => says(message),
   },
   ECHO: { draw: (draws) => [draws.text()], means: ([message]) => says(message) },
   CONFIG: {
-    draw: (draws) => [draws.pick(['GET', 'GET', 'SET']), 'save'],
-    means: ([word]) => says(word === 'GET' ? [] : refused('unknown subcommand')),
+    draw: (draws) => [draws.pick(['GET', 'GET', 'REWRITE']), 'sav?'],
+    means: ([word]) => says(word === 'GET' ? ['save', ''] : refused('unknown subcommand')),
   },
   COMMAND: {
     draw: (draws) =>
-      draws.pick([['DOCS'], ['COUNT'], ['INFO', ...draws.some(() => draws.pick(Object.keys(INFOS)))]]),
+      draws.pick([['LIST'], ['COUNT'], ['INFO', ...draws.some(() => draws.pick(Object.keys(INFOS)))]]),
     means: ([word, ...names]) =>
       says(word === 'COUNT' ? Object.keys(COMMANDS).length : names.map((name) => INFOS[name])),
   },

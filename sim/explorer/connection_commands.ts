@@ -2,6 +2,7 @@
  * The commands that a connection remembers something of, or that carry others: how an explorer draws them, and what they
  * mean. What comes of them says `conversation.ts`.
  */
+
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Verb } from '../../src/protocol/commands.ts';
 import type { Dialect } from '../dialect.ts';
@@ -9,6 +10,7 @@ import { isRefusal, refused } from '../reference/answer.ts';
 import { isStoreVerb, STORE_COMMANDS, type StoreVerb } from './commands.ts';
 import type { Draws } from './draws.ts';
 import { guardOf, isPoint, isSaid, type Meaning, type Point, says } from './meaning.ts';
+import { CALLS_SCRIPT } from './scripts.ts';
 
 /** Words of READ and CONSISTENCY. */
 export type Terms = readonly string[];
@@ -27,15 +29,35 @@ export type ConnectionMeaning =
       readonly number: number;
       readonly carried: AnyMeaning;
     }
-  | { readonly does: 'scan'; readonly cursor: string; readonly prefix: string; readonly limit: number };
+  | { readonly does: 'scan'; readonly cursor: string; readonly pattern: string; readonly limit: number }
+  | { readonly does: 'script'; readonly calls: readonly Point[] }
+  | { readonly does: 'hello'; readonly protocol: number };
 
 export type AnyMeaning = Meaning | ConnectionMeaning;
+
+const DOOR_TRIAL = 'the access trial sends it, to a cluster of its own';
+const OF_NODE = 'it is about the node, not about what is stored; test/server has it';
 
 /** Commands that no explorer sends. */
 export const LEFT_OUT = {
   ERRORS: 'it changes how failures begin, and nothing else; test/server has it',
   QUIT: 'it ends the connection; test/server has it',
-  INFO: 'it tells of the node and not of what is stored',
+  INFO: OF_NODE,
+  FLUSHALL: DOOR_TRIAL,
+  AUTH: DOOR_TRIAL,
+  ACL: DOOR_TRIAL,
+  RESET: DOOR_TRIAL,
+  SCRIPT: DOOR_TRIAL,
+  EVALSHA: DOOR_TRIAL,
+  EVAL_RO: DOOR_TRIAL,
+  EVALSHA_RO: DOOR_TRIAL,
+  CLIENT: OF_NODE,
+  CLUSTER: OF_NODE,
+  TIME: OF_NODE,
+  WAIT: OF_NODE,
+  READONLY: OF_NODE,
+  READWRITE: OF_NODE,
+  ASKING: OF_NODE,
   MEMBER: "the world's operator sends it, and checks what comes of it",
   MERGE: "the world's operator sends it",
   FLUSH: "the world's operator sends it",
@@ -52,6 +74,7 @@ const POINT_VERBS = (Object.keys(STORE_COMMANDS) as StoreVerb[]).filter(
   (verb) =>
     ![
       'RANGE',
+      'RANDOMKEY',
       'KEYS',
       'DBSIZE',
       'FEED',
@@ -176,6 +199,25 @@ export const CONNECTION_COMMANDS = {
   UNWATCH: BARE('unwatch'),
   WATCH: { draw: (draws) => draws.keys(), means: (keys) => ({ does: 'watch', keys: keys.map(utf8) }) },
   TXN,
+  EVAL: {
+    draw: (draws) => {
+      for (;;) {
+        // Each call names a key, so the script's entry is known by its bucket. Its words are those of RESP.
+        const words = drawSteps(draws);
+        const sample = words.map((word) => (word.startsWith('<') ? '1' : word));
+        if (Array.isArray(stepsOf(sample)) && !words.some((word) => /^<(ms|seconds)/.test(word)))
+          return [CALLS_SCRIPT, '0', ...words];
+      }
+    },
+    means: ([, , ...words]) => {
+      const calls = stepsOf(words);
+      return Array.isArray(calls) ? { does: 'script', calls } : calls;
+    },
+  },
+  HELLO: {
+    draw: (draws) => [draws.pick(['2', '3', '3'])],
+    means: ([protocol]) => ({ does: 'hello', protocol: Number(protocol) }),
+  },
   SESSION: {
     draw: (draws) => {
       if (draws.chance(200)) return ['OPEN', 'PX', draws.pick(['1000', '5000', '60000'])];
@@ -228,17 +270,17 @@ export const CONNECTION_COMMANDS = {
   SCAN: {
     draw: (draws) => [
       draws.pick(['0', '<cursor>', '<cursor>', '<cursor>', 'x']),
-      ...draws.pick([[], ['MATCH', 't*'], ['MATCH', '*']]),
+      ...draws.pick([[], ['MATCH', 't*'], ['MATCH', draws.pattern()], ['TYPE', 'string']]),
       ...draws.pick([['COUNT', '1'], ['COUNT', '2'], ['COUNT', '3'], []]),
     ],
     means: ([cursor, ...options]) => {
       if (cursor === 'x') return says(refused('invalid cursor'));
       const [match, count] = ['MATCH', 'COUNT'].map((word) => options[options.indexOf(word) + 1]);
-      const prefix = options.includes('MATCH') ? match.slice(0, -1) : '';
+      const pattern = options.includes('MATCH') ? match : '*';
       return {
         does: 'scan',
         cursor,
-        prefix,
+        pattern,
         limit: options.includes('COUNT') ? Number(count) : DEFAULT_SCAN,
       };
     },

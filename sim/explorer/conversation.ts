@@ -2,6 +2,7 @@
  * One connection of an explorer: takes its commands in turn, each with its reply, keeps the connection's state (bucket,
  * watches, queued commands, terms, cursors) and lets the judge compare.
  */
+
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Guard, OnceWrite, Point, Read, Write } from '../../src/kv/request.ts';
@@ -14,11 +15,14 @@ import {
   refused,
   sameAnswer,
 } from '../reference/answer.ts';
+import type { ModelStep } from '../reference/model.ts';
 import type { OwnBuckets } from './buckets.ts';
+import { patternOf } from './commands.ts';
 import { type AnyMeaning, meaningOf, type Terms } from './connection_commands.ts';
-import { type Form, type Judge, PLAIN, type Window } from './judge.ts';
+import { anyOf, type Form, type Judge, PLAIN, type Watched, type Window } from './judge.ts';
 import { bind, isPoint, isRead, isSaid, says as saying } from './meaning.ts';
 import { isMistake } from './mistakes.ts';
+import { scriptForm } from './scripts.ts';
 
 /** A command as it was sent. */
 export interface Sent {
@@ -26,18 +30,21 @@ export interface Sent {
   readonly words: readonly string[];
 }
 
-interface Watched {
-  readonly bucket: string;
-  readonly key: Uint8Array;
-  /** One of these. */
-  readonly revisions: readonly number[];
-}
+/** A command between MULTI and EXEC: it is asked of the store, or has this answer. */
+type Queued = { readonly step: ModelStep; readonly form: (as: Dialect) => Form } | { readonly says: Answer };
 
 /** How the reply to a command is judged. */
 type Step =
   | { readonly type: 'says'; readonly answer: Answer }
   | { readonly type: 'write'; readonly meantFor: (found: Write | null) => Write; readonly form: Form }
   | { readonly type: 'read'; readonly read: Read; readonly terms: Terms; readonly form: Form }
+  | {
+      readonly type: 'evaluated';
+      readonly watched: readonly Watched[];
+      readonly steps: readonly ModelStep[];
+      readonly form: Form;
+    }
+  | { readonly type: 'hello'; readonly protocol: number }
   | { readonly type: 'watch'; readonly keys: readonly Uint8Array[] };
 
 function says(answer: Answer): Step {
@@ -48,9 +55,9 @@ function says(answer: Answer): Step {
 const REFUSED = '!';
 
 const LINEARIZABLE: Terms = ['LINEARIZABLE'];
-const REMEMBERED_CURSORS = 2n ** 62n;
-/** Clients of Redis keep a cursor in 64 bits, with a sign. */
-const NARROW_CURSORS = 2n ** 63n;
+const REMEMBERED_CURSORS = 2n ** 52n;
+/** Clients of Redis keep a cursor in a double. */
+const NARROW_CURSORS = 2n ** 53n;
 
 export class Conversation {
   readonly #judge: Judge;
@@ -58,7 +65,9 @@ export class Conversation {
   #bucket = 'default';
   #watched: Watched[] = [];
   /** Null: not between MULTI and EXEC. */
-  #queue: Point[] | null = null;
+  #queue: Queued[] | null = null;
+  /** The bucket of the next queued command; it stays in use if EXEC succeeds. */
+  #queuedBucket = '';
   #isBroken = false;
   #terms = LINEARIZABLE;
   /** Keys that the node remembers under a number. */
@@ -80,6 +89,10 @@ export class Conversation {
   /** The bucket in use is one of its own. */
   get isAtHome(): boolean {
     return this.#isOwn(this.#bucket);
+  }
+
+  get isQueueing(): boolean {
+    return this.#queue !== null;
   }
 
   /** The word that is to be sent for one in angle brackets. */
@@ -131,10 +144,12 @@ export class Conversation {
    */
   take({ as, words }: Sent, reply: ClientReply, window: Window, excuse: 'none' | 'not done'): string | null {
     const isWrong = isMistake(words, as);
+    const wasQueueing = this.isQueueing;
     const step = this.#stepOf(isWrong ? saying(REFUSED) : meaningOf(words, as), as);
     // After a WATCH that failed, EXEC must refuse: a client may have sent it without waiting for the answer.
     if (isWrong && words[0] === 'WATCH') this.#isBroken = true;
     const told = answerOfReply(reply);
+    if (wasQueueing && !this.isQueueing && Array.isArray(told)) this.#bucket = this.#queuedBucket;
     if (excuse === 'not done') {
       if (step.type === 'watch') this.#isBroken = true;
       return step.type === 'says' ? `was answered ${describeAnswer(told)}` : null;
@@ -152,6 +167,12 @@ export class Conversation {
         }
         return problem;
       }
+      case 'evaluated':
+        return this.#judge.evaluated(step.watched, step.steps, told, step.form);
+      case 'hello':
+        return Array.isArray(told) && told[told.indexOf('proto') + 1] === step.protocol
+          ? null
+          : `was answered ${describeAnswer(told)}`;
       case 'watch': {
         if (told !== 'OK') return `was answered ${describeAnswer(told)}`;
         const revisions = this.#judge.revisions(this.#bucket, step.keys, window);
@@ -173,10 +194,8 @@ export class Conversation {
     if (isSaid(meaning)) return says(meaning.says);
     if ('does' in meaning) return this.#do(meaning, as);
     const request = bind(meaning, this.#bucket);
-    if (isRead(request)) {
-      const form = request.type === 'list-buckets' ? this.#listForm : PLAIN;
-      return { type: 'read', read: request, terms: this.#terms, form };
-    }
+    if (isRead(request))
+      return { type: 'read', read: request, terms: this.#terms, form: this.#formOf(request) };
     // A person wants to hear that the key is gone.
     const isShort = request.type === 'delete' && as === 'text';
     return { type: 'write', meantFor: () => request, form: isShort ? () => 'OK' : PLAIN };
@@ -187,9 +206,10 @@ export class Conversation {
       case 'multi':
         if (this.#queue !== null) return says(refused('MULTI calls can not be nested'));
         this.#queue = [];
+        this.#queuedBucket = this.#bucket;
         return says('OK');
       case 'exec':
-        return this.#exec();
+        return this.#exec(as);
       case 'discard':
         if (this.#queue === null) return says(refused('without MULTI'));
         this.#endTransaction();
@@ -211,7 +231,7 @@ export class Conversation {
         this.#terms = meaning.terms;
         return says('OK');
       case 'scan': {
-        const read = this.#scan(meaning);
+        const read = this.#scan(meaning, this.#bucket);
         return { type: 'read', read, terms: this.#terms, form: (...page) => this.#pageForm(as, ...page) };
       }
       case 'read': {
@@ -219,6 +239,12 @@ export class Conversation {
         const step = isSaid(carried) ? says(null) : this.#stepOf(carried, as);
         return step.type === 'read' ? { ...step, terms } : says(refused('READ takes a read'));
       }
+      case 'script': {
+        const steps = meaning.calls.map((call) => bind(call, this.#bucket) as Point);
+        return { type: 'evaluated', watched: [], steps, form: scriptForm };
+      }
+      case 'hello':
+        return { type: 'hello', protocol: meaning.protocol };
       case 'once':
         return this.#once(meaning, as);
     }
@@ -240,11 +266,21 @@ export class Conversation {
     };
   }
 
-  #exec(): Step {
+  #exec(as: Dialect): Step {
     const [queue, watched, isBroken] = [this.#queue, this.#watched, this.#isBroken];
     if (queue === null) return says(refused('without MULTI'));
     this.#endTransaction();
     if (isBroken) return says(refused('Transaction discarded'));
+    const steps = queue.flatMap((queued) => ('step' in queued ? [queued.step] : []));
+    const form: Form = (right, told) => {
+      if (!Array.isArray(right) || right.length !== steps.length || !Array.isArray(told)) return right;
+      const answers = [...right];
+      return queue.map((queued, at) =>
+        'says' in queued ? queued.says : queued.form(as)(answers.shift(), told[at]),
+      );
+    };
+    if (steps.some((step) => step.type === 'calls' || !isPoint(step)))
+      return { type: 'evaluated', watched, steps, form };
     return {
       type: 'write',
       meantFor: (found) => {
@@ -255,9 +291,10 @@ export class Conversation {
             guard?.type === 'revision' && revisions.includes(guard.revision) ? guard.revision : revisions[0];
           return { type: 'revision', bucket, key, is: '=', revision: seen };
         });
-        return { type: 'transaction', guards, success: queue, failure: [] };
+        return { type: 'transaction', guards, success: steps as Point[], failure: [] };
       },
-      form: (answer) => (Array.isArray(answer) ? (answer[0] === 1 ? (answer[1] as Answer) : null) : answer),
+      form: (answer, told) =>
+        Array.isArray(answer) ? (answer[0] === 1 ? form(answer[1], told) : null) : answer,
     };
   }
 
@@ -268,9 +305,10 @@ export class Conversation {
   }
 
   /** The answer to a command behind MULTI. */
-  #enqueue(queue: Point[], meaning: AnyMeaning): Answer {
-    if (isPoint(meaning)) {
-      queue.push(bind(meaning, this.#bucket) as Point);
+  #enqueue(queue: Queued[], meaning: AnyMeaning): Answer {
+    const queued = this.#queuedOf(meaning);
+    if (queued !== null) {
+      queue.push(queued);
       return 'QUEUED';
     }
     this.#isBroken = true;
@@ -281,6 +319,38 @@ export class Conversation {
       if (does === 'once' && !this.#isOnceWrite(carried)) return refused('SESSION DO takes a write');
     }
     return refused('is not allowed in a transaction');
+  }
+
+  /** Null: it is refused. */
+  #queuedOf(meaning: AnyMeaning): Queued | null {
+    const bucket = this.#queuedBucket;
+    if (isSaid(meaning)) return isRefusal(meaning.says) ? null : meaning;
+    if ('type' in meaning) {
+      const step = bind(meaning, bucket);
+      return /^(feed|transaction|session-)/.test(step.type)
+        ? null
+        : { step: step as ModelStep, form: () => this.#formOf(step) };
+    }
+    if (meaning.does === 'use') this.#queuedBucket = meaning.bucket;
+    if (meaning.does === 'use' || meaning.does === 'unwatch') return { says: 'OK' };
+    if (meaning.does === 'scan')
+      return {
+        step: this.#scan(meaning, bucket),
+        form:
+          (as) =>
+          (...page) =>
+            this.#pageForm(as, ...page),
+      };
+    if (meaning.does !== 'script') return null;
+    return {
+      step: { type: 'calls', steps: meaning.calls.map((call) => bind(call, bucket) as Point) },
+      form: () => scriptForm,
+    };
+  }
+
+  #formOf({ type }: Read | Write): Form {
+    if (type === 'random-key') return anyOf;
+    return type === 'list-buckets' ? this.#listForm : PLAIN;
   }
 
   #isRead(meaning: AnyMeaning): boolean {
@@ -294,9 +364,9 @@ export class Conversation {
     return !isRead(request) && !request.type.startsWith('session-');
   }
 
-  #scan({ cursor, prefix, limit }: Extract<AnyMeaning, { does: 'scan' }>): Read {
+  #scan({ cursor, pattern, limit }: Extract<AnyMeaning, { does: 'scan' }>, bucket: string): Read & ModelStep {
     const from = this.#cursors.get(cursor) ?? keyOfCursor(cursor);
-    const of = { bucket: this.#bucket, from: utf8(from), to: null, prefix: utf8(prefix), limit };
+    const of = { bucket, from: utf8(from), to: null, ...patternOf(pattern), limit };
     return { type: 'range', answer: 'keys', order: 'ascending', ...of };
   }
 
@@ -365,8 +435,8 @@ export class Conversation {
   }
 }
 
-/** Keys that are longer make no cursor of 64 bits. */
-const SHORT_KEY = 7;
+/** Keys that are longer make no cursor below 2^53. */
+const SHORT_KEY = 6;
 
 function isExecIn(meaning: AnyMeaning): boolean {
   return 'does' in meaning && meaning.does === 'exec';

@@ -8,7 +8,7 @@
 import type { Dialect } from '../dialect.ts';
 import type { SimRandom } from '../random.ts';
 
-/** The last is too long for a cursor of 64 bits. */
+/** The last is too long for a cursor below 2^53. */
 const KEYS = { number: ['n1', 'n2'], json: ['j1', 'j2'], text: ['t', 'ta', 'tb', 'text-of-many-bytes'] };
 const ANY_KEY = Object.values(KEYS).flat();
 /** Of 64 bits: one more is too much. */
@@ -39,6 +39,23 @@ export class Draws {
 
   keys(): string[] {
     return this.some(() => this.key());
+  }
+
+  pattern(): string {
+    return this.pick([
+      '*',
+      't*',
+      'n*',
+      'text-of*',
+      'n?',
+      '*1',
+      't',
+      't[a-c]',
+      '[^t]*',
+      '*-*y*',
+      '?\\2',
+      '[nj][2-1]',
+    ]);
   }
 
   /** One to three. */

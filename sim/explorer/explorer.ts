@@ -60,6 +60,9 @@ const MOVING_IN: readonly Sent[] = [
     words: ['MSET', 'n1', '1', 'n2', '20', 'j1', '{"n":1,"l":[1]}', 'j2', '[1]', 't', 'text', 'tb', 'x'],
   },
 ];
+/** A transaction with one of these also names a key: its entry is found by that. */
+const NAMING_NO_KEY = /^(SCAN|KEYS|RANGE|DBSIZE|RANDOMKEY|LIST|DROP|FLUSHDB)$/;
+const LANDMARK: Sent = { as: 'resp', words: ['EXISTS', 't'] };
 const US_PER_MS = 1000;
 const PATIENCE_MS = 5000;
 const RECONNECT_MS_MAX = 200;
@@ -178,7 +181,11 @@ export class Explorer {
     const askedAt = entries.lastIndex;
     let text = '';
     const home = this.#conversation.isAtHome ? [] : MOVING_IN;
-    for (const { as, words } of [...home, ...requests]) {
+    const mayQueue = this.#conversation.isQueueing || requests.some(({ words }) => words[0] === 'MULTI');
+    const marked = requests.flatMap((sent) =>
+      mayQueue && NAMING_NO_KEY.test(sent.words[0]) ? [LANDMARK, sent] : [sent],
+    );
+    for (const { as, words } of [...home, ...marked]) {
       const resolved = words.map((word) => this.#conversation.resolve(word));
       this.#asked.push({ as, words: resolved, askedAt });
       text += write(resolved, as, this.#options.random);
@@ -207,7 +214,10 @@ export class Explorer {
   /** False: what was asked may take effect at any time, or never. */
   #take(asked: Asked, reply: ClientReply): boolean {
     const { entries, mayBeDamaged, onMark, onWrongAnswer } = this.#options;
-    const error = reply.type === 'error' ? reply.text : '';
+    const coded = reply.type === 'error' ? reply.text : '';
+    const error = coded.replace(/^(TRYAGAIN|CLUSTERDOWN|OOM) /, 'ERR ');
+    if (error !== coded && isUnknown(error))
+      onWrongAnswer(`'${coded}' tells a client to repeat what may have taken effect`);
     if (isUnknown(error) || (mayBeDamaged() && isAboutADisk(error))) return false;
     const isOff =
       isRefused(error) || error.startsWith('ERR too stale') || (mayBeDamaged() && isBlocked(error));

@@ -6,7 +6,7 @@
 import type { LongRead, PointRead, Read, Write } from '../../src/kv/request.ts';
 import { type Answer, describeAnswer, isRefusal, sameAnswer } from '../reference/answer.ts';
 import { feedProblem } from '../reference/feed.ts';
-import { ReferenceModel } from '../reference/model.ts';
+import { type ModelStep, ReferenceModel } from '../reference/model.ts';
 import type { OwnBuckets } from './buckets.ts';
 import { bucketsOf, type CommittedWrite, type EntryLog } from './entry_log.ts';
 
@@ -20,6 +20,17 @@ export interface Window {
 export type Form = (right: Answer, told: Answer) => Answer;
 
 export const PLAIN: Form = (right) => right;
+
+/** One of the listed answers, or nothing when there is none. */
+export const anyOf: Form = (right, told) =>
+  Array.isArray(right) && !right.includes(told) ? (right[0] ?? null) : told;
+
+export interface Watched {
+  readonly bucket: string;
+  readonly key: Uint8Array;
+  /** One of these. */
+  readonly revisions: readonly number[];
+}
 
 export class Judge {
   readonly model = new ReferenceModel();
@@ -56,6 +67,27 @@ export class Judge {
     this.#writtenAt = index;
     this.model.advance(timeMs);
     return this.#compare(told, this.model.apply(index, timeMs, write), form);
+  }
+
+  /**
+   * A script was answered, or a transaction with a script or a scan. The model does the steps at the place of its entry; later reads
+   * show whether the entry has done the same.
+   */
+  evaluated(
+    watched: readonly Watched[],
+    steps: readonly ModelStep[],
+    told: Answer,
+    form: Form,
+  ): string | null {
+    const found = this.#log.next(this.#writtenAt, ({ write }) => this.#isInOwnBucket(write));
+    if (found === null) return `was answered ${describeAnswer(told)} and is not committed`;
+    this.#writtenAt = found.index;
+    this.model.advance(this.#log.timeAt(found.index));
+    const matches = watched.map((key) =>
+      key.revisions.map((revision) => revision === (this.model.find(key)?.revision ?? 0)),
+    );
+    const isChanged = matches.some((each) => (told === null ? each.includes(false) : !each.includes(true)));
+    return this.#compare(told, isChanged ? null : form(this.model.run(found.index, steps), told), PLAIN);
   }
 
   /** A read was answered that must see all that was written before it was asked for. */

@@ -12,7 +12,9 @@ import type {
 } from '../../src/kv/request.ts';
 import { type Answer, refused } from '../reference/answer.ts';
 
-type Unbound<Variant> = Variant extends { readonly bucket: string } ? Omit<Variant, 'bucket'> : Variant;
+type Unbound<Variant> = Variant extends { readonly bucket: string }
+  ? Omit<Variant, 'bucket' | 'toBucket'>
+  : Variant;
 
 export type Point = Unbound<KvPoint>;
 
@@ -49,18 +51,22 @@ export function setIf(
   let condition: Condition | null = null;
   let expiry: Expiry | null = null;
   let answers = answer ?? 'status';
+  /** An option may be repeated. */
+  let expiryName = '';
   const rest = [...options];
   for (let option = rest.shift(); option !== undefined; option = rest.shift()) {
     if (option === 'GET') answers = 'old';
     else if (option === 'REV') answers = 'revision';
     else if (['NX', 'XX', 'IFEQ', 'IFREV'].includes(option)) {
-      if (condition !== null) return says(refused('takes one condition'));
+      if (condition !== null && (option.startsWith('IF') || condition.type !== conditionOf(option, '').type))
+        return says(refused('takes one condition'));
       condition = conditionOf(option, option.startsWith('IF') ? (rest.shift() ?? '') : '');
     } else {
       const next = option === 'KEEPTTL' ? ({ type: 'keep' } as const) : expiryOf(option, rest.shift() ?? '');
       if (next === null) return says(refused('invalid expire time'));
-      if (expiry !== null) return says(refused('takes one expiry'));
+      if (expiry !== null && option !== expiryName) return says(refused('takes one expiry'));
       expiry = next;
+      expiryName = option;
     }
   }
   return {
@@ -113,6 +119,8 @@ const POINT_READS: ReadonlySet<string> = new Set<KvPoint['type']>([
   'revisions',
   'length',
   'kind',
+  'get-range',
+  'describe',
   'expiry',
 ]);
 const LONG_READS: ReadonlySet<string> = new Set<LongRead['type']>([
@@ -121,6 +129,7 @@ const LONG_READS: ReadonlySet<string> = new Set<LongRead['type']>([
   'keys',
   'range',
   'feed',
+  'random-key',
 ]);
 const NOT_OF_KEYS: ReadonlySet<string> = new Set([
   ...LONG_READS,
@@ -143,9 +152,9 @@ export function isRead(request: Write | Read): request is Read {
 export function bind(asked: Asked, bucket: string): Write | Read {
   if (asked.type === 'session-open' || asked.type === 'session-close' || asked.type === 'list-buckets')
     return asked;
+  if (asked.type === 'copy') return { ...asked, bucket, toBucket: bucket };
   if (asked.type !== 'transaction') return { bucket, ...asked } as Write | Read;
-  const inBucket = <T extends object>(items: readonly T[]): (T & { bucket: string })[] =>
-    items.map((item) => ({ ...item, bucket }));
+  const inBucket = (items: readonly object[]): unknown[] => items.map((item) => bind(item as Asked, bucket));
   const { guards, success, failure } = asked;
   return {
     type: 'transaction',

@@ -36,7 +36,20 @@ export const OUTCOMES: Readonly<Record<ExplorerVerb, readonly string[]>> = {
   MSETNX: HELD,
   DEL: ['OK', ...HELD],
   EXISTS: HELD,
-  EXPIRE: HELD,
+  UNLINK: ['OK', ...HELD],
+  TOUCH: HELD,
+  RENAME: ['OK', 'no such key'],
+  RENAMENX: [...HELD, 'no such key'],
+  COPY: [...HELD, 'objects are the same'],
+  GETRANGE: ['a value'],
+  SETRANGE: ['a number'],
+  INCRBYFLOAT: ['a value', 'not a valid float'],
+  OBJECT: FOUND,
+  MEMORY: ['a number', 'nothing'],
+  RANDOMKEY: FOUND,
+  EVAL: ['a list', 'not an integer'],
+  HELLO: ['a list'],
+  EXPIRE: [...HELD, 'are not compatible'],
   PEXPIRE: [...HELD, TIMES],
   EXPIREAT: HELD,
   PEXPIREAT: HELD,
@@ -51,7 +64,7 @@ export const OUTCOMES: Readonly<Record<ExplorerVerb, readonly string[]>> = {
   JINCR: [...FOUND, ...NO_DOCUMENT, 'field not found', 'is not a number'],
   RANGE: PAGE,
   SCAN: [...PAGE, 'invalid cursor'],
-  KEYS: ['a list', 'an empty list', 'is not a prefix'],
+  KEYS: ['a list', 'an empty list'],
   DBSIZE: HELD,
   FEED: ['changes', 'no changes', 'are not kept any more', 'is in the future'],
   LIST: ['a list', 'a value'],
@@ -59,7 +72,7 @@ export const OUTCOMES: Readonly<Record<ExplorerVerb, readonly string[]>> = {
   FLUSHDB: ['OK'],
   PING: ['a value'],
   ECHO: ['a value'],
-  CONFIG: ['an empty list', 'unknown subcommand'],
+  CONFIG: ['a list', 'unknown subcommand'],
   COMMAND: ['an empty list', 'a list', 'a number'],
   MULTI: ['OK', 'MULTI calls can not be nested', 'QUEUED', 'is not allowed in a transaction'],
   EXEC: [
@@ -124,7 +137,7 @@ function kindOf([verb, word]: readonly string[], told: Answer): string {
   if (told === null) return 'nothing';
   if (typeof told === 'string') return told === 'OK' ? told : 'a value';
   if (!Array.isArray(told)) {
-    const isSum = /^(IN|DE)CR/.test(verb);
+    const isSum = /^(INCR|DECR|SETRANGE)/.test(verb);
     return isSum || Number(told) > 0 ? 'a number' : String(told);
   }
   if (verb === 'TXN') return told[0] === 1 ? 'then' : 'else';

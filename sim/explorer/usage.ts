@@ -2,16 +2,17 @@
  * How each command is written, told from docs/commands.md and not from the server's parsers. What does not keep to it must be
  * refused, whatever it would mean.
  *
- * `[A|B n]`: at most one of these options; `{A n}`: an option that may be repeated; options that follow each other come in any
+ * `[A|B n]`: at most one of these options; `(A|B n)`: one of them, any number of times;
+ * `{A n}`: an option that may be repeated; options that follow each other come in any
  * order. A word in capitals stands for itself, any other names a kind of argument.
  */
 import type { Dialect } from '../dialect.ts';
 import type { ExplorerVerb } from './connection_commands.ts';
 
 const EXPIRY = 'EX time|PX time|EXAT time|PXAT time';
-const CONDITION = '[NX|XX|IFEQ any|IFREV revision]';
-const SET_OPTIONS = `${CONDITION} [${EXPIRY}|KEEPTTL] [GET|REV]`;
-const EXPIRE = 'any offset [NX|XX|GT|LT]';
+const CONDITION = '(NX|XX|IFEQ any|IFREV revision)';
+const SET_OPTIONS = `${CONDITION} (${EXPIRY}|KEEPTTL) (GET|REV)`;
+const EXPIRE = 'any offset {NX|XX|GT|LT}';
 const STALE = 'STALE [MAXAGE positive] [MINREV revision] {REV}';
 
 /** Each way to write it. */
@@ -25,7 +26,7 @@ const USAGES: Readonly<Record<ExplorerVerb, string | readonly string[]>> = {
   GETREV: 'any',
   GETSET: 'any value',
   GETDEL: 'any',
-  GETEX: `any [${EXPIRY}|PERSIST]`,
+  GETEX: `any (${EXPIRY}|PERSIST)`,
   STRLEN: 'any',
   TYPE: 'any',
   APPEND: 'any value',
@@ -38,6 +39,19 @@ const USAGES: Readonly<Record<ExplorerVerb, string | readonly string[]>> = {
   MSETNX: 'pairs',
   DEL: 'many',
   EXISTS: 'many',
+  UNLINK: 'many',
+  TOUCH: 'many',
+  RENAME: 'any any',
+  RENAMENX: 'any any',
+  COPY: 'any any {REPLACE}',
+  GETRANGE: 'any integer integer',
+  SETRANGE: 'any revision value',
+  INCRBYFLOAT: 'any decimal',
+  OBJECT: 'ENCODING any',
+  MEMORY: 'USAGE any',
+  RANDOMKEY: '',
+  EVAL: ['any revision', 'any revision many'],
+  HELLO: ['', 'many'],
   EXPIRE,
   PEXPIRE: EXPIRE,
   EXPIREAT: EXPIRE,
@@ -52,13 +66,13 @@ const USAGES: Readonly<Record<ExplorerVerb, string | readonly string[]>> = {
   JDEL: 'any any',
   JINCR: 'any any any',
   RANGE: 'any any [LIMIT page] [REVERSE]',
-  SCAN: 'cursor {MATCH pattern} {COUNT positive}',
-  KEYS: 'pattern',
+  SCAN: 'cursor {MATCH any} {TYPE any} {COUNT positive}',
+  KEYS: 'any',
   DBSIZE: '',
   FEED: 'since {PREFIX any} {LIMIT page} {WAIT wait}',
   LIST: 'BUCKETS',
   DROP: 'BUCKET any',
-  FLUSHDB: '',
+  FLUSHDB: '[ASYNC|SYNC]',
   PING: ['', 'any'],
   ECHO: 'any',
   CONFIG: 'GET many',
@@ -79,7 +93,13 @@ const USAGES: Readonly<Record<ExplorerVerb, string | readonly string[]>> = {
 };
 
 /** In lines of text. */
-const TEXT_USAGES: Partial<Record<string, string>> = { SET: 'any value', DEL: 'any', EXISTS: 'any' };
+const TEXT_USAGES: Partial<Record<string, string>> = {
+  SET: 'any value',
+  DEL: 'any',
+  EXISTS: 'any',
+  UNLINK: 'any',
+  TOUCH: 'any',
+};
 
 const whole =
   (least: number, most = Number.MAX_SAFE_INTEGER) =>
@@ -99,7 +119,7 @@ const KINDS: Readonly<Record<string, (word: string) => boolean>> = {
   integer: (word) => /^(0|-?[1-9]\d*)$/.test(word) && BigInt.asIntN(64, BigInt(word)) === BigInt(word),
   cursor: (word) => /^\d+$/.test(word),
   since: (word) => word === '$' || KINDS.revision(word),
-  pattern: (word) => /^[^*?[\\]*\*$/.test(word),
+  decimal: (word) => word !== '' && Number.isFinite(Number(word)),
 };
 
 /** One that is put in when the command is sent is right wherever it is drawn. */
@@ -109,15 +129,15 @@ const LATER = /^<.+>$/;
 export function isUsage([verb, ...args]: readonly string[], as: Dialect): boolean {
   const usages = (as === 'text' ? TEXT_USAGES[verb] : undefined) ?? USAGES[verb as ExplorerVerb];
   if (usages === undefined) return false;
-  return [usages].flat().some((usage) => fits(usage.match(/\[.*?\]|\{.*?\}|\S+/g) ?? [], args, as));
+  return [usages].flat().some((usage) => fits(usage.match(/\[.*?\]|\{.*?\}|\(.*?\)|\S+/g) ?? [], args, as));
 }
 
 /** Options that follow each other are taken as they come. */
 function fits(parts: readonly string[], args: readonly string[], as: Dialect): boolean {
   const [part] = parts;
   if (part === undefined) return args.length === 0;
-  if (/^[[{]/.test(part)) {
-    const count = parts.findIndex((next) => !/^[[{]/.test(next));
+  if (/^[[{(]/.test(part)) {
+    const count = parts.findIndex((next) => !/^[[{(]/.test(next));
     const options = parts.slice(0, count < 0 ? parts.length : count);
     return fits(parts.slice(options.length), behindOptions(options, args), as);
   }
@@ -147,7 +167,10 @@ function behindOptions(options: readonly string[], args: readonly string[]): rea
       const length = kind === undefined ? 1 : 2;
       if (kind !== undefined && (args[1] === undefined || !isOfKind(kind, args[1]))) return args;
       const left = option.startsWith('{') ? options : options.filter((other) => other !== option);
-      return behindOptions(left, args.slice(length));
+      return behindOptions(
+        option.startsWith('(') && !name.startsWith('IF') ? [...left, `{${alternative}}`] : left,
+        args.slice(length),
+      );
     }
   }
   return args;

@@ -2,6 +2,7 @@
  * Known bugs to plant, by the layer they are in. They test the simulator: a rig that does not find these soon would
  * not find others.
  */
+import { ACCESS_MUTANTS } from './access.ts';
 import { AVAILABILITY_MUTANTS } from './availability.ts';
 import { DAMAGE_MUTANTS } from './damage.ts';
 import { DIVERGENCE_MUTANTS } from './divergence.ts';
@@ -28,4 +29,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...MEMBER_MUTANTS,
   ...AVAILABILITY_MUTANTS,
   ...LIMIT_MUTANTS,
+  ...ACCESS_MUTANTS,
 ];

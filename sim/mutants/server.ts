@@ -154,16 +154,16 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'watch-of-the-first-key',
     what: 'of the keys of a WATCH only the first is watched',
-    file: 'src/server/transaction_queue.ts',
+    file: 'src/server/front/transaction_queue.ts',
     find: '    for (const [at, key] of keys.entries()) {\n',
     replace: '    for (const [at, key] of keys.slice(0, 1).entries()) {\n',
   },
   {
     name: 'discard-keeps-watches',
     what: 'DISCARD does not end the watches',
-    file: 'src/server/transaction_queue.ts',
-    find: "    if (this.#points === null) return errorReply('DISCARD without MULTI');\n    this.#clear();\n",
+    file: 'src/server/front/conversation.ts',
+    find: "without MULTI');\n        this.#endTransaction();\n",
     replace:
-      "    if (this.#points === null) return errorReply('DISCARD without MULTI');\n    this.#points = null;\n",
+      "without MULTI');\n        const { watched } = this.#queue();\n        this.#endTransaction();\n        this.#queue().watched.push(...watched);\n",
   },
 ];

@@ -29,7 +29,14 @@ export const REFUSALS = [
   'takes one condition',
   'takes one expiry',
   'invalid cursor',
-  'is not a prefix',
+  'no such key',
+  'not a valid float',
+  'objects are the same',
+  'are not compatible',
+  'NOPERM',
+  'NOAUTH',
+  'WRONGPASS',
+  'NOSCRIPT',
   'invalid DB index',
   'DB index is out of range',
   'does not host group',
@@ -94,6 +101,7 @@ export function answerOfResult(result: Result): Answer {
       return null;
     case 'transaction':
       return [result.branch === 'success' ? 1 : 0, result.results.map(answerOfResult)];
+    case 'script-error':
     case 'error':
       return refusalIn(result.message);
   }

@@ -4,6 +4,7 @@
  *
  * A key that has expired stays in the map and is passed over; there is no sweep, no draft and no encoding.
  */
+
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type {
   Condition,
@@ -17,6 +18,7 @@ import type {
   Write,
 } from '../../src/kv/request.ts';
 import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from './answer.ts';
+import { matchesGlob } from './glob.ts';
 import { addToPart, deletePart, getPart, type JsonEdit, setPart } from './json.ts';
 
 /** What a key holds, or that it was deleted. */
@@ -36,6 +38,13 @@ export interface Edit {
   readonly value: Uint8Array | null;
   readonly ttlMs: number;
 }
+
+/** A command of a transaction or a script; `calls` is a script that calls these and lists their answers. */
+export type ModelStep =
+  | Point
+  | Exclude<LongRead, { type: 'feed' }>
+  | Extract<Write, { type: 'drop-bucket' }>
+  | { readonly type: 'calls'; readonly steps: readonly ModelStep[] };
 
 interface Session {
   readonly idleMs: number;
@@ -141,22 +150,40 @@ export class ReferenceModel {
       this.#drops.set(write.bucket, this.#revision);
       return 'OK';
     }
+    if (write.type === 'drop-all') {
+      for (const bucket of this.buckets()) this.#once({ type: 'drop-bucket', bucket });
+      return 'OK';
+    }
     if (write.type !== 'transaction') return this.#write(write);
     const branch = write.guards.every((guard) => this.#guardHolds(guard)) ? 'success' : 'failure';
+    const answers = this.run(this.#revision, write[branch]);
+    return isRefusal(answers) ? answers : [branch === 'success' ? 1 : 0, answers];
+  }
+
+  /** Carries out all steps at this revision and lists their answers; or none, if one fails. */
+  run(revision: number, steps: readonly ModelStep[]): Answer {
+    this.#revision = revision;
     const before = new Map(this.#cells);
     const answers: Answer[] = [];
-    for (const [at, point] of write[branch].entries()) {
-      const answer = isRead(point) ? this.read(point) : this.#write(point);
+    for (const [at, step] of steps.entries()) {
+      const answer = this.#step(step);
       if (isRefusal(answer)) {
         this.#cells = before;
         return undoneBy(at);
       }
       answers.push(answer);
     }
-    return [branch === 'success' ? 1 : 0, answers];
+    return answers;
   }
 
-  /** @param atMs As of this time, and of all that was applied. */
+  #step(step: ModelStep): Answer {
+    if (step.type === 'calls') return this.run(this.#revision, step.steps);
+    if (step.type !== 'drop-bucket') return isRead(step) ? this.read(step) : this.#write(step);
+    for (const key of this.keysOf(step.bucket)) this.#remove(step.bucket, key);
+    return 'OK';
+  }
+
+  /** RANDOMKEY is answered with all keys that it may tell. @param atMs As of this time, and of all that was applied. */
   read(read: PointRead | Exclude<LongRead, { type: 'feed' }>, atMs = this.#nowMs): Answer {
     switch (read.type) {
       case 'get':
@@ -186,17 +213,41 @@ export class ReferenceModel {
         const ms = found.expiresAtMs - (read.from === 'now' ? atMs : 0);
         return read.unit === 'ms' ? ms : Math.round(ms / 1000);
       }
+      case 'get-range': {
+        const text = this.find(read, atMs)?.text ?? '';
+        const [start, end] = [read.start, read.end].map((at) => (at < 0 ? text.length + at : at));
+        return start > end && read.end < 0 && read.start < 0
+          ? ''
+          : text.slice(Math.max(0, start), Math.max(0, end) + 1);
+      }
+      case 'describe': {
+        const text = this.find(read, atMs)?.text;
+        if (text === undefined) return null;
+        if (read.aspect === 'bytes') return read.key.length + utf8(text).length;
+        if (INTEGER.test(text) && isOf64Bits(BigInt(text))) return 'int';
+        return text.length > 44 ? 'raw' : 'embstr';
+      }
       case 'count':
-        return this.keysOf(read.bucket, atMs).length;
-      case 'keys':
-        return this.keysOf(read.bucket, atMs).filter((key) => key.startsWith(fromUtf8(read.prefix)));
+        return matching(this.keysOf(read.bucket, atMs), read.visible).length;
+      case 'random-key':
+        return matching(this.keysOf(read.bucket, atMs), read.visible);
+      case 'keys': {
+        const keys = matching(this.keysOf(read.bucket, atMs), read.visible);
+        return matching(keys, read.match && [read.match]).filter((key) =>
+          key.startsWith(fromUtf8(read.prefix)),
+        );
+      }
       case 'list-buckets':
-        return this.buckets(atMs);
+        return matching(this.buckets(atMs), read.buckets).filter(
+          (bucket) => bucket === 'default' || matching(this.keysOf(bucket, atMs), read.visible).length > 0,
+        );
+      case 'census':
+        throw new Error('no client asks for a census');
       case 'range': {
         const { bucket, limit } = read;
         const to = read.to === null ? null : fromUtf8(read.to);
         const all = this.#within(bucket, fromUtf8(read.from), to, atMs);
-        const keys = all.filter((key) => key.startsWith(fromUtf8(read.prefix)));
+        const keys = matching(all, read.visible).filter((key) => key.startsWith(fromUtf8(read.prefix)));
         if (read.order === 'descending') keys.reverse();
         const page = keys.slice(0, limit);
         const next = (read.order === 'descending' ? page.at(-1) : keys[limit]) ?? null;
@@ -204,7 +255,10 @@ export class ReferenceModel {
           key,
           this.find({ bucket, key: utf8(key) }, atMs)?.text ?? null,
         ]);
-        return [keys.length > limit ? next : null, read.answer === 'keys' ? page : entries];
+        return [
+          keys.length > limit ? next : null,
+          read.answer === 'keys' ? matching(page, read.match && [read.match]) : entries,
+        ];
       }
     }
   }
@@ -304,9 +358,36 @@ export class ReferenceModel {
           expires: kept !== FOREVER,
           later: until > kept,
           sooner: until < kept,
+          'expires-and-sooner': kept !== FOREVER && until < kept,
         }[write.when];
         if (isAllowed) this.#put(write, found.text, until);
         return isAllowed ? 1 : 0;
+      }
+      case 'set-range': {
+        const [old, part] = [found?.text ?? '', fromUtf8(write.value)];
+        if (part === '') return old.length;
+        const text =
+          old.padEnd(write.offset, '\0').slice(0, write.offset) +
+          part +
+          old.slice(write.offset + part.length);
+        this.#put(write, text, kept);
+        return text.length;
+      }
+      case 'add-decimal': {
+        const sum = decimalSum(found?.text ?? '0', fromUtf8(write.by));
+        if (sum !== null) this.#put(write, sum, kept);
+        return sum ?? refused('not a valid float');
+      }
+      case 'rename':
+      case 'copy': {
+        const isCopy = write.type === 'copy';
+        const to = { bucket: isCopy ? write.toBucket : write.bucket, key: write.to };
+        if (found === null) return isCopy ? 0 : refused('no such key');
+        if (write.target === 'absent' && this.find(to) !== null) return 0;
+        if (this.find(to) === found) return 'OK';
+        if (!isCopy) this.#remove(write.bucket, fromUtf8(write.key));
+        this.#put(to, found.text, kept);
+        return isCopy || write.target === 'absent' ? 1 : 'OK';
       }
       case 'persist':
         if (found === null || kept === FOREVER) return 0;
@@ -376,7 +457,14 @@ function conditionHolds(condition: Condition, found: Value | null): boolean {
   }
 }
 
-const READS: ReadonlySet<Point['type']> = new Set<PointRead['type']>([
+const READS: ReadonlySet<string> = new Set<(PointRead | LongRead)['type']>([
+  'get-range',
+  'describe',
+  'count',
+  'keys',
+  'range',
+  'random-key',
+  'list-buckets',
   'get',
   'get-many',
   'get-revision',
@@ -388,8 +476,25 @@ const READS: ReadonlySet<Point['type']> = new Set<PointRead['type']>([
   'json-get',
 ]);
 
-function isRead(point: Point): point is PointRead {
-  return READS.has(point.type);
+function isRead(step: ModelStep): step is PointRead | Exclude<LongRead, { type: 'feed' }> {
+  return READS.has(step.type);
+}
+
+function matching(names: string[], patterns: readonly Uint8Array[] | undefined): string[] {
+  return names.filter((name) => patterns?.some((pattern) => matchesGlob(fromUtf8(pattern), name)) ?? true);
+}
+
+/** For numbers without an exponent and with up to 17 places; null: one of them is no number. */
+function decimalSum(...texts: readonly string[]): string | null {
+  if (!texts.every((text) => /^[+-]?(\d+\.?\d*|\.\d+)$/.test(text))) return null;
+  const [a, b] = texts
+    .map((text) => text.split('.'))
+    .map(([whole, places = '']) => BigInt(whole + places.padEnd(17, '0')));
+  const [unit, size] = [10n ** 17n, a + b < 0n ? -a - b : a + b];
+  const places = String(unit + (size % unit))
+    .slice(1)
+    .replace(/0+$/, '');
+  return `${a + b < 0n ? '-' : ''}${size / unit}${places === '' ? '' : '.'}${places}`;
 }
 
 function isOf64Bits(value: bigint): boolean {

@@ -44,6 +44,8 @@ export function labelPeerFrame(frame: PeerFrame): MessageLabel {
         text: `read last: ${read || 'none'}`,
       };
     }
+    case 'challenge':
+    case 'proof':
     case 'ping':
       return { kind: 'control', isReply: false, term: 0, name: 'ping', text: '' };
     case 'pong':

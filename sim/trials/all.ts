@@ -1,7 +1,9 @@
 /** The trials that each seed runs beside its world, some of them only now and then. */
+
 import { toError } from '../../src/base/errors.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import type { SimRandom } from '../random.ts';
+import { tryAccess } from './access_trial.ts';
 import { tryAddresses } from './address_trial.ts';
 import { tryBase } from './base_trial.ts';
 import { tryBuckets } from './bucket_trial.ts';
@@ -15,6 +17,7 @@ import { tryCores } from './core_trial.ts';
 import { tryDamage } from './damage_trial.ts';
 import { tryDialling } from './dial_trial.ts';
 import { tryDivergence } from './divergence_trial.ts';
+import { tryDoors } from './door_trial.ts';
 import { tryDrifts } from './drift_trial.ts';
 import { tryEmbedded } from './embedded_trial.ts';
 import { tryEndings } from './ending_trial.ts';
@@ -33,6 +36,7 @@ import { tryPace } from './pace_trial.ts';
 import { tryRanges } from './range_trial.ts';
 import { tryReads } from './reads_trial.ts';
 import { tryRouters } from './router_trial.ts';
+import { tryScripts } from './script_trial.ts';
 import { tryStaleReads } from './stale_trial.ts';
 import { tryStore } from './store_trial.ts';
 import { tryTime } from './time_trial.ts';
@@ -85,6 +89,9 @@ const TRIALS: readonly Trial[] = [
   { name: 'bulk trial', run: tryBulk, permille: 30 },
   { name: 'limit trial', run: tryLimits, permille: 150 },
   { name: 'operator trial', run: tryOperating, permille: 300 },
+  { name: 'access trial', run: tryAccess, permille: 600 },
+  { name: 'door trial', run: tryDoors, permille: 400 },
+  { name: 'script trial', run: tryScripts, permille: 400 },
 ];
 
 /** Runs them in turn up to the first that fails; null: none did. */

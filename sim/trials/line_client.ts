@@ -27,6 +27,10 @@ export class LineClient {
       onEnd: close,
       onClose: close,
     });
+    this.send(text);
+  }
+
+  send(text: string): void {
     this.#connection.write(utf8(text));
   }
 

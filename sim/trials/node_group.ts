@@ -3,6 +3,7 @@
  * cut off by the trial. A crash takes what no sync has covered. The first error that a node panics or fails with ends
  * the trial, unless the trial says otherwise (`onFailure`).
  */
+
 import { silentLogger } from '../../src/io/logger.ts';
 import type { Address, Network } from '../../src/io/network.ts';
 import { Node, type NodeOptions } from '../../src/server/node.ts';
@@ -13,6 +14,7 @@ import { SimNetwork } from '../network.ts';
 import { SimProcess } from '../process.ts';
 import type { SimRandom } from '../random.ts';
 import { Scheduler } from '../scheduler.ts';
+import { simSecrets } from '../secrets.ts';
 import { Trace } from '../trace.ts';
 
 export const NODE_PORT = 9000;
@@ -151,6 +153,7 @@ export class NodeGroup {
           clock,
           network: this.network.attach(process, host),
           random: random.fork(`boot${++this.#boots}`),
+          secrets: simSecrets(clock, random.fork(`secrets${this.#boots}`)),
           logger: silentLogger,
           timing: TIMING,
           timeouts: { noLeaderMs: 600, answerMs: 1000 },

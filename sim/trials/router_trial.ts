@@ -6,9 +6,11 @@
  * do in order; no read sees less than one before it of its client. Where all that happens is orderly, of no write the outcome
  * is told to be unknown.
  */
+
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { isWrite, type Request, type Result } from '../../src/kv/request.ts';
 import type { Run } from '../../src/kv/run.ts';
+import { PEER_REVISION } from '../../src/server/peer_protocol.ts';
 import { Router } from '../../src/server/router.ts';
 import { isQuestion, isResponse } from '../../src/server/run_frames.ts';
 import { SimClock } from '../clock.ts';
@@ -189,7 +191,8 @@ class RouterTrial {
       timeouts: TIMEOUTS,
       waitingMax: WAITING_MAX,
       send: (to, frame) => this.#links.send(id, to, frame),
-      takesRuns: (peer) => peer !== this.#earlier,
+      revisionOf: (peer) => (peer === this.#earlier ? 2 : PEER_REVISION),
+      earlierMember: () => null,
       // Nobody hangs here: see `hang_trial.ts`.
       doubt: () => {},
     });

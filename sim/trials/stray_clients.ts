@@ -46,6 +46,7 @@ const MUCH = { keyBytes: 100, valueBytes: 15_000, lineBytes: 30_000 };
 /** What the nodes that they come to are to allow. */
 export const STRAY_LIMITS = MUCH;
 const ABORTED = /^EXECABORT /;
+const TOO_LONG = /^ERR the transaction is longer than 1063676 bytes/;
 const OK = /^OK$/;
 
 /** `times` of a word with a blank before it. */
@@ -67,19 +68,14 @@ const GREEDY: readonly Omit<Stray, 'endedBy'>[] = [
     sends: `ECHO ${'e'.repeat(MUCH.lineBytes - 4)}\r\nPING\n`,
     isTold: [/^ERR line is 30001 bytes/, /^PONG$/],
   },
-  { sends: `WATCH${many('x', 1024)}\nMULTI\nEXEC\n`, isTold: [OK, OK, /^array$/] },
-  { sends: `WATCH${many('x', 1025)}\nMULTI\nEXEC\n`, isTold: [/^ERR more than 1024 keys/, OK, ABORTED] },
-  { sends: `MULTI\n${'GET x\n'.repeat(1024)}EXEC\n`, isTold: [/^QUEUED$/, /^array$/] },
-  { sends: `MULTI\n${'GET x\n'.repeat(1025)}EXEC\n`, isTold: [/has more than 1024 commands/, ABORTED] },
-  { sends: `MULTI\n${set(1, 7000).repeat(2)}EXEC\n`, isTold: [/^QUEUED$/, /^array$/] },
-  {
-    sends: `MULTI\n${set(1, 8000).repeat(2)}EXEC\n`,
-    isTold: [/^ERR the transaction is longer than/, ABORTED],
-  },
+  { sends: `WATCH${many('x', 2000)}\nMULTI\nEXEC\n`, isTold: [OK, OK, /^array$/] },
+  { sends: `WATCH${many('x', 8000)}\nMULTI\nEXEC\n`, isTold: [TOO_LONG, OK, ABORTED] },
+  { sends: `MULTI\n${'GET x\n'.repeat(1500)}EXEC\n`, isTold: [/^QUEUED$/, /^array$/] },
+  { sends: `MULTI\n${set(1, 8000).repeat(2)}EXEC\n`, isTold: [/^QUEUED$/, /^array$/] },
+  { sends: `MULTI\n${`MGET${many('x', 9000)}\n`.repeat(2)}EXEC\n`, isTold: [TOO_LONG, ABORTED] },
   { sends: `TXN THEN${many('2 GET x', 1024)}\n`, isTold: [/^array$/] },
   { sends: `TXN THEN${many('2 GET x', 1025)}\n`, isTold: [/^ERR the transaction has 1025 commands/] },
-  { sends: `MGET${many('x', 10_000)}\n`, isTold: [/^array$/] },
-  { sends: `MGET${many('x', 10_001)}\n`, isTold: [/^ERR 'MGET' names 10001 keys, the limit is 10000 /] },
+  { sends: `MGET${many('x', 12_000)}\n`, isTold: [/^array$/] },
   { sends: `USE ${'b'.repeat(255)}\n`, isTold: [OK] },
   { sends: `USE ${'b'.repeat(256)}\n`, isTold: [/^ERR invalid bucket name/] },
   { sends: 'USE a\x01b\n', isTold: [/^ERR invalid bucket name/] },

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
-const PARTS = ['log', 'tables', 'vote-a', 'vote-b', 'snapshot', 'mend', 'odd'] as const;
+const PARTS = ['log', 'tables', 'vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change'] as const;
 /** Of the nodes that this one has met. */
 const MET = /^identity-\d+(\.new)?$/;
 

@@ -6,25 +6,24 @@
  * however this process ends, no node outlives it for long (`cluster_node.ts`).
  */
 import { type ChildProcess, fork } from 'node:child_process';
-import { connect, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { EnvelopeError } from '../base/errors.ts';
-import { ReplyReader } from '../client/reply_reader.ts';
-import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { ClusterNodeCommand } from './cluster_node.ts';
+import type { SecurityFlags } from './security_flags.ts';
 
 export interface ClusterCommand {
   /** Of the first node; the others take the next ones. */
   readonly port: number;
   readonly data: string;
+  readonly flags: SecurityFlags;
   readonly clear: boolean;
   readonly logLevel: LogLevel | 'silent';
 }
 
 const HOST = '127.0.0.1';
 export const NODES = 3;
-const POLL_MS = 100;
 
 export async function runCluster(command: ClusterCommand): Promise<void> {
   const ports = Array.from({ length: NODES }, (_, place) => command.port + place);
@@ -50,11 +49,14 @@ export async function runCluster(command: ClusterCommand): Promise<void> {
       stop();
     });
   }
-  await Promise.race([Promise.all(children.map(listens)), Promise.all(children.map(ended))]);
-  const leader = await leaderOf(ports, () => isStopping);
-  if (leader !== null) {
+  const started = Promise.all([
+    Promise.any(children.map((child) => message(child, 2))),
+    ...children.map((child) => message(child, 1)),
+  ]);
+  const [leader] = await Promise.race([started, Promise.all(children.map(ended))]);
+  if (typeof leader === 'string' && !isStopping) {
     isServing = true;
-    process.stdout.write(greeting(leader, ports, command.data));
+    process.stdout.write(greeting(leader, ports, command));
   }
   await Promise.all(children.map(ended));
 }
@@ -82,9 +84,9 @@ function isTaken(port: number): Promise<boolean> {
 }
 
 function startNode(port: number, ports: readonly number[], command: ClusterCommand): ChildProcess {
-  const { data, clear, logLevel } = command;
+  const { data, clear, logLevel, flags } = command;
   const peers = ports.map((peer) => `${HOST}:${peer}`).join(',');
-  const node: ClusterNodeCommand = { port: String(port), host: HOST, peers, data, clear, logLevel };
+  const node: ClusterNodeCommand = { port: String(port), host: HOST, peers, data, clear, logLevel, flags };
   const entry = fileURLToPath(new URL(`cluster_node${import.meta.url.slice(-3)}`, import.meta.url));
   return fork(entry, [JSON.stringify(node)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -93,55 +95,38 @@ function startNode(port: number, ports: readonly number[], command: ClusterComma
   });
 }
 
-function greeting(leader: string, ports: readonly number[], data: string): string {
-  return [
-    '',
-    `EnvelopeDB is serving on ${ports.map((port) => `${HOST}:${port}`).join(', ')}; ${leader} leads.`,
-    `Data is kept under ${data}. Talk to any node:`,
-    '',
+function greeting(leader: string, ports: readonly number[], { data, flags }: ClusterCommand): string {
+  const plain = [
     `  nc ${HOST} ${ports[0]}`,
     '  SET user:1 {"name": "Alice", "score": 100}',
     '  JGET user:1 name',
     '',
     `or with Redis' tools: redis-cli -p ${ports[0]}. Ctrl-C stops the cluster.`,
+  ];
+  const secure = [
+    `  redis-cli -p ${ports[0]} --tls${flags['tls-ca'] ? ` --cacert ${flags['tls-ca']}` : ''}`,
+    '',
+    'Ctrl-C stops the cluster.',
+  ];
+  return [
+    '',
+    `EnvelopeDB is serving on ${ports.map((port) => `${HOST}:${port}`).join(', ')}; ${leader} leads.`,
+    `Data is kept under ${data}. Talk to any node:`,
+    '',
+    ...(flags['tls-cert'] ? secure : plain),
     '',
     '',
   ].join('\n');
 }
 
-/** Asks the nodes until one of them knows the leader. Null when there is no point in asking any more. */
-async function leaderOf(ports: readonly number[], isOver: () => boolean): Promise<string | null> {
-  for (let attempt = 0; !isOver(); attempt++) {
-    const info = await ask(ports[attempt % ports.length] ?? 0, 'INFO');
-    const leader = /^leader_address:(.+)$/m.exec(info)?.[1]?.trim();
-    if (leader !== undefined && leader !== 'none') return leader;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
-  return null;
-}
-
-/** The reply to one command; empty when the node cannot be reached. */
-function ask(port: number, line: string): Promise<string> {
-  return new Promise((resolve) => {
-    const reader = new ReplyReader();
-    const socket = connect({ host: HOST, port });
-    socket.setTimeout(1000, () => socket.destroy());
-    socket.on('connect', () => socket.write(utf8(`${line}\r\n`)));
-    socket.on('data', (bytes) => {
-      reader.push(bytes);
-      const reply = reader.next();
-      if (reply === null) return;
-      socket.destroy();
-      resolve(reply.type === 'bulk' && reply.value !== null ? fromUtf8(reply.value) : '');
-    });
-    socket.on('error', () => {});
-    socket.on('close', () => resolve(''));
-  });
-}
-
-/** Its one message says so. */
-function listens(child: ChildProcess): Promise<void> {
-  return new Promise((resolve) => child.once('message', () => resolve()));
+/** A node's first message says that it listens, the second where the leader is. */
+function message(child: ChildProcess, number: 1 | 2): Promise<string> {
+  let count = 0;
+  return new Promise((resolve) =>
+    child.on('message', (text) => {
+      if (++count === number) resolve(String(text));
+    }),
+  );
 }
 
 function ended(child: ChildProcess): Promise<void> {

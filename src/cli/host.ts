@@ -14,7 +14,6 @@ import { lockDirectory } from '../io/node/directory_lock.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { NodeLogger } from '../io/node/logger.ts';
-import { NodeNetwork } from '../io/node/network.ts';
 import { openFilesMax } from '../io/node/open_files.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { Node, type NodeOptions } from '../server/node.ts';
@@ -23,6 +22,9 @@ import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { clearDirectory } from './clear_directory.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { founderIdentity, join, joinAnew, readIdentity, writeIdentity } from './identity.ts';
+import { exposureOf, networkOf } from './node_security.ts';
+import { accessOf, type SecurityFlags, securityOf } from './security_flags.ts';
+import { serveUserChanges } from './user.ts';
 import { version } from './version.ts';
 
 export type HostOptions = Start & Common;
@@ -65,21 +67,24 @@ export interface Common {
   readonly compression?: string;
   /** One of `TABLE_READS`; the first unless said otherwise. */
   readonly readTables?: string;
+  readonly flags?: SecurityFlags;
   readonly logLevel: LogLevel | 'silent';
 }
 
 /** Starts the node and returns once it listens. The process ends when the node fails later: see `exitStatusOf`. */
 export async function startNode(options: HostOptions): Promise<Node> {
-  const { directory } = options;
+  const { directory, flags = {} } = options;
   const logger = new NodeLogger({ level: options.logLevel });
   logger.log('info', 'starting', { version: version(), nodejs: process.version, directory });
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
+  const security = securityOf(flags);
+  const network = networkOf(flags, logger);
   mkdirSync(directory, { recursive: true });
   const lock = lockDirectory(directory);
   // A group that does not take this node must not cost it what it holds.
   const anew =
     options.clear && options.type === 'joined' && options.via !== null
-      ? await joinAnew(options.via, options.self)
+      ? await joinAnew(options.via, options.self, accessOf(flags))
       : null;
   if (options.clear) clearDirectory(directory);
   if (anew !== null) writeIdentity(directory, anew);
@@ -93,7 +98,9 @@ export async function startNode(options: HostOptions): Promise<Node> {
         directory,
         disk: new GuardedDisk(new NodeDisk({ reads }), lock),
         clock: new NodeClock(),
-        network: new NodeNetwork({ logger }),
+        network,
+        ...(security && { security }),
+        processUsage,
         random: new NodeRandom(),
         logger,
         connectionsMax: connectionsMax(logger),
@@ -115,7 +122,31 @@ export async function startNode(options: HostOptions): Promise<Node> {
       },
     );
   });
-  return await listening(node);
+  await listening(node);
+  const { host } = place.listen ?? place.members[place.id - 1];
+  const why = exposureOf(host, node, security ?? {});
+  if (why !== null) logger.log('warn', 'unprotected', { host, port: node.port, why });
+  void serveUserChanges(node, directory, logger);
+  return node;
+}
+
+const processUsage: Required<NodeOptions>['processUsage'] = () => {
+  const { user, system } = process.cpuUsage();
+  return {
+    id: process.pid,
+    memoryBytes: residentBytes(),
+    userSeconds: user / 1e6,
+    systemSeconds: system / 1e6,
+  };
+};
+
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    // It reads a file, for which no descriptor may be left.
+    return 0;
+  }
 }
 
 /** So many that clients cannot take the descriptors that the node needs for its files: it would end without them. */
@@ -146,7 +177,8 @@ async function placeOf(
     return listen === null ? place : { ...place, listen };
   }
   const { self, via } = options;
-  const known = via === null ? readIdentity(directory) : await join(directory, via, self);
+  const known =
+    via === null ? readIdentity(directory) : await join(directory, via, self, accessOf(options.flags ?? {}));
   if (known === null || known.node === 0) {
     throw new EnvelopeError(
       'USAGE',
@@ -178,7 +210,6 @@ export function stopNode(node: Node): void {
 }
 
 /** The system takes a moment to say whether the address can be had; when it cannot, the node fails. */
-async function listening(node: Node): Promise<Node> {
+async function listening(node: Node): Promise<void> {
   while (node.port === 0) await new Promise((resolve) => setTimeout(resolve, LISTEN_POLL_MS));
-  return node;
 }

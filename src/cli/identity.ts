@@ -9,6 +9,7 @@
  * Each start writes the file again: after a failed sync, or a kill before one, what it reads may be in the system's memory
  * only, and the node would come back from a power cut as another one.
  */
+
 import { randomInt } from 'node:crypto';
 import {
   closeSync,
@@ -22,6 +23,7 @@ import {
 } from 'node:fs';
 import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
+import type { AccessOptions } from '../client/seams.ts';
 import type { Address } from '../io/network.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { attempt } from '../io/node/disk_error.ts';
@@ -74,7 +76,12 @@ export function readIdentity(directory: string): Identity | null {
  * @param via Any node of the group.
  * @param self Where the others reach this node.
  */
-export async function join(directory: string, via: Address, self: Address): Promise<Identity> {
+export async function join(
+  directory: string,
+  via: Address,
+  self: Address,
+  access?: AccessOptions,
+): Promise<Identity> {
   let known = readIdentity(directory);
   if (known === null) {
     if (existsSync(`${directory}/log`)) {
@@ -88,7 +95,7 @@ export async function join(directory: string, via: Address, self: Address): Prom
   }
   if (known.node > 0) return known;
   const { identity } = known;
-  const joined = { identity, ...(await askToJoin({ identity, via, self })) };
+  const joined = { identity, ...(await askToJoin({ identity, via, self, access })) };
   writeIdentity(directory, joined);
   return joined;
 }
@@ -97,9 +104,9 @@ export async function join(directory: string, via: Address, self: Address): Prom
  * As `join`, of a node whose directory is to be emptied once the group has taken it, and not before: nothing is written
  * here. A node that ends in between is a member without a directory, which must be removed.
  */
-export async function joinAnew(via: Address, self: Address): Promise<Identity> {
+export async function joinAnew(via: Address, self: Address, access?: AccessOptions): Promise<Identity> {
   const identity = randomInt(1, IDENTITY_MAX);
-  return { identity, ...(await askToJoin({ identity, via, self })) };
+  return { identity, ...(await askToJoin({ identity, via, self, access })) };
 }
 
 /**

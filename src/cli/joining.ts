@@ -3,12 +3,14 @@
  * where waiting can help the node asks again, for a bounded time, and says what it waits for. Asking twice is safe: the group
  * knows the identity.
  */
+
 import { networkInterfaces } from 'node:os';
 import { type Address, formatAddress, isLoopback, parseAddress, storedAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
 import { TRANSIENT } from '../client/once_writer.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
+import type { AccessOptions } from '../client/seams.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 
 const PATIENCE_MS = 60_000;
@@ -30,6 +32,7 @@ export interface JoinRequest {
   readonly via: Address;
   /** Where the others reach this node. */
   readonly self: Address;
+  readonly access?: AccessOptions | undefined;
 }
 
 /** What the group has answered. */
@@ -75,8 +78,8 @@ function givenUp(why: string): string {
 }
 
 /** @throws NotYet; EnvelopeError when it is of no use to ask again. */
-async function attempt({ identity, via, self }: JoinRequest): Promise<Membership> {
-  const client = await Client.connect(via).catch(passes);
+async function attempt({ identity, via, self, access }: JoinRequest): Promise<Membership> {
+  const client = await Client.connect(via, access).catch(passes);
   const patience = setTimeout(() => client.close(), ATTEMPT_MS);
   try {
     const info = await client.command('INFO').catch(passes);
@@ -116,6 +119,8 @@ function assertReachable(self: Address, leader: string): void {
 
 /** No connection, or none any more. */
 function passes(error: Error): never {
+  if (error instanceof EnvelopeError && error.code === 'REPLY')
+    throw refusal({ type: 'error', text: error.message });
   throw new NotYet(error.message);
 }
 

@@ -1,5 +1,4 @@
 #!/usr/bin/env node
-/** The `envelopedb` command: picks the subcommand and runs it. */
 import type { LogLevel } from '../io/logger.ts';
 import { type CommandSpec, parse } from './args.ts';
 import { runBackup, runRestore } from './backup.ts';
@@ -12,7 +11,18 @@ import { runMember } from './member.ts';
 import { runNode } from './node.ts';
 import { runReaddress } from './readdress.ts';
 import { runRepair } from './repair.ts';
+import {
+  accessOf,
+  LOGIN_FLAGS,
+  PEER_FLAGS,
+  PORT_FLAGS,
+  readGiven,
+  SERVING_FLAGS,
+  TLS_FLAGS,
+} from './security_flags.ts';
 import { runServer } from './server.ts';
+/** The `envelopedb` command: picks the subcommand and runs it. */
+import { runUser } from './user.ts';
 import { runVerify } from './verify.ts';
 import { version } from './version.ts';
 
@@ -95,6 +105,8 @@ const SPECS: readonly CommandSpec[] = [
         default: './data',
         description: 'Where the nodes keep their data',
       },
+      ...SERVING_FLAGS,
+      ...PEER_FLAGS,
       ...LOGGING,
     },
   },
@@ -137,6 +149,10 @@ const SPECS: readonly CommandSpec[] = [
           'Join the running group that this node belongs to, as a new member with an empty data directory; --peers is not needed then',
       },
       clear: { type: 'flag', description: "Wipe this node's data first" },
+      ...SERVING_FLAGS,
+      ...PORT_FLAGS,
+      ...PEER_FLAGS,
+      ...LOGIN_FLAGS,
       ...LOG_BYTES,
       ...SCRUB,
       ...TABLES,
@@ -160,6 +176,31 @@ const SPECS: readonly CommandSpec[] = [
         valueName: 'HOST:PORT',
         default: '127.0.0.1:9001',
         description: 'Any node of the cluster',
+      },
+      ...TLS_FLAGS,
+      ...LOGIN_FLAGS,
+    },
+  },
+  {
+    name: 'user',
+    summary: 'Give a user a new password without logging in, on the host of a node',
+    usage: 'envelopedb user DIR NAME [options]',
+    positionals: [
+      { name: 'DIR', description: 'The data directory of a node, running or not, such as ./data/node-9001' },
+      { name: 'NAME', description: 'The user; it is made if need be, and turned on' },
+    ],
+    options: {
+      'password-file': {
+        type: 'string',
+        valueName: 'FILE',
+        default: '',
+        description: 'Holds the password; without it one is made up and printed',
+      },
+      rules: {
+        type: 'string',
+        valueName: 'RULES',
+        default: '',
+        description: "Rules to add, as for ACL SETUSER: '~* +@all'",
       },
     },
   },
@@ -282,6 +323,8 @@ const SPECS: readonly CommandSpec[] = [
       host: { type: 'string', valueName: 'HOST', default: '127.0.0.1', description: 'Address to listen on' },
       data: { type: 'string', valueName: 'DIR', default: './db_data', description: 'Where data is kept' },
       clear: { type: 'flag', description: 'Wipe the data first' },
+      ...SERVING_FLAGS,
+      ...PORT_FLAGS,
       ...LOG_BYTES,
       ...SCRUB,
       ...TABLES,
@@ -301,6 +344,7 @@ async function main(): Promise<void> {
   const common = {
     data: givenPath(String(values.data)),
     clear: values.clear === true,
+    flags: values,
     logLevel: String(values['log-level']) as LogLevel | 'silent',
   };
   switch (parsed.command) {
@@ -327,8 +371,19 @@ async function main(): Promise<void> {
         action: String(action),
         which: which ?? null,
         node: String(values.node),
+        access: accessOf(values),
       });
       process.stdout.write(text);
+      return;
+    }
+    case 'user': {
+      const [directory, name] = parsed.positionals;
+      await runUser({
+        directory: givenPath(directory),
+        name: name.trim(),
+        password: readGiven(values, 'password-file'),
+        rules: String(values.rules),
+      });
       return;
     }
     case 'readdress':

@@ -1,7 +1,9 @@
 /** `envelopedb member`: who belongs to a running group, and changes of that. Any node takes it to the leader. */
+
 import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
+import type { AccessOptions } from '../client/seams.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { given } from './given.ts';
 
@@ -11,6 +13,7 @@ export interface MemberCommand {
   readonly which: string | null;
   /** host:port of any node of the group. */
   readonly node: string;
+  readonly access?: AccessOptions;
 }
 
 const ACTIONS: Readonly<
@@ -24,7 +27,7 @@ const ACTIONS: Readonly<
 };
 
 /** @returns what is to be printed. @throws EnvelopeError */
-export async function runMember({ action, which, node }: MemberCommand): Promise<string> {
+export async function runMember({ action, which, node, access }: MemberCommand): Promise<string> {
   const spec = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
   if (spec === undefined) {
     const known = Object.keys(ACTIONS).join(', ');
@@ -36,7 +39,7 @@ export async function runMember({ action, which, node }: MemberCommand): Promise
   if (spec.takes !== 'nothing' && which === null) {
     throw new EnvelopeError('USAGE', `member ${action}: ${spec.takes} is missing`);
   }
-  const client = await Client.connect(given('--node', parseAddress(node)));
+  const client = await Client.connect(given('--node', parseAddress(node)), access);
   try {
     const words = which === null ? [] : [which];
     const reply = await client.command('MEMBER', action, ...words);

@@ -9,7 +9,7 @@ import type { Address } from '../base/address.ts';
 import { ClientError } from './client_error.ts';
 import { CommandConnection } from './command_connection.ts';
 import type { ClientReply } from './reply_reader.ts';
-import { NODE_SEAMS } from './seams.ts';
+import { type AccessOptions, seamsFor } from './seams.ts';
 
 export { ClientError };
 
@@ -25,6 +25,10 @@ export interface StaleChoice {
   readonly minRevision?: number;
 }
 
+export interface ConnectOptions extends AccessOptions {
+  readonly timeoutMs?: number;
+}
+
 export class Client {
   readonly #connection: CommandConnection;
 
@@ -32,10 +36,14 @@ export class Client {
     this.#connection = connection;
   }
 
-  /** @throws ClientError `CONNECTION` when nobody answers within `timeoutMs`. */
-  static connect(address: Address, timeoutMs = 5000): Promise<Client> {
+  /**
+   * @param options A number is `timeoutMs`.
+   * @throws ClientError `CONNECTION` when nobody answers within `timeoutMs`, `REPLY` when the login is refused.
+   */
+  static connect(address: Address, options: number | ConnectOptions = {}): Promise<Client> {
+    const { timeoutMs = 5000, ...access } = typeof options === 'number' ? { timeoutMs: options } : options;
     return new Promise((resolve, reject) => {
-      const connection = new CommandConnection(NODE_SEAMS, address, timeoutMs, (error) => {
+      const connection = new CommandConnection(seamsFor(access), address, timeoutMs, (error) => {
         if (error === null) resolve(new Client(connection));
         else reject(error);
       });

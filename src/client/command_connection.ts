@@ -24,24 +24,31 @@ export class CommandConnection {
 
   /** @param onOpened Told once: null when it is open, or why there is no connection within `timeoutMs`. */
   constructor(
-    { network, clock }: ClientSeams,
+    { network, clock, login }: ClientSeams,
     address: Address,
     timeoutMs: number,
     onOpened: (error: ClientError | null) => void,
   ) {
     let isOpened = false;
-    const tell = (why: string | null): void => {
+    const tell = (why: string | null, code = 'CONNECTION'): void => {
       if (isOpened) return;
       isOpened = true;
       patience.cancel();
-      onOpened(why === null ? null : new ClientError('CONNECTION', why));
+      onOpened(why === null ? null : new ClientError(code, why));
     };
     const patience = clock.after(timeoutMs, () => {
       this.#end('no answer');
       tell(`${formatAddress(address)}: no answer`);
     });
+    // Without an answer the connection has ended, which is told there.
+    const onLogin: Done = (outcome) => {
+      if (!outcome.ok) return;
+      const reply = outcome.value;
+      if (reply.type === 'error') this.#end(reply.text);
+      tell(reply.type === 'error' ? reply.text : null, 'REPLY');
+    };
     this.#connection = network.connect(address, {
-      onOpen: () => tell(null),
+      onOpen: () => (login === undefined ? tell(null) : this.ask(['AUTH', ...login], onLogin)),
       onData: (bytes) => this.#onData(bytes),
       // The server answers nothing more, and need not take what is on its way to it.
       onEnd: () => this.#end('the server has ended the connection'),

@@ -2,9 +2,9 @@
 
 import { OnceWriter } from './once_writer.ts';
 import type { ClientReply } from './reply_reader.ts';
-import { NODE_SEAMS } from './seams.ts';
+import { type AccessOptions, seamsFor } from './seams.ts';
 
-export interface OnceOptions {
+export interface OnceOptions extends AccessOptions {
   /** Any nodes of the cluster; tried in turn. */
   readonly addresses: readonly { readonly host: string; readonly port: number }[];
   /** Given up after this: whether the write takes effect is unknown then. */
@@ -20,9 +20,9 @@ export class OnceClient {
   readonly #writer: OnceWriter;
 
   /** @throws TypeError when there is no address. */
-  constructor({ addresses, timeoutMs = TIMEOUT_MS, idleMs = IDLE_MS }: OnceOptions) {
+  constructor({ addresses, timeoutMs = TIMEOUT_MS, idleMs = IDLE_MS, ...access }: OnceOptions) {
     if (addresses.length === 0) throw new TypeError('a client needs the address of a node');
-    this.#writer = new OnceWriter({ addresses, timeoutMs, idleMs }, NODE_SEAMS);
+    this.#writer = new OnceWriter({ addresses, timeoutMs, idleMs }, seamsFor(access));
   }
 
   /**

@@ -44,6 +44,7 @@ export const TRANSIENT: readonly string[] = [
 
 /** Of all refusals, the one that does not say that nothing was carried out; from nodes that know codes and from others. */
 const UNKNOWN = /^(UNKNOWN |ERR unknown outcome)/;
+const DENIED = /^(NOAUTH|WRONGPASS|NOPERM) /;
 
 interface Job {
   readonly parts: CommandParts;
@@ -200,7 +201,8 @@ export class OnceWriter {
     const attempt = (): void => {
       this.#attempt(parts, (fate) => {
         const isAnswer = fate.type === 'answered';
-        if (isAnswer && !isTransient(fate.reply)) {
+        // A denial says nothing about an earlier attempt.
+        if (isAnswer && !isTransient(fate.reply) && (unheard === null || !DENIED.test(textOf(fate.reply)))) {
           done({ ok: true, value: { reply: fate.reply, unheard } });
           return;
         }
@@ -218,7 +220,11 @@ export class OnceWriter {
   #attempt(parts: CommandParts, done: (fate: Fate) => void): void {
     this.#connect((connection) => {
       if (typeof connection === 'string') {
-        done({ type: 'unsent', why: connection });
+        done(
+          DENIED.test(connection)
+            ? { type: 'answered', reply: { type: 'error', text: connection } }
+            : { type: 'unsent', why: connection },
+        );
         return;
       }
       let isOver = false;

@@ -1,5 +1,6 @@
 /**
- * Cuts a byte stream of replies (the text dialect and RESP2 share their forms) into replies.
+ * Cuts a byte stream of replies (the text dialect and RESP2 share their forms) into replies. RESP3's types are
+ * handed out as RESP2 would have sent them.
  *
  * A bulk that is longer than what has arrived is kept in the pieces it came in and put together once.
  */
@@ -34,6 +35,8 @@ export class ReplyReader {
   #bytes = 0;
   /** Length of the bulk whose first line was read; -1 outside of one. */
   #bulkLength = -1;
+  /** Bytes at its start that name the format of a verbatim string. */
+  #formatBytes = 0;
   /** The outermost first. */
   readonly #arrays: OpenArray[] = [];
 
@@ -74,7 +77,8 @@ export class ReplyReader {
     if (this.#bulkLength < 0) {
       const line = this.#takeLine();
       if (line === null) return null;
-      if (line[0] === '*') return this.#beginArray(line.slice(1));
+      if (line[0] === '*' || line[0] === '~') return this.#beginArray(line.slice(1));
+      if (line[0] === '%') return this.#beginArray(String(2 * Number(line.slice(1))));
       const reply = this.#parseLine(line);
       if (reply !== null) return reply;
     }
@@ -87,7 +91,7 @@ export class ReplyReader {
     }
     this.#keepFrom(whole, this.#bulkLength + 2);
     this.#bulkLength = -1;
-    return { type: 'bulk', value };
+    return { type: 'bulk', value: this.#formatBytes === 0 ? value : value.subarray(this.#formatBytes) };
   }
 
   #beginArray(text: string): ClientReply | 'array' {
@@ -111,7 +115,13 @@ export class ReplyReader {
         return { type: 'error', text: rest };
       case ':':
         return parseInteger(rest);
+      case '_':
+        return { type: 'bulk', value: null };
+      case ',':
+        return { type: 'bulk', value: Buffer.from(rest) };
+      case '=':
       case '$': {
+        this.#formatBytes = line[0] === '=' ? 'txt:'.length : 0;
         const length = Number(rest);
         if (length === -1) return { type: 'bulk', value: null };
         if (!Number.isSafeInteger(length) || length < 0) throw new Error(`a bulk reply of length '${rest}'`);

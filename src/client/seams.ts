@@ -1,4 +1,5 @@
 /** What clients reach the world by: the process's own, unless a simulation gives them others. */
+import type { ConnectionOptions } from 'node:tls';
 import type { Clock } from '../io/clock.ts';
 import type { Network } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -7,6 +8,29 @@ import { NodeNetwork } from '../io/node/network.ts';
 export interface ClientSeams {
   readonly network: Pick<Network, 'connect'>;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  /** Each connection sends AUTH with these before it counts as open. */
+  readonly login?: readonly [user: string, password: string];
+}
+
+/** How a client proves who it is, and knows the node. */
+export interface AccessOptions {
+  /** `default` unless said. */
+  readonly user?: string;
+  readonly password?: string;
+  /** Connects with TLS. Texts or bytes in PEM; without `ca` the system's authorities are trusted. */
+  readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key', string | Uint8Array | undefined>>> & {
+    readonly servername?: string;
+  };
 }
 
 export const NODE_SEAMS: ClientSeams = { network: new NodeNetwork(), clock: new NodeClock() };
+
+/** @throws TypeError for a user without a password. */
+export function seamsFor({ user, password, tls }: AccessOptions): ClientSeams {
+  if (user !== undefined && password === undefined) throw new TypeError('a user needs a password');
+  return {
+    ...NODE_SEAMS,
+    ...(tls && { network: new NodeNetwork({ dialTls: () => tls as ConnectionOptions }) }),
+    ...(password !== undefined && { login: [user ?? 'default', password] as const }),
+  };
+}

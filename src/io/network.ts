@@ -45,7 +45,17 @@ export interface ConnectionHandler {
   onClose(error: Error | null): void;
 }
 
+/** What TLS has established of the other side. */
+export interface TlsIdentity {
+  /** The common name of its verified certificate; null: it has shown none. */
+  readonly name: string | null;
+  /** The certificate is that of a node of the cluster. */
+  readonly isNode: boolean;
+}
+
 export interface Connection {
+  /** Set on an accepted connection that is encrypted, before its first `onData`. */
+  readonly tls?: TlsIdentity | undefined;
   /** For people and logs: `host:port` of the other side. */
   readonly remote: string;
   handler: ConnectionHandler;

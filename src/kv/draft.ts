@@ -1,7 +1,10 @@
 /** Writes that are not done yet, over cells that they would change: a transaction reads its own, and keeps or drops all. */
 import type { Cells } from './live_keys.ts';
 
-interface Change {
+/** For one call of a function. */
+const ARGUMENTS_MAX = 4096;
+
+export interface Change {
   readonly key: Uint8Array;
   /** Null: deleted. */
   readonly value: Uint8Array | null;
@@ -13,6 +16,10 @@ export class Draft implements Cells {
 
   constructor(under: Cells) {
     this.#under = under;
+  }
+
+  protected get changes(): Iterable<Change> {
+    return this.#changes.values();
   }
 
   get(key: Uint8Array): Uint8Array | null {
@@ -40,7 +47,7 @@ export class Draft implements Cells {
 
 /** One character a byte: different keys have different names. */
 export function nameOf(key: Uint8Array): string {
-  let name = '';
-  for (const byte of key) name += String.fromCharCode(byte);
-  return name;
+  if (key.length <= ARGUMENTS_MAX) return Reflect.apply(String.fromCharCode, null, key);
+  const half = key.length >> 1;
+  return nameOf(key.subarray(0, half)) + nameOf(key.subarray(half));
 }

@@ -6,12 +6,14 @@
  * ends up equal. A page tells nothing that is newer than where it ends: a key that has changed again behind that is left
  * to a later page. So of a key nothing older is ever told behind something newer.
  */
+
 import type { Index } from '../log/entry.ts';
 import { nameOf } from './draft.ts';
 import { type Change, ChangeKind, type Journal } from './journal.ts';
 import { bucketPrefix } from './key_space.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { ANSWER_BYTES_MAX, errorResult, ITEM_BYTES, type LongRead, type Result } from './request.ts';
+import { Visibility } from './visibility.ts';
 
 const NO_VALUE: Result = { type: 'value', value: null };
 const DROP: Result = { type: 'value', value: new TextEncoder().encode('drop') };
@@ -52,6 +54,7 @@ export function readFeed(
   if (since > appliedIndex) {
     return errorResult('invalid', `revision ${since} is in the future: the last is ${appliedIndex}`);
   }
+  const visibility = new Visibility(read.visible);
   const start = bucketPrefix(bucket);
   /** By key, in the order of their last changes. */
   const changes = new Map<string, Found>();
@@ -67,7 +70,7 @@ export function readFeed(
     }
     last = change.revision;
     const key = keyOf(change, start, prefix);
-    if (key === null) return 'more';
+    if (key === null || (change.kind === ChangeKind.Key && !visibility.shows(key))) return 'more';
     const name = change.kind === ChangeKind.Drop ? '' : `k${nameOf(key)}`;
     changes.delete(name);
     changes.set(name, { revision: change.revision, kind: change.kind, key, isLast: false });

@@ -2,14 +2,25 @@
  * Reads that may pass over many keys, in steps, so that a large bucket does not hold up everything else. They see the
  * keys as of their first step: the iterator's moment, and the time and the drops known then.
  */
+
 import { unreachable } from '../base/assert.ts';
-import { compareBytes } from '../codec/bytes.ts';
-import { bucketOf, bucketRange, storeKey, userRange } from './key_space.ts';
+import { compareBytes, utf8 } from '../codec/bytes.ts';
+import { Glob } from './glob.ts';
+import { bucketOf, bucketRange, storeKey, userKeyOf, userRange } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import { answerTooLong } from './point_reads.ts';
-import { ANSWER_BYTES_MAX, DEFAULT_BUCKET, ITEM_BYTES, type LongRead, type Result } from './request.ts';
-import type { StoredValue } from './stored_value.ts';
+import { drawKey } from './random_key.ts';
+import {
+  ANSWER_BYTES_MAX,
+  DEFAULT_BUCKET,
+  ITEM_BYTES,
+  type LongRead,
+  type Result,
+  SYSTEM_BUCKET,
+} from './request.ts';
+import { NEVER, type StoredValue } from './stored_value.ts';
+import { Visibility } from './visibility.ts';
 
 export interface SteppedRead {
   /**
@@ -30,29 +41,51 @@ export function startLongRead(
   read: Exclude<LongRead, { type: 'feed' }>,
 ): SteppedRead {
   const live = new LiveKeys(store, { ...state, drops: new Map(state.drops) });
+  const visibility = new Visibility(read.visible);
+  const walk = (range: KeyRange & { readonly reverse?: boolean }, gatherer: Gatherer): Walk =>
+    new Walk(store.iterator(range), live, visibility, gatherer);
+  const prefix = visibility.narrow('prefix' in read ? read.prefix : new Uint8Array(0));
   switch (read.type) {
     case 'count':
-      return new Walk(store.iterator(bucketRange(read.bucket)), live, new Count(read.bucket));
+      return walk(rangeOf(read.bucket, prefix, prefix, null), new Count(read.bucket));
     case 'list-buckets':
-      return new Walk(store.iterator(userRange), live, new BucketNames());
+      return walk(userRange, new BucketNames(new Visibility(read.buckets)));
+    case 'census':
+      return walk(userRange, new Census());
     case 'keys':
-      return new Walk(
-        store.iterator(rangeOf(read.bucket, read.prefix, read.prefix, null)),
-        live,
-        new KeyNames(read),
-      );
+      return walk(rangeOf(read.bucket, prefix, prefix, null), new KeyNames(read));
     case 'range':
-      return new Walk(
-        store.iterator({
-          ...rangeOf(read.bucket, read.prefix, read.from, read.to),
-          reverse: read.order === 'descending',
-        }),
-        live,
+      return walk(
+        { ...rangeOf(read.bucket, prefix, read.from, read.to), reverse: read.order === 'descending' },
         new Page(read),
       );
+    case 'random-key':
+      return inTurn(drawKey(read), (page) => startLongRead(store, state, page));
     default:
       return unreachable(read);
   }
+}
+
+/** A read that consists of others, each begun when the one before has its result. */
+function inTurn<Part>(
+  parts: Generator<Part, Result, Result>,
+  start: (part: Part) => SteppedRead,
+): SteppedRead {
+  let next = parts.next();
+  let current: SteppedRead | null = null;
+  return {
+    step: (records) => {
+      while (next.done !== true) {
+        current ??= start(next.value);
+        const result = current.step(records);
+        if (result === null) return null;
+        current = null;
+        next = parts.next(result);
+      }
+      return next.value;
+    },
+    cancel: () => current?.cancel(),
+  };
 }
 
 /** What a read makes of the live keys that it passes. */
@@ -67,9 +100,11 @@ interface Gatherer {
 class Walk implements SteppedRead {
   readonly #iterator: KeyValueIterator;
   readonly #live: LiveKeys;
+  readonly #visibility: Visibility;
   readonly #gatherer: Gatherer;
 
-  constructor(iterator: KeyValueIterator, live: LiveKeys, gatherer: Gatherer) {
+  constructor(iterator: KeyValueIterator, live: LiveKeys, visibility: Visibility, gatherer: Gatherer) {
+    this.#visibility = visibility;
     this.#iterator = iterator;
     this.#live = live;
     this.#gatherer = gatherer;
@@ -84,6 +119,7 @@ class Walk implements SteppedRead {
       if (next === 'end') return this.#finish();
       if (next === 'more') return null;
       const key = iterator.key();
+      if (!this.#visibility.isAll && !this.#visibility.shows(userKeyOf(key).key)) continue;
       const found = this.#live.live(gatherer.bucketAt(key), iterator.value());
       if (found !== null && gatherer.take(key, found, iterator) === 'end') return this.#finish();
     }
@@ -125,6 +161,11 @@ class Count implements Gatherer {
 /** Goes from bucket to bucket, not from key to key, once a bucket is known to hold one. */
 class BucketNames implements Gatherer {
   readonly #names = new Set([DEFAULT_BUCKET]);
+  readonly #visibility: Visibility;
+
+  constructor(visibility: Visibility) {
+    this.#visibility = visibility;
+  }
 
   bucketAt(key: Uint8Array): string {
     return bucketOf(key).bucket;
@@ -138,11 +179,43 @@ class BucketNames implements Gatherer {
   }
 
   result(): Result {
-    return { type: 'names', names: [...this.#names].sort() };
+    const names = [...this.#names].filter(
+      (name) => name !== SYSTEM_BUCKET && this.#visibility.shows(utf8(name)),
+    );
+    return { type: 'names', names: names.sort() };
+  }
+}
+
+class Census implements Gatherer {
+  readonly #counts = new Map<string, [keys: number, expiring: number]>();
+  #bucket = '';
+  /** The first key after that bucket. */
+  #end: Uint8Array = userRange.gte;
+
+  bucketAt(key: Uint8Array): string {
+    if (compareBytes(key, this.#end) >= 0) ({ bucket: this.#bucket, end: this.#end } = bucketOf(key));
+    return this.#bucket;
+  }
+
+  take(_key: Uint8Array, found: StoredValue): 'more' {
+    const [keys, expiring] = this.#counts.get(this.#bucket) ?? [0, 0];
+    this.#counts.set(this.#bucket, [keys + 1, found.expiresAtMs === NEVER ? expiring : expiring + 1]);
+    return 'more';
+  }
+
+  result(): Result {
+    const items = [...this.#counts].map(
+      ([word, counts]): Result => ({
+        type: 'list',
+        items: [{ type: 'word', word }, ...counts.map((count): Result => ({ type: 'count', count }))],
+      }),
+    );
+    return { type: 'list', items };
   }
 }
 
 class KeyNames implements Gatherer {
+  readonly #match: Glob | null;
   readonly #bucket: string;
   readonly #prefixBytes: number;
   readonly #items: Result[] = [];
@@ -150,6 +223,7 @@ class KeyNames implements Gatherer {
 
   constructor(read: Extract<LongRead, { type: 'keys' }>) {
     this.#bucket = read.bucket;
+    this.#match = read.match === undefined ? null : new Glob(read.match);
     this.#prefixBytes = storeKey(read.bucket, new Uint8Array(0)).length;
   }
 
@@ -158,6 +232,7 @@ class KeyNames implements Gatherer {
   }
 
   take(key: Uint8Array): 'more' | 'end' {
+    if (this.#match?.matches(key.subarray(this.#prefixBytes)) === false) return 'more';
     this.#items.push({ type: 'value', value: key.slice(this.#prefixBytes) });
     this.#bytes += ITEM_BYTES + key.length;
     return this.#bytes > ANSWER_BYTES_MAX ? 'end' : 'more';
@@ -169,6 +244,7 @@ class KeyNames implements Gatherer {
 }
 
 class Page implements Gatherer {
+  readonly #match: Glob | null;
   readonly #read: Extract<LongRead, { type: 'range' }>;
   readonly #prefixBytes: number;
   readonly #items: Result[] = [];
@@ -180,6 +256,7 @@ class Page implements Gatherer {
 
   constructor(read: Extract<LongRead, { type: 'range' }>) {
     this.#read = read;
+    this.#match = read.match === undefined ? null : new Glob(read.match);
     this.#prefixBytes = storeKey(read.bucket, new Uint8Array(0)).length;
   }
 
@@ -196,6 +273,7 @@ class Page implements Gatherer {
     this.#keys++;
     this.#last = name;
     this.#bytes += name.length;
+    if (this.#match?.matches(name) === false) return 'more';
     this.#items.push({ type: 'value', value: name });
     if (this.#read.answer === 'entries') {
       this.#bytes += found.length;

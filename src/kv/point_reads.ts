@@ -1,6 +1,8 @@
 /** Reads of named keys. Values are copied: what the store hands out is a view that ends with the turn. */
+
 import { unreachable } from '../base/assert.ts';
-import { strictUtf8 } from '../codec/bytes.ts';
+import { strictUtf8, utf8 } from '../codec/bytes.ts';
+import { parseInteger } from './integer.ts';
 import { jsonGet } from './json_path.ts';
 import type { LiveKeys } from './live_keys.ts';
 import {
@@ -17,6 +19,9 @@ const NO_VALUE: Result = { type: 'value', value: null };
 const NOTHING: Result = { type: 'nothing' };
 /** A part of it could not be told as it is. */
 const NOT_UTF8: Result = errorResult('invalid', 'invalid JSON: not UTF-8');
+const EMPTY = new Uint8Array(0);
+/** Redis calls the encoding of a string up to this length `embstr`. */
+const EMBEDDED_BYTES_MAX = 44;
 const MS_PER_SECOND = 1000;
 
 /** @throws CorruptionError, DiskError when it cannot be told. */
@@ -66,6 +71,18 @@ export function readPoint(keys: LiveKeys, read: PointRead): Result {
     }
     case 'length':
       return { type: 'count', count: keys.find(bucket, read.key)?.length ?? 0 };
+    case 'get-range':
+      return {
+        type: 'value',
+        value: partOf(keys.find(bucket, read.key)?.value ?? EMPTY, read.start, read.end),
+      };
+    case 'describe': {
+      const found = keys.find(bucket, read.key);
+      if (found === null) return NO_VALUE;
+      if (read.aspect === 'bytes') return { type: 'count', count: read.key.length + found.length };
+      const text = found.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
+      return { type: 'value', value: utf8(parseInteger(found.value) === null ? text : 'int') };
+    }
     case 'kind':
       return { type: 'word', word: keys.find(bucket, read.key) === null ? 'none' : 'string' };
     case 'expiry':
@@ -73,6 +90,12 @@ export function readPoint(keys: LiveKeys, read: PointRead): Result {
     default:
       return unreachable(read);
   }
+}
+
+function partOf(value: Uint8Array, start: number, end: number): Uint8Array {
+  if (start < 0 && start > end) return EMPTY;
+  const [first, last] = [start, end].map((at) => (at < 0 ? Math.max(0, value.length + at) : at));
+  return new Uint8Array(value.subarray(first, last + 1));
 }
 
 function getMany(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Result {

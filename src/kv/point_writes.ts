@@ -2,8 +2,10 @@
  * Writes of named keys. Each decides first and writes then, so one that answers with an error has written nothing.
  * Deterministic: they see the store, the entry and its time, and nothing else.
  */
+
 import { unreachable } from '../base/assert.ts';
 import { concatBytes, equalBytes, strictUtf8, utf8 } from '../codec/bytes.ts';
+import { formatDecimal, parseDecimal } from './decimal.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from './integer.ts';
 import { type Edit, jsonAdd, jsonDelete, jsonSet } from './json_edit.ts';
 import type { LiveKeys } from './live_keys.ts';
@@ -68,6 +70,20 @@ export function writePoint(keys: LiveKeys, write: PointWrite): Result {
       const found = keys.find(write.bucket, write.key);
       if (found === null || found.expiresAtMs === NEVER) return ZERO;
       keys.put(write.bucket, write.key, found.value, NEVER);
+      return ONE;
+    }
+    case 'set-range':
+      return setRange(keys, write);
+    case 'add-decimal':
+      return addDecimal(keys, write);
+    case 'rename':
+      return rename(keys, write);
+    case 'copy': {
+      const found = keys.find(write.bucket, write.key);
+      if (found === null) return ZERO;
+      const value = found.copy();
+      if (write.target === 'absent' && keys.find(write.toBucket, write.to) !== null) return ZERO;
+      keys.put(write.toBucket, write.to, value, found.expiresAtMs);
       return ONE;
     }
     case 'json-set':
@@ -175,6 +191,44 @@ function add(keys: LiveKeys, write: Of<'add'>): Result {
   return { type: 'integer', value: sum };
 }
 
+function addDecimal(keys: LiveKeys, { bucket, key, by }: Of<'add-decimal'>): Result {
+  const found = keys.find(bucket, key);
+  const before = found === null ? 0n : parseDecimal(found.value);
+  const amount = parseDecimal(by);
+  if (before === null || amount === null) return errorResult('invalid', 'value is not a valid float');
+  const value = utf8(formatDecimal(before + amount));
+  if (parseDecimal(value) === null) return errorResult('invalid', 'increment would produce NaN or Infinity');
+  keys.put(bucket, key, value, found?.expiresAtMs ?? NEVER);
+  return { type: 'value', value };
+}
+
+function setRange(keys: LiveKeys, { bucket, key, offset, value: part }: Of<'set-range'>): Result {
+  const found = keys.find(bucket, key);
+  const before = found?.value ?? EMPTY;
+  if (part.length === 0) return { type: 'count', count: before.length };
+  const count = Math.max(before.length, offset + part.length);
+  if (count > VALUE_BYTES_MAX) return valueTooLong(count);
+  const value = new Uint8Array(count);
+  value.set(before);
+  value.set(part, offset);
+  // A short entry may make a long value.
+  keys.touchedBytes += count - before.length;
+  keys.put(bucket, key, value, found?.expiresAtMs ?? NEVER);
+  return { type: 'count', count };
+}
+
+function rename(keys: LiveKeys, { bucket, key, to, target }: Of<'rename'>): Result {
+  const found = keys.find(bucket, key);
+  if (found === null) return errorResult('invalid', 'no such key');
+  const value = found.copy();
+  if (target === 'absent' && keys.find(bucket, to) !== null) return ZERO;
+  if (!equalBytes(key, to)) {
+    keys.delete(bucket, key);
+    keys.put(bucket, to, value, found.expiresAtMs);
+  }
+  return target === 'absent' ? ONE : OK;
+}
+
 function expire(keys: LiveKeys, write: Of<'expire'>): Result {
   const found = keys.find(write.bucket, write.key);
   if (found === null) return ZERO;
@@ -185,6 +239,7 @@ function expire(keys: LiveKeys, write: Of<'expire'>): Result {
     write.when === 'always' ||
     (write.when === 'never-expires' && found.expiresAtMs === NEVER) ||
     (write.when === 'expires' && found.expiresAtMs !== NEVER) ||
+    (write.when === 'expires-and-sooner' && expiresAtMs < found.expiresAtMs) ||
     (write.when === 'later' && expiresAtMs > before) ||
     (write.when === 'sooner' && expiresAtMs < before);
   if (!mayChange) return ZERO;

@@ -5,9 +5,12 @@
  * A result is final: whatever a client chose about the form of its answer (seconds or milliseconds, the old value or a
  * status) is part of the request, so that the results of a transaction need no second look.
  */
+import { utf8 } from '../codec/bytes.ts';
 
 /** Bucket names are 1 to 255 bytes of UTF-8 without NUL, space and control characters. */
 export const DEFAULT_BUCKET = 'default';
+/** Holds the users. No client can name it, and it is neither listed nor dropped. */
+export const SYSTEM_BUCKET = ' system';
 export const BUCKET_BYTES_MAX = 255;
 /** What a value may grow to; the same on every replica, whatever a node accepts on its connections. */
 export const VALUE_BYTES_MAX = 16 * 1024 * 1024;
@@ -24,6 +27,8 @@ export const MET_BYTES_MAX = 16 * VALUE_BYTES_MAX;
 /** Bytes of one answer: of its values, and so many more for each. */
 export const ANSWER_BYTES_MAX = 24 * 1024 * 1024;
 export const ITEM_BYTES = 16;
+/** Counted for each command and watched key of a transaction, beside its bytes. */
+export const COMMAND_OVERHEAD_BYTES = 128;
 /** Points in time are milliseconds since the Unix epoch, below this (in the year 5138). */
 export const TIME_MS_MAX = 1e14;
 
@@ -96,9 +101,21 @@ export type PointWrite =
   | ({
       readonly type: 'expire';
       readonly expiry: ExpiryTime;
-      readonly when: 'always' | 'never-expires' | 'expires' | 'later' | 'sooner';
+      readonly when: 'always' | 'never-expires' | 'expires' | 'later' | 'sooner' | 'expires-and-sooner';
     } & OfKey)
   | ({ readonly type: 'persist' } & OfKey)
+  /** Overwrites from `offset` on; a gap is filled with zeros. */
+  | ({ readonly type: 'set-range'; readonly offset: number; readonly value: Uint8Array } & OfKey)
+  /** See `decimal.ts`. */
+  | ({ readonly type: 'add-decimal'; readonly by: Uint8Array } & OfKey)
+  /** The key `to` gets value and expiry. */
+  | ({ readonly type: 'rename'; readonly to: Uint8Array; readonly target: 'any' | 'absent' } & OfKey)
+  | ({
+      readonly type: 'copy';
+      readonly toBucket: string;
+      readonly to: Uint8Array;
+      readonly target: 'any' | 'absent';
+    } & OfKey)
   | ({ readonly type: 'json-set'; readonly path: string; readonly json: string } & OfKey)
   | ({ readonly type: 'json-delete'; readonly path: string } & OfKey)
   /** `by` is a JSON number. */
@@ -116,18 +133,33 @@ export type PointRead =
   /** The revisions of keys, 0 for a missing one. */
   | ({ readonly type: 'revisions' } & OfKeys)
   | ({ readonly type: 'length' } & OfKey)
+  /** Both ends are included; negative ones count from the end of the value. */
+  | ({ readonly type: 'get-range'; readonly start: number; readonly end: number } & OfKey)
+  /** The encoding that Redis would choose, or the bytes of key and value; no value when there is no such key. */
+  | ({ readonly type: 'describe'; readonly aspect: 'encoding' | 'bytes' } & OfKey)
   /** What Redis calls the type of a value: there is one, `string`, or `none`. */
   | ({ readonly type: 'kind' } & OfKey)
   /** When a key expires; -1: never, -2: there is no such key. */
   | ({ readonly type: 'expiry'; readonly from: 'now' | 'epoch'; readonly unit: 's' | 'ms' } & OfKey);
 
-/** Reads that may pass over many keys: done in steps. */
-export type LongRead =
-  | { readonly type: 'list-buckets' }
+/** Reads that may pass over many keys: done in steps. With `visible` they see only keys that match one of these patterns. */
+export type LongRead = UnrestrictedLongRead & { readonly visible?: readonly Uint8Array[] };
+
+type UnrestrictedLongRead =
+  /** `buckets`: only those that match one of these patterns. */
+  | { readonly type: 'list-buckets'; readonly buckets?: readonly Uint8Array[] }
+  /** For each bucket a list: its name, its keys, and how many of them expire. */
+  | { readonly type: 'census' }
+  | { readonly type: 'random-key'; readonly bucket: string; readonly seed: number }
   /** Counts the keys of a bucket. */
   | { readonly type: 'count'; readonly bucket: string }
-  /** All keys that begin with `prefix`. */
-  | { readonly type: 'keys'; readonly bucket: string; readonly prefix: Uint8Array }
+  /** All keys that begin with `prefix`, and match the pattern if there is one. */
+  | {
+      readonly type: 'keys';
+      readonly bucket: string;
+      readonly prefix: Uint8Array;
+      readonly match?: Uint8Array;
+    }
   /**
    * A page of keys or entries that are not below `from`, and below `to` (null: no end), in order: the key to go on at
    * (null: that was all), and the page. That key is the next `from`; of a descending page, which begins at the end, it is
@@ -142,6 +174,8 @@ export type LongRead =
       readonly limit: number;
       readonly answer: 'keys' | 'entries';
       readonly order: 'ascending' | 'descending';
+      /** Keys that do not match this pattern are left out, but count towards the limit. */
+      readonly match?: Uint8Array;
     }
   /** What has changed behind the revision `since` (null: the last one) among the keys that begin with `prefix`. */
   | {
@@ -163,19 +197,41 @@ export interface Transaction {
 }
 
 /** What a session may ask to have done once. */
-export type OnceWrite = PointWrite | Transaction | { readonly type: 'drop-bucket'; readonly bucket: string };
+export type OnceWrite = PointWrite | Transaction | DropBucket | { readonly type: 'drop-all' };
+
+interface DropBucket {
+  readonly type: 'drop-bucket';
+  readonly bucket: string;
+}
+
+export interface Script extends OfKeys {
+  readonly type: 'script';
+  readonly source: Uint8Array;
+  readonly args: readonly Uint8Array[];
+  readonly mode: 'read' | 'write';
+  /** The rules of the user, which the script's commands obey; left out: it may do anything. */
+  readonly rules?: readonly string[];
+}
+
+export type Step = Point | Exclude<LongRead, { type: 'feed' }> | DropBucket | Script;
+
+/** The leader runs these and replicates their effects: see `evaluation.ts`. A `program` answers as a transaction does. */
+export type Evaluated =
+  | Script
+  | { readonly type: 'program'; readonly guards: readonly Guard[]; readonly steps: readonly Step[] };
 
 export type Write =
   | OnceWrite
-  /** Answers the number of a new session, which is gone when it has not been used for `idleMs`. */
-  | { readonly type: 'session-open'; readonly idleMs: number }
-  | { readonly type: 'session-close'; readonly session: number }
+  /** Answers the number of a new session, which is gone when it has not been used for `idleMs`. Only its `owner`, a user, can use it. */
+  | { readonly type: 'session-open'; readonly idleMs: number; readonly owner?: string }
+  | { readonly type: 'session-close'; readonly session: number; readonly owner?: string }
   /** Carried out once, however often it comes: a repetition gets the answer of the first. */
   | {
       readonly type: 'session-write';
       readonly session: number;
       readonly number: number;
       readonly write: OnceWrite;
+      readonly owner?: string;
     }
   /**
    * Deletes the keys that are not below `from`, and below `to` (null: no end): all or none, and whatever their number by one
@@ -228,7 +284,7 @@ export type Administration =
   | { readonly type: 'member-promote'; readonly id: number }
   | { readonly type: 'member-transfer'; readonly id: number };
 
-export type Request = Write | Read | Administration;
+export type Request = Write | Read | Administration | Evaluated;
 
 export type Result =
   | { readonly type: 'ok' }
@@ -246,6 +302,8 @@ export type Result =
       readonly branch: 'success' | 'failure';
       readonly results: readonly Result[];
     }
+  /** The message begins with a code of the script's choice. */
+  | { readonly type: 'script-error'; readonly message: string }
   | { readonly type: 'error'; readonly code: ErrorCode; readonly message: string };
 
 /**
@@ -274,7 +332,10 @@ interface Traits {
     /** Of many keys; a session may ask for it once. */
     | 'large-write'
     | 'other-write'
+    | 'evaluated'
     | 'administration';
+  /** Nodes before peer revision 4 do not know it. */
+  readonly isRecent?: true;
   /** The answer may be as long as a value, or longer, and there may be many in one. */
   readonly answersValues?: true;
 }
@@ -290,6 +351,10 @@ const REQUESTS: Readonly<Record<Request['type'], Traits>> = {
   length: { is: 'point-read' },
   kind: { is: 'point-read' },
   expiry: { is: 'point-read' },
+  'get-range': { is: 'point-read', answersValues: true, isRecent: true },
+  describe: { is: 'point-read', isRecent: true },
+  census: { is: 'long-read' },
+  'random-key': { is: 'long-read', isRecent: true },
   'list-buckets': { is: 'long-read' },
   count: { is: 'long-read' },
   keys: { is: 'long-read' },
@@ -308,6 +373,13 @@ const REQUESTS: Readonly<Record<Request['type'], Traits>> = {
   'json-set': { is: 'point-write' },
   'json-delete': { is: 'point-write' },
   'json-add': { is: 'point-write' },
+  'set-range': { is: 'point-write', isRecent: true },
+  'add-decimal': { is: 'point-write', isRecent: true },
+  rename: { is: 'point-write', isRecent: true },
+  copy: { is: 'point-write', isRecent: true },
+  script: { is: 'evaluated', answersValues: true, isRecent: true },
+  program: { is: 'evaluated', answersValues: true, isRecent: true },
+  'drop-all': { is: 'large-write', isRecent: true },
   transaction: { is: 'large-write', answersValues: true },
   'drop-bucket': { is: 'large-write' },
   'session-open': { is: 'other-write' },
@@ -341,7 +413,7 @@ export function isRequestType(type: string): type is Request['type'] {
 }
 
 /** Whether it may change something: if its answer is lost, its outcome is not known. */
-export function isWrite(request: Request): request is Write | Administration {
+export function isWrite(request: Request): request is Write | Administration | Evaluated {
   return !READS.has(request.type);
 }
 
@@ -353,7 +425,7 @@ export function isMembershipChange({ type }: Administration): boolean {
   return type !== 'member-list' && type !== 'member-transfer';
 }
 
-export function isLongRead(request: Read): request is LongRead {
+export function isLongRead(request: Request): request is LongRead {
   return LONG_READS.has(request.type);
 }
 
@@ -374,6 +446,51 @@ export function answersValues(request: Request): boolean {
   if (request.type === 'session-write') return answersValues(request.write);
   if (request.type === 'set-if') return request.answer === 'old';
   return ANSWERING_VALUES.has(request.type);
+}
+
+export function isEvaluated(request: Request): request is Evaluated {
+  return request.type === 'script' || request.type === 'program';
+}
+
+export function isStep(request: Request): request is Step {
+  if (isLongRead(request)) return request.type !== 'feed';
+  return isPoint(request) || request.type === 'script' || request.type === 'drop-bucket';
+}
+
+/** Whether a node before peer revision 4 would refuse it, or miss a part of its meaning. */
+export function isRecent(request: Request): boolean {
+  if (['visible', 'buckets', 'match', 'owner'].some((field) => field in request)) return true;
+  switch (request.type) {
+    case 'transaction':
+      return request.success.some(isRecent) || request.failure.some(isRecent);
+    case 'session-write':
+      return isRecent(request.write);
+    case 'expire':
+      return request.when === 'expires-and-sooner';
+    case 'set-if':
+      return request.bucket === SYSTEM_BUCKET;
+    default:
+      return REQUESTS[request.type].isRecent === true;
+  }
+}
+
+/** All keys that a request names. */
+export function keysOf(point: Point | Script): OfKey[] {
+  const { bucket } = point;
+  if ('keys' in point) return point.keys.map((key) => ({ bucket, key }));
+  if (!('to' in point)) return [point];
+  return [point, { bucket: point.type === 'copy' ? point.toBucket : bucket, key: point.to }];
+}
+
+/** Bytes of the byte strings and texts in a request, or in a part of one. */
+export function bytesOfFields(part: unknown): number {
+  if (part instanceof Uint8Array) return part.length;
+  // Short texts are names, for which the overhead of a command has room.
+  if (typeof part === 'string') return part.length <= 16 ? part.length : utf8(part).length;
+  if (typeof part !== 'object' || part === null) return 0;
+  let bytes = Array.isArray(part) ? ITEM_BYTES * part.length : 0;
+  for (const field of Array.isArray(part) ? part : Object.values(part)) bytes += bytesOfFields(field);
+  return bytes;
 }
 
 export function sameTerms(a: ReadTerms | undefined, b: ReadTerms | undefined): boolean {

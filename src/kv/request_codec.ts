@@ -15,8 +15,7 @@ import {
   type Guard,
   isOnceWrite,
   isPoint,
-  type OnceWrite,
-  type Point,
+  isStep,
   type Request,
   type Result,
 } from './request.ts';
@@ -25,6 +24,10 @@ interface Codec<T> {
   readonly encode: (value: T) => unknown;
   /** @throws EnvelopeError `FORMAT` */
   readonly decode: (raw: unknown) => T;
+}
+
+interface UnionCodec<Union> extends Codec<Union> {
+  readonly encode: (value: Union) => unknown[];
 }
 
 /** What a union of `{ type, ...fields }` is written as. */
@@ -84,25 +87,13 @@ const guard = union<Guard>(
   'guard',
 );
 
-const point: Codec<Point> = {
-  encode: (value) => request.encode(value),
-  decode: (raw) => {
-    const decoded = request.decode(raw);
-    if (!isPoint(decoded)) throw malformed(`'${decoded.type}' in a transaction`);
-    return decoded;
-  },
-};
+const point = carried(isPoint, 'a transaction');
+const visible = optional(list(bytes));
+const match = optional(bytes);
+const owner = optional(text);
+const target = oneOf('any', 'absent');
 
-const onceWrite: Codec<OnceWrite> = {
-  encode: (value) => request.encode(value),
-  decode: (raw) => {
-    const decoded = request.decode(raw);
-    if (!isOnceWrite(decoded)) throw malformed(`'${decoded.type}' in a session`);
-    return decoded;
-  },
-};
-
-const request = union<Request>(
+const request: UnionCodec<Request> = union<Request>(
   {
     set: { ...ofKey, value: bytes },
     delete: ofKeys,
@@ -121,9 +112,13 @@ const request = union<Request>(
     expire: {
       ...ofKey,
       expiry: expiryTime,
-      when: oneOf('always', 'never-expires', 'expires', 'later', 'sooner'),
+      when: oneOf('always', 'never-expires', 'expires', 'later', 'sooner', 'expires-and-sooner'),
     },
     persist: ofKey,
+    'set-range': { ...ofKey, offset: number, value: bytes },
+    'add-decimal': { ...ofKey, by: bytes },
+    rename: { ...ofKey, to: bytes, target },
+    copy: { ...ofKey, toBucket: text, to: bytes, target },
     'json-set': { ...ofKey, path: text, json: text },
     'json-delete': { ...ofKey, path: text },
     'json-add': { ...ofKey, path: text, by: text },
@@ -136,9 +131,13 @@ const request = union<Request>(
     length: ofKey,
     kind: ofKey,
     expiry: { ...ofKey, from: oneOf('now', 'epoch'), unit: oneOf('s', 'ms') },
-    'list-buckets': {},
-    count: { bucket: text },
-    keys: { bucket: text, prefix: bytes },
+    'get-range': { ...ofKey, start: number, end: number },
+    describe: { ...ofKey, aspect: oneOf('encoding', 'bytes') },
+    'list-buckets': { visible, buckets: visible },
+    census: { visible },
+    'random-key': { bucket: text, seed: number, visible },
+    count: { bucket: text, visible },
+    keys: { bucket: text, prefix: bytes, match, visible },
     range: {
       bucket: text,
       from: bytes,
@@ -147,13 +146,24 @@ const request = union<Request>(
       limit: number,
       answer: oneOf('keys', 'entries'),
       order: oneOf('ascending', 'descending'),
+      match,
+      visible,
     },
-    feed: { bucket: text, since: numberOrNull, prefix: bytes, limit: number },
+    feed: { bucket: text, since: numberOrNull, prefix: bytes, limit: number, visible },
     transaction: { guards: list(guard), success: list(point), failure: list(point) },
     'drop-bucket': { bucket: text },
-    'session-open': { idleMs: number },
-    'session-close': { session: number },
-    'session-write': { session: number, number, write: onceWrite },
+    'drop-all': {},
+    script: {
+      ...ofKeys,
+      source: bytes,
+      args: list(bytes),
+      mode: oneOf('read', 'write'),
+      rules: optional(list(text)),
+    },
+    program: { guards: list(guard), steps: list(carried(isStep, 'a program')) },
+    'session-open': { idleMs: number, owner },
+    'session-close': { session: number, owner },
+    'session-write': { session: number, number, write: carried(isOnceWrite, 'a session'), owner },
     'delete-range': { bucket: text, from: bytes, to: bytesOrNull },
     batch: { edits },
     tick: {},
@@ -192,6 +202,7 @@ const result = union<Result>(
     list: { items: list(someResult) },
     nothing: {},
     transaction: { branch: oneOf('success', 'failure'), results: list(someResult) },
+    'script-error': { message: text },
     error: { code: CODES, message: text },
   },
   'result',
@@ -219,7 +230,7 @@ export function decodeResult(fields: readonly unknown[]): Result {
 function union<Union extends { readonly type: string }>(
   table: Table<Union>,
   name: string,
-): { readonly encode: (value: Union) => unknown[]; readonly decode: (raw: unknown) => Union } {
+): UnionCodec<Union> {
   type Fields = readonly (readonly [string, Codec<unknown>])[];
   const fieldsOf = new Map<unknown, Fields>(
     Object.entries(table).map(([type, codecs]) => [type, Object.entries(codecs as object) as Fields]),
@@ -229,6 +240,8 @@ function union<Union extends { readonly type: string }>(
       const array: unknown[] = [value.type];
       const record = value as Record<string, unknown>;
       for (const [field, codec] of fieldsOf.get(value.type) ?? []) array.push(codec.encode(record[field]));
+      // Optional fields come last, and take no room where they are missing.
+      while (array[array.length - 1] === undefined) array.pop();
       return array;
     },
     decode: (raw) => {
@@ -238,10 +251,30 @@ function union<Union extends { readonly type: string }>(
       const record: Record<string, unknown> = { type: array[0] };
       for (let at = 0; at < fields.length; at++) {
         const [field, codec] = fields[at];
-        record[field] = codec.decode(array[at + 1]);
+        const decoded = codec.decode(array[at + 1]);
+        if (decoded !== undefined) record[field] = decoded;
       }
       return record as unknown as Union;
     },
+  };
+}
+
+/** A request inside another one. */
+function carried<T extends Request>(isAllowed: (value: Request) => value is T, place: string): Codec<T> {
+  return {
+    encode: (value) => request.encode(value),
+    decode: (raw) => {
+      const decoded = request.decode(raw);
+      if (!isAllowed(decoded)) throw malformed(`'${decoded.type}' in ${place}`);
+      return decoded;
+    },
+  };
+}
+
+function optional<T>(codec: Codec<T>): Codec<T | undefined> {
+  return {
+    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
+    decode: (raw) => (raw === undefined || raw === null ? undefined : codec.decode(raw)),
   };
 }
 

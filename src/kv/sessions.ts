@@ -8,11 +8,13 @@
  * keys of their own, the last `WINDOW` numbers of each session. Within the window a number without an answer was never
  * carried out and may come late, so a pipeline of up to `WINDOW` writes can be repeated whole.
  */
+
 import { Decoder, Encoder } from '@msgpack/msgpack';
+import { concatBytes, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { VarintReader, writeVarint } from '../codec/varint.ts';
 import { answerKey, sessionKey } from './key_space.ts';
 import type { Cells, LiveKeys } from './live_keys.ts';
-import { errorResult, type OnceWrite, type Result, TIME_MS_MAX } from './request.ts';
+import { errorResult, type OnceWrite, type Result, TIME_MS_MAX, type Write } from './request.ts';
 import { decodeResult, encodeResult } from './request_codec.ts';
 import { decodeStored, encodeStored } from './stored_value.ts';
 
@@ -27,30 +29,30 @@ interface SessionRecord {
   readonly idleMs: number;
   /** The highest number carried out; 0: none. */
   readonly last: number;
+  /** The user who opened it; empty for `default`. */
+  readonly owner: string;
 }
 
 /** The number of a session is the revision that opened it. */
-export function openSession(keys: LiveKeys, idleMs: number): Result {
-  store(keys, keys.revision, { idleMs, last: 0 });
+export function openSession(keys: LiveKeys, idleMs: number, owner = ''): Result {
+  store(keys, keys.revision, { idleMs, last: 0, owner });
   return { type: 'count', count: keys.revision };
 }
 
 /** Closing what is closed does nothing: it may be a repetition. */
-export function closeSession(keys: LiveKeys, session: number): Result {
-  forgetSession(keys.cells, session);
+export function closeSession(keys: LiveKeys, session: number, owner = ''): Result {
+  if ((load(keys, session)?.owner ?? owner) === owner) forgetSession(keys.cells, session);
   return { type: 'ok' };
 }
 
 /** @param carryOut Is called at most once, before anything of the session is written. */
 export function writeOnce(
   keys: LiveKeys,
-  session: number,
-  number: number,
-  write: OnceWrite,
+  { session, number, write, owner = '' }: Extract<Write, { type: 'session-write' }>,
   carryOut: (write: OnceWrite) => Result,
 ): Result {
   const record = load(keys, session);
-  if (record === null) {
+  if (record === null || record.owner !== owner) {
     return errorResult('invalid', `session ${session} is not open: it was closed, or has expired`);
   }
   const known = keys.cells.get(answerKey(session, number));
@@ -70,7 +72,7 @@ export function writeOnce(
   const last = Math.max(record.last, number);
   forgetAnswers(keys.cells, session, record.last - WINDOW + 1, Math.min(record.last, last - WINDOW));
   keys.cells.put(answerKey(session, number), encoder.encode(encodeResult(result)));
-  store(keys, session, { idleMs: record.idleMs, last });
+  store(keys, session, { ...record, last });
   return result;
 }
 
@@ -104,11 +106,14 @@ function store(keys: LiveKeys, session: number, record: SessionRecord): void {
   const value = new Uint8Array(RECORD_BYTES_MAX);
   const end = writeVarint(value, writeVarint(value, 0, record.idleMs), record.last);
   const expiresAtMs = Math.min(keys.state.nowMs + record.idleMs, TIME_MS_MAX);
-  keys.cells.put(key, encodeStored(value.subarray(0, end), keys.revision, expiresAtMs));
+  keys.cells.put(
+    key,
+    encodeStored(concatBytes([value.subarray(0, end), utf8(record.owner)]), keys.revision, expiresAtMs),
+  );
   if (record.last === 0) keys.remember(key, expiresAtMs);
 }
 
 function decodeRecord(bytes: Uint8Array): SessionRecord {
   const reader = new VarintReader(bytes);
-  return { idleMs: reader.read(), last: reader.read() };
+  return { idleMs: reader.read(), last: reader.read(), owner: fromUtf8(bytes.slice(reader.offset)) };
 }

@@ -7,13 +7,16 @@
  * written. The expired, the dropped and the closed are gone at once for every reader; their bytes go with ticks, which
  * the leader asks for when there is something to do (`isTickDue`).
  */
+
 import { assert } from '../base/assert.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
 import { expires } from './batch.ts';
 import { applyEdits } from './batch_apply.ts';
+import { nameOf } from './draft.ts';
+import { DraftStore } from './draft_store.ts';
 import { readFeed } from './feed.ts';
-import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits } from './journal.ts';
+import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
 import { bucketPrefix, bucketRange, configurationKey, lentStoreKey, storeKey, timeKey } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
@@ -23,17 +26,21 @@ import { readPoint } from './point_reads.ts';
 import { writePoint } from './point_writes.ts';
 import {
   errorResult,
+  isPointWrite,
   type LongRead,
   type OnceWrite,
+  type Point,
   type PointRead,
   type Result,
+  SYSTEM_BUCKET,
+  type Transaction,
   type Write,
 } from './request.ts';
 import { closeSession, openSession, writeOnce } from './sessions.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
-import { dropBucket, loadState, sweep } from './sweep.ts';
-import { runTransaction } from './transaction.ts';
+import { dropBucket, loadState, storedBuckets, sweep } from './sweep.ts';
+import { bytesToChange, runTransaction } from './transaction.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
 const OK: Result = { type: 'ok' };
@@ -57,6 +64,8 @@ export class StateMachine {
   readonly digest: StateDigest | null;
   /** A read has met this, and answers with it. */
   onDamage: (error: CorruptionError) => void = () => {};
+  /** The system bucket may hold something else now. Called while an entry is applied: it may only read. */
+  onSystemChange: () => void = () => {};
 
   /** What it keeps for itself could not be read: it is of no use before `reload`. */
   readonly isUnreadable: boolean;
@@ -64,6 +73,7 @@ export class StateMachine {
   /**
    * @param unreadable What to do when that is so.
    * @param digest Notes what is applied, to be compared with that of other replicas; null spends nothing on it.
+   * @param known The state of the store, where the caller has it.
    * @throws DiskError, and CorruptionError with `throw`, when the store's own keys cannot be read.
    */
   constructor(
@@ -71,11 +81,12 @@ export class StateMachine {
     journalLimits: JournalLimits = DEFAULT_JOURNAL_LIMITS,
     unreadable: 'throw' | 'wait' = 'throw',
     digest: StateDigest | null = null,
+    known: MachineState | null = null,
   ) {
     this.digest = digest;
     this.#store = digest === null ? store : new DigestedStore(store, digest);
     this.#journalLimits = journalLimits;
-    const state = unreadable === 'wait' ? loadIfReadable(store) : loadState(store);
+    const state = known ?? (unreadable === 'wait' ? loadIfReadable(store) : loadState(store));
     this.isUnreadable = state === null;
     this.#state = state ?? { nowMs: 0, drops: new Map(), nextDueMs: Number.POSITIVE_INFINITY };
     this.#journal = new Journal(store.appliedIndex, journalLimits);
@@ -88,6 +99,37 @@ export class StateMachine {
     this.#state = loadState(this.#store);
     this.#journal = new Journal(this.#store.appliedIndex, this.#journalLimits);
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
+    this.onSystemChange();
+  }
+
+  /**
+   * A state machine that goes on from this one without changing it. It reads through to this one's store, so it stays right
+   * as long as this one applies nothing that the fork has not.
+   */
+  fork(): StateMachine {
+    const state = { ...this.#state, drops: new Map(this.#state.drops) };
+    return new StateMachine(new DraftStore(this.#store), NO_JOURNAL, 'throw', null, state);
+  }
+
+  /** For forks: carries out one part of the entry `index`. @throws CorruptionError, DiskError */
+  attempt(index: Index, timeMs: number, request: Point | Transaction): Result {
+    const keys = this.#keys;
+    keys.revision = index;
+    keys.touchedBytes = 0;
+    this.#state.nowMs = Math.max(this.#state.nowMs, timeMs);
+    return request.type === 'transaction' || isPointWrite(request)
+      ? this.#carryOut(request)
+      : readPoint(keys, request);
+  }
+
+  /** See `TRANSACTION_VALUE_BYTES_MAX`. @throws CorruptionError, DiskError */
+  bytesToChange(point: Point): number {
+    return bytesToChange(this.#keys, point);
+  }
+
+  /** As `readLong` at the state machine's own time, but it and its steps throw the damage that they meet. */
+  walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
+    return startLongRead(this.#store, this.#state, request);
   }
 
   /** Milliseconds since the epoch; 0 as long as no entry needed it. */
@@ -140,6 +182,7 @@ export class StateMachine {
       return counted?.type === 'error' ? deletedUncounted(counted) : counted;
     }
     const answer = this.#write(write);
+    if (write.type === 'set-if' && write.bucket === SYSTEM_BUCKET) this.onSystemChange();
     return result === 'wanted' ? answer : null;
   }
 
@@ -202,7 +245,7 @@ export class StateMachine {
     }
     let read: SteppedRead | null = null;
     const failure = this.#guarded(() => {
-      read = startLongRead(this.#store, this.#state, request);
+      read = this.walk(request);
       return null;
     });
     if (failure !== null) return failure;
@@ -227,11 +270,11 @@ export class StateMachine {
         applyEdits(keys, write.edits);
         return OK;
       case 'session-open':
-        return openSession(keys, write.idleMs);
+        return openSession(keys, write.idleMs, write.owner);
       case 'session-close':
-        return closeSession(keys, write.session);
+        return closeSession(keys, write.session, write.owner);
       case 'session-write':
-        return writeOnce(keys, write.session, write.number, write.write, this.#carryOut);
+        return writeOnce(keys, write, this.#carryOut);
       default:
         return this.#carryOut(write);
     }
@@ -241,6 +284,9 @@ export class StateMachine {
     switch (write.type) {
       case 'transaction':
         return runTransaction(this.#keys, write);
+      case 'drop-all':
+        for (const bucket of storedBuckets(this.#store)) this.#carryOut({ type: 'drop-bucket', bucket });
+        return OK;
       case 'drop-bucket':
         dropBucket(this.#keys, write.bucket);
         this.#journal.add(this.#keys.revision, ChangeKind.Drop, bucketPrefix(write.bucket));
@@ -294,7 +340,7 @@ export class StateMachine {
     let count = 0;
     for (const key of keys) {
       // A key named twice is there only once.
-      const name = key.join();
+      const name = nameOf(key);
       if (!seen.has(name) && this.#keys.find(bucket, key) !== null) count++;
       seen.add(name);
     }

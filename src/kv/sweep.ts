@@ -5,8 +5,10 @@
  * The index of expiries is only ever added to by writes: a key that was overwritten or deleted since leaves its old entry
  * behind. So the sweep looks at the key itself and removes it only if that says the same.
  */
+
 import type { Index } from '../log/entry.ts';
 import {
+  bucketOf,
   bucketOfDropKey,
   bucketRange,
   dropKey,
@@ -15,9 +17,11 @@ import {
   parseExpiryKey,
   sessionOfKey,
   timeKey,
+  userRange,
 } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import type { LiveKeys, MachineState } from './live_keys.ts';
+import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
 import { decodeStored, encodeStored, NEVER } from './stored_value.ts';
 
@@ -43,6 +47,22 @@ export function loadState(store: KeyValueStore): MachineState {
 export function dropBucket(keys: LiveKeys, bucket: string): void {
   keys.cells.put(dropKey(bucket), encodeStored(new Uint8Array(0), keys.revision, NEVER));
   keys.state.drops.set(bucket, keys.revision);
+}
+
+/** The buckets of clients that have a record in the store, live or not. */
+export function storedBuckets(store: KeyValueStore): string[] {
+  const buckets: string[] = [];
+  const iterator = store.iterator(userRange);
+  try {
+    while (iterator.next()) {
+      const { bucket, end } = bucketOf(iterator.key());
+      if (bucket !== SYSTEM_BUCKET) buckets.push(bucket);
+      iterator.seek(end);
+    }
+  } finally {
+    iterator.close();
+  }
+  return buckets;
 }
 
 export function sweep(store: KeyValueStore, keys: LiveKeys): void {

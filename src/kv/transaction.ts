@@ -1,4 +1,5 @@
 /** Compares, then does one of two lists of commands: all of it at one revision, or, if one fails, none. */
+
 import { equalBytes } from '../codec/bytes.ts';
 import { Draft } from './draft.ts';
 import { LiveKeys } from './live_keys.ts';
@@ -8,7 +9,6 @@ import {
   ANSWER_BYTES_MAX,
   errorResult,
   type Guard,
-  ITEM_BYTES,
   isPointWrite,
   MET_BYTES_MAX,
   type Point,
@@ -16,6 +16,7 @@ import {
   TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
 } from './request.ts';
+import { answerBytes } from './run.ts';
 
 /** @throws CorruptionError, DiskError as writes do. */
 export function runTransaction(keys: LiveKeys, transaction: Transaction): Result {
@@ -45,7 +46,7 @@ function carryOut(keys: LiveKeys, points: readonly Point[]): Result[] | Result {
     changedBytes += bytesToChange(keys, point);
     if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return aborted(at, TOO_MUCH);
     let result = isPointWrite(point) ? writePoint(keys, point) : readPoint(keys, point);
-    bytes += valueBytes(result);
+    bytes += answerBytes(result);
     if (bytes > ANSWER_BYTES_MAX) result = answerTooLong();
     else if (keys.touchedBytes > MET_BYTES_MAX) result = tooMuchMet();
     if (result.type === 'error') return aborted(at, result.message);
@@ -54,15 +55,19 @@ function carryOut(keys: LiveKeys, points: readonly Point[]): Result[] | Result {
   return results;
 }
 
-const TOO_MUCH = `the values that are changed have more than ${TRANSACTION_VALUE_BYTES_MAX} bytes together (max transaction value bytes)`;
+export const TOO_MUCH = `the values that are changed have more than ${TRANSACTION_VALUE_BYTES_MAX} bytes together (max transaction value bytes)`;
 
-function aborted(at: number, why: string): Result {
+export function aborted(at: number, why: string): Result {
   return errorResult('aborted', `command ${at + 1} of the transaction failed: ${why}`);
 }
 
 /** Of the value that a command has to go through from end to end, whatever the part that it is about. */
-function bytesToChange(keys: LiveKeys, point: Point): number {
+export function bytesToChange(keys: LiveKeys, point: Point): number {
   switch (point.type) {
+    case 'set-range':
+      return Math.max(point.offset, keys.find(point.bucket, point.key)?.length ?? 0);
+    case 'rename':
+    case 'copy':
     case 'json-get':
     case 'json-set':
     case 'json-delete':
@@ -94,10 +99,4 @@ function holds(keys: LiveKeys, guard: Guard): boolean {
     case '>':
       return difference > 0;
   }
-}
-
-/** As they count in an answer. */
-function valueBytes(result: Result): number {
-  if (result.type === 'list') return result.items.reduce((sum, item) => sum + valueBytes(item), ITEM_BYTES);
-  return ITEM_BYTES + (result.type === 'value' ? (result.value?.length ?? 0) : 0);
 }

@@ -12,7 +12,14 @@ import { EnvelopeError } from '../base/errors.ts';
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import { checkEdits } from './batch.ts';
-import { BUCKET_BYTES_MAX, isAdministration, isWrite, TIME_MS_MAX, type Write } from './request.ts';
+import {
+  BUCKET_BYTES_MAX,
+  isAdministration,
+  isEvaluated,
+  isWrite,
+  TIME_MS_MAX,
+  type Write,
+} from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 
 const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4 } as const;
@@ -36,6 +43,11 @@ export function lendEncodedWrite(write: Write, timeMs: number): Uint8Array {
   return encode(write, timeMs, lendBytes);
 }
 
+/** The time as an entry carries it. */
+export function entryTimeOf(timeMs: number): number {
+  return Math.min(Math.max(0, Math.floor(timeMs)), TIME_MS_MAX);
+}
+
 /** What most writes fit into, those of batches included. */
 const SCRATCH_BYTES = 128 * 1024;
 let scratch: Uint8Array | null = null;
@@ -52,7 +64,7 @@ function lendBytes(length: number): Uint8Array {
 
 /** @param allocate Gives memory of so many bytes or more, whatever is in it. */
 function encode(write: Write, timeMs: number, allocate: (bytes: number) => Uint8Array): Uint8Array {
-  const time = Math.min(Math.max(0, Math.floor(timeMs)), TIME_MS_MAX);
+  const time = entryTimeOf(timeMs);
   switch (write.type) {
     case 'set': {
       const bucket = encodeBucket(write.bucket);
@@ -122,7 +134,8 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
     }
     case OpCode.Other: {
       const request = decodeRequest(unpack(bytes.subarray(reader.offset)));
-      if (!isWrite(request) || isAdministration(request)) throw malformed(`'${request.type}' is no write`);
+      if (!isWrite(request) || isAdministration(request) || isEvaluated(request))
+        throw malformed(`'${request.type}' is no write`);
       if (request.type === 'batch') throw malformed('a batch has a form of its own');
       return { timeMs, write: request };
     }

@@ -8,8 +8,8 @@ import { formatCursor } from './scan_commands.ts';
 
 export type Dialect = 'text' | 'resp';
 
-/** Remembers a key at which a scan goes on, under a number of 64 bits. */
-type Remember = (key: Uint8Array) => bigint;
+/** Remembers a key at which a scan goes on, under a number below 2^53. Null: a cursor may have any length. */
+type Remember = ((key: Uint8Array) => bigint) | null;
 
 export function answer(dialect: Dialect, form: AnswerForm, result: Result, remember: Remember): Reply {
   switch (form) {
@@ -23,17 +23,16 @@ export function answer(dialect: Dialect, form: AnswerForm, result: Result, remem
   }
 }
 
-/** What EXEC says of its transaction. */
-export function answerExec(dialect: Dialect, result: Result): Reply {
-  if (result.type !== 'transaction') return plain(dialect, result);
-  // The guards are the keys watched: one of them has changed.
-  return result.branch === 'success' ? list(dialect, result.results) : NO_LIST;
+export function plainAnswer(result: Result): Reply {
+  return plain('resp', result);
 }
 
 function plain(dialect: Dialect, result: Result): Reply {
   switch (result.type) {
     case 'error':
       return failed(result.code, result.message);
+    case 'script-error':
+      return { type: 'error', text: result.message };
     case 'value':
       return bulkReply(result.value);
     case 'count':

@@ -2,10 +2,8 @@
 import type { ClientCommand, ProtocolLimits } from './command.ts';
 
 const UNKNOWN_BYTES_SHOWN = 64;
-/** Keys that one command names: all of them are done in one turn. */
-const KEYS_MAX = 10_000;
 /** Words of one command, its verb among them: each costs an object, however short it is. */
-export const WORDS_MAX = 64 * 1024;
+export const WORDS_MAX = 128 * 1024;
 const TO_UPPER = 0xdf;
 
 export function invalid(message: string): Invalid {
@@ -27,6 +25,17 @@ export function wrongCount(verb: string): Invalid {
   return invalid(`wrong number of arguments for '${verb}'`);
 }
 
+/** The same refusal as Redis words it, for the clients that speak RESP. */
+export function inRedisWords(refusal: Invalid): Invalid {
+  const message = refusal.message.replace(
+    /^(wrong number of arguments for )('.*')$/,
+    (_all, start: string, verb: string) => `${start}${verb.toLowerCase().replace(' ', '|')} command`,
+  );
+  return { ...refusal, message };
+}
+
+export const NOT_AN_INTEGER = invalid('value is not an integer or out of range');
+
 export function syntaxError(verb: string, word: Uint8Array | undefined): Invalid {
   return invalid(
     word === undefined
@@ -46,11 +55,6 @@ export function valueTooLong(bytes: number, limits: ProtocolLimits): Invalid {
 export function checkKeys(keys: readonly Uint8Array[], limits: ProtocolLimits): Invalid | null {
   for (const key of keys) if (key.length > limits.keyBytes) return keyTooLong(key.length, limits);
   return null;
-}
-
-export function tooManyKeys(verb: string, keys: readonly Uint8Array[]): Invalid | null {
-  if (keys.length <= KEYS_MAX) return null;
-  return invalid(`'${verb}' names ${keys.length} keys, the limit is ${KEYS_MAX} (max command keys)`);
 }
 
 export function tooManyWords(words: string): Invalid {

@@ -10,7 +10,7 @@ import { UTF8_MARK } from '../codec/text_encoding.ts';
 import { DEFAULT_BUCKET } from '../kv/request.ts';
 import type { Dialect } from './answer.ts';
 import { ClientInput } from './client_input.ts';
-import type { ClientCommand, CommandContext, Commands, ProtocolLimits } from './command.ts';
+import type { ClientCommand, CommandContext, Commands, FoundCommand, ProtocolLimits } from './command.ts';
 import { COMMAND_TABLE } from './commands.ts';
 import { RespParser } from './resp_parser.ts';
 import { TextParser } from './text_parser.ts';
@@ -19,7 +19,7 @@ const STAR = 0x2a;
 
 export class ClientParser {
   readonly #input = new ClientInput();
-  readonly #context: Omit<CommandContext, 'bucket'> & { bucket: string };
+  readonly #context: Omit<CommandContext, 'bucket' | 'used'> & { bucket: string; used: FoundCommand[] };
   readonly #text: TextParser;
   readonly #resp: RespParser;
   #dialect: Dialect = 'text';
@@ -28,7 +28,7 @@ export class ClientParser {
   #isOver = false;
 
   constructor(limits: ProtocolLimits, commands: Commands = COMMAND_TABLE) {
-    this.#context = { commands, bucket: DEFAULT_BUCKET, ...limits };
+    this.#context = { commands, bucket: DEFAULT_BUCKET, used: [], ...limits };
     this.#text = new TextParser(this.#input, this.#context);
     this.#resp = new RespParser(this.#input, this.#context);
   }
@@ -47,9 +47,19 @@ export class ClientParser {
     return this.#dialect;
   }
 
+  /** The entries of the table that this command consists of. */
+  get used(): readonly FoundCommand[] {
+    return this.#context.used;
+  }
+
   /** Bytes that have come and are of no command yet. */
   get unreadBytes(): number {
     return this.#input.bytes;
+  }
+
+  /** Nothing has come of a further command. */
+  get isEmpty(): boolean {
+    return !this.#isWithin && this.#input.bytes === 0;
   }
 
   /** The bytes are kept and must not change: small commands are handed out as views of them. */
@@ -60,6 +70,7 @@ export class ClientParser {
   /** The next complete command, null when more bytes are needed. */
   next(): ClientCommand | null {
     while (!this.#isOver && (this.#isWithin || this.#begin())) {
+      this.#context.used = [];
       const reading = this.#dialect === 'resp' ? this.#resp.read() : this.#text.read();
       this.#isWithin = reading === 'incomplete';
       if (reading === 'incomplete') return null;

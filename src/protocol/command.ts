@@ -1,4 +1,4 @@
-import type { ReadTerms, Request } from '../kv/request.ts';
+import type { ReadTerms, Request, Script } from '../kv/request.ts';
 import type { Reply } from './reply.ts';
 
 /**
@@ -35,7 +35,13 @@ export type ClientCommand =
       readonly once: { readonly session: number; readonly number: number } | null;
     }
   | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'revisions' }> }
-  | { readonly verb: 'merge' | 'flush' | 'info' | 'quit' }
+  /** After `evalsha` the source of the request is the digest of the script. */
+  | { readonly verb: 'eval' | 'evalsha'; readonly request: Script }
+  /** The node answers it at once. */
+  | { readonly verb: 'node'; readonly name: NodeCommandName; readonly args: readonly Uint8Array[] }
+  /** The node answers it later; the connection waits for that. */
+  | { readonly verb: 'task'; readonly name: TaskName; readonly args: readonly Uint8Array[] }
+  | { readonly verb: 'reset' | 'quit' }
   /** Its answer needs nothing but itself. */
   | { readonly verb: 'say'; readonly name: string; readonly reply: Reply }
   /**
@@ -51,6 +57,23 @@ export type ClientCommand =
       readonly isHttp?: true;
     };
 
+export type NodeCommandName =
+  | 'info'
+  | 'time'
+  | 'wait'
+  | `config|${'get' | 'set'}`
+  | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict'}`
+  | `cluster|${'slots' | 'shards' | 'nodes' | 'info' | 'keyslot' | 'myid'}`
+  | `script|${'load' | 'exists' | 'flush'}`
+  | `acl|${'log' | 'whoami' | 'cat' | 'genpass'}`;
+
+export type TaskName =
+  | 'hello'
+  | 'auth'
+  | 'merge'
+  | 'flush'
+  | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users'}`;
+
 /** How a dialect says a result; `deleted`: in text that it is done, `page`: with a cursor that goes on. */
 export type AnswerForm = 'plain' | 'deleted' | 'page';
 
@@ -61,11 +84,15 @@ export interface Description {
   /** `write`: it may change what is stored. `connection`: it touches nothing but its connection. */
   readonly access: 'read' | 'write' | 'admin' | 'connection';
   /** Which arguments are keys. `pairs`: every other one; `carried`: those of the commands that it carries. */
-  readonly keys: 'none' | 'first' | 'all' | 'pairs' | 'carried';
+  readonly keys: 'none' | 'first' | 'second' | 'two' | 'all' | 'pairs' | 'carried';
   /** After the verb: at least, and at most. */
   readonly args: readonly [number, number];
   readonly parse: (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand;
   readonly text?: TextForm | undefined;
+  /** The categories of access rules that it belongs to; left out: the one named like `access`. */
+  readonly categories?: readonly string[];
+  /** By the first argument; `parse` gets the command when that is none of them. */
+  readonly subcommands?: Readonly<Record<string, Description>>;
 }
 
 /** How a line of text with this command differs from plain words. */
@@ -73,7 +100,11 @@ export type TextForm =
   /** The last argument is a value, and the rest of the line: after so many words, or after the word VALUE. */
   { readonly valueBehind: number | 'VALUE' } | { readonly argsMax: number };
 
-export interface FoundCommand extends Description {
+export interface FoundCommand extends Omit<Description, 'subcommands'> {
+  /** As rules name it: `get`, `client|list`. */
+  readonly name: string;
+  readonly categories: readonly string[];
+  readonly subcommands: Commands | null;
   readonly verb: string;
   readonly bytes: Uint8Array;
 }
@@ -89,6 +120,8 @@ export interface CommandContext extends ProtocolLimits {
   readonly commands: Commands;
   /** The one in use. */
   readonly bucket: string;
+  /** Collects the entries that a command consists of, those that it carries too: a user needs the right to each. */
+  readonly used: FoundCommand[];
 }
 
 export interface ProtocolLimits {
@@ -115,7 +148,7 @@ export function ask(request: Request, form: AnswerForm = 'plain', waitMs = 0): A
 
 /** For people: the verb where there is one of this name. */
 export function nameOf(command: ClientCommand): string {
-  if (command.verb === 'say') return command.name;
+  if ('name' in command) return command.name;
   if (command.verb !== 'ask' && command.verb !== 'scan-on') return command.verb;
   if ('terms' in command.request) return 'read';
   return command.verb === 'scan-on' || command.form === 'page' ? 'scan' : command.request.type;

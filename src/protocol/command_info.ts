@@ -1,43 +1,95 @@
-/** COMMAND: the command table in the form of Redis 6, by which clients learn arities and where keys are. */
-import { utf8 } from '../codec/bytes.ts';
+/** COMMAND: the command table in the form of Redis 6, by which clients learn arities and where keys are; DOCS as in Redis 7. */
+import { isPoint, keysOf, type Request } from '../kv/request.ts';
 import { isWord } from './arguments.ts';
-import type { Commands, FoundCommand } from './command.ts';
-import { bulkReply, type Reply } from './reply.ts';
+import type { CommandContext, FoundCommand } from './command.ts';
+import { makeCommand } from './command_table.ts';
+import { bulkReply, errorReply, type Plain, type Reply, replyOf } from './reply.ts';
+
+export type Help = Readonly<Record<string, readonly [usage: string, summary: string]>>;
 
 const FLAGS = { read: ['readonly'], write: ['write'], admin: ['admin'], connection: [] } as const;
 /** First key, last key and step; the verb is at 0, and -1 is the last argument. */
 const KEY_POSITIONS = {
   none: [0, 0, 0],
   first: [1, 1, 1],
+  second: [2, 2, 1],
+  two: [1, 2, 1],
   all: [1, -1, 1],
   pairs: [1, -1, 2],
   carried: [0, 0, 0],
 } as const;
+/** Bounds the answer: more names than commands are repetitions. */
+const NAMES_MAX = 1024;
 
-/** Other subcommands, DOCS among them, get an empty list: clients send them when they connect, and go on. */
-export function commandInfo([what, ...names]: readonly Uint8Array[], commands: Commands): Reply {
-  if (what !== undefined && isWord(what, 'COUNT')) return integer(commands.all.length);
-  if (what !== undefined && !isWord(what, 'INFO')) return list([]);
+/** Other subcommands get an empty list: clients send them when they connect, and go on. */
+export function commandInfo(
+  [what, ...names]: readonly Uint8Array[],
+  context: CommandContext,
+  help: Help,
+): Reply {
+  const { commands } = context;
+  const is = (word: string): boolean => what !== undefined && isWord(what, word);
+  if (is('COUNT')) return replyOf(commands.all.length);
+  if (is('GETKEYS')) return getKeys(names, context);
+  if (names.length > NAMES_MAX) return errorReply(`COMMAND takes at most ${NAMES_MAX} names`);
   const asked = names.length === 0 ? commands.all : names.map((name) => commands.find(name));
-  return list(asked.map((command) => (command === null ? bulkReply(null) : describe(command))));
+  if (is('DOCS'))
+    return replyOf(
+      Object.fromEntries(asked.flatMap((one) => (one === null ? [] : [[one.name, docs(one, help)]]))),
+    );
+  if (what !== undefined && !is('INFO')) return replyOf([]);
+  return {
+    type: 'array',
+    items: asked.map((command) => (command === null ? bulkReply(null) : describe(command))),
+  };
 }
 
-function describe({ verb, access, keys, args: [least, most] }: FoundCommand): Reply {
-  const flags = keys === 'carried' ? [...FLAGS[access], 'movablekeys'] : FLAGS[access];
-  return list([
-    bulkReply(utf8(verb.toLowerCase())),
+function describe({ name, access, categories, keys, args: [least, most] }: FoundCommand): Reply {
+  const words = (texts: readonly string[]): Reply => ({
+    type: 'set',
+    items: texts.map((text) => ({ type: 'simple', text })),
+  });
+  const items = [
+    replyOf(name),
     // Counts the verb; negative: at least so many.
-    integer(least === most ? least + 1 : -(least + 1)),
-    list(flags.map((text) => ({ type: 'simple', text }))),
-    ...KEY_POSITIONS[keys].map(integer),
-    list([{ type: 'simple', text: `@${access}` }]),
-  ]);
-}
-
-function integer(value: number): Reply {
-  return { type: 'integer', value };
-}
-
-function list(items: readonly Reply[]): Reply {
+    replyOf(least === most ? least + 1 : -(least + 1)),
+    words(keys === 'carried' ? [...FLAGS[access], 'movablekeys'] : FLAGS[access]),
+    ...KEY_POSITIONS[keys].map(replyOf),
+    words(categories.map((category) => `@${category}`)),
+  ];
   return { type: 'array', items };
+}
+
+function docs({ verb, categories }: FoundCommand, help: Help): Plain {
+  const [usage, summary] = help[verb] ?? ['', ''];
+  const words = usage.match(/\[.*?\]|\S+/g) ?? [];
+  const group = ['string', 'scripting', 'connection'].find((name) => categories.includes(name)) ?? 'generic';
+  return {
+    summary,
+    group,
+    arguments: words.map((name) => ({ name, type: name === 'key' ? 'key' : 'string' })),
+  };
+}
+
+/** Clients tell these errors by Redis' words. */
+function getKeys([verb, ...args]: readonly Uint8Array[], context: CommandContext): Reply {
+  if (verb === undefined || context.commands.find(verb) === null)
+    return errorReply('Invalid command specified');
+  // The command is only parsed, so it needs no rights. It cannot be COMMAND again, however it is carried: that bounds the depth.
+  const find = (word: Uint8Array): FoundCommand | null =>
+    isWord(word, 'COMMAND') ? null : context.commands.find(word);
+  const command = makeCommand(verb, args, { ...context, commands: { all: [], find }, used: [] });
+  if (command.verb === 'invalid') return errorReply('Invalid arguments specified for command');
+  const keys = 'request' in command ? keysIn(command.request) : [];
+  return keys.length === 0 ? errorReply('The command has no key arguments') : replyOf(keys);
+}
+
+function keysIn(request: Request): Uint8Array[] {
+  if (isPoint(request) || request.type === 'script') return keysOf(request).map(({ key }) => key);
+  if (request.type === 'session-write') return keysIn(request.write);
+  if (request.type !== 'transaction') return [];
+  return [
+    ...request.guards.map(({ key }) => key),
+    ...[...request.success, ...request.failure].flatMap(keysIn),
+  ];
 }

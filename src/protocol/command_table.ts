@@ -15,21 +15,31 @@ export class CommandTable implements Commands {
   /** By length of the verb, so that a lookup compares with few. */
   readonly #byLength: FoundCommand[][] = [];
 
-  /** @param descriptions By verb, in capital letters. */
-  constructor(descriptions: Readonly<Record<string, Description>>) {
+  /**
+   * @param descriptions By verb, in capital letters.
+   * @param parent The verb that these are subcommands of.
+   */
+  constructor(descriptions: Readonly<Record<string, Description>>, parent: string | null = null) {
     // All of one shape: they are looked at for each command.
-    this.all = Object.entries(descriptions).map(([verb, { access, keys, args, parse, text }]) => ({
-      verb,
-      bytes: utf8(verb),
-      access,
-      keys,
-      args,
-      parse,
-      text,
-    }));
+    this.all = Object.entries(descriptions).map(([word, description]) => {
+      const { access, keys, args, parse, text, categories = [access], subcommands } = description;
+      const verb = parent === null ? word : `${parent} ${word}`;
+      return {
+        verb,
+        name: verb.toLowerCase().replace(' ', '|'),
+        bytes: utf8(word).map((byte) => byte & TO_UPPER),
+        access,
+        keys,
+        args,
+        parse,
+        text,
+        categories: [...categories, keys === 'first' || access === 'connection' ? 'fast' : 'slow'],
+        subcommands: subcommands === undefined ? null : new CommandTable(subcommands, word),
+      };
+    });
     for (const command of this.all) {
-      while (this.#byLength.length <= command.verb.length) this.#byLength.push([]);
-      this.#byLength[command.verb.length].push(command);
+      while (this.#byLength.length <= command.bytes.length) this.#byLength.push([]);
+      this.#byLength[command.bytes.length].push(command);
     }
   }
 
@@ -55,10 +65,14 @@ export function makeCommand(
 }
 
 export function understand(
-  { verb, args: bounds, parse }: FoundCommand,
+  found: FoundCommand,
   args: readonly Uint8Array[],
   context: CommandContext,
 ): ClientCommand {
+  const { verb, args: bounds, parse, subcommands } = found;
+  const subcommand = subcommands === null || args.length === 0 ? null : subcommands.find(args[0]);
+  if (subcommand !== null) return understand(subcommand, args.slice(1), context);
+  context.used.push(found);
   const isCounted = args.length >= bounds[0] && args.length <= bounds[1];
   const made = isCounted ? parse(args, context, verb) : wrongCount(verb);
   return verb === 'WATCH' && made.verb === 'invalid' ? unwatched(made.message) : made;

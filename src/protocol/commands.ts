@@ -4,86 +4,126 @@
  */
 
 import { fromUtf8 } from '../codec/bytes.ts';
-import { BUCKET_BYTES_MAX, DEFAULT_BUCKET } from '../kv/request.ts';
-import { integerIn, invalid, isWord, printable, wrongCount } from './arguments.ts';
+import { BUCKET_BYTES_MAX } from '../kv/request.ts';
+import { integerIn, invalid, isWord, printable, syntaxError } from './arguments.ts';
 import { refuseCarried } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext, type Description } from './command.ts';
+import { HELP } from './command_help.ts';
 import { commandInfo } from './command_info.ts';
 import { CommandTable, makeCommand } from './command_table.ts';
 import { feed } from './feed_command.ts';
+import { addDecimal, copy, getRange, parseDatabase, rename, setRange, usage } from './key_commands.ts';
 import { member } from './member_commands.ts';
+import { family, NODE_COMMANDS } from './node_commands.ts';
 import * as points from './point_commands.ts';
 import { consistency, read } from './read_terms.ts';
-import { bulkReply, PONG, type Reply } from './reply.ts';
+import { bulkReply, OK, PONG, type Reply } from './reply.ts';
 import { keys, range, scan } from './scan_commands.ts';
+import { evaluate } from './script_commands.ts';
 import { session } from './session_commands.ts';
 import { transaction } from './transaction_commands.ts';
 
 const ANY = Number.POSITIVE_INFINITY;
-const READS_KEY = { access: 'read', keys: 'first' } as const;
-const WRITES_KEY = { access: 'write', keys: 'first' } as const;
-const READS_BUCKET = { access: 'read', keys: 'none' } as const;
-const ADMIN = { access: 'admin', keys: 'none' } as const;
+const READS_VALUE = { access: 'read', keys: 'first', categories: ['read', 'string'] } as const;
+const WRITES_VALUE = { access: 'write', keys: 'first', categories: ['write', 'string'] } as const;
+const READS_KEY = { access: 'read', keys: 'first', categories: ['read', 'keyspace'] } as const;
+const WRITES_KEY = { access: 'write', keys: 'first', categories: ['write', 'keyspace'] } as const;
+const READS_BUCKET = { ...READS_KEY, keys: 'none' } as const;
+const EMPTIES = { access: 'write', keys: 'none', categories: ['write', 'keyspace', 'dangerous'] } as const;
 const CONNECTION = { access: 'connection', keys: 'none' } as const;
-const DATABASES = 16;
+const TRANSACTION = { ...CONNECTION, args: [0, 0], categories: ['transaction'] } as const;
+const EVAL = {
+  access: 'write',
+  keys: 'carried',
+  categories: ['scripting'],
+  args: [2, ANY],
+  parse: evaluate,
+} as const;
+const DELETES = {
+  ...WRITES_KEY,
+  keys: 'all',
+  args: [1, ANY],
+  parse: points.ofKeys((all, bucket) => ask({ type: 'delete', bucket, keys: all }, 'deleted')),
+  text: { argsMax: 1 },
+} as const;
+const COUNTS = {
+  ...READS_KEY,
+  keys: 'all',
+  args: [1, ANY],
+  parse: points.ofKeys((all, bucket) => ask({ type: 'exists', bucket, keys: all })),
+  text: { argsMax: 1 },
+} as const;
+/** Clients of Redis Cluster ask for what holds here anyway. */
+const GRANTED: Description = {
+  ...CONNECTION,
+  args: [0, 0],
+  parse: (_none, _context, verb) => say(verb.toLowerCase(), OK),
+};
 const GROUP_MAX = 2 ** 32 - 1;
 
 export const COMMANDS = {
-  GET: { ...READS_KEY, args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'get', bucket, key })) },
-  SET: { ...WRITES_KEY, args: [2, ANY], parse: points.set, text: { valueBehind: 1 } },
-  SETX: { ...WRITES_KEY, args: [3, ANY], parse: points.setOptionsFirst, text: { valueBehind: 'VALUE' } },
-  SETNX: { ...WRITES_KEY, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
-  GETSET: { ...WRITES_KEY, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
-  SETEX: { ...WRITES_KEY, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
-  PSETEX: { ...WRITES_KEY, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
+  GET: { ...READS_VALUE, args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'get', bucket, key })) },
+  SET: { ...WRITES_VALUE, args: [2, ANY], parse: points.set, text: { valueBehind: 1 } },
+  SETX: { ...WRITES_VALUE, args: [3, ANY], parse: points.setOptionsFirst, text: { valueBehind: 'VALUE' } },
+  SETNX: { ...WRITES_VALUE, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
+  GETSET: { ...WRITES_VALUE, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
+  SETEX: { ...WRITES_VALUE, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
+  PSETEX: { ...WRITES_VALUE, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
   GETDEL: {
-    ...WRITES_KEY,
+    ...WRITES_VALUE,
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'get-delete', bucket, key })),
   },
-  GETEX: { ...WRITES_KEY, args: [1, 3], parse: points.getExpiring },
+  GETEX: { ...WRITES_VALUE, args: [1, ANY], parse: points.getExpiring },
   GETREV: {
-    ...READS_KEY,
+    ...READS_VALUE,
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'get-revision', bucket, key })),
   },
-  APPEND: { ...WRITES_KEY, args: [2, 2], parse: points.append, text: { valueBehind: 1 } },
+  APPEND: { ...WRITES_VALUE, args: [2, 2], parse: points.append, text: { valueBehind: 1 } },
   STRLEN: {
-    ...READS_KEY,
+    ...READS_VALUE,
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'length', bucket, key })),
   },
   TYPE: { ...READS_KEY, args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'kind', bucket, key })) },
-  DEL: {
-    access: 'write',
-    keys: 'all',
-    args: [1, ANY],
-    parse: points.ofKeys((all, bucket) => ask({ type: 'delete', bucket, keys: all }, 'deleted')),
-    text: { argsMax: 1 },
+  GETRANGE: { ...READS_VALUE, args: [3, 3], parse: getRange },
+  SETRANGE: { ...WRITES_VALUE, args: [3, 3], parse: setRange, text: { valueBehind: 2 } },
+  DEL: DELETES,
+  UNLINK: DELETES,
+  EXISTS: COUNTS,
+  TOUCH: COUNTS,
+  RENAME: { ...WRITES_KEY, keys: 'two', args: [2, 2], parse: rename },
+  RENAMENX: { ...WRITES_KEY, keys: 'two', args: [2, 2], parse: rename },
+  COPY: { ...WRITES_KEY, keys: 'two', args: [2, ANY], parse: copy },
+  OBJECT: {
+    ...family('read', {
+      ENCODING: {
+        ...READS_KEY,
+        args: [1, 1],
+        parse: points.ofKey((key, bucket) => ({ type: 'describe', bucket, key, aspect: 'encoding' })),
+      },
+    }),
+    keys: 'second',
   },
-  EXISTS: {
-    access: 'read',
-    keys: 'all',
-    args: [1, ANY],
-    parse: points.ofKeys((all, bucket) => ask({ type: 'exists', bucket, keys: all })),
-    text: { argsMax: 1 },
-  },
-  INCR: { ...WRITES_KEY, args: [1, 1], parse: points.add },
-  DECR: { ...WRITES_KEY, args: [1, 1], parse: points.add },
-  INCRBY: { ...WRITES_KEY, args: [2, 2], parse: points.add },
-  DECRBY: { ...WRITES_KEY, args: [2, 2], parse: points.add },
+  MEMORY: { ...family('read', { USAGE: { ...READS_KEY, args: [1, 3], parse: usage } }), keys: 'second' },
+  INCRBYFLOAT: { ...WRITES_VALUE, args: [2, 2], parse: addDecimal },
+  INCR: { ...WRITES_VALUE, args: [1, 1], parse: points.add },
+  DECR: { ...WRITES_VALUE, args: [1, 1], parse: points.add },
+  INCRBY: { ...WRITES_VALUE, args: [2, 2], parse: points.add },
+  DECRBY: { ...WRITES_VALUE, args: [2, 2], parse: points.add },
   MGET: {
-    access: 'read',
+    ...READS_VALUE,
     keys: 'all',
     args: [1, ANY],
     parse: points.ofKeys((all, bucket) => ask({ type: 'get-many', bucket, keys: all })),
   },
-  MSET: { access: 'write', keys: 'pairs', args: [2, ANY], parse: points.setMany },
-  MSETNX: { access: 'write', keys: 'pairs', args: [2, ANY], parse: points.setMany },
-  EXPIRE: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
-  PEXPIRE: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
-  EXPIREAT: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
-  PEXPIREAT: { ...WRITES_KEY, args: [2, 3], parse: points.expire },
+  MSET: { ...WRITES_VALUE, keys: 'pairs', args: [2, ANY], parse: points.setMany },
+  MSETNX: { ...WRITES_VALUE, keys: 'pairs', args: [2, ANY], parse: points.setMany },
+  EXPIRE: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
+  PEXPIRE: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
+  EXPIREAT: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
+  PEXPIREAT: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
   TTL: { ...READS_KEY, args: [1, 1], parse: points.expiry('now', 's') },
   PTTL: { ...READS_KEY, args: [1, 1], parse: points.expiry('now', 'ms') },
   EXPIRETIME: { ...READS_KEY, args: [1, 1], parse: points.expiry('epoch', 's') },
@@ -93,23 +133,29 @@ export const COMMANDS = {
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'persist', bucket, key })),
   },
-  JGET: { ...READS_KEY, args: [2, 2], parse: points.jsonGet },
-  JSET: { ...WRITES_KEY, args: [3, 3], parse: points.jsonSet, text: { valueBehind: 2 } },
-  JDEL: { ...WRITES_KEY, args: [2, 2], parse: points.jsonDelete },
-  JINCR: { ...WRITES_KEY, args: [3, 3], parse: points.jsonAdd },
+  JGET: { ...READS_VALUE, args: [2, 2], parse: points.jsonGet },
+  JSET: { ...WRITES_VALUE, args: [3, 3], parse: points.jsonSet, text: { valueBehind: 2 } },
+  JDEL: { ...WRITES_VALUE, args: [2, 2], parse: points.jsonDelete },
+  JINCR: { ...WRITES_VALUE, args: [3, 3], parse: points.jsonAdd },
   SCAN: { ...READS_BUCKET, args: [1, ANY], parse: scan },
-  KEYS: { ...READS_BUCKET, args: [1, 1], parse: keys },
+  KEYS: { ...READS_BUCKET, categories: ['read', 'keyspace', 'dangerous'], args: [1, 1], parse: keys },
+  // The seed is drawn where the request is sent.
+  RANDOMKEY: {
+    ...READS_BUCKET,
+    args: [0, 0],
+    parse: (_none, { bucket }) => ask({ type: 'random-key', bucket, seed: 0 }),
+  },
   RANGE: { ...READS_BUCKET, args: [2, 5], parse: range },
   FEED: { ...READS_BUCKET, args: [1, 7], parse: feed },
   DBSIZE: { ...READS_BUCKET, args: [0, 0], parse: (_none, { bucket }) => ask({ type: 'count', bucket }) },
   LIST: { ...READS_BUCKET, args: [1, 1], parse: list },
-  DROP: { access: 'write', keys: 'none', args: [2, 2], parse: drop },
-  FLUSHDB: {
-    access: 'write',
-    keys: 'none',
-    args: [0, 0],
-    parse: (_none, { bucket }) => ask({ type: 'drop-bucket', bucket }),
-  },
+  DROP: { ...EMPTIES, args: [2, 2], parse: drop },
+  FLUSHDB: { ...EMPTIES, args: [0, 1], parse: flush },
+  FLUSHALL: { ...EMPTIES, args: [0, 1], parse: flush },
+  EVAL,
+  EVALSHA: EVAL,
+  EVAL_RO: { ...EVAL, access: 'read' },
+  EVALSHA_RO: { ...EVAL, access: 'read' },
   READ: {
     access: 'read',
     keys: 'carried',
@@ -118,10 +164,11 @@ export const COMMANDS = {
   },
   CONSISTENCY: { ...CONNECTION, args: [0, 6], parse: consistency },
   ERRORS: { ...CONNECTION, args: [1, 1], parse: ([form]) => errors(form) },
-  MULTI: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'multi' }) },
-  EXEC: { access: 'write', keys: 'none', args: [0, 0], parse: () => ({ verb: 'exec', once: null }) },
-  DISCARD: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'discard' }) },
+  MULTI: { ...TRANSACTION, parse: () => ({ verb: 'multi' }) },
+  EXEC: { ...TRANSACTION, access: 'write', parse: () => ({ verb: 'exec', once: null }) },
+  DISCARD: { ...TRANSACTION, parse: () => ({ verb: 'discard' }) },
   WATCH: {
+    ...TRANSACTION,
     access: 'read',
     keys: 'all',
     args: [1, ANY],
@@ -130,8 +177,9 @@ export const COMMANDS = {
       request: { type: 'revisions', bucket, keys: all },
     })),
   },
-  UNWATCH: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'unwatch' }) },
+  UNWATCH: { ...TRANSACTION, parse: () => ({ verb: 'unwatch' }) },
   TXN: {
+    categories: ['write', 'transaction'],
     access: 'write',
     keys: 'carried',
     args: [1, ANY],
@@ -146,24 +194,32 @@ export const COMMANDS = {
   USE: { ...CONNECTION, args: [1, 1], parse: ([name]) => use(name) },
   SELECT: { ...CONNECTION, args: [1, 1], parse: ([index]) => select(index) },
   GROUP: { ...CONNECTION, args: [1, 1], parse: ([number]) => group(number) },
-  MEMBER: { ...ADMIN, args: [1, 3], parse: member },
-  MERGE: { ...ADMIN, args: [0, 0], parse: () => ({ verb: 'merge' }) },
-  FLUSH: { ...ADMIN, args: [0, 0], parse: () => ({ verb: 'flush' }) },
-  INFO: { ...ADMIN, args: [0, ANY], parse: () => ({ verb: 'info' }) },
+  MEMBER: { access: 'admin', keys: 'none', categories: ['admin', 'dangerous'], args: [1, 3], parse: member },
+  ...NODE_COMMANDS,
+  READONLY: GRANTED,
+  READWRITE: GRANTED,
+  ASKING: GRANTED,
   PING: {
     ...CONNECTION,
     args: [0, 1],
     parse: ([message]) => say('ping', message === undefined ? PONG : bulkReply(message)),
   },
   ECHO: { ...CONNECTION, args: [1, 1], parse: ([message]) => say('echo', bulkReply(message)) },
-  CONFIG: { ...ADMIN, args: [1, ANY], parse: config },
   COMMAND: {
     ...CONNECTION,
     args: [0, ANY],
-    parse: (args, { commands }) => say('command', commandInfo(args, commands)),
+    // The answer is long, so it is made only for a client that may have it.
+    parse: (args, context) => ({
+      verb: 'say',
+      name: 'command',
+      get reply() {
+        return commandInfo(args, context, HELP);
+      },
+    }),
   },
+  RESET: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'reset' }) },
   QUIT: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'quit' }) },
-} as const satisfies Record<string, Description>;
+} as const satisfies Record<keyof typeof HELP, Description>;
 
 export type Verb = keyof typeof COMMANDS;
 
@@ -220,15 +276,12 @@ function group(word: Uint8Array): ClientCommand {
 }
 
 function select(index: Uint8Array): ClientCommand {
-  const text = printable(index);
-  if (!/^\d{1,6}$/.test(text)) return invalid('invalid DB index');
-  const number = Number(text);
-  if (number >= DATABASES) return invalid('DB index is out of range');
-  return { verb: 'use', bucket: number === 0 ? DEFAULT_BUCKET : `db${number}` };
+  const bucket = parseDatabase(index);
+  return typeof bucket === 'string' ? { verb: 'use', bucket } : bucket;
 }
 
-/** No parameter of Redis' is one of ours; redis-benchmark asks and is content with nothing. */
-function config(args: readonly Uint8Array[]): ClientCommand {
-  if (!isWord(args[0], 'GET')) return invalid(`unknown subcommand '${printable(args[0])}'`);
-  return args.length < 2 ? wrongCount('CONFIG GET') : say('config', { type: 'array', items: [] });
+/** ASYNC and SYNC do the same: the keys are gone at once, their bytes later. */
+function flush([how]: readonly Uint8Array[], { bucket }: CommandContext, verb: string): ClientCommand {
+  if (how !== undefined && !isWord(how, 'ASYNC') && !isWord(how, 'SYNC')) return syntaxError(verb, how);
+  return ask(verb === 'FLUSHALL' ? { type: 'drop-all' } : { type: 'drop-bucket', bucket });
 }

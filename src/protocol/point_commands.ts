@@ -17,9 +17,9 @@ import {
   invalid,
   isInvalid,
   isWord,
+  NOT_AN_INTEGER,
   printable,
   syntaxError,
-  tooManyKeys,
   wrongCount,
 } from './arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
@@ -58,6 +58,8 @@ function setWithOptions(
 ): ClientCommand {
   let condition: Condition = ALWAYS;
   let expiry: Expiry = NEVER;
+  /** As in Redis an option may be repeated, and the last one counts. */
+  let expiryName = '';
   let answer: SetIf['answer'] = 'status';
   for (let at = 0; at < options.length; at++) {
     const option = options[at];
@@ -67,14 +69,17 @@ function setWithOptions(
     const nextExpiry = expiryOption('SET', option, argument);
     if (nextCondition !== null) {
       if (isInvalid(nextCondition)) return nextCondition;
-      if (condition !== ALWAYS) return invalid('SET takes one condition: NX, XX, IFEQ or IFREV');
+      if (condition !== ALWAYS && (condition.type !== nextCondition.type || argument !== undefined))
+        return invalid('SET takes one condition: NX, XX, IFEQ or IFREV');
       condition = nextCondition;
     } else if (nextExpiry !== null) {
       if (isInvalid(nextExpiry)) return nextExpiry;
-      if (expiry !== NEVER) return invalid('SET takes one expiry: EX, PX, EXAT, PXAT or KEEPTTL');
+      if (expiry !== NEVER && !isWord(option, expiryName))
+        return invalid('SET takes one expiry: EX, PX, EXAT, PXAT or KEEPTTL');
       expiry = nextExpiry;
-    } else if (isWord(option, 'GET') && answer === 'status') answer = 'old';
-    else if (isWord(option, 'REV') && answer === 'status') answer = 'revision';
+      expiryName = printable(option).toUpperCase();
+    } else if (isWord(option, 'GET') && answer !== 'revision') answer = 'old';
+    else if (isWord(option, 'REV') && answer !== 'old') answer = 'revision';
     else return syntaxError('SET', option);
   }
   return ask({ type: 'set-if', bucket: context.bucket, key, value, condition, expiry, answer });
@@ -171,16 +176,17 @@ export function setAnswering(
 
 /** `GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]` */
 export function getExpiring(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
-  const [key, option, argument] = args;
-  const { bucket } = context;
-  const bad = checkKeys([key], context);
-  if (bad !== null) return bad;
-  if (option === undefined) return ask({ type: 'get-expire', bucket, key, expiry: { type: 'keep' } });
-  if (isWord(option, 'PERSIST') && args.length === 2)
-    return ask({ type: 'get-expire', bucket, key, expiry: NEVER });
-  const expiry = args.length === 3 ? expiryOption('GETEX', option, argument) : null;
-  if (expiry === null || (!isInvalid(expiry) && expiry.type === 'keep')) return syntaxError('GETEX', option);
-  return isInvalid(expiry) ? expiry : ask({ type: 'get-expire', bucket, key, expiry });
+  const [key, first] = args;
+  let expiry: Expiry = { type: 'keep' };
+  for (let at = 1; at < args.length; at++) {
+    const option = args[at];
+    const next = isWord(option, 'PERSIST') ? NEVER : expiryOption('GETEX', option, args[++at]);
+    if (next !== null && isInvalid(next)) return next;
+    if (next === null || next.type === 'keep' || !isWord(option, printable(first).toUpperCase()))
+      return syntaxError('GETEX', option);
+    expiry = next;
+  }
+  return checkKeys([key], context) ?? ask({ type: 'get-expire', bucket: context.bucket, key, expiry });
 }
 
 /** INCR, DECR (no amount), INCRBY, DECRBY. */
@@ -189,7 +195,7 @@ export function add(args: readonly Uint8Array[], context: CommandContext, verb: 
   const { bucket } = context;
   const sign = verb.startsWith('DECR') ? -1n : 1n;
   const by = amount === undefined ? 1n : parseInteger(amount);
-  if (by === null) return invalid('value is not an integer or out of range');
+  if (by === null) return NOT_AN_INTEGER;
   return checkKeys([key], context) ?? ask({ type: 'add', bucket, key, by: sign * by });
 }
 
@@ -206,7 +212,7 @@ export function setMany(args: readonly Uint8Array[], context: CommandContext, ve
   if (args.length % 2 !== 0) return wrongCount(verb);
   const keys = args.filter((_arg, at) => at % 2 === 0);
   const values = args.filter((_arg, at) => at % 2 === 1);
-  const bad = tooManyKeys(verb, keys) ?? checkKeys(keys, context);
+  const bad = checkKeys(keys, context);
   if (bad !== null) return bad;
   for (const value of values) {
     const badValue = checkValue(value, context);
@@ -219,27 +225,38 @@ export function setMany(args: readonly Uint8Array[], context: CommandContext, ve
 /** Of commands that name nothing but keys. */
 export function ofKeys(
   request: (keys: readonly Uint8Array[], bucket: string) => ClientCommand,
-): (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand {
-  return (args, context, verb) =>
-    tooManyKeys(verb, args) ?? checkKeys(args, context) ?? request(args, context.bucket);
+): (args: readonly Uint8Array[], context: CommandContext) => ClientCommand {
+  return (args, context) => checkKeys(args, context) ?? request(args, context.bucket);
 }
 
-const WHENS = { NX: 'never-expires', XX: 'expires', GT: 'later', LT: 'sooner' } as const;
+const EXPIRE_OPTIONS = ['NX', 'XX', 'GT', 'LT'];
+/** By the options that are given, in that order. No expiry is later than none, so GT implies XX. */
+const WHENS: Readonly<Partial<Record<string, Extract<PointWrite, { type: 'expire' }>['when']>>> = {
+  '': 'always',
+  NX: 'never-expires',
+  XX: 'expires',
+  GT: 'later',
+  LT: 'sooner',
+  'XX GT': 'later',
+  'XX LT': 'expires-and-sooner',
+};
 
 /** `EXPIRE key seconds [NX|XX|GT|LT]` and its three sisters. */
 export function expire(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
-  const [key, time, option] = args;
+  const [key, time, ...options] = args;
   const { bucket } = context;
   const unit = verb.startsWith('P') ? 1 : SECOND;
   const amount = integerIn(time, -TIME_MS_MAX / unit, TIME_MS_MAX / unit);
   if (amount === null) return badTime(verb, time);
-  const name =
-    option === undefined
-      ? undefined
-      : (['NX', 'XX', 'GT', 'LT'] as const).find((word) => isWord(option, word));
-  if (option !== undefined && name === undefined) return syntaxError(verb, option);
+  const unknown = options.find((option) => !EXPIRE_OPTIONS.some((word) => isWord(option, word)));
+  if (unknown !== undefined) return syntaxError(verb, unknown);
+  const given = EXPIRE_OPTIONS.filter((word) => options.some((option) => isWord(option, word)));
+  const when = WHENS[given.join(' ')];
+  if (when === undefined)
+    return invalid(
+      `${given[0] === 'NX' ? 'NX and XX, GT or LT' : 'GT and LT'} options at the same time are not compatible`,
+    );
   const expiry: ExpiryTime = { type: verb.endsWith('AT') ? 'at' : 'after', ms: amount * unit };
-  const when = name === undefined ? 'always' : WHENS[name];
   return checkKeys([key], context) ?? ask({ type: 'expire', bucket, key, expiry, when });
 }
 

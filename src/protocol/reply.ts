@@ -1,4 +1,5 @@
 /** What a session answers, before a dialect turns it into bytes. */
+import { utf8 } from '../codec/bytes.ts';
 import type { ErrorCode } from '../kv/request.ts';
 
 export type Reply =
@@ -9,6 +10,12 @@ export type Reply =
   /** Null: there is nothing. */
   | { readonly type: 'bulk'; readonly value: Uint8Array | null }
   | { readonly type: 'array'; readonly items: readonly Reply[] }
+  /** Arrays in RESP2. A map has names and values by turns. */
+  | { readonly type: 'map' | 'set'; readonly items: readonly Reply[] }
+  /** Lines for people; a bulk string in RESP2. */
+  | { readonly type: 'verbatim'; readonly text: string }
+  /** A bulk string in RESP2. */
+  | { readonly type: 'double'; readonly value: number }
   /** In place of an array. */
   | { readonly type: 'no-array' };
 
@@ -33,6 +40,46 @@ export function withCodes(reply: Reply): Reply {
   if (reply.type === 'array') return { type: 'array', items: reply.items.map(withCodes) };
   if (reply.type !== 'error' || reply.code === undefined) return reply;
   return { type: 'error', text: reply.text.replace(/^ERR/, reply.code.toUpperCase()) };
+}
+
+/**
+ * The same with Redis' codes, for RESP3. Clients repeat a command after TRYAGAIN and CLUSTERDOWN, so only one that was certainly not
+ * carried out gets them; an unknown outcome stays ERR.
+ * @param retry The code for such a command.
+ */
+export function withRedisCodes(reply: Reply, retry: 'TRYAGAIN' | 'CLUSTERDOWN' | 'ERR'): Reply {
+  if (reply.type !== 'error' || (reply.code !== 'unavailable' && reply.code !== 'overloaded')) return reply;
+  return { type: 'error', text: reply.text.replace(/^ERR/, reply.code === 'overloaded' ? 'OOM' : retry) };
+}
+
+/** An error that begins with another code than ERR on every connection. */
+export function codedReply(
+  code: 'NOAUTH' | 'WRONGPASS' | 'NOPERM' | 'NOPROTO' | 'NOSCRIPT' | 'EXECABORT' | 'CLUSTERDOWN',
+  message: string,
+): Reply {
+  return { type: 'error', text: `${code} ${message}` };
+}
+
+export type Plain =
+  | string
+  | number
+  | Uint8Array
+  | null
+  | readonly Plain[]
+  | { readonly [name: string]: Plain };
+
+/** Texts become bulk strings, numbers integers, objects maps. */
+export function replyOf(plain: Plain): Reply {
+  if (typeof plain === 'number') return { type: 'integer', value: plain };
+  if (typeof plain === 'string') return bulkReply(utf8(plain));
+  if (plain === null || plain instanceof Uint8Array) return bulkReply(plain);
+  if (Array.isArray(plain)) return { type: 'array', items: plain.map(replyOf) };
+  return { type: 'map', items: Object.entries(plain).flatMap((entry) => entry.map(replyOf)) };
+}
+
+/** The answer of TIME: seconds since 1970, and microseconds. */
+export function timeReply(ms: number): Reply {
+  return replyOf([String(Math.floor(ms / 1000)), String(Math.floor((ms % 1000) * 1000))]);
 }
 
 export function bulkReply(value: Uint8Array | null): Reply {

@@ -1,5 +1,5 @@
 /**
- * Replies as bytes. Both dialects use RESP2's forms; they differ in what `answer` chooses, not in how it is written.
+ * Replies as bytes. Both dialects use RESP2's forms, or RESP3's after `HELLO 3`; they differ in what `answer` chooses, not in how it is written.
  * Line breaks inside a simple or error text would break the framing: they become spaces.
  */
 
@@ -7,18 +7,21 @@ import { utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
 import { OK, PONG, type Reply } from './reply.ts';
 
+export type Protocol = 2 | 3;
+
 const CRLF = utf8('\r\n');
 const OK_BYTES = utf8('+OK\r\n');
 const PONG_BYTES = utf8('+PONG\r\n');
 const NONE_BYTES = utf8('$-1\r\n');
 const NO_ARRAY_BYTES = utf8('*-1\r\n');
+const NULL_BYTES = utf8('_\r\n');
 const DOLLAR = 0x24;
 const CR = 0x0d;
 const LF = 0x0a;
 const ZERO = 0x30;
 
 /** The bytes may be shared between replies: nobody may change them. */
-export function writeReply(reply: Reply): Uint8Array {
+export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
   switch (reply.type) {
     case 'simple':
       if (reply === OK) return OK_BYTES;
@@ -29,11 +32,25 @@ export function writeReply(reply: Reply): Uint8Array {
     case 'integer':
       return utf8(`:${reply.value}\r\n`);
     case 'bulk':
-      return reply.value === null ? NONE_BYTES : writeBulk(reply.value);
+      if (reply.value !== null) return writeBulk(reply.value);
+      return protocol === 2 ? NONE_BYTES : NULL_BYTES;
     case 'no-array':
-      return NO_ARRAY_BYTES;
+      return protocol === 2 ? NO_ARRAY_BYTES : NULL_BYTES;
+    case 'double':
+      return protocol === 2 ? writeBulk(utf8(String(reply.value))) : utf8(`,${reply.value}\r\n`);
+    case 'verbatim': {
+      const text = utf8(reply.text);
+      return protocol === 2 ? writeBulk(text) : joinInSlab([utf8(`=${text.length + 4}\r\ntxt:`), text, CRLF]);
+    }
     case 'array':
-      return joinInSlab([utf8(`*${reply.items.length}`), CRLF, ...reply.items.map(writeReply)]);
+    case 'map':
+    case 'set': {
+      const { type, items } = reply;
+      let header = `*${items.length}`;
+      if (protocol === 3 && type !== 'array')
+        header = type === 'map' ? `%${items.length / 2}` : `~${items.length}`;
+      return joinInSlab([utf8(header), CRLF, ...items.map((item) => writeReply(item, protocol))]);
+    }
   }
 }
 

@@ -4,7 +4,7 @@
  * A command that lies whole in one chunk is cut out of it without copying. Otherwise its bytes are kept until it is
  * whole, and only looked at again when enough have come. What is longer than a limit is skipped as it arrives.
  */
-import { fatal, invalid, isWord, tooManyWords, unwatched, WORDS_MAX } from './arguments.ts';
+import { fatal, inRedisWords, invalid, isWord, tooManyWords, unwatched, WORDS_MAX } from './arguments.ts';
 import type { ClientInput, Reading } from './client_input.ts';
 import type { ClientCommand, CommandContext } from './command.ts';
 import { makeCommand } from './command_table.ts';
@@ -85,7 +85,8 @@ export class RespParser {
     if (this.#objection !== null) {
       return this.#mayBeWatch ? unwatched(this.#objection) : invalid(this.#objection);
     }
-    return makeCommand(args[0], args.slice(1), this.#context);
+    const command = makeCommand(args[0], args.slice(1), this.#context);
+    return command.verb === 'invalid' ? inRedisWords(command) : command;
   }
 
   #readElement(): 'read' | 'incomplete' | ClientCommand {

@@ -3,10 +3,12 @@
  *
  * SCAN's cursor is the key to go on at, as a decimal number, because clients of Redis take a cursor for a number: the
  * key's bytes behind a byte 01, read as one big number. So a scan holds nothing on the server and goes on at any node,
- * also after a restart. Clients of Redis also take it for granted that the number has 64 bits. To those, in RESP, a node
+ * also after a restart. Clients of Redis also take it for granted that the number fits a double. To those, in RESP, a node
  * gives a number under which it remembers the key, where the key is too long.
  */
+
 import { equalBytes } from '../codec/bytes.ts';
+import { GLOB_REST_BYTES_MAX, matchesAnything, splitGlob } from '../kv/glob.ts';
 import {
   checkKeys,
   type Invalid,
@@ -22,32 +24,36 @@ import { ask, type ClientCommand, type CommandContext } from './command.ts';
 const SCAN_COUNT = 10;
 const RANGE_LIMIT = 100;
 const PAGE_KEYS_MAX = 10_000;
-const STAR = 0x2a;
-const BACKSLASH = 0x5c;
 const CURSOR_MARK = '01';
-/** Keys up to this length make cursors of less than 64 bits. */
-const SHORT_KEY_BYTES = 7;
+/** Keys up to this length make cursors below 2^53. */
+const SHORT_KEY_BYTES = 6;
 /** Numbers from here on, to twice as much, stand for keys that a node remembers: no key makes such a cursor. */
-export const REMEMBERED_CURSORS = 2n ** 62n;
+export const REMEMBERED_CURSORS = 2n ** 52n;
+/** The same at nodes of earlier versions. */
+const EARLIER_CURSORS = 2n ** 62n;
 /** Decimal digits that a byte takes, rounded up. */
 const DIGITS_PER_BYTE = 2.5;
 const EMPTY: Uint8Array = new Uint8Array(0);
 const FIRST = new Uint8Array([0x2d]);
 const LAST = new Uint8Array([0x2b]);
 
-/** `SCAN cursor [MATCH prefix*] [COUNT n]` */
+/** `SCAN cursor [MATCH pattern] [COUNT n] [TYPE type]` */
 export function scan(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const cursor = parseCursor(args[0], context);
   if (cursor === null) return invalid(`invalid cursor '${printable(args[0])}'`);
-  let prefix: Uint8Array = EMPTY;
+  let pattern: Pattern = { prefix: EMPTY };
+  let to: Uint8Array | null = null;
   let limit = SCAN_COUNT;
   for (let at = 1; at < args.length; at += 2) {
     const argument = args[at + 1];
     if (argument === undefined) return syntaxError('SCAN', undefined);
     if (isWord(args[at], 'MATCH')) {
-      const parsed = parsePrefix(argument, context);
+      const parsed = parsePattern(argument, context);
       if (isInvalid(parsed)) return parsed;
-      prefix = parsed;
+      pattern = parsed;
+    } else if (isWord(args[at], 'TYPE')) {
+      // All values are strings: for another type the range is empty.
+      to = isWord(argument, 'STRING') ? null : EMPTY;
     } else if (isWord(args[at], 'COUNT')) {
       const count = integerIn(argument, 1, Number.MAX_SAFE_INTEGER);
       if (count === null) return invalid(`COUNT '${printable(argument)}' is not a whole number from 1 on`);
@@ -61,8 +67,8 @@ export function scan(args: readonly Uint8Array[], context: CommandContext): Clie
     type: 'range',
     bucket,
     from,
-    to: null,
-    prefix,
+    to,
+    ...pattern,
     limit,
     answer: 'keys',
     order: 'ascending',
@@ -70,10 +76,10 @@ export function scan(args: readonly Uint8Array[], context: CommandContext): Clie
   return isRemembered ? { verb: 'scan-on', cursor, request } : ask(request, 'page');
 }
 
-/** `KEYS prefix*` */
-export function keys([pattern]: readonly Uint8Array[], context: CommandContext): ClientCommand {
-  const prefix = parsePrefix(pattern, context);
-  return isInvalid(prefix) ? prefix : ask({ type: 'keys', bucket: context.bucket, prefix });
+/** `KEYS pattern` */
+export function keys([word]: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const pattern = parsePattern(word, context);
+  return isInvalid(pattern) ? pattern : ask({ type: 'keys', bucket: context.bucket, ...pattern });
 }
 
 /**
@@ -118,20 +124,20 @@ function parseLimit(argument: Uint8Array | undefined): number | Invalid {
   return number;
 }
 
-/** `prefix*`; a backslash takes the next character as it is. */
-function parsePrefix(pattern: Uint8Array, context: CommandContext): Uint8Array | Invalid {
-  const prefix: number[] = [];
-  for (let at = 0; at < pattern.length; at++) {
-    const byte = pattern[at];
-    if (byte === STAR && at === pattern.length - 1) {
-      const bytes = Uint8Array.from(prefix);
-      return checkKeys([bytes], context) ?? bytes;
-    }
-    if (byte === STAR || byte === 0x3f || byte === 0x5b) break;
-    if (byte === BACKSLASH) at++;
-    prefix.push(pattern[at]);
+/** The prefix bounds the keys that are looked at; `match` is left out where the prefix says all. */
+interface Pattern {
+  readonly prefix: Uint8Array;
+  readonly match?: Uint8Array;
+}
+
+function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Invalid {
+  const { prefix, rest } = splitGlob(match);
+  if (rest.length > GLOB_REST_BYTES_MAX) {
+    return invalid(
+      `the pattern has ${rest.length} bytes from its first wildcard on, the limit is ${GLOB_REST_BYTES_MAX} (max pattern bytes)`,
+    );
   }
-  return invalid(`pattern '${printable(pattern)}' is not a prefix followed by '*'`);
+  return checkKeys([prefix], context) ?? (matchesAnything(rest) ? { prefix } : { prefix, match });
 }
 
 /**
@@ -160,7 +166,7 @@ function parseCursor(text: Uint8Array, context: CommandContext): Uint8Array | bi
   }
   if (digits === '0') return EMPTY;
   const number = BigInt(digits);
-  if (number >= REMEMBERED_CURSORS && number < 2n * REMEMBERED_CURSORS) return number;
+  if (number / REMEMBERED_CURSORS === 1n || number / EARLIER_CURSORS === 1n) return number;
   const hex = number.toString(16);
   if (hex.length % 2 === 0 || hex[0] !== '1') return null;
   return Uint8Array.from({ length: (hex.length - 1) / 2 }, (_none, at) =>

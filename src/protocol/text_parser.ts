@@ -122,6 +122,7 @@ export class TextParser {
     const found = this.#context.commands.find(verb);
     if (found === null) return makeCommand(verb, NO_ARGUMENTS, this.#context);
     if (found.verb === 'SESSION') {
+      this.#context.used.push(found);
       const command = this.#parseOnce(line, verbEnd + 1);
       if (command !== null) return command;
     }

@@ -55,7 +55,7 @@ export function tooManyCommands(size: number): Invalid {
 }
 
 /** What a command does to or asks of named keys; null for every other command, and for one with terms of its own. */
-export function pointOf(command: ClientCommand): Point | null {
+function pointOf(command: ClientCommand): Point | null {
   if (command.verb !== 'ask' || !isPoint(command.request)) return null;
   return 'terms' in command.request ? null : command.request;
 }

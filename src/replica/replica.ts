@@ -14,7 +14,9 @@ import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
 import {
   type Administration,
+  type Evaluated,
   isAdministration,
+  isEvaluated,
   isMembershipChange,
   isWrite,
   type Read,
@@ -41,6 +43,7 @@ import type { StateComparison } from './repair/state_comparison.ts';
 import type { TableMender } from './repair/table_mender.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
+import { ScriptQueue } from './script_queue.ts';
 import { StateCare } from './state_care.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 
@@ -57,6 +60,7 @@ export class Replica {
 
   readonly #outbox: Outbox;
   readonly #proposals = new Proposals();
+  readonly #scripts: ScriptQueue;
   readonly #time: GroupTime;
   readonly #reads: ReplicaReads;
   readonly #applier: Applier;
@@ -138,6 +142,13 @@ export class Replica {
       staleWaitMs: timing.electionTimeoutMs,
       refusal: () => this.#care.refusal,
       planTurn,
+    });
+    this.#scripts = new ScriptQueue({
+      ...options,
+      refusal: () => this.#refusalToWrite() ?? this.#care.refusal,
+      term: () => raft.term,
+      timeMs: () => this.#time.nowMs(),
+      propose: (write, timeMs, done) => this.#proposeRun([write], done, timeMs),
     });
     this.#administrator = new Administrator({
       id: options.id,
@@ -237,7 +248,7 @@ export class Replica {
 
   /** Nothing that was asked of this node waits for an answer. */
   get isIdle(): boolean {
-    return this.#proposals.isIdle && this.#administrator.isIdle && this.#reads.isIdle;
+    return this.#proposals.isIdle && this.#scripts.isIdle && this.#administrator.isIdle && this.#reads.isIdle;
   }
 
   /**
@@ -249,7 +260,7 @@ export class Replica {
   }
 
   /** Appends an entry for each write, up to the first one that is refused. */
-  #proposeRun(writes: readonly Write[], done: RunDone): void {
+  #proposeRun(writes: readonly Write[], done: RunDone, atMs?: number): void {
     let refusal = this.#refusalToWrite();
     if (refusal !== null) {
       done({ results: [], refusal });
@@ -258,7 +269,7 @@ export class Replica {
     if (maybe('unasked-transfer')) this.transferLeadership(null);
     const { log, clock, answerTimeoutMs } = this.#options;
     const first = log.lastIndex + 1;
-    const timeMs = this.#time.nowMs();
+    const timeMs = atMs ?? this.#time.nowMs();
     let bytes = 0;
     for (const write of writes) {
       // The log copies it.
@@ -330,6 +341,7 @@ export class Replica {
   execute(run: Run, done: RunDone): void {
     const [first] = run;
     if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));
+    else if (isEvaluated(first)) this.#scripts.add(run as readonly Evaluated[], done);
     else if (isWrite(first)) this.#proposeRun(run as readonly Write[], done);
     else this.read(run as readonly Read[], done);
   }
@@ -409,6 +421,7 @@ export class Replica {
     this.#timer?.cancel();
     this.#outbox.stop();
     this.#care.stop();
+    this.#scripts.stop();
     this.#proposals.stop();
     this.#administrator.stop();
     this.#reads.stop();
@@ -443,6 +456,7 @@ export class Replica {
     if (output.isUnfinished) this.#planTurn();
     this.#options.flush();
     this.#applier.apply();
+    this.#scripts.onApplied();
     this.#care.review(nowMs);
     this.#reads.review(output.reads, nowMs);
     this.#time.review(nowMs);

@@ -1,8 +1,10 @@
 /** What a replica is made of: its parts of the disk, its seams, and how it reaches others. */
+
 import type { Clock } from '../io/clock.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import type { Random } from '../io/random.ts';
+import type { Interpreter } from '../kv/evaluation.ts';
 import type { Result } from '../kv/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { GroupLog } from '../log/group_log.ts';
@@ -35,6 +37,7 @@ export interface ReplicaOptions {
   readonly hardState: HardStateFile;
   readonly store: Store;
   readonly stateMachine: StateMachine;
+  readonly interpret: Interpreter;
   readonly clock: Clock;
   /** See `SteadyTimeOptions`. */
   readonly clockSettlingMs?: number | undefined;

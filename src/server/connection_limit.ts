@@ -14,7 +14,7 @@ const PEERS_SPARE = 16;
 const PASSING_MAX = 32;
 
 export class ConnectionLimit implements Iterable<Connection> {
-  readonly max: number;
+  max: number;
   readonly #all = new Set<Connection>();
   /** Those that count for nothing, oldest first. */
   readonly #passing = new Set<Connection>();

@@ -1,7 +1,8 @@
 /**
- * Cursors for clients that keep them in 64 bits. A SCAN goes on at a key; one of more than seven bytes does not fit, so
+ * Cursors for clients that keep them in a double. A SCAN goes on at a key; one of more than six bytes does not fit, so
  * the node remembers it under a number. The oldest are forgotten when there are too many. A number is of use only at the
  * node that gave it out, and only in this life of it: they begin at a place that each life draws anew.
+ * It serves only the user who got it: where a scan goes on would tell another one the key.
  */
 import type { Random } from '../io/random.ts';
 import { REMEMBERED_CURSORS } from '../protocol/scan_commands.ts';
@@ -14,7 +15,7 @@ const OVERHEAD_BYTES = 100;
 export class CursorTable {
   readonly #random: Random;
   /** Oldest first. */
-  readonly #keys = new Map<bigint, Uint8Array>();
+  readonly #keys = new Map<bigint, { readonly key: Uint8Array; readonly user: string }>();
   #bytes = 0;
   #next: bigint | null = null;
 
@@ -23,21 +24,22 @@ export class CursorTable {
   }
 
   /** The number to ask with. */
-  remember(key: Uint8Array): bigint {
-    this.#next ??= REMEMBERED_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 24n;
+  remember(key: Uint8Array, user: string): bigint {
+    this.#next ??= REMEMBERED_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 21n;
     const cursor = this.#next++;
-    this.#keys.set(cursor, key);
+    this.#keys.set(cursor, { key, user });
     this.#bytes += key.length + OVERHEAD_BYTES;
     for (const [oldest, forgotten] of this.#keys) {
       if (this.#bytes <= KEY_BYTES_MAX && this.#keys.size <= CURSORS_MAX) break;
       this.#keys.delete(oldest);
-      this.#bytes -= forgotten.length + OVERHEAD_BYTES;
+      this.#bytes -= forgotten.key.length + OVERHEAD_BYTES;
     }
     return cursor;
   }
 
   /** Null: it was forgotten, or never given out here. */
-  find(cursor: bigint): Uint8Array | null {
-    return this.#keys.get(cursor) ?? null;
+  find(cursor: bigint, user: string): Uint8Array | null {
+    const found = this.#keys.get(cursor);
+    return found?.user === user ? found.key : null;
   }
 }

@@ -1,4 +1,5 @@
 /** A group as the node has it that hosts it. */
+import type { StateMachine } from '../kv/state_machine.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Store } from '../lsm/store.ts';
@@ -16,6 +17,7 @@ export interface GroupParts {
 /** A group on this node. */
 export interface HostedGroup extends GroupParts {
   readonly log: GroupLog;
+  readonly stateMachine: StateMachine;
   readonly replica: Replica;
   readonly router: Router;
 }

@@ -10,8 +10,9 @@
 import { describeStored, formatAddress, storedAddress } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
 import { type Outcome, toError } from '../base/errors.ts';
+import { utf8 } from '../codec/bytes.ts';
 import type { Timer } from '../io/clock.ts';
-import type { Connection, ConnectionHandler, Listener } from '../io/network.ts';
+import type { Address, Connection, ConnectionHandler, Listener } from '../io/network.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../kv/journal.ts';
 import { StateDigest } from '../kv/state_digest.ts';
 import { StateMachine } from '../kv/state_machine.ts';
@@ -20,6 +21,7 @@ import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
 import type { Store } from '../lsm/store.ts';
 import { DEFAULT_LIMITS, type ProtocolLimits } from '../protocol/command.ts';
+import { COMMAND_TABLE } from '../protocol/commands.ts';
 import { foundingConfiguration, memberOf } from '../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
@@ -30,20 +32,24 @@ import { describeMending, dropCovered, fenceForgotten } from '../replica/repair/
 import { Replica } from '../replica/replica.ts';
 import { decodeSnapshotMessage, encodeSnapshotMessage } from '../replica/transfer/codec.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, mendLog } from '../replica/transfer/snapshots.ts';
+import { luaInterpreter } from '../script/interpreter.ts';
 import { careStatus } from './care_status.ts';
 import { ConnectionLimit } from './connection_limit.ts';
-import { CursorTable } from './cursor_table.ts';
+import { FrontDoor } from './front/front_door.ts';
+import { setUser } from './front/user_commands.ts';
 import type { GroupParts, HostedGroup } from './hosted_group.ts';
-import { HttpRefusals } from './http_refusals.ts';
 import { directoryOf, type NodeParts, openParts, releaseParts } from './node_opening.ts';
-import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.ts';
+import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions, secretsOf } from './node_options.ts';
 import { type Answer, PeerAcceptor } from './peer_acceptor.ts';
 import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from './peer_protocol.ts';
 import { Peers } from './peers.ts';
 import { RefusedClient } from './refused_client.ts';
 import { Router, type RouterTimeouts } from './router.ts';
-import { Session, type SessionOptions } from './session.ts';
+import { RUNS_REVISION } from './run_frames.ts';
+import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from './security.ts';
+import { Session } from './session.ts';
 import { Shutdown } from './shutdown.ts';
+import { StrangerWatch } from './stranger_watch.ts';
 import { UnheardConnection } from './unheard_connection.ts';
 
 export type { NodeOptions } from './node_options.ts';
@@ -66,14 +72,15 @@ export class Node {
   readonly #peers: Peers;
   readonly #connections: ConnectionLimit;
   readonly #encoder = new MessageEncoder();
-  /** Shared by all connections. */
-  readonly #sessionOptions: SessionOptions;
+  readonly #door: FrontDoor;
+  readonly #strangers: StrangerWatch;
   readonly #limits: ProtocolLimits;
   /** As the log was told last. */
   #membersTold = '';
   /** Until those who have left the group are not talked to any more. */
   #farewell: Timer | null = null;
-  #listener: Listener | null = null;
+  /** That of the node's own address is first. */
+  readonly #listeners: Listener[] = [];
   /** Connections accepted so far. */
   #accepted = 0;
   #shutdown: Shutdown | null = null;
@@ -114,17 +121,21 @@ export class Node {
     this.hardState = first.hardState;
     this.groupLog = first.log;
     this.replica = first.replica;
-    this.#sessionOptions = {
-      limits: this.#limits,
-      commands: options.commands,
-      clock: options.clock,
-      group: first,
-      groupOf: (group) => this.#groups.get(group) ?? null,
-      cursors: new CursorTable(options.random),
+    this.#door = new FrontDoor({
+      options,
+      first,
+      groups: this.#groups,
+      connections: this.#connections,
+      port: () => this.port,
       status: () => this.status(),
-      onClose: (closed) => this.#connections.delete(closed),
-      onHttp: new HttpRefusals(options).onRefused,
       onFailure: (error) => this.#fail(error),
+    });
+    this.#strangers = new StrangerWatch(options.clock, () =>
+      [...this.#connections].filter((one) => this.#isStranger(one)),
+    );
+    this.#door.users.onChange = () => {
+      this.#door.reviewClients();
+      if (!this.#stopped) this.#strangers.start();
     };
     this.#peers.linkMembers();
   }
@@ -141,6 +152,12 @@ export class Node {
     mendLog(options.disk, directory, store, groupLog);
     dropCovered(groupLog, store);
     log.flush();
+    const stateMachine = new StateMachine(
+      store,
+      DEFAULT_JOURNAL_LIMITS,
+      members.length === 1 ? 'throw' : 'wait',
+      new StateDigest(options.digestWindowEntries),
+    );
     const replica = new Replica({
       id,
       founders: foundingConfiguration(
@@ -152,11 +169,9 @@ export class Node {
       log: groupLog,
       hardState,
       store,
-      stateMachine: new StateMachine(
-        store,
-        DEFAULT_JOURNAL_LIMITS,
-        members.length === 1 ? 'throw' : 'wait',
-        new StateDigest(options.digestWindowEntries),
+      stateMachine,
+      interpret: luaInterpreter({ commands: options.commands ?? COMMAND_TABLE, limits: this.#limits }, () =>
+        random.below(2 ** 32),
       ),
       clock,
       random,
@@ -176,7 +191,7 @@ export class Node {
         const fields = encodeSnapshotMessage(message);
         this.#peers.send(to, { kind: 'snapshot', group, message: fields });
       },
-      isEarlier: (peer) => !this.#peers.takesRuns(peer),
+      isEarlier: (peer) => this.#peers.revisionOf(peer) < RUNS_REVISION,
       flush: () => {
         // Messages first: the followers work while this node writes.
         this.#peers.flush();
@@ -192,12 +207,16 @@ export class Node {
       timeouts: options.timeouts ?? DEFAULT_TIMEOUTS,
       waitingMax: WAITING_MAX,
       send: (to, frame) => this.#peers.send(to, frame),
-      takesRuns: (peer) => this.#peers.takesRuns(peer),
+      revisionOf: (peer) => this.#peers.revisionOf(peer),
+      earlierMember: () => this.#peers.earlierMember(),
       doubt: (peer) => this.#peers.doubt(peer),
     });
-    replica.onLeaderChange = () => router.onLeaderChange();
+    replica.onLeaderChange = () => {
+      router.onLeaderChange();
+      if (group === FIRST_GROUP) this.#door.users.refresh();
+    };
     replica.onMembersChange = () => this.#onMembersChange();
-    return { ...parts, log: groupLog, replica, router };
+    return { ...parts, log: groupLog, stateMachine, replica, router };
   }
 
   /** The groups that this node hosts, by number. */
@@ -207,7 +226,19 @@ export class Node {
 
   /** The port listened on, once it is known. */
   get port(): number {
-    return this.#listener?.port ?? 0;
+    return this.#listeners.some(({ port }) => port === 0) ? 0 : (this.#listeners[0]?.port ?? 0);
+  }
+
+  /** Clients must log in, as far as this node knows. */
+  get needsLogin(): boolean {
+    return !this.#door.users.isOpen;
+  }
+
+  /** As `ACL SETUSER`, without a login: for the program that runs the node. */
+  setUser(name: string, rules: readonly string[], done: (error: Error | null) => void): void {
+    setUser([name, ...rules].map(utf8), this.#door, (reply) =>
+      done(reply.type === 'error' ? new Error(reply.text) : null),
+    );
   }
 
   /** Has stopped, or is about to. */
@@ -262,7 +293,7 @@ export class Node {
       logger,
       handOverMs: timing.electionTimeoutMs,
       accepted: () => this.#accepted,
-      closeListener: () => this.#listener?.close(),
+      closeListener: () => this.#closeListeners(),
       expectsRequests: (sinceMs) => this.#expectsRequests(sinceMs),
       done: () => this.#close(done),
     });
@@ -289,17 +320,40 @@ export class Node {
   }
 
   #start(): void {
-    const { network, members, id, logger } = this.#options;
+    const { members, id, logger, security = {} } = this.#options;
     const address = this.#options.listen ?? members[id - 1];
     assert(address !== undefined, 'a node has an address', { id });
-    this.#listener = network.listen(
-      address,
-      (connection) => this.#onConnection(connection),
-      (error) => this.#onListenError(error),
-    );
+    this.#listen(address, security);
+    const { tlsPort, clientsNeed } = security;
+    if (tlsPort !== undefined)
+      this.#listen(
+        { ...address, port: tlsPort },
+        { ...security, clientsNeed: clientsNeed === 'certificate' ? clientsNeed : 'tls' },
+      );
+    if (this.#options.security !== undefined || this.needsLogin) this.#strangers.start();
     this.#peers.start();
     const nodes = this.replica.raft.configuration.members.length;
     logger.log('info', 'node-started', { node: id, address: formatAddress(address), nodes });
+  }
+
+  #listen(address: Address, security: SecurityOptions): void {
+    const onConnection = (connection: Connection): void => this.#onConnection(connection, security);
+    this.#listeners.push(
+      this.#options.network.listen(address, onConnection, (error) => this.#onListenError(error)),
+    );
+  }
+
+  #closeListeners(): void {
+    for (const listener of this.#listeners) listener.close();
+  }
+
+  #isStranger(connection: Connection): boolean {
+    const { handler, tls } = connection;
+    if (handler instanceof Session || handler instanceof PeerAcceptor) return handler.isStranger;
+    return (
+      (this.needsLogin && (tls?.name ?? null) === null) ||
+      clientRefusal(connection, this.#options.security ?? {}) !== null
+    );
   }
 
   /** Without its address a node is of no use; a single connection that could not be taken is another matter. */
@@ -308,7 +362,7 @@ export class Node {
     else this.#options.logger.log('warn', 'accept-failed', { node: this.#options.id, why: error.message });
   }
 
-  #onConnection(connection: Connection): void {
+  #onConnection(connection: Connection, security: SecurityOptions): void {
     if (this.#stopped) {
       connection.handler = { onData: () => {}, onClose: () => {} };
       connection.destroy();
@@ -316,25 +370,46 @@ export class Node {
     }
     connection.handler = new UnheardConnection(connection, {
       acceptedAtMs: this.#options.clock.monotonicMs(),
-      handlerFor: (firstByte) => this.#handlerFor(connection, firstByte),
+      handlerFor: (firstByte) => this.#handlerFor(connection, firstByte, security),
       onClose: (closed) => this.#connections.delete(closed),
     });
     this.#accepted++;
     this.#connections.add(connection);
   }
 
-  #handlerFor(connection: Connection, firstByte: number): ConnectionHandler {
+  #handlerFor(connection: Connection, firstByte: number, security: SecurityOptions): ConnectionHandler {
     const { id, logger } = this.#options;
-    const { onClose } = this.#sessionOptions;
+    const onClose = (closed: Connection): void => this.#connections.delete(closed);
+    const onDenied = (why: string): void =>
+      this.#door.accessLog.add(
+        { reason: 'auth', context: 'toplevel', object: why, username: '' },
+        connection.remote,
+        `addr=${connection.remote}`,
+      );
     const isPeer = firstByte === PREAMBLE[0];
     if (!this.#connections.admits(connection, isPeer ? 'peer' : 'client')) {
-      if (!isPeer) return new RefusedClient(connection, this.#connections.max, onClose);
+      this.#door.counts.rejected++;
+      if (!isPeer)
+        return new RefusedClient(
+          connection,
+          `too many connections: this node takes ${this.#connections.max} at a time`,
+          onClose,
+        );
       connection.destroy();
       return { onData: () => {}, onClose: () => onClose(connection) };
     }
     if (isPeer) {
       return new PeerAcceptor(connection, {
         self: id,
+        exchange:
+          security.clusterSecret &&
+          new SecretExchange(secretsOf(this.#options), security.clusterSecret.secret, 'acceptor', id),
+        // A standalone server with a password has no other way in.
+        denialOf: (secret) =>
+          this.needsLogin && this.replica.isAlone
+            ? 'the dialled node has no peers'
+            : peerRefusal(connection, secret, security),
+        onDenied,
         refusalOf: (hello) => this.#peers.refusalOf(hello),
         frameBytesMax: frameBytesMax(this.#limits.valueBytes),
         clock: this.#options.clock,
@@ -352,7 +427,10 @@ export class Node {
         },
       });
     }
-    return new Session(connection, this.#sessionOptions);
+    const refusal = clientRefusal(connection, security);
+    if (refusal === null) return new Session(connection, this.#door);
+    onDenied(refusal);
+    return new RefusedClient(connection, refusal, onClose);
   }
 
   #onPeerFrame(connection: Connection, from: NodeId, frame: PeerFrame, answer: Answer): void {
@@ -427,7 +505,9 @@ export class Node {
     this.#stopped = true;
     this.#shutdown?.cancel();
     this.#farewell?.cancel();
-    this.#listener?.close();
+    this.#closeListeners();
+    this.#strangers.stop();
+    this.#door.logins.stop();
     for (const { router, replica } of this.#groups.values()) {
       router.stop();
       replica.stop();

@@ -1,9 +1,12 @@
 /** How a node is set up. */
+
 import type { Clock } from '../io/clock.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import type { Address, Network } from '../io/network.ts';
+import { nodeSecrets } from '../io/node/secrets.ts';
 import type { Random } from '../io/random.ts';
+import type { Secrets } from '../io/secrets.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { LogOptions } from '../log/log.ts';
 import type { StoreOptions } from '../lsm/store_options.ts';
@@ -14,6 +17,7 @@ import type { FlowLimits } from '../raft/flow.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { SnapshotLimits } from '../replica/transfer/snapshots.ts';
 import type { RouterTimeouts } from './router.ts';
+import type { SecurityOptions } from './security.ts';
 
 /** `connectionsMax`, unless said otherwise. */
 export const CONNECTIONS_MAX = 10_000;
@@ -47,6 +51,13 @@ export interface NodeOptions {
   readonly network: Network;
   readonly random: Random;
   readonly logger: Logger;
+  /** Node's own cryptography unless said otherwise. */
+  readonly secrets?: Secrets;
+  readonly security?: SecurityOptions;
+  /** For INFO. */
+  readonly processUsage?: () => Readonly<
+    Record<'id' | 'memoryBytes' | 'userSeconds' | 'systemSeconds', number>
+  >;
   readonly timing?: RaftTiming;
   readonly flow?: Partial<FlowLimits>;
   readonly snapshots?: Partial<SnapshotLimits>;
@@ -66,6 +77,10 @@ export interface NodeOptions {
   readonly connectionsMax?: number;
   /** The node met what it cannot go on with. It has stopped. */
   readonly onFailure: (error: Error) => void;
+}
+
+export function secretsOf(options: NodeOptions): Secrets {
+  return options.secrets ?? nodeSecrets;
 }
 
 export type Tuning<Options> = Omit<Options, 'disk' | 'directory' | 'clock' | 'logger'>;

@@ -2,6 +2,7 @@
  * The incoming half of the talk with a peer: checks the greeting, then hands over what the peer says. Pings and requests
  * are answered on the same connection, and goodbye is said there; everything else goes out over our own link to that peer.
  */
+
 import { sometimes } from '../base/rare.ts';
 import { FrameReader } from '../codec/frame.ts';
 import type { Clock } from '../io/clock.ts';
@@ -19,6 +20,7 @@ import {
   PREAMBLE,
 } from './peer_protocol.ts';
 import { isQuestion } from './run_frames.ts';
+import { type SecretExchange, STRANGER_BYTES_MAX } from './security.ts';
 
 export interface Refusal {
   readonly why: string;
@@ -33,6 +35,11 @@ export interface PeerAcceptorOptions {
   readonly self: NodeId;
   /** Why a peer is not let in; null: it is. */
   readonly refusalOf: (hello: Hello) => Refusal | null;
+  /** Left out: this node has no cluster secret. */
+  readonly exchange?: SecretExchange | undefined;
+  /** Why what the peer has proved is not enough; null: it is. Asked before anything of its hello is believed. */
+  readonly denialOf: (secret: 'proved' | 'not-proved') => string | null;
+  readonly onDenied: (why: string) => void;
   readonly frameBytesMax: number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -63,6 +70,8 @@ export class PeerAcceptor implements ConnectionHandler {
   /** The peer knows answers on this connection. */
   #takesAnswers = false;
   #isOpen = true;
+  #secret: 'proved' | 'not-proved' = 'not-proved';
+  #strangerBytes = 0;
 
   constructor(connection: Connection, options: PeerAcceptorOptions) {
     this.#connection = connection;
@@ -72,6 +81,10 @@ export class PeerAcceptor implements ConnectionHandler {
       this.#isOpen = false;
       connection.destroy();
     });
+  }
+
+  get isStranger(): boolean {
+    return this.#from === null;
   }
 
   onData(bytes: Uint8Array): void {
@@ -87,9 +100,12 @@ export class PeerAcceptor implements ConnectionHandler {
     this.#reader.push(at === 0 ? bytes : bytes.subarray(at));
     while (this.#isOpen) {
       const frame = this.#next();
-      if (frame === null) return;
+      if (frame === null) break;
       this.#onFrame(frame);
     }
+    if (!this.isStranger || !this.#isOpen) return;
+    this.#strangerBytes += bytes.length;
+    if (this.#strangerBytes > STRANGER_BYTES_MAX) this.#refuse('its greeting is too long');
   }
 
   onEnd(): void {
@@ -130,7 +146,8 @@ export class PeerAcceptor implements ConnectionHandler {
 
   #onFrame(frame: PeerFrame): void {
     if (this.#from === null) {
-      this.#greet(frame);
+      if (frame.kind === 'challenge' || frame.kind === 'proof') this.#onExchange(frame);
+      else this.#greet(frame);
     } else if (frame.kind === 'ping') {
       this.#connection.write(PONG);
     } else if (isQuestion(frame) && !this.#requests.note(frame.group, frame.id)) {
@@ -145,9 +162,32 @@ export class PeerAcceptor implements ConnectionHandler {
     else if (this.#from !== null) this.#options.answerByLink(this.#from, response);
   };
 
+  #onExchange(frame: PeerFrame & { kind: 'challenge' | 'proof' }): void {
+    const { exchange } = this.#options;
+    if (frame.kind === 'challenge' && exchange?.otherNonce === null) {
+      exchange.otherNonce = frame.nonce;
+      this.#connection.write(encodePeerFrame({ kind: 'challenge', nonce: exchange.nonce }));
+    } else if (frame.kind === 'proof' && exchange?.accepts(frame.proof) === true) {
+      this.#secret = 'proved';
+      this.#connection.write(encodePeerFrame({ kind: 'proof', proof: exchange.proof }));
+    } else this.#deny('the two nodes do not have the same cluster secret');
+  }
+
+  #deny(why: string): void {
+    this.#options.onDenied(why);
+    this.#isOpen = false;
+    this.#connection.write(encodePeerFrame({ kind: 'turned-away', why }));
+    this.#connection.close();
+  }
+
   #greet(frame: PeerFrame): void {
     if (frame.kind !== 'hello') {
       this.#refuse('it did not greet');
+      return;
+    }
+    const denial = this.#options.denialOf(this.#secret);
+    if (denial !== null) {
+      this.#deny(denial);
       return;
     }
     const refusal = this.#options.refusalOf(frame);

@@ -12,6 +12,7 @@
  * A peer that stops says as its last word which request it has read last. That holds for this very connection, so it is
  * told along with its end, or not at all.
  */
+
 import { sometimes } from '../base/rare.ts';
 import { concatBytes } from '../codec/bytes.ts';
 import { FrameReader } from '../codec/frame.ts';
@@ -25,6 +26,7 @@ import type { LastRead } from './last_read.ts';
 import { decodePeerFrame, encodePeerFrame, type Hello, type PeerFrame, PREAMBLE } from './peer_protocol.ts';
 import { explainFailure } from './peer_watch.ts';
 import { isResponse, type Response } from './run_frames.ts';
+import type { SecretExchange } from './security.ts';
 
 export interface PeerLinkOptions {
   readonly self: NodeId;
@@ -32,6 +34,8 @@ export interface PeerLinkOptions {
   readonly address: Address;
   /** How this node greets. */
   readonly hello: Hello;
+  /** Left out: no cluster secret is proved. */
+  readonly newExchange?: (() => SecretExchange) | undefined;
   /** Of what the peer sends back; longer ones end the connection. */
   readonly frameBytesMax: number;
   /** How long a peer that is doubted may leave pings unanswered. */
@@ -88,6 +92,10 @@ export class PeerLink {
   #isAnswered = false;
   /** What the peer understands, as it has said by this connection: see `PEER_REVISION`. */
   #revision = 0;
+  /** The same by any connection; null: it has never said. */
+  lastRevision: number | null = null;
+  /** Null: the peer has proved the secret, or need not. */
+  #exchange: SecretExchange | null = null;
   /** Why it ends, if that is known better than by its end. */
   #failure: string | null = null;
   #hurriedAtMs = Number.NEGATIVE_INFINITY;
@@ -190,6 +198,31 @@ export class PeerLink {
   }
 
   #onOpen(): void {
+    this.#exchange = this.#options.newExchange?.() ?? null;
+    if (this.#exchange === null) this.#greet(PREAMBLE);
+    else
+      this.#connection?.write(
+        concatBytes([PREAMBLE, encodePeerFrame({ kind: 'challenge', nonce: this.#exchange.nonce })]),
+      );
+  }
+
+  /** Nothing that the peer says counts before its proof. False: the connection is dropped. */
+  #onExchange(exchange: SecretExchange, frame: PeerFrame): boolean {
+    if (frame.kind === 'challenge' && exchange.otherNonce === null) {
+      exchange.otherNonce = frame.nonce;
+      this.#connection?.write(encodePeerFrame({ kind: 'proof', proof: exchange.proof }));
+    } else if (frame.kind === 'proof' && exchange.accepts(frame.proof)) {
+      this.#exchange = null;
+      this.#greet();
+    } else {
+      this.#failure = 'it has another cluster secret, or none';
+      this.#drop(null);
+      return false;
+    }
+    return true;
+  }
+
+  #greet(...before: Uint8Array[]): void {
     const { self, peer } = this.#options;
     this.#isUp = true;
     this.#unanswered = 0;
@@ -197,7 +230,7 @@ export class PeerLink {
     this.#isDoubted = false;
     const hello = encodePeerFrame(this.#options.hello);
     // The answer to the ping tells that the peer takes this node.
-    this.#connection?.write(concatBytes([PREAMBLE, hello, PING]));
+    this.#connection?.write(concatBytes([...before, hello, PING]));
     this.#options.logger.log('debug', 'peer-link-up', { node: self, peer });
     this.#setTimer(PING_MS, this.#pingSoon);
     this.#options.onUp();
@@ -208,12 +241,18 @@ export class PeerLink {
     this.#partBytes += bytes.length;
     if (this.#partBytes >= PROGRESS_BYTES) this.#onHeard();
     for (let frame = this.#next(reader); frame !== null; frame = this.#next(reader)) {
+      if (this.#exchange !== null) {
+        if (this.#onExchange(this.#exchange, frame)) continue;
+        return;
+      }
       this.#onHeard();
       if (frame.kind === 'turned-away') this.#failure = frame.why;
       else this.#onAnswered();
       if (frame.kind === 'refused') this.#options.onRefused(frame.why);
-      else if (frame.kind === 'pong') this.#revision = frame.revision;
-      else if (isResponse(frame) && !this.#options.onAnswer(frame)) {
+      else if (frame.kind === 'pong') {
+        this.#revision = frame.revision;
+        this.lastRevision = frame.revision;
+      } else if (isResponse(frame) && !this.#options.onAnswer(frame)) {
         this.#drop(null);
         return;
       } else if (frame.kind === 'goodbye') {

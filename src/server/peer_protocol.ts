@@ -6,7 +6,8 @@
  * A frame may grow by fields at its end: nodes take no notice of those that they do not know. So a hello tells which
  * revision of this protocol its sender knows, and it is sent nothing newer.
  *
- * The dialling node opens with `PREAMBLE`, whose first byte no client dialect begins with, then a `hello`.
+ * The dialling node opens with `PREAMBLE`, whose first byte no client dialect begins with, then a `hello`. With a cluster
+ * secret, challenges and proofs come between the two: see `security.ts`.
  */
 import { Decoder, Encoder } from '@msgpack/msgpack';
 import { EnvelopeError } from '../base/errors.ts';
@@ -20,10 +21,11 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
 
 /**
  * What a node understands beyond what every node of this version does. 0: nothing; the field is missing then. 1: answers to
- * its requests on the way back. 2: why it is turned away for now. 3: runs of requests. The sender of a hello says it there, and
+ * its requests on the way back. 2: why it is turned away for now. 3: runs of requests. 4: the
+ * requests that `isRecent` tells, and the cluster secret. The sender of a hello says it there, and
  * who has let it in says it with each pong.
  */
-export const PEER_REVISION = 3;
+export const PEER_REVISION = 4;
 
 export const FrameKind = {
   Hello: 0,
@@ -38,6 +40,8 @@ export const FrameKind = {
   Refused: 16,
   Goodbye: 17,
   TurnedAway: 18,
+  Challenge: 19,
+  Proof: 20,
 } as const;
 
 /** Frames larger than this are refused: the largest value or answer, with room for what is around it. */
@@ -99,6 +103,8 @@ export type PeerFrame =
   | { readonly kind: 'turned-away'; readonly why: string }
   /** The last word of a node that stops, by each connection that it was spoken to by: it reads nothing more there. */
   | { readonly kind: 'goodbye'; readonly lastRead: LastRead }
+  | { readonly kind: 'challenge'; readonly nonce: string }
+  | { readonly kind: 'proof'; readonly proof: string }
   | { readonly kind: 'ping' }
   | { readonly kind: 'pong'; readonly revision: number };
 
@@ -158,6 +164,10 @@ export function decodePeerFrame(body: Uint8Array): PeerFrame {
       return { kind: 'turned-away', why: text(a) };
     case FrameKind.Goodbye:
       return { kind: 'goodbye', lastRead: lastRead(array(a)) };
+    case FrameKind.Challenge:
+      return { kind: 'challenge', nonce: text(a) };
+    case FrameKind.Proof:
+      return { kind: 'proof', proof: text(a) };
     case FrameKind.Ping:
       return { kind: 'ping' };
     case FrameKind.Pong:
@@ -191,6 +201,10 @@ function fieldsOf(frame: PeerFrame): unknown[] {
       return [FrameKind.TurnedAway, frame.why];
     case 'goodbye':
       return [FrameKind.Goodbye, [...frame.lastRead].flat()];
+    case 'challenge':
+      return [FrameKind.Challenge, frame.nonce];
+    case 'proof':
+      return [FrameKind.Proof, frame.proof];
     case 'ping':
       return [FrameKind.Ping];
     case 'pong':

@@ -1,4 +1,5 @@
 /** The other nodes, as this one knows them: a link to each of them, and whom it talks to. */
+
 import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
@@ -13,13 +14,14 @@ import { describeOtherGroup } from './founders.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
-import { FIRST_GROUP, type NodeOptions } from './node_options.ts';
+import { FIRST_GROUP, type NodeOptions, secretsOf } from './node_options.ts';
 import type { Refusal } from './peer_acceptor.ts';
 import { clusterChecksum } from './peer_address.ts';
 import { PeerLink } from './peer_link.ts';
 import { frameBytesMax, type Hello, isFormatError, PEER_REVISION, type PeerFrame } from './peer_protocol.ts';
 import { PeerWatch } from './peer_watch.ts';
-import { type Response, RUNS_REVISION } from './run_frames.ts';
+import { RECENT_REVISION, type Response } from './run_frames.ts';
+import { SecretExchange } from './security.ts';
 
 export class Peers {
   /** The number that nodes of one group have in common. */
@@ -77,8 +79,15 @@ export class Peers {
   }
 
   /** As the peer has said by the connection that it is sent to by. */
-  takesRuns(peer: NodeId): boolean {
-    return (this.#links.get(peer)?.revision ?? 0) >= RUNS_REVISION;
+  revisionOf(peer: NodeId): number {
+    return this.#links.get(peer)?.revision ?? 0;
+  }
+
+  /** See `RouterOptions`. */
+  earlierMember(): NodeId | null {
+    for (const [peer, link] of this.#links)
+      if ((link.lastRevision ?? RECENT_REVISION) < RECENT_REVISION) return peer;
+    return null;
   }
 
   /**
@@ -241,7 +250,12 @@ export class Peers {
   #makeLink(peer: NodeId, address: Address): PeerLink {
     const { id, network, clock, random, logger, identity = 0 } = this.#options;
     const { timing = DEFAULT_TIMING, limits = DEFAULT_LIMITS } = this.#options;
+    const shared = this.#options.security?.clusterSecret;
     return new PeerLink({
+      newExchange:
+        shared === undefined || shared.stage === 'accept'
+          ? undefined
+          : () => new SecretExchange(secretsOf(this.#options), shared.secret, 'dialler', peer),
       self: id,
       peer,
       address,

@@ -1,4 +1,4 @@
-/** A client that is one too many: it is told so, in words of both dialects, and its connection is closed. */
+/** A client that is not served: it is told why, in words of both dialects, and its connection is closed. */
 import { utf8 } from '../codec/bytes.ts';
 import type { Connection, ConnectionHandler } from '../io/network.ts';
 
@@ -6,10 +6,10 @@ export class RefusedClient implements ConnectionHandler {
   readonly #connection: Connection;
   readonly #onClose: (connection: Connection) => void;
 
-  constructor(connection: Connection, connectionsMax: number, onClose: (connection: Connection) => void) {
+  constructor(connection: Connection, why: string, onClose: (connection: Connection) => void) {
     this.#connection = connection;
     this.#onClose = onClose;
-    connection.write(utf8(`-ERR too many connections: this node takes ${connectionsMax} at a time\r\n`));
+    connection.write(utf8(`-ERR ${why}\r\n`));
     connection.close();
   }
 

@@ -18,7 +18,7 @@ import { assert } from '../base/assert.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Random } from '../io/random.ts';
-import { errorResult, isWrite, type Request, type Result } from '../kv/request.ts';
+import { errorResult, isRecent, isWrite, type Request, type Result } from '../kv/request.ts';
 import { isDamage, type Run, type RunOutcome } from '../kv/run.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -29,7 +29,9 @@ import type { PeerFrame } from './peer_protocol.ts';
 import {
   outcomeOf,
   type Question,
+  RECENT_REVISION,
   type Response,
+  RUNS_REVISION,
   requestFrame,
   responsesTo,
   runFrame,
@@ -51,8 +53,10 @@ export interface RouterOptions {
   readonly waitingMax: number;
   /** Returns false when the frame was certainly not sent. */
   readonly send: (to: NodeId, frame: PeerFrame) => boolean;
-  /** Whether the peer is known to know runs. */
-  readonly takesRuns: (peer: NodeId) => boolean;
+  /** The revision of the protocol that the peer has said it knows, by the present connection; 0 until then. */
+  readonly revisionOf: (peer: NodeId) => number;
+  /** A member that was of a revision before `RECENT_REVISION` when it was heard last; null: none. */
+  readonly earlierMember: () => NodeId | null;
   /** A peer that led and leads no more may not answer: if it says nothing soon, `onPeerDown` is to be called. */
   readonly doubt: (peer: NodeId) => void;
 }
@@ -143,8 +147,9 @@ export class Router {
   /**
    * `done` is called once, maybe before this returns, with the results of the requests in front, one at least. The others were
    * not carried out.
+   * @param reader `leader`: reads go there first, since this node may lag without knowing it.
    */
-  route(run: Run, done: Done): void {
+  route(run: Run, done: Done, reader: 'nearest' | 'leader' = 'nearest'): void {
     if (this.#stopped || this.#draining) {
       done(run.map(() => STOPPING));
       return;
@@ -162,7 +167,7 @@ export class Router {
       peer: null,
       sent: 0,
       isCutOff: false,
-      isForLeader: false,
+      isForLeader: reader === 'leader',
       damage: null,
       refusal: NO_LEADER,
     };
@@ -236,7 +241,16 @@ export class Router {
       for (const response of responsesTo(frame, outcome)) answer(response);
     };
     if (this.#stopped || this.#draining) done({ results: [], refusal: STOPPING });
-    else this.#options.replica.execute(run, done);
+    else this.#execute(run, done);
+  }
+
+  /** An entry that a member cannot apply would stop that member. */
+  #execute(run: Run, done: (outcome: RunOutcome) => void): void {
+    const { replica, earlierMember } = this.#options;
+    const earlier = isWrite(run[0]) ? earlierMember() : null;
+    const known = earlier === null ? run : untilRecent(run);
+    if (earlier !== null && known.length === 0) done({ results: [needsUpgrade(earlier)], refusal: null });
+    else replica.execute(known, done);
   }
 
   /** @throws EnvelopeError `FORMAT` */
@@ -311,21 +325,27 @@ export class Router {
       replica.isLeader ||
       (!isWrite(first) && !job.isForLeader && (isOfThisNode(first) || replica.servesReads));
     if (this.#stopped) this.#wait(job);
-    else if (isForThisNode) replica.execute(job.run, (outcome) => this.#onOutcome(job, outcome));
+    else if (isForThisNode) this.#execute(job.run, (outcome) => this.#onOutcome(job, outcome));
     else if (replica.leader === null || !this.#forward(job, replica.leader)) this.#wait(job);
   }
 
-  /** False: it was certainly not sent. */
+  /** False: it was certainly not sent, and is still to be answered. */
   #forward(job: Job, leader: NodeId): boolean {
-    const { send, takesRuns, group } = this.#options;
+    const { send, revisionOf, earlierMember, group } = this.#options;
+    const revision = revisionOf(leader);
+    const run = revision >= RECENT_REVISION ? job.run : untilRecent(job.run);
+    if (run.length === 0) {
+      const earlier = earlierMember();
+      if (earlier !== null) this.#finish(job, [needsUpgrade(earlier)]);
+      return earlier !== null;
+    }
     const id = this.#nextId++;
-    const isWhole = takesRuns(leader);
-    if (!send(leader, isWhole ? runFrame(group, id, job.run) : requestFrame(group, id, job.run)))
-      return false;
+    const isWhole = revision >= RUNS_REVISION;
+    if (!send(leader, isWhole ? runFrame(group, id, run) : requestFrame(group, id, run))) return false;
     job.peer = leader;
     job.isCutOff = false;
     job.peerDeadlineMs = job.answerDeadlineMs;
-    job.sent = isWhole ? job.run.length : 1;
+    job.sent = isWhole ? run.length : 1;
     this.#forwarded.set(id, job);
     this.#planSweep();
     return true;
@@ -434,6 +454,19 @@ export class Router {
     }
     if (this.#waiting.length > 0 || this.#forwarded.size > 0) this.#planSweep();
   };
+}
+
+/** The requests in front that a node of an earlier revision knows. */
+function untilRecent(run: Run): Run {
+  const at = run.findIndex(isRecent);
+  return at < 0 ? run : run.slice(0, at);
+}
+
+function needsUpgrade(member: NodeId): Result {
+  return errorResult(
+    'invalid',
+    `node ${member} runs an earlier version that lacks this command: upgrade all nodes first`,
+  );
 }
 
 function isWriting({ run }: Job): boolean {

@@ -11,6 +11,8 @@ import type { PeerFrame } from './peer_protocol.ts';
 
 /** From which revision on a node knows runs. */
 export const RUNS_REVISION = 3;
+/** From which revision on it knows the requests that `isRecent` tells. */
+export const RECENT_REVISION = 4;
 
 /** Of values, behind which an outcome goes on in another frame. */
 const PART_BYTES = 1024 * 1024;

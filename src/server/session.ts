@@ -1,5 +1,6 @@
 /**
- * One client connection: parses commands, has them carried out in order, answers in order.
+ * One client connection: parses commands, has them carried out in order, answers in order. `front/conversation.ts` says
+ * what each of them means.
  *
  * What a client has sent goes on in runs: consecutive writes, or reads of the same terms, travel together; anything else goes
  * alone. One run is under way at a time, and what comes meanwhile makes the next one. So a client always reads its own earlier
@@ -8,61 +9,35 @@
  * Memory is bounded: by the size of a run, and by what a client may leave unread.
  */
 
-import { unreachable } from '../base/assert.ts';
+import type { Rights } from '../access/rights.ts';
 import { toError } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
-import { utf8 } from '../codec/bytes.ts';
 import { joinInSlab } from '../codec/slab.ts';
-import type { Clock } from '../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../io/network.ts';
 import {
+  bytesOfFields,
   errorResult,
-  isRequestType,
   isWrite,
   type LongRead,
-  type OfKeys,
   type ReadTerms,
   type Request,
   type Result,
   sameTerms,
 } from '../kv/request.ts';
-import type { GroupId } from '../log/entry.ts';
-import type { Store } from '../lsm/store.ts';
-import { answer, answerExec, type Dialect } from '../protocol/answer.ts';
+import { isUnavailable } from '../kv/run.ts';
+import { type Dialect, plainAnswer } from '../protocol/answer.ts';
+import { fatal } from '../protocol/arguments.ts';
 import { ClientParser } from '../protocol/client_parser.ts';
-import type { ClientCommand, Commands, ProtocolLimits } from '../protocol/command.ts';
-import { formatTerms, keepTo } from '../protocol/read_terms.ts';
-import { bulkReply, errorReply, failureReply, OK, type Reply, withCodes } from '../protocol/reply.ts';
-import { writeReply } from '../protocol/reply_writer.ts';
-import { answersValues, bytesOfCommand, type Kind, kindOf } from './command_kind.ts';
-import type { CursorTable } from './cursor_table.ts';
-import type { Pause, Router } from './router.ts';
-import { TransactionQueue } from './transaction_queue.ts';
-
-/** What a connection uses of a group. */
-export interface SessionGroup {
-  readonly group: GroupId;
-  readonly router: Router;
-  readonly store: Store;
-}
-
-export interface SessionOptions {
-  readonly limits: ProtocolLimits;
-  readonly commands?: Commands | undefined;
-  readonly clock: Clock;
-  /** The group that the connection addresses until it says otherwise. */
-  readonly group: SessionGroup;
-  /** Null: this node does not host it. */
-  readonly groupOf: (group: GroupId) => SessionGroup | null;
-  /** Shared by the connections of the node. */
-  readonly cursors: CursorTable;
-  readonly status: () => Record<string, string | number>;
-  readonly onClose: (connection: Connection) => void;
-  /** An HTTP client has been refused. */
-  readonly onHttp: (connection: Connection) => void;
-  /** A defect: not something that the client did. */
-  readonly onFailure: (error: Error) => void;
-}
+import type { ClientCommand } from '../protocol/command.ts';
+import { failureReply, type Reply, withCodes, withRedisCodes } from '../protocol/reply.ts';
+import { type Protocol, writeReply } from '../protocol/reply_writer.ts';
+import { answersValues, bytesOfCommand, bytesOfRequest, type Kind, kindOf } from './command_kind.ts';
+import { ClientState } from './front/client_state.ts';
+import { Conversation, isRequest } from './front/conversation.ts';
+import type { FrontDoor } from './front/front_door.ts';
+import { TASKS } from './front/handlers.ts';
+import type { Pause } from './router.ts';
+import { STRANGER_BYTES_MAX } from './security.ts';
 
 const MIB = 1024 * 1024;
 /** Commands of a run, and bytes of them: one alone may have more. */
@@ -78,10 +53,16 @@ const FIRST_ANSWER_BYTES = 4 * MIB;
 /** Caps a run at 128 writes that answer with values: long answers may follow short ones. */
 const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
 
-/** Of a MERGE or FLUSH that is not begun any more. */
+/** The answer to a task that is not begun any more. */
 const STOPPING = failureReply('unavailable', 'the node is stopping');
-/** Of one that was begun. */
+/** The answer to one that was begun. */
 const NOT_WAITED_FOR = failureReply('unknown', 'unknown outcome: the node stops before this is done');
+
+const RIGHTS_CHANGED = errorResult('unavailable', 'the user was changed during the read: ask again');
+const STRANGER_COMMANDS_MAX = 64;
+const TOO_LONG = fatal(
+  `more than ${STRANGER_BYTES_MAX} bytes or ${STRANGER_COMMANDS_MAX} commands before AUTH`,
+);
 
 /** Between two looks whether this node has applied something that a client may wait for. */
 const FEED_PAUSE_MS = 20;
@@ -92,6 +73,7 @@ const FEED_ASK_MS = 1000;
 interface Slot {
   readonly command: ClientCommand;
   readonly dialect: Dialect;
+  readonly protocol: Protocol;
   readonly saysCodes: boolean;
   /** What the group is asked; its answer comes later. */
   readonly request: Request | null;
@@ -102,7 +84,9 @@ type FeedRead = Extract<LongRead, { type: 'feed' }>;
 
 export class Session implements ConnectionHandler {
   readonly #connection: Connection;
-  readonly #options: SessionOptions;
+  readonly #door: FrontDoor;
+  readonly #client: ClientState;
+  readonly #conversation: Conversation;
   readonly #parser: ClientParser;
   /** The run at hand: its commands, and what the group is asked for them. */
   #slots: Slot[] = [];
@@ -119,13 +103,15 @@ export class Session implements ConnectionHandler {
   #isProceeding = false;
   /** The next command, which does not travel with those before it. */
   #blocked: ClientCommand | null = null;
-  #group: SessionGroup;
-  /** What reads keep to that say nothing else; undefined: they are linearizable. */
-  #defaultTerms: ReadTerms | undefined;
-  #saysCodes = false;
-  readonly #transaction: TransactionQueue;
-  /** What is under way is a MERGE or FLUSH of the node's own store. */
-  #isMaintaining = false;
+  /** The rights that the run was checked against. */
+  #rights: Rights | null = null;
+  /** The leader's answer, when it was asked for the users before this run. */
+  #confirmation: Result | null = null;
+  /** Received while it had no user. */
+  #strangerBytes = 0;
+  #strangerCommands = 0;
+  /** A task is under way, not a request. */
+  #isInTask = false;
   #isLeaving = false;
   /** A feed without changes is read again then. */
   #feedPause: Pause | null = null;
@@ -133,15 +119,34 @@ export class Session implements ConnectionHandler {
   /** The client has finished sending; what it has sent is still carried out. */
   #inputEnded = false;
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
-  #heardAtMs = Number.NEGATIVE_INFINITY;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(connection: Connection, options: SessionOptions) {
+  constructor(connection: Connection, door: FrontDoor) {
     this.#connection = connection;
-    this.#options = options;
-    this.#group = options.group;
-    this.#transaction = new TransactionQueue(options.limits);
-    this.#parser = new ClientParser(options.limits, options.commands);
+    this.#door = door;
+    this.#parser = new ClientParser(door.limits, door.commands);
+    this.#client = new ClientState(
+      ++door.counts.clients,
+      connection,
+      this.#parser,
+      door.node.first,
+      door.clock.monotonicMs(),
+    );
+    this.#client.review(door.users);
+    this.#conversation = new Conversation(this.#client, door);
+    door.clients.set(this.#client, this);
+  }
+
+  get isStranger(): boolean {
+    return this.#client.rights === null;
+  }
+
+  /** Takes no more commands, and closes when the run at hand is answered. */
+  end(): void {
+    if (this.#ending !== 'no') return;
+    this.#ending = 'after-answers';
+    if (this.#connection.bufferedBytes >= UNREAD_BYTES_MAX) this.#close();
+    else this.#door.clock.later(this.#proceedTask);
   }
 
   /**
@@ -149,15 +154,15 @@ export class Session implements ConnectionHandler {
    * asked nothing since: it may be about to ask again.
    */
   isExpected(sinceMs: number, busyMs: number): boolean {
-    if (this.#ending !== 'no' || this.#heardAtMs >= sinceMs) return false;
-    return Math.max(this.#heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
+    if (this.#ending !== 'no' || this.#client.heardAtMs >= sinceMs) return false;
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
   }
 
   /** The node stops, and its routers have: what has come is answered, by a refusal at least, and then the connection ends. */
   leave(): void {
     this.#inputEnded = true;
     this.#isLeaving = true;
-    if (this.#isMaintaining) this.#onMaintained(NOT_WAITED_FOR);
+    if (this.#isInTask) this.#onTaskDone(NOT_WAITED_FOR);
     this.#proceed();
     if (this.#hasClosed) return;
     this.#ending = 'closed';
@@ -166,7 +171,9 @@ export class Session implements ConnectionHandler {
 
   onData(bytes: Uint8Array): void {
     if (this.#ending !== 'no') return;
-    this.#heardAtMs = this.#options.clock.monotonicMs();
+    this.#client.heardAtMs = this.#door.clock.monotonicMs();
+    this.#door.counts.bytesIn += bytes.length;
+    this.#strangerBytes = this.isStranger ? this.#strangerBytes + bytes.length : 0;
     this.#parser.push(bytes);
     this.#proceed();
   }
@@ -183,8 +190,9 @@ export class Session implements ConnectionHandler {
 
   onClose(): void {
     this.#ending = 'closed';
-    if (this.#feedPause !== null) this.#group.router.cancelPause(this.#feedPause);
-    this.#options.onClose(this.#connection);
+    if (this.#feedPause !== null) this.#client.group.router.cancelPause(this.#feedPause);
+    this.#door.clients.delete(this.#client);
+    this.#door.node.connections.delete(this.#connection);
   }
 
   get #hasClosed(): boolean {
@@ -198,15 +206,16 @@ export class Session implements ConnectionHandler {
     try {
       while (!this.#isAsking && !this.#hasClosed && this.#connection.bufferedBytes < UNREAD_BYTES_MAX) {
         if (this.#slots.length === 0) this.#gather();
-        if (this.#slots.length === 0) {
-          if (this.#inputEnded) this.#close();
+        if (this.#slots.length > 0) this.#carryOut();
+        else if (this.#blocked !== null && this.#ending === 'no') this.#confirmUsers();
+        else {
+          if (this.#inputEnded || this.#ending === 'after-answers') this.#close();
           break;
         }
-        this.#carryOut();
       }
       this.#regulate();
     } catch (error) {
-      this.#options.onFailure(toError(error));
+      this.#door.node.onFailure(toError(error));
     }
     this.#isProceeding = false;
   }
@@ -216,7 +225,7 @@ export class Session implements ConnectionHandler {
   #gather(): void {
     while (this.#kind !== 'alone' && this.#ending === 'no') {
       if (this.#slots.length >= RUN_COMMANDS_MAX || this.#bytes >= RUN_BYTES_MAX) return;
-      const command = this.#blocked ?? this.#parser.next() ?? this.#refuseRest();
+      const command = this.#blocked ?? this.#next();
       if (command === null) return;
       const kind = this.#kindOf(command);
       this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
@@ -228,20 +237,52 @@ export class Session implements ConnectionHandler {
     }
   }
 
-  /** What a client has left unfinished. One that a stopping node does not hear out is not to blame. */
-  #refuseRest(): ClientCommand | null {
+  #next(): ClientCommand | null {
+    const command = this.#parser.next();
+    if (!this.isStranger) this.#strangerCommands = 0;
+    else if (
+      command === null
+        ? this.#strangerBytes > STRANGER_BYTES_MAX
+        : ++this.#strangerCommands > STRANGER_COMMANDS_MAX
+    )
+      return TOO_LONG;
+    if (command !== null) return command;
+    // An unfinished command is refused, unless it is the stopping node that has not heard the client out.
     return this.#inputEnded && !this.#isLeaving ? this.#parser.end() : null;
   }
 
   #mayJoin(command: ClientCommand, kind: Kind): boolean {
-    if (this.#requests.length === 0) return true;
+    if (this.#requests.length === 0) return this.#confirmation !== null || this.#trustsUsers(command);
     if (kind !== this.#kind || this.#bytes + bytesOfCommand(command) > RUN_BYTES_MAX) return false;
     if (kind === 'read') return sameTerms(this.#termsOf(command), this.#terms);
     return !answersValues(command) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;
   }
 
+  /** Whether the users that this node knows are recent enough to judge the command by. */
+  #trustsUsers(command: ClientCommand): boolean {
+    if (command.verb === 'task') return !command.name.startsWith('acl|');
+    // Without users, other groups do not depend on the first.
+    if (this.#door.users.revision === 0 && this.#client.group !== this.#door.node.first) return true;
+    if (!('request' in command)) return command.verb !== 'exec' || this.#door.users.isTrusted('request');
+    const { request } = command;
+    // It tells no more than CLUSTER NODES, and operators need it when the users cannot be read.
+    if (request.type === 'member-list') return true;
+    const terms =
+      isWrite(request) || command.verb === 'watch' ? undefined : (request.terms ?? this.#client.terms);
+    return this.#door.users.isTrusted(terms?.consistency === 'stale' ? 'stale-read' : 'request');
+  }
+
+  #confirmUsers(): void {
+    this.#isAsking = true;
+    this.#door.users.confirm((result) => {
+      this.#isAsking = false;
+      this.#confirmation = result;
+      if (!this.#isProceeding) this.#door.clock.later(this.#proceedTask);
+    });
+  }
+
   #termsOf(command: ClientCommand): ReadTerms | undefined {
-    if (command.verb !== 'ask' || !('terms' in command.request)) return this.#defaultTerms;
+    if (command.verb !== 'ask' || !('terms' in command.request)) return this.#client.terms;
     return command.request.terms;
   }
 
@@ -256,30 +297,30 @@ export class Session implements ConnectionHandler {
     else this.#connection.resume();
   }
 
-  /** Behind MULTI a command is only noted. */
+  /** After MULTI a command is only queued. */
   #kindOf(command: ClientCommand): Kind {
-    const isNoted = this.#transaction.isOpen && command.verb !== 'exec' && command.verb !== 'discard';
-    return isNoted ? 'local' : kindOf(command);
+    const isQueued = this.#conversation.isQueueing && command.verb !== 'exec' && command.verb !== 'reset';
+    return isQueued ? 'local' : kindOf(command);
   }
 
   /** Adds a command to the run. */
   #take(command: ClientCommand, kind: Kind): void {
-    // Nothing is parsed behind it before this.
+    // Nothing is parsed after it before this.
     const { dialect } = this.#parser;
-    const saysCodes = this.#saysCodes;
-    const request = this.#requestOf(command);
+    const { protocol, saysCodes, rights } = this.#client;
+    const request = this.#conversation.take(command);
     if (kind !== 'local') this.#kind = kind;
-    this.#bytes += bytesOfCommand(command);
     if (isRequest(request)) {
       if (kind === 'write' && answersValues(command)) this.#valueWrites++;
+      this.#bytes += bytesOfRequest(request);
       this.#terms = this.#termsOf(command);
+      this.#rights = rights;
       this.#requests.push(request);
-      this.#slots.push({ command, dialect, saysCodes, request, reply: null });
+      this.#slots.push({ command, dialect, protocol, saysCodes, request, reply: null });
       return;
     }
-    const isMaintenance = request === null && (command.verb === 'merge' || command.verb === 'flush');
-    const reply = isMaintenance ? null : (request ?? this.#answerLocal(command));
-    this.#slots.push({ command, dialect, saysCodes, request: null, reply });
+    this.#bytes += bytesOfFields(request);
+    this.#slots.push({ command, dialect, protocol, saysCodes, request: null, reply: request });
     if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
       this.#ending = 'after-answers';
   }
@@ -287,25 +328,32 @@ export class Session implements ConnectionHandler {
   #carryOut(): void {
     const { command, reply } = this.#slots[this.#slots.length - 1];
     const [request] = this.#requests;
-    if (request === undefined) {
-      if (reply === null && (command.verb === 'merge' || command.verb === 'flush'))
-        this.#maintain(command.verb);
-      else this.#answer([]);
+    const refusal = this.#confirmation?.type === 'error' ? this.#confirmation : null;
+    this.#confirmation = null;
+    if (command.verb === 'task' && reply === null) {
+      if (refusal === null) this.#runTask(command);
+      else this.#onTaskDone(plainAnswer(refusal));
+      return;
+    }
+    if (request === undefined || refusal !== null) {
+      this.#answer(refusal === null ? [] : this.#requests.map(() => refusal));
       return;
     }
     this.#isAsking = true;
     if (command.verb === 'ask' && command.waitMs > 0 && request.type === 'feed') {
-      this.#readFeed(request, this.#options.clock.monotonicMs() + command.waitMs);
-    } else this.#group.router.route(this.#requests, this.#onResults);
+      this.#readFeed(request, this.#door.clock.monotonicMs() + command.waitMs);
+    } else this.#client.group.router.route(this.#requests, this.#onResults);
   }
 
   readonly #onResults = (results: readonly Result[]): void => {
     this.#isAsking = false;
-    this.#answer(results);
+    // These may have waited long, and have not asked the leader for the users.
+    const isOutdated = this.#client.rights !== this.#rights && this.#requests.some(isStaleOrFeed);
+    this.#answer(isOutdated ? this.#requests.map(() => RIGHTS_CHANGED) : results);
     // Not from within what has answered.
     const isMore =
       this.#slots.length > 0 || this.#blocked !== null || this.#parser.unreadBytes > 0 || this.#inputEnded;
-    if (isMore && !this.#isProceeding) this.#options.clock.later(this.#proceedTask);
+    if (isMore && !this.#isProceeding) this.#door.clock.later(this.#proceedTask);
   };
 
   /**
@@ -314,18 +362,27 @@ export class Session implements ConnectionHandler {
    */
   #answer(results: readonly Result[]): void {
     const answers: Uint8Array[] = [];
+    const { counts } = this.#door;
     let next = 0;
     let answered = 0;
     let longest = 0;
-    for (const { command, dialect, saysCodes, request, reply } of this.#slots) {
+    for (const { command, dialect, protocol, saysCodes, request, reply } of this.#slots) {
       if (request !== null && next === results.length) break;
       answered++;
-      const said = request === null ? reply : this.#replyTo(dialect, command, request, results[next++]);
+      let said =
+        request === null ? reply : this.#conversation.replyTo(dialect, command, request, results[next++]);
       if (said === null) continue;
-      const bytes = writeReply(saysCodes ? withCodes(said) : said);
+      if (saysCodes) said = withCodes(said);
+      if (said.type === 'error') {
+        counts.errors++;
+        if (protocol === 3) said = withRedisCodes(said, this.#retryCode(results));
+      }
+      const bytes = writeReply(said, protocol);
+      counts.bytesOut += bytes.length;
       longest = Math.max(longest, bytes.length);
       answers.push(bytes);
     }
+    counts.commands += answered;
     if (this.#valueWrites > 0)
       this.#answerBytes = Math.max(ANSWER_BYTES_MIN, longest, Math.floor(this.#answerBytes * 0.75));
     this.#slots = answered === this.#slots.length ? [] : this.#slots.slice(answered);
@@ -336,9 +393,16 @@ export class Session implements ConnectionHandler {
       this.#valueWrites = 0;
     }
     if (this.#hasClosed) return;
-    this.#answeredAtMs = this.#options.clock.monotonicMs();
+    this.#answeredAtMs = this.#door.clock.monotonicMs();
     this.#connection.write(joinInSlab(answers));
     if (this.#ending === 'after-answers' && this.#slots.length === 0) this.#close();
+  }
+
+  /** go-redis repeats a whole pipeline whose first answer invites that: so nothing else that has come may take effect. */
+  #retryCode(results: readonly Result[]): Parameters<typeof withRedisCodes>[1] {
+    const isAll = results.length === this.#requests.length && this.#blocked === null && this.#parser.isEmpty;
+    if (!isAll || !results.every(isUnavailable)) return 'ERR';
+    return this.#client.group.replica.leader === null ? 'CLUSTERDOWN' : 'TRYAGAIN';
   }
 
   /**
@@ -346,12 +410,12 @@ export class Session implements ConnectionHandler {
    * applied something more, and now and then in any case. So a group that has nothing new is hardly asked.
    */
   #readFeed(request: FeedRead, deadlineMs: number): void {
-    const { clock } = this.#options;
-    const { router, store } = this.#group;
+    const { clock } = this.#door;
+    const { router, store } = this.#client.group;
     const appliedIndex = store.appliedIndex;
     router.route([request], (results) => {
       const through = emptyFeedThrough(results[0]);
-      if (through === null || clock.monotonicMs() >= deadlineMs || this.#hasClosed) {
+      if (through === null || clock.monotonicMs() >= deadlineMs || this.#ending !== 'no') {
         this.#onResults(results);
         return;
       }
@@ -366,145 +430,24 @@ export class Session implements ConnectionHandler {
     });
   }
 
-  #onWatched(dialect: Dialect, keys: OfKeys, result: Result): Reply {
-    if (result.type === 'list') {
-      const revisions = result.items.map((item) => (item.type === 'count' ? item.count : 0));
-      return this.#transaction.watch(keys, revisions);
-    }
-    // A client that did not wait for this answer must not have its transaction carried out unwatched.
-    this.#transaction.refuse();
-    return answer(dialect, 'plain', result, this.#remember);
-  }
-
-  #replyTo(dialect: Dialect, command: ClientCommand, request: Request, result: Result): Reply {
-    if (command.verb === 'watch') return this.#onWatched(dialect, command.request, result);
-    if (command.verb === 'exec') return answerExec(dialect, result);
-    const form = command.verb === 'ask' ? command.form : 'page';
-    if (wantsRevision(request) && result.type === 'list') {
-      const [revision, inner] = result.items;
-      if (revision?.type === 'count' && inner !== undefined) {
-        const reply = answer(dialect, form, inner, this.#remember);
-        return { type: 'array', items: [{ type: 'integer', value: revision.count }, reply] };
-      }
-    }
-    return answer(dialect, form, result, this.#remember);
-  }
-
-  readonly #remember = (key: Uint8Array): bigint => this.#options.cursors.remember(key);
-
-  /** What a command asks of the group; a reply when it can be told at once; null for those that the session answers itself. */
-  #requestOf(command: ClientCommand): Request | Reply | null {
-    const transaction = this.#transaction;
-    switch (command.verb) {
-      case 'multi':
-        return transaction.open();
-      case 'exec':
-        return this.#takeTransaction(command.once);
-      case 'discard':
-        return transaction.discard();
-      case 'quit':
-        return null;
-      case 'invalid':
-        if (command.unwatched === true) transaction.refuse();
-        return transaction.isOpen && !command.fatal ? transaction.add(command) : null;
-    }
-    if (transaction.isOpen) return transaction.add(command);
-    switch (command.verb) {
-      case 'ask':
-        return this.#underTerms(command.request);
-      case 'scan-on':
-        return this.#goOn(command);
-      // Transactions rest on the revisions that it notes: they are always the latest.
-      case 'watch':
-        return command.request;
-      case 'unwatch':
-        return transaction.unwatch();
-      default:
-        return null;
-    }
-  }
-
-  /** Those of the connection, unless the read has some of its own. */
-  #underTerms(request: Request): Request {
-    if (this.#defaultTerms === undefined || isWrite(request) || request.terms !== undefined) return request;
-    return keepTo(this.#defaultTerms, request);
-  }
-
-  #goOn({ cursor, request }: Extract<ClientCommand, { verb: 'scan-on' }>): Request | Reply {
-    const from = this.#options.cursors.find(cursor);
-    if (from !== null) return this.#underTerms({ ...request, from });
-    return errorReply(`cursor ${cursor} is not known here: begin the scan again`);
-  }
-
-  #takeTransaction(once: Extract<ClientCommand, { verb: 'exec' }>['once']): Request | Reply {
-    const write = this.#transaction.take();
-    return once === null || !isRequest(write) ? write : { type: 'session-write', ...once, write };
-  }
-
-  #answerLocal(command: ClientCommand): Reply {
-    switch (command.verb) {
-      case 'say':
-        return command.reply;
-      case 'use':
-        this.#parser.bucket = command.bucket;
-        return OK;
-      case 'group':
-        return this.#turnTo(command.group);
-      case 'consistency':
-        return this.#choose(command.terms);
-      case 'errors':
-        this.#saysCodes = command.form === 'codes';
-        return OK;
-      case 'info':
-        return bulkReply(utf8(formatStatus(this.#options.status())));
-      case 'invalid':
-        if (command.isHttp === true) this.#options.onHttp(this.#connection);
-        return errorReply(command.message);
-      case 'quit':
-        return OK;
-      default:
-        // The others are asked of the group, or are of a transaction.
-        return unreachable(command as never);
-    }
-  }
-
-  #turnTo(group: GroupId): Reply {
-    const found = this.#options.groupOf(group);
-    if (found === null) return errorReply(`this node does not host group ${group}`);
-    // What is watched is of the group that it was read from.
-    if (this.#transaction.isWatching) return errorReply('GROUP between WATCH and EXEC: UNWATCH first');
-    this.#group = found;
-    return OK;
-  }
-
-  #choose(terms: ReadTerms | null): Reply {
-    if (terms === null)
-      return bulkReply(utf8(formatTerms(this.#defaultTerms ?? { consistency: 'linearizable' })));
-    this.#defaultTerms = terms.consistency === 'linearizable' ? undefined : terms;
-    return OK;
-  }
-
-  /** Maintenance of this node's own store: not a matter of the group. */
-  #maintain(verb: 'merge' | 'flush'): void {
+  #runTask({ name, args }: Extract<ClientCommand, { verb: 'task' }>): void {
     if (this.#isLeaving) {
-      this.#onMaintained(STOPPING);
+      this.#onTaskDone(STOPPING);
       return;
     }
     this.#isAsking = true;
-    this.#isMaintaining = true;
-    this.#group.store[verb]((error) => {
-      // It was not waited for.
-      if (!this.#isMaintaining) return;
-      const { dialect } = this.#slots[this.#slots.length - 1];
-      const result: Result = error === null ? { type: 'ok' } : errorResult('internal', error.message);
-      this.#onMaintained(answer(dialect, 'plain', result, this.#remember));
+    this.#isInTask = true;
+    TASKS[name](args, this.#client, this.#door, (reply) => {
+      // Otherwise the node has stopped, and has answered for it.
+      if (this.#isInTask) this.#onTaskDone(reply);
     });
   }
 
-  #onMaintained(reply: Reply): void {
-    this.#isMaintaining = false;
+  #onTaskDone(reply: Reply): void {
+    this.#isInTask = false;
     const last = this.#slots.length - 1;
-    this.#slots[last] = { ...this.#slots[last], reply };
+    // HELLO is answered in the protocol that it has chosen.
+    this.#slots[last] = { ...this.#slots[last], reply, protocol: this.#client.protocol };
     this.#onResults([]);
   }
 
@@ -515,10 +458,8 @@ export class Session implements ConnectionHandler {
   }
 }
 
-function wantsRevision(request: Request): boolean {
-  return (
-    !isWrite(request) && request.terms?.consistency === 'stale' && request.terms.answer === 'with-revision'
-  );
+function isStaleOrFeed(request: Request): boolean {
+  return !isWrite(request) && (request.type === 'feed' || request.terms?.consistency === 'stale');
 }
 
 /** Up to where a feed has come that tells no change; null when it tells one, or is an error. */
@@ -527,15 +468,4 @@ function emptyFeedThrough(result: Result): number | null {
   const [through, changes] = result.items;
   if (through?.type !== 'count' || changes?.type !== 'list') return null;
   return changes.items.length === 0 ? through.count : null;
-}
-
-/** Requests and replies have no type in common. */
-function isRequest<R extends Request>(value: R | Reply | null): value is R {
-  return value !== null && isRequestType(value.type);
-}
-
-function formatStatus(status: Record<string, string | number>): string {
-  return Object.entries(status)
-    .map(([name, value]) => `${name}:${value}\r\n`)
-    .join('');
 }

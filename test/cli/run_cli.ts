@@ -1,10 +1,7 @@
 /** The command line as a process of its own. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { fileURLToPath } from 'node:url';
-import { LOADER } from '../loader.ts';
-
-const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
+import { PROGRAM } from '../loader.ts';
 
 export interface Finished {
   readonly code: number | null;
@@ -13,7 +10,7 @@ export interface Finished {
 }
 
 export function startCli(args: readonly string[]): ChildProcessByStdio<null, Readable, Readable> {
-  const all = ['--import', LOADER, MAIN, ...args];
+  const all = [...PROGRAM, ...args];
   return spawn(process.execPath, all, { stdio: ['ignore', 'pipe', 'pipe'] });
 }
 

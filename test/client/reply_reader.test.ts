@@ -45,7 +45,7 @@ describe('a reader of replies', () => {
   it('reads what a server writes, in whatever pieces it arrives', () => {
     fc.assert(
       fc.property(fc.array(reply, { maxLength: 5 }), fc.integer({ min: 1, max: 7 }), (replies, piece) => {
-        const bytes = concatBytes(replies.map(writeReply));
+        const bytes = concatBytes(replies.map((reply) => writeReply(reply)));
         const reader = new ReplyReader();
         const read: ClientReply[] = [];
         for (let at = 0; at < bytes.length; at += piece) {

@@ -3,28 +3,28 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { Client } from '../../src/client/client.ts';
-import { LOADER } from '../loader.ts';
+import { Client, type ConnectOptions } from '../../src/client/client.ts';
+import { PROGRAM } from '../loader.ts';
 import { freePorts } from './ports.ts';
 
-const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
 const HOST = '127.0.0.1';
 
 export class ProcessCluster {
-  /** What Node is given to run `envelopedb`: the sources, unless somebody wants it otherwise. */
-  static program: readonly string[] = ['--import', LOADER, MAIN];
+  /** What Node is given to run `envelopedb`. */
+  static program: readonly string[] = PROGRAM;
   readonly directory: string;
   readonly ports: readonly number[];
   /** Of every node, beside those that say who belongs to the cluster. */
-  readonly #options: readonly string[];
+  options: readonly string[];
+  /** How `connect` and `info` get in. */
+  access: ConnectOptions = {};
   readonly #children = new Map<number, ChildProcess>();
   /** What the nodes said, for when a test fails. */
   log = '';
 
   private constructor(ports: readonly number[], options: readonly string[]) {
     this.ports = ports;
-    this.#options = options;
+    this.options = options;
     this.directory = mkdtempSync(join(tmpdir(), 'envelopedb-cluster-'));
   }
 
@@ -56,7 +56,12 @@ export class ProcessCluster {
 
   /** What `envelopedb member` prints, on either stream. */
   async member(via: number, ...words: readonly string[]): Promise<string> {
-    const args = [...ProcessCluster.program, 'member', ...words, '--node', `${HOST}:${via}`];
+    return await this.run('member', ...words, '--node', `${HOST}:${via}`);
+  }
+
+  /** What `envelopedb` prints, on either stream. */
+  async run(...words: readonly string[]): Promise<string> {
+    const args = [...ProcessCluster.program, ...words];
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     let text = '';
     const keep = (bytes: Buffer): void => {
@@ -70,7 +75,7 @@ export class ProcessCluster {
 
   #spawn(port: number, options: readonly string[], program = ProcessCluster.program): void {
     const node = ['node', String(port), '--data', this.directory];
-    const args = [...program, ...node, ...this.#options, ...options];
+    const args = [...program, ...node, ...this.options, ...options];
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const keep = (bytes: Buffer): void => {
       this.log += bytes.toString();
@@ -111,7 +116,21 @@ export class ProcessCluster {
   }
 
   async connect(port: number): Promise<Client> {
-    return await Client.connect({ host: HOST, port });
+    return await Client.connect({ host: HOST, port }, this.access);
+  }
+
+  /** Makes an administrator, and turns `default` off. */
+  async lock(user: string, password: string): Promise<void> {
+    const client = await this.connect(this.ports[0]);
+    for (const rules of [
+      [user, 'on', `>${password}`, '~*', '+@all'],
+      ['default', 'off'],
+    ]) {
+      const reply = await client.command('ACL', 'SETUSER', ...rules);
+      if (reply.type === 'error') throw new Error(reply.text);
+    }
+    client.close();
+    this.access = { ...this.access, user, password };
   }
 
   /** The INFO of a node as pairs; null when it does not answer. */

@@ -167,6 +167,14 @@ describe('a rolling restart', () => {
           const here = Number((await running.info(port))?.get('applied_index'));
           return here > 0 && here + 500 >= there ? true : null;
         });
+        // An earlier version could not apply this.
+        const isMixed = before !== ProcessCluster.program && port !== running.ports[2];
+        const prober = await running.connect(port);
+        const reply = await prober.command('INCRBYFLOAT', 'recent', '0.5');
+        prober.close();
+        expect(reply).toMatchObject(
+          isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'bulk' },
+        );
       }
       for (const writer of writers) writer.stop();
       await Promise.all(done);

@@ -5,8 +5,7 @@ import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { PING, readable } from './readable.ts';
 
-const WORDS_MAX = 65_536;
-const KEYS_MAX = 10_000;
+const WORDS_MAX = 131_072;
 
 function line(text: string): unknown[] {
   return all(new ClientParser(DEFAULT_LIMITS), utf8(`${text}\nPING\n`));
@@ -80,11 +79,8 @@ describe('a command of too many words', () => {
 
   it('is one word fewer when it is read', () => {
     const rest = ' a'.repeat(WORDS_MAX - 1);
-    const refused = invalid(
-      `'MGET' names ${WORDS_MAX - 1} keys, the limit is ${KEYS_MAX} (max command keys)`,
-    );
-    expect(line(`MGET${rest}`)).toEqual([refused, PING]);
-    expect(array(`MGET${rest}`.split(' '))).toEqual([refused, PING]);
+    for (const [command] of [line(`MGET${rest}`), array(`MGET${rest}`.split(' '))])
+      expect(command).toHaveProperty('keys.length', WORDS_MAX - 1);
   });
 
   it('keeps none of them', () => {
@@ -103,20 +99,4 @@ describe('a command of too many words', () => {
     expect(line(`SETX k VALUE ${value}`)).toEqual([expect.objectContaining({ type: 'set-if' }), PING]);
     expect(line(`SET k ${value}`)).toEqual([{ type: 'set', key: 'k', value }, PING]);
   });
-});
-
-describe('a command of too many keys', () => {
-  for (const verb of ['DEL', 'EXISTS', 'WATCH', 'MGET']) {
-    it(`${verb} is refused, with the limit`, () => {
-      const keys = Array.from({ length: KEYS_MAX }, (_none, at) => `k${at}`);
-      expect(array([verb, ...keys])).not.toEqual([expect.objectContaining({ verb: 'invalid' }), PING]);
-      expect(array([verb, ...keys, 'k'])).toEqual([
-        {
-          ...invalid(`'${verb}' names ${KEYS_MAX + 1} keys, the limit is ${KEYS_MAX} (max command keys)`),
-          ...(verb === 'WATCH' ? { unwatched: true } : {}),
-        },
-        PING,
-      ]);
-    });
-  }
 });

@@ -2,7 +2,7 @@ import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { type ClientCommand, type CommandContext, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { COMMAND_TABLE } from '../../src/protocol/commands.ts';
 
-export const CONTEXT: CommandContext = { ...DEFAULT_LIMITS, commands: COMMAND_TABLE, bucket: 'b' };
+export const CONTEXT: CommandContext = { ...DEFAULT_LIMITS, commands: COMMAND_TABLE, bucket: 'b', used: [] };
 export const PING = { verb: 'say', name: 'ping', reply: { type: 'simple', text: 'PONG' } };
 
 /** Of what is asked of the group the request alone, and its form where that is odd; texts in place of byte strings. */

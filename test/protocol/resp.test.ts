@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { format } from '../../sim/dialect.ts';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS, type ProtocolLimits } from '../../src/protocol/command.ts';
@@ -23,7 +24,7 @@ const table: readonly (readonly [readonly string[], unknown])[] = [
   [['SET', 'k', 'line\r\nbreak'], { type: 'set', key: 'k', value: 'line\r\nbreak' }],
   [['set', '', ''], { type: 'set', key: '', value: '' }],
   [['SET', 'k', 'v', 'QX', '10'], invalid("syntax error in 'SET' at 'QX'")],
-  [['SET', 'k'], invalid("wrong number of arguments for 'SET'")],
+  [['SET', 'k'], invalid("wrong number of arguments for 'set' command")],
   [['GET', 'k'], { type: 'get', key: 'k' }],
   [['DEL', 'a', 'b'], { type: 'delete', keys: ['a', 'b'], form: 'deleted' }],
   [['EXISTS', 'a', 'b', 'a'], { type: 'exists', keys: ['a', 'b', 'a'] }],
@@ -34,14 +35,13 @@ const table: readonly (readonly [readonly string[], unknown])[] = [
   [['SELECT', '3'], { verb: 'use', bucket: 'db3' }],
   [['SELECT', '16'], invalid('DB index is out of range')],
   [['SELECT', 'x'], invalid('invalid DB index')],
-  [['CONFIG', 'GET', 'save'], { verb: 'say', name: 'config', reply: { type: 'array', items: [] } }],
-  [['CONFIG', 'SET', 'a', 'b'], invalid("unknown subcommand 'SET'")],
-  [['COMMAND', 'docs'], { verb: 'say', name: 'command', reply: { type: 'array', items: [] } }],
-  [['INFO', 'server'], { verb: 'info' }],
+  [['CONFIG', 'get', 'save'], { verb: 'node', name: 'config|get', args: ['save'] }],
+  [['CONFIG', 'REWRITE'], invalid("unknown subcommand 'REWRITE'")],
+  [['INFO', 'server'], { verb: 'node', name: 'info', args: ['server'] }],
   [['DBSIZE'], { type: 'count' }],
   [['JGET', 'k', 'a b'], { type: 'json-get', key: 'k', path: 'a b' }],
   [['LIST', 'BUCKETS'], { type: 'list-buckets' }],
-  [['FLUSHALL'], invalid("unknown command 'FLUSHALL'")],
+  [['HGET'], invalid("unknown command 'HGET'")],
 ];
 
 describe('RESP', () => {
@@ -53,7 +53,7 @@ describe('RESP', () => {
     const limits = { keyBytes: 8, valueBytes: 16, lineBytes: 100 };
     const long = 'x'.repeat(17);
     const isWatch = (parts: readonly string[]): unknown => {
-      const [command, next] = parse(array(...parts) + array('PING'), limits);
+      const [command, next] = parse(format(parts, 'resp') + array('PING'), limits);
       expect(next).toEqual(PING);
       expect(command).toMatchObject({ verb: 'invalid', fatal: false });
       return (command as { readonly unwatched?: unknown }).unwatched ?? false;
@@ -61,9 +61,9 @@ describe('RESP', () => {
     expect(isWatch(['WATCH'])).toBe(true);
     expect(isWatch(['watch', 'a', long.slice(0, 9)])).toBe(true);
     expect(isWatch(['WATCH', 'a', long])).toBe(true);
-    expect(isWatch(['WATCH', ...Array.from({ length: 64 * 1024 }, () => 'k')])).toBe(true);
+    expect(isWatch(['WATCH', ...Array.from({ length: 128 * 1024 }, () => 'k')])).toBe(true);
     // Its verb is not kept.
-    expect(isWatch(['MGET', ...Array.from({ length: 64 * 1024 }, () => 'k')])).toBe(true);
+    expect(isWatch(['MGET', ...Array.from({ length: 128 * 1024 }, () => 'k')])).toBe(true);
     expect(isWatch(['GET'])).toBe(false);
     expect(isWatch(['SET', 'k', long])).toBe(false);
     expect(isWatch([long, 'WATCH'])).toBe(false);

@@ -3,11 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { STORE_COMMANDS } from '../../sim/explorer/commands.ts';
 import { Draws } from '../../sim/explorer/draws.ts';
 import { SimRandom } from '../../sim/random.ts';
+import { leavesOf } from '../../src/access/user.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { isPoint, isWrite } from '../../src/kv/request.ts';
+import { isPoint, isWrite, keysOf } from '../../src/kv/request.ts';
 import { ask } from '../../src/protocol/command.ts';
 import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
-import { COMMANDS, type Verb } from '../../src/protocol/commands.ts';
+import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/protocol/commands.ts';
 import { CONTEXT } from '../protocol/readable.ts';
 import { ServerRig } from './rig.ts';
 
@@ -32,7 +33,7 @@ describe('the command table', () => {
     expect(say(`${once}\n${once}`)).toBe(':60 :60');
     expect(say('DOZEN')).toMatch(/^-ERR wrong number of arguments/);
     expect(say('READ STALE DOZEN n')).toMatch(/^-ERR READ takes a read/);
-    expect(say('COMMAND INFO dozen')).toBe('*1 *7 $5 dozen :2 *1 +write :1 :1 :1 *1 +@write');
+    expect(say('COMMAND INFO dozen')).toBe('*1 *7 $5 dozen :2 *1 +write :1 :1 :1 *2 +@write +@fast');
     expect(say('COMMAND')).toContain('$5 dozen');
     expect(say('COMMAND COUNT')).toBe(`:${Object.keys(COMMANDS).length + 1}`);
   });
@@ -48,8 +49,16 @@ describe('the command table', () => {
         if (command.verb !== 'ask') continue;
         const { request } = command;
         const pairs = args.filter((_word, at) => at % 2 === 0);
-        const told = { none: [], carried: [], first: args.slice(0, 1), all: args, pairs }[keys];
-        const named = !isPoint(request) ? [] : 'key' in request ? [request.key] : request.keys;
+        const told = {
+          none: [],
+          carried: [],
+          first: args.slice(0, 1),
+          second: args.slice(1, 2),
+          two: args.slice(0, 2),
+          all: args,
+          pairs,
+        }[keys];
+        const named = !isPoint(request) ? [] : keysOf(request).map(({ key }) => key);
         expect([verb, access, told]).toEqual([
           verb,
           isWrite(request) ? 'write' : 'read',
@@ -64,6 +73,10 @@ describe('the command table', () => {
 
   it('has no command that the manual lacks', () => {
     const manual = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8');
-    expect(Object.keys(COMMANDS).filter((verb) => !new RegExp(`\`${verb}[ \`]`).test(manual))).toEqual([]);
+    expect(
+      leavesOf(COMMAND_TABLE)
+        .map(({ verb }) => verb)
+        .filter((verb) => !new RegExp(`\`${verb}[ \`]`).test(manual)),
+    ).toEqual([]);
   });
 });

@@ -193,7 +193,7 @@ describe('commands', () => {
       seen.push(...page.filter((line) => line.startsWith('a-rather')));
       last = cursor;
       cursor = page[2] ?? '0';
-      expect(BigInt(cursor) < 2n ** 63n).toBe(true);
+      expect(BigInt(cursor) < 2n ** 53n).toBe(true);
     } while (cursor !== '0');
     expect(seen).toEqual(Array.from({ length: 25 }, (_none, at) => `a-rather-long-key:${at + 10}`));
     expect(rig.connect(2).ask(words('SCAN', last))).toBe(
@@ -238,11 +238,13 @@ describe('commands', () => {
     for (const [watch, refusal] of [
       ['WATCH', "-ERR wrong number of arguments for 'WATCH'"],
       [`WATCH a ${long}`, '-ERR key is 65537 bytes, the limit is 65536 (max key bytes)'],
-      [`WATCH ${names(1025)}`, '-ERR more than 1024 keys are watched (max transaction commands)'],
-      [`WATCH ${names(10_001)}`, "-ERR 'WATCH' names 10001 keys, the limit is 10000 (max command keys)"],
       [
-        `watch ${names(65_536)}`,
-        '-ERR the command has more than 65536 words, the limit is 65536 (max command words)',
+        `WATCH ${names(130_000)}`,
+        '-ERR the transaction is longer than 17891328 bytes (max transaction bytes)',
+      ],
+      [
+        `watch ${names(131_072)}`,
+        '-ERR the command has more than 131072 words, the limit is 131072 (max command words)',
       ],
     ]) {
       play(client, [
@@ -306,12 +308,11 @@ describe('commands', () => {
       ['GET', "-ERR wrong number of arguments for 'GET'"],
       ['EXEC', '-EXECABORT Transaction discarded because of previous errors.'],
       ['MULTI', '+OK'],
-      ['USE orders', "-ERR 'use' is not allowed in a transaction"],
+      ['USE orders', '+QUEUED'],
       ['READ STALE GET a', "-ERR 'read' is not allowed in a transaction"],
       ['READ LEASE SCAN 4611686018427387905', "-ERR 'read' is not allowed in a transaction"],
-      ['SCAN 0', "-ERR 'scan' is not allowed in a transaction"],
-      ['SCAN 4611686018427387905', "-ERR 'scan' is not allowed in a transaction"],
-      ['RANGE - +', "-ERR 'range' is not allowed in a transaction"],
+      ['SCAN 4611686018427387905', '-ERR cursor 4611686018427387905 is not known here: begin the scan again'],
+      ['FEED $', "-ERR 'feed' is not allowed in a transaction"],
       ['EXEC', '-EXECABORT Transaction discarded because of previous errors.'],
       ['MULTI', '+OK'],
       ['SET a 12', '+QUEUED'],
@@ -441,12 +442,12 @@ describe('commands', () => {
     expect(client.ask('GET j\n')).toBe('$9\r\n{"\ufffd":1}\r\n');
   });
 
-  it('gather no more keys between MULTI and EXEC than TXN may name', () => {
+  it('bound what is between MULTI and EXEC by its bytes', () => {
     const client = cluster(1).connect(1);
-    const mget = words('MGET', ...Array.from({ length: 10_000 }, () => 'k'));
+    const mget = words('MGET', ...Array.from({ length: 40_000 }, () => 'k'));
     expect(client.ask(words('MULTI') + mget.repeat(6), 1000)).toBe(`+OK\r\n${'+QUEUED\r\n'.repeat(6)}`);
     expect(client.ask(mget + words('EXEC') + words('PING'), 1000)).toBe(
-      '-ERR the transaction has more than 65536 keys and values (max command words)\r\n' +
+      '-ERR the transaction is longer than 17891328 bytes (max transaction bytes)\r\n' +
         '-EXECABORT Transaction discarded because of previous errors.\r\n+PONG\r\n',
     );
     const empty = words('MULTI') + mget.repeat(6) + words('DISCARD');

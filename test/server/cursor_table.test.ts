@@ -7,24 +7,25 @@ describe('remembered cursors', () => {
     const random = new SimRandom('cursors');
     const table = new CursorTable(random);
     const key = new Uint8Array(9);
-    const cursor = table.remember(key);
-    expect(table.find(cursor)).toBe(key);
-    expect(table.find(cursor + 1n)).toBeNull();
-    expect(table.remember(key)).not.toBe(cursor);
+    const cursor = table.remember(key, 'ann');
+    expect(table.find(cursor, 'ann')).toBe(key);
+    expect(table.find(cursor + 1n, 'ann')).toBeNull();
+    expect(table.remember(key, 'ann')).not.toBe(cursor);
+    expect(table.find(cursor, 'bob')).toBeNull();
     const later = new CursorTable(random);
-    later.remember(key);
-    expect(later.find(cursor)).toBeNull();
+    later.remember(key, 'ann');
+    expect(later.find(cursor, 'ann')).toBeNull();
   });
 
   it('are forgotten, the oldest first, when their keys take too much memory', () => {
     const table = new CursorTable(new SimRandom('cursors'));
-    const cursors = Array.from({ length: 300 }, () => table.remember(new Uint8Array(65_536)));
-    const known = cursors.map((cursor) => table.find(cursor) !== null);
+    const cursors = Array.from({ length: 300 }, () => table.remember(new Uint8Array(65_536), 'ann'));
+    const known = cursors.map((cursor) => table.find(cursor, 'ann') !== null);
     expect(known.filter(Boolean)).toHaveLength(255);
     expect(known.slice(-255)).not.toContain(false);
     const many = new CursorTable(new SimRandom('many'));
-    const first = many.remember(new Uint8Array(8));
-    for (let n = 0; n < 10_000; n++) many.remember(new Uint8Array(8));
-    expect(many.find(first)).toBeNull();
+    const first = many.remember(new Uint8Array(8), 'ann');
+    for (let n = 0; n < 10_000; n++) many.remember(new Uint8Array(8), 'ann');
+    expect(many.find(first, 'ann')).toBeNull();
   });
 });

@@ -4,8 +4,8 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { errorResult, type Result } from '../../src/kv/request.ts';
 import type { Run } from '../../src/kv/run.ts';
-import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
-import { Session, type SessionOptions } from '../../src/server/session.ts';
+import { Session } from '../../src/server/session.ts';
+import { loneDoor } from './lone_door.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const GROUPS = [1, 2] as const;
@@ -262,15 +262,7 @@ describe('a session that leaves', () => {
     const store = { merge: (done: (error: Error | null) => void) => merges.push(done) };
     const session = new Session(
       connection as unknown as Connection,
-      {
-        dialect: 'text',
-        limits: DEFAULT_LIMITS,
-        clock: { monotonicMs: () => 0, later: (task: () => void) => later.push(task) },
-        group: { group: 1, router: { route: refuse }, store },
-        onFailure: (error: Error) => {
-          throw error;
-        },
-      } as unknown as SessionOptions,
+      loneDoor((task) => later.push(task), { route: refuse }, store),
     );
     session.onData(utf8('PING\nMERGE\nSET k 1\nMERGE\nPING\n'));
     expect(merges).toHaveLength(1);

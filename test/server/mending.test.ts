@@ -1,6 +1,8 @@
 /** Nodes with damaged tables, over simulated seams: what they answer meanwhile, and how they are mended. */
+
 import { describe, expect, it } from 'vitest';
 import type { Logger } from '../../src/io/logger.ts';
+import { LEADER_REBUILDS } from '../../src/replica/proposals.ts';
 import type { NodeOptions } from '../../src/server/node.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
@@ -255,14 +257,19 @@ describe('a node with damaged tables', () => {
     const follower = rig.connect(3 - rig.leader());
     client.send('SET counter 2\r\n');
     const last = info(rig, rig.leader(), 'last_index');
-    expect(follower.ask('SET counter 2\r\n', 3500)).toMatch(
-      /^-ERR the leader can apply nothing, .* see INFO\r\n$/,
-    );
-    expect(client.take()).toMatch(/^-ERR the leader can apply nothing, .* see INFO\r\n$/);
+    // They cannot even read the users.
+    const rebuilt = /^-ERR what this node holds is being rebuilt from another node/;
+    expect(follower.ask('SET counter 2\r\n', 3500)).toMatch(rebuilt);
+    expect(client.take()).toMatch(rebuilt);
+    const told: unknown[] = [];
+    const replica = rig.machine(rig.leader()).node?.replica;
+    replica?.propose({ type: 'tick' }, (result) => told.push(result));
+    replica?.administer({ type: 'member-remove', id: 3 }, (result) => told.push(result));
+    expect(told).toEqual([LEADER_REBUILDS, LEADER_REBUILDS]);
     // Entries of new leaders, since they hand over to each other, and nothing else.
     expect(Number(info(rig, rig.leader(), 'last_index')) - Number(last)).toBeLessThan(4);
     // Whom they could be rebuilt from must stay.
-    expect(client.ask('MEMBER REMOVE 3\r\n', 3500)).toMatch(/^-ERR the leader can apply nothing, /);
+    expect(client.ask('MEMBER REMOVE 3\r\n', 3500)).toMatch(rebuilt);
     expect(client.ask('MEMBER LIST\r\n')).toContain('3 ');
     expect(client.ask('GET counter\r\n', 3500)).toMatch(
       /^-ERR what this node holds is being rebuilt from another node/,

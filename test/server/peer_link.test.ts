@@ -126,6 +126,8 @@ class Pair {
 
   #accept(connection: Connection): void {
     const acceptor = new PeerAcceptor(connection, {
+      denialOf: () => null,
+      onDenied: () => {},
       self: 2,
       refusalOf: () => null,
       onTurnedAway: () => {},
@@ -386,6 +388,8 @@ describe('an acceptor', () => {
       destroy: () => ends.push('at once'),
     };
     const acceptor = new PeerAcceptor(connection, {
+      denialOf: () => null,
+      onDenied: () => {},
       self: 2,
       refusalOf: () => null,
       onTurnedAway: () => {},

@@ -1,4 +1,5 @@
 /** Nodes over simulated seams, in virtual time, and a client that sends bytes and collects what comes back. */
+
 import { SimClock } from '../../sim/clock.ts';
 import { SimDisk } from '../../sim/disk.ts';
 import { Endpoint } from '../../sim/network/endpoint.ts';
@@ -6,8 +7,10 @@ import { SimNetwork } from '../../sim/network.ts';
 import { SimProcess } from '../../sim/process.ts';
 import { SimRandom } from '../../sim/random.ts';
 import { Scheduler } from '../../sim/scheduler.ts';
+import { simSecrets } from '../../sim/secrets.ts';
 import { Trace } from '../../sim/trace.ts';
 import { assert } from '../../src/base/assert.ts';
+import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { silentLogger } from '../../src/io/logger.ts';
 import type { Address, Connection, Network } from '../../src/io/network.ts';
@@ -99,6 +102,7 @@ export class ServerRig {
         clock: machine.clock,
         network: this.network.attach(process, `node${id}`),
         random: this.#random.fork(`boot${++this.#boots}`),
+        secrets: simSecrets(machine.clock, this.#random.fork(`secrets${this.#boots}`)),
         logger: silentLogger,
         onFailure: (error) => {
           machine.failure = error;
@@ -190,6 +194,18 @@ export class TestClient {
   ask(bytes: string | Uint8Array, ms = 500): string {
     this.send(bytes);
     this.#rig.run(ms);
+    return this.take();
+  }
+
+  /** As `ask`, and lets no more time pass than the answer takes. */
+  askUntilAnswered(bytes: string): string {
+    this.send(bytes);
+    const isWhole = (): boolean => {
+      const reader = new ReplyReader();
+      for (const piece of this.#received) reader.push(piece);
+      return reader.next() !== null;
+    };
+    for (let ms = 0; !isWhole() && !this.isClosed && ms < 20_000; ms++) this.#rig.run(1);
     return this.take();
   }
 

@@ -71,7 +71,8 @@ class Bench {
       timeouts: { noLeaderMs: 3000, answerMs: 10_000 },
       waitingMax: 100,
       send: (to, frame) => this.#send(to, frame),
-      takesRuns: (peer) => !this.earlier.has(peer),
+      revisionOf: (peer) => (this.earlier.has(peer) ? 2 : 4),
+      earlierMember: () => [...this.earlier][0] ?? null,
       doubt: (peer) => this.doubted.push(peer),
     });
   }

@@ -66,8 +66,8 @@ describe('a session', () => {
     const client = rig.connect(2);
     const say = (...parts: string[]): string =>
       client.ask(`*${parts.length}\r\n${parts.map((part) => `$${part.length}\r\n${part}\r\n`).join('')}`);
-    expect(say('COMMAND', 'DOCS')).toBe('*0\r\n');
-    expect(say('CONFIG', 'GET', 'save')).toBe('*0\r\n');
+    expect(say('COMMAND', 'DOCS')).toContain('The value of a key');
+    expect(say('CONFIG', 'GET', 'save')).toBe('*2\r\n$4\r\nsave\r\n$0\r\n\r\n');
     expect(say('SET', 'k', 'a\r\nb')).toBe('+OK\r\n');
     expect(say('GET', 'k')).toBe('$4\r\na\r\nb\r\n');
     expect(say('EXISTS', 'k', 'k', 'nope')).toBe(':2\r\n');
@@ -79,7 +79,7 @@ describe('a session', () => {
     expect(say('LIST', 'BUCKETS')).toBe('*2\r\n$3\r\ndb2\r\n$7\r\ndefault\r\n');
     expect(say('ECHO', 'hello')).toBe('$5\r\nhello\r\n');
     expect(say('PING')).toBe('+PONG\r\n');
-    expect(say('INFO')).toMatch(/^\$\d+\r\nnode:2\r\nnodes:3\r\n/);
+    expect(say('INFO')).toMatch(/^\$\d+\r\n# EnvelopeDB\r\nnode:2\r\nnodes:3\r\n/);
     expect(client.ask('*1\r\n$x\r\n')).toBe('-ERR Protocol error: invalid bulk length\r\n');
     expect(client.isClosed).toBe(true);
   });

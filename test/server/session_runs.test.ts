@@ -4,8 +4,8 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import type { Result } from '../../src/kv/request.ts';
 import type { Run } from '../../src/kv/run.ts';
-import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
-import { Session, type SessionOptions } from '../../src/server/session.ts';
+import { Session } from '../../src/server/session.ts';
+import { loneDoor } from './lone_door.ts';
 import { ServerRig } from './rig.ts';
 
 const MIB = 1024 * 1024;
@@ -38,17 +38,9 @@ class Waiting {
       this.run = run;
       this.#done = done;
     };
-    const options = {
-      limits: DEFAULT_LIMITS,
-      clock: { monotonicMs: () => 0, later: (task: () => void) => this.#later.push(task) },
-      group: { group: 1, router: { route }, store: null },
-      onFailure: (error: Error) => {
-        throw error;
-      },
-    };
     this.session = new Session(
       this.connection as unknown as Connection,
-      options as unknown as SessionOptions,
+      loneDoor((task) => this.#later.push(task), { route }),
     );
   }
 

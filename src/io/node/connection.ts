@@ -1,5 +1,5 @@
 /**
- * One TCP connection.
+ * One TCP connection, plain or with TLS.
  *
  * Each event of the socket has one listener, made once; a packet costs no closure. Bytes go to the handler as Node read
  * them, in memory of their own: without the `onread` option Node gives each read a fresh piece.
@@ -9,11 +9,13 @@
  * connection, and what was sent last could be lost on its way to the reader. Both are bounded: a peer that takes nothing
  * for `STALL_MS`, or has taken all and does not close for `LINGER_MS`, is dropped.
  */
+
 import type { Socket } from 'node:net';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
-import type { Connection, ConnectionHandler } from '../network.ts';
+import type { Connection, ConnectionHandler, TlsIdentity } from '../network.ts';
 import { clearTimeout, setTimeout } from './timers.ts';
+import type { NodeTls } from './tls.ts';
 
 /** Bytes buffered in the process beyond which `write` returns false. */
 export const HIGH_WATER_BYTES = 64 * 1024;
@@ -34,7 +36,8 @@ type State = 'open' | 'closing' | 'closed';
 
 export class NodeConnection implements Connection {
   readonly remote: string;
-  readonly #socket: Socket;
+  tls: TlsIdentity | undefined;
+  #socket: Socket;
   #handler: ConnectionHandler | null;
   #state: State = 'open';
   /** What `onClose` will tell. */
@@ -44,18 +47,35 @@ export class NodeConnection implements Connection {
   /** `bufferedBytes` when patience was last renewed. */
   #bufferedBefore = 0;
 
-  /** `handler` is null for an accepted connection, until `onConnection` has set it. */
-  constructor(socket: Socket, remote: string, handler: ConnectionHandler | null) {
+  /**
+   * @param handler Null for an accepted connection, until `onConnection` has set it.
+   * @param tls Looks at an accepted connection first, and may wrap it.
+   */
+  constructor(socket: Socket, remote: string, handler: ConnectionHandler | null, tls?: NodeTls) {
     this.#socket = socket;
     this.remote = remote;
     this.#handler = handler;
-    socket.on('connect', () => this.#onOpen());
+    // A wrapped socket closes with its wrapper.
+    socket.on('close', () => this.#onClose());
+    if (tls === undefined) this.#attach(socket);
+    else {
+      socket.on('error', (error: Error) => this.#onError(error));
+      tls.accept(socket, (accepted, identity) => {
+        this.tls = identity;
+        this.#attach(accepted);
+      });
+    }
+  }
+
+  #attach(socket: Socket): void {
+    this.#socket = socket;
+    if (socket.connecting || socket.pending)
+      socket.on('encrypted' in socket ? 'secureConnect' : 'connect', () => this.#onOpen());
     socket.on('data', (bytes: Buffer) => this.#onData(bytes));
     socket.on('drain', () => this.#onDrain());
     socket.on('end', () => this.#onEnd());
     socket.on('finish', () => this.#onFinish());
     socket.on('error', (error: Error) => this.#onError(error));
-    socket.on('close', () => this.#onClose());
   }
 
   get handler(): ConnectionHandler {
@@ -145,6 +165,8 @@ export class NodeConnection implements Connection {
 
   #onError(error: Error): void {
     this.#error ??= error;
+    // Node leaves the socket open after some errors of TLS.
+    this.#socket.destroy();
   }
 
   #onClose(): void {

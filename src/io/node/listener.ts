@@ -4,6 +4,7 @@
  *
  * Failures get the system's error name as their code, and say which address they are about and what to do.
  */
+
 import type { LookupAddress, LookupAllOptions } from 'node:dns';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import { type Address, formatAddress } from '../../base/address.ts';
@@ -13,6 +14,7 @@ import type { Logger } from '../logger.ts';
 import type { Connection, ConnectionHandler, Listener } from '../network.ts';
 import { NodeConnection, SOCKET_OPTIONS } from './connection.ts';
 import { clearTimeout, monotonicMs, setImmediate, setTimeout } from './timers.ts';
+import type { NodeTls } from './tls.ts';
 
 /** As that of `node:dns`, asked for all addresses. */
 export type Lookup = (
@@ -26,6 +28,7 @@ export interface NodeListenerOptions {
   readonly onConnection: (connection: Connection) => void;
   readonly onError: (error: Error) => void;
   readonly lookup: Lookup;
+  readonly tls?: NodeTls | undefined;
   readonly logger: Logger | null;
 }
 
@@ -113,7 +116,7 @@ export class NodeListener implements Listener {
   #accept(socket: Socket): void {
     const { remoteAddress = 'unknown', remotePort = 0 } = socket;
     const remote = formatAddress({ host: remoteAddress, port: remotePort });
-    const connection = new NodeConnection(socket, remote, null);
+    const connection = new NodeConnection(socket, remote, null, this.#options.tls);
     if (this.#isClosed) {
       // It was in the queue of the listener that is no more.
       connection.handler = NOBODY;

@@ -6,19 +6,25 @@
  * in the end. All its addresses are tried, one after the other.
  */
 import { type LookupAddress, lookup } from 'node:dns';
-import { Socket } from 'node:net';
+import { isIP, Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { formatAddress } from '../../base/address.ts';
 import { toError } from '../../base/errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../network.ts';
-import { NodeConnection, SOCKET_OPTIONS } from './connection.ts';
+import { KEEP_ALIVE_MS, NodeConnection, SOCKET_OPTIONS } from './connection.ts';
 import { type Lookup, NodeListener } from './listener.ts';
+import type { NodeTls } from './tls.ts';
 
 export interface NodeNetworkOptions {
   /** The system's, unless said. */
   readonly lookup?: Lookup;
   /** Is told of names that a listener waits for. */
   readonly logger?: Logger;
+  /** Listeners take TLS as well as plain connections. */
+  readonly tls?: NodeTls;
+  /** Connections are dialled with TLS; asked for each. */
+  readonly dialTls?: (() => ConnectionOptions) | undefined;
 }
 
 /**
@@ -29,13 +35,13 @@ const ATTEMPT_MS = 1000;
 
 export class NodeNetwork implements Network {
   readonly #lookup: Lookup;
-  readonly #logger: Logger | null;
+  readonly #options: NodeNetworkOptions;
   /** How often each name was dialled. */
   readonly #dials = new Map<string, number>();
 
   constructor(options: NodeNetworkOptions = {}) {
     this.#lookup = options.lookup ?? lookup;
-    this.#logger = options.logger ?? null;
+    this.#options = options;
   }
 
   /** `onError` may also come after the port is known, when accepting fails. */
@@ -44,27 +50,38 @@ export class NodeNetwork implements Network {
     onConnection: (connection: Connection) => void,
     onError: (error: Error) => void,
   ): Listener {
-    const lookup = this.#lookup;
-    return new NodeListener({ address, onConnection, onError, lookup, logger: this.#logger });
+    const { logger = null, tls } = this.#options;
+    return new NodeListener({ address, onConnection, onError, lookup: this.#lookup, logger, tls });
   }
 
   connect(address: Address, handler: ConnectionHandler): Connection {
-    const socket = new Socket(SOCKET_OPTIONS);
-    const connection = new NodeConnection(socket, formatAddress(address), handler);
+    let socket = new Socket(SOCKET_OPTIONS);
+    const { host, port } = address;
     try {
-      socket.connect({
-        host: address.host,
-        port: address.port,
+      const target = {
+        host,
+        port,
         // By this the lookup is asked for all addresses.
         autoSelectFamily: true,
         autoSelectFamilyAttemptTimeout: ATTEMPT_MS,
         lookup: this.#lookupInTurn,
-      });
+      };
+      const tls = this.#options.dialTls?.();
+      if (tls === undefined) socket.connect(target);
+      else {
+        socket = connectTls({
+          ...(isIP(host) === 0 && { servername: host }),
+          ...tls,
+          ...SOCKET_OPTIONS,
+          ...target,
+        });
+        socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
+      }
     } catch (error) {
       // An address that Node refuses to try, such as port 70000: told later, as any other failure.
       socket.destroy(toError(error));
     }
-    return connection;
+    return new NodeConnection(socket, formatAddress(address), handler);
   }
 
   /**

@@ -1,150 +1,113 @@
 /**
- * What a connection has gathered for a transaction: the keys that it watches, with the revisions that they had, and the
- * commands between MULTI and EXEC. Nothing of it is known to the group before EXEC sends it, as one write.
+ * What a connection has gathered for one transaction: the keys that it watches, with the revisions that they had, and the
+ * commands between MULTI and EXEC. The group knows nothing of it before EXEC sends it, as one request.
  */
-import { type Guard, ITEM_BYTES, type OfKeys, type Point, type Transaction } from '../kv/request.ts';
-import { WORDS_MAX } from '../protocol/arguments.ts';
-import { type ClientCommand, nameOf, type ProtocolLimits } from '../protocol/command.ts';
-import { errorReply, OK, QUEUED, type Reply } from '../protocol/reply.ts';
-import { pointOf, TRANSACTION_COMMANDS_MAX } from '../protocol/transaction_commands.ts';
+import type { Rights } from '../../access/rights.ts';
+import {
+  bytesOfFields,
+  COMMAND_OVERHEAD_BYTES,
+  type Evaluated,
+  type Guard,
+  isPoint,
+  isStep,
+  type OfKeys,
+  type Transaction,
+} from '../../kv/request.ts';
+import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../protocol/command.ts';
+import { errorReply, OK, QUEUED, type Reply } from '../../protocol/reply.ts';
+
+export interface Queued {
+  readonly command: ClientCommand;
+  readonly used: readonly FoundCommand[];
+}
+
+/** Beyond the largest key and value. */
+const SPARE_BYTES = 1024 * 1024;
+/** Counted for a command that the node answers itself, such as INFO: its answer is made at EXEC. */
+const NODE_ANSWER_BYTES = 64 * 1024;
+/** Counted for each key or value of a list, beside what `bytesOfFields` counts: each is an object. */
+const LISTED_BYTES = 48;
 
 export class TransactionQueue {
-  readonly #limits: ProtocolLimits;
-  #watched: Guard[] = [];
-  /** Null: not between MULTI and EXEC. */
-  #points: Point[] | null = null;
-  #bytes = 0;
-  /** Of commands that name several keys; TXN is bounded alike, by its words. */
-  #items = 0;
+  readonly watched: Guard[] = [];
+  readonly commands: Queued[] = [];
+  /** The bucket in use at MULTI; null: MULTI has not come. */
+  bucketBefore: string | null = null;
   /** A command was refused: EXEC will not carry out the others. */
-  #isBroken = false;
+  isBroken = false;
+  readonly #bytesMax: number;
+  #bytes = 0;
 
-  constructor(limits: ProtocolLimits) {
-    this.#limits = limits;
+  constructor({ keyBytes, valueBytes }: ProtocolLimits) {
+    this.#bytesMax = keyBytes + valueBytes + SPARE_BYTES;
   }
 
-  /** Between MULTI and EXEC. */
   get isOpen(): boolean {
-    return this.#points !== null;
+    return this.bucketBefore !== null;
   }
 
   get isWatching(): boolean {
-    return this.#watched.length > 0;
+    return this.watched.length > 0;
   }
 
-  open(): Reply {
-    if (this.#points !== null) return errorReply('MULTI calls can not be nested');
-    this.#points = [];
+  open(bucket: string): Reply {
+    if (this.isOpen) return errorReply('MULTI calls can not be nested');
+    this.bucketBefore = bucket;
     return OK;
   }
 
-  discard(): Reply {
-    if (this.#points === null) return errorReply('DISCARD without MULTI');
-    this.#clear();
-    return OK;
-  }
-
-  unwatch(): Reply {
-    this.#watched = [];
-    this.#isBroken = false;
-    return OK;
-  }
-
-  /** @param revisions Of the keys, as they were read. */
+  /** @param revisions Those of the keys, as they were read. */
   watch({ bucket, keys }: OfKeys, revisions: readonly number[]): Reply {
-    if (this.#watched.length + keys.length > TRANSACTION_COMMANDS_MAX) {
-      return this.#refuse(
-        `more than ${TRANSACTION_COMMANDS_MAX} keys are watched (max transaction commands)`,
-      );
-    }
     for (const [at, key] of keys.entries()) {
-      this.#watched.push({ type: 'revision', bucket, key: key.slice(), is: '=', revision: revisions[at] });
+      const refusal = this.#count(bucket.length + key.length);
+      if (refusal !== null) return refusal;
+      this.watched.push({ type: 'revision', bucket, key: key.slice(), is: '=', revision: revisions[at] });
     }
     return OK;
   }
 
-  /** Takes in a command behind MULTI. */
-  add(command: ClientCommand): Reply {
-    const points = this.#points ?? [];
-    if (command.verb === 'invalid') return this.#refuse(command.message);
-    const point = pointOf(command);
-    if (point === null) return this.#refuse(`'${nameOf(command)}' is not allowed in a transaction`);
-    if (points.length >= TRANSACTION_COMMANDS_MAX) {
-      return this.#refuse(
-        `the transaction has more than ${TRANSACTION_COMMANDS_MAX} commands (max transaction commands)`,
-      );
-    }
-    const bound = detached(point);
-    this.#bytes += bytesOf(bound);
-    const bytesMax = this.#limits.valueBytes + this.#limits.keyBytes;
-    if (this.#bytes > bytesMax) {
-      return this.#refuse(
-        `the transaction is longer than ${bytesMax} bytes (max value bytes + max key bytes)`,
-      );
-    }
-    this.#items += itemsOf(bound);
-    if (this.#items > WORDS_MAX) {
-      return this.#refuse(`the transaction has more than ${WORDS_MAX} keys and values (max command words)`);
-    }
-    points.push(bound);
-    return QUEUED;
+  add(command: ClientCommand, used: readonly FoundCommand[]): Reply {
+    const listed = command.verb === 'ask' && 'keys' in command.request ? command.request.keys.length : 0;
+    const refusal = this.#count(
+      bytesOfFields(command) + (command.verb === 'node' ? NODE_ANSWER_BYTES : LISTED_BYTES * listed),
+    );
+    if (refusal === null) this.commands.push({ command: detached(command) as ClientCommand, used });
+    return refusal ?? QUEUED;
   }
 
-  /** The transaction under way, or the next, will not be carried out. */
   refuse(): void {
-    this.#isBroken = true;
+    this.isBroken = true;
   }
 
-  /** What EXEC sends; a reply when it sends nothing. Either way the transaction is over. */
-  take(): Transaction | Reply {
-    if (this.#points === null) return errorReply('EXEC without MULTI');
-    const isBroken = this.#isBroken;
-    const transaction: Transaction = {
-      type: 'transaction',
-      guards: this.#watched,
-      success: this.#points,
-      failure: [],
-    };
-    this.#clear();
-    if (!isBroken) return transaction;
-    return { type: 'error', text: 'EXECABORT Transaction discarded because of previous errors.' };
-  }
-
-  #refuse(message: string): Reply {
-    this.#isBroken = true;
-    return errorReply(message);
-  }
-
-  #clear(): void {
-    this.#watched = [];
-    this.#points = null;
+  #count(bytes: number): Reply | null {
+    this.#bytes += COMMAND_OVERHEAD_BYTES + bytes;
+    if (this.#bytes <= this.#bytesMax) return null;
+    // Nothing of it will be carried out, so it need not be kept.
+    this.watched.length = 0;
+    this.commands.length = 0;
     this.#bytes = 0;
-    this.#items = 0;
-    this.#isBroken = false;
+    this.refuse();
+    return errorReply(`the transaction is longer than ${this.#bytesMax} bytes (max transaction bytes)`);
   }
 }
 
-function bytesOf(point: Point): number {
-  let bytes = 0;
-  for (const field of Object.values(point)) {
-    if (field instanceof Uint8Array || typeof field === 'string') bytes += field.length;
-    else if (Array.isArray(field))
-      for (const item of field as Uint8Array[]) bytes += ITEM_BYTES + item.length;
-  }
-  return bytes;
-}
-
-function itemsOf(point: Point): number {
-  let items = 0;
-  for (const field of Object.values(point)) if (Array.isArray(field)) items += field.length;
-  return items;
+/** Commands of named keys enter the log as they are; with a script or a scan among them the leader evaluates them. */
+export function requestOf(
+  { watched: guards, commands }: TransactionQueue,
+  rights: Rights,
+): Transaction | Evaluated {
+  const steps = commands.flatMap(({ command }) =>
+    command.verb === 'ask' && isStep(command.request) ? [rights.restrict(command.request)] : [],
+  );
+  return steps.every(isPoint)
+    ? { type: 'transaction', guards, success: steps, failure: [] }
+    : { type: 'program', guards, steps };
 }
 
 /** Small commands are views of what the network delivered at a time: one that waits must not keep all of that. */
-function detached(point: Point): Point {
-  const fields = Object.entries(point).map(([name, field]) => {
-    if (field instanceof Uint8Array) return [name, field.slice()];
-    return [name, Array.isArray(field) ? field.map((item: Uint8Array) => item.slice()) : field];
-  });
-  return Object.fromEntries(fields) as Point;
+function detached(part: unknown): unknown {
+  if (part instanceof Uint8Array) return part.slice();
+  if (Array.isArray(part)) return part.map(detached);
+  if (typeof part !== 'object' || part === null) return part;
+  return Object.fromEntries(Object.entries(part).map(([name, field]) => [name, detached(field)]));
 }

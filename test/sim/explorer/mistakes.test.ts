@@ -14,7 +14,7 @@ describe('a mistake', () => {
       'SET k v EX 0',
       'SET k v EX 5 KEEPTTL',
       'MSET k v l',
-      'EXPIRE k 5 NX XX',
+      'EXPIRE k 5 NX GET',
       'GETEX k PERSIST EX 5',
       'RANGE - + LIMIT 1 LIMIT 1',
       'READ STALE MAXAGE GET k',

@@ -7,8 +7,10 @@ import { REFUSALS } from '../../../sim/reference/answer.ts';
 const SOURCES = fileURLToPath(new URL('../../../src', import.meta.url));
 
 it('knows errors by phrases that the server says', () => {
-  const files = ['kv', 'protocol', 'server'].flatMap((folder) =>
-    readdirSync(join(SOURCES, folder), { encoding: 'utf8' }).map((name) => join(SOURCES, folder, name)),
+  const files = ['kv', 'protocol', 'server', 'server/front'].flatMap((folder) =>
+    readdirSync(join(SOURCES, folder), { encoding: 'utf8' })
+      .filter((name) => name.endsWith('.ts'))
+      .map((name) => join(SOURCES, folder, name)),
   );
   const text = files.map((path) => readFileSync(path, 'utf8')).join('\n');
   expect(REFUSALS.filter((phrase) => !text.includes(phrase))).toEqual([]);

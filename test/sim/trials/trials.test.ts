@@ -1,6 +1,8 @@
 /** What the trials find is told by `npm run mutants`; here: that they hold, and that they are what their seed says. */
+
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/random.ts';
+import { tryAccess } from '../../../sim/trials/access_trial.ts';
 import { tryAddresses } from '../../../sim/trials/address_trial.ts';
 import { tryBase } from '../../../sim/trials/base_trial.ts';
 import { tryBuckets } from '../../../sim/trials/bucket_trial.ts';
@@ -11,6 +13,7 @@ import { tryCopy } from '../../../sim/trials/copy_trial.ts';
 import { tryCores } from '../../../sim/trials/core_trial.ts';
 import { tryDamage } from '../../../sim/trials/damage_trial.ts';
 import { tryDialling } from '../../../sim/trials/dial_trial.ts';
+import { tryDoors } from '../../../sim/trials/door_trial.ts';
 import { tryDrifts } from '../../../sim/trials/drift_trial.ts';
 import { tryEmbedded } from '../../../sim/trials/embedded_trial.ts';
 import { tryEndings } from '../../../sim/trials/ending_trial.ts';
@@ -21,6 +24,7 @@ import { tryOperating } from '../../../sim/trials/operator_trial.ts';
 import { tryPace } from '../../../sim/trials/pace_trial.ts';
 import { tryReads } from '../../../sim/trials/reads_trial.ts';
 import { tryRouters } from '../../../sim/trials/router_trial.ts';
+import { tryScripts } from '../../../sim/trials/script_trial.ts';
 import { tryStore } from '../../../sim/trials/store_trial.ts';
 import { tryTime } from '../../../sim/trials/time_trial.ts';
 import { tryVotes } from '../../../sim/trials/vote_trial.ts';
@@ -52,6 +56,9 @@ const TRIALS = {
   tryWritePace,
   tryOperating,
   tryPace,
+  tryAccess,
+  tryDoors,
+  tryScripts,
 };
 const SEEDS = runs(25);
 
@@ -67,6 +74,7 @@ describe('a trial', () => {
     ['a request of an abandoned connection arrives late', '7105192/dial trial', tryDialling],
     ['one batch makes a long segment', '9007024/ending trial', tryEndings],
     ['an offline copy checks long values', '9005951/copy trial', tryCopy],
+    ['a file that was in the way of a copy is removed', '10000057/copy trial', tryCopy],
     ['the store holds writers up', '9000110/bucket trial/trial', tryBuckets],
   ])('holds when %s', (_what, seed, run) => {
     expect(run(new SimRandom(seed))).toBeNull();

@@ -1,0 +1,118 @@
+/** Bugs in users, scripts, RESP3 and the cluster secret. */
+import type { Mutant } from './mutant.ts';
+
+export const ACCESS_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'rule-unchecked-in-multi',
+    what: 'commands after MULTI are not held against the rules',
+    file: 'src/server/front/conversation.ts',
+    find: 'if (denial === null) return null;',
+    replace: 'if (denial === null || this.isQueueing) return null;',
+  },
+  {
+    name: 'rule-unchecked-at-exec',
+    what: 'EXEC carries out commands that were forbidden after they were queued',
+    file: 'src/server/front/conversation.ts',
+    find: 'refusal ??= this.#refusalOf(command, used);',
+    replace: 'refusal ??= this.#refusalOf(command, used.slice(1));',
+  },
+  {
+    name: 'rule-unchecked-in-script',
+    what: 'a script may do what its user may not',
+    file: 'src/script/script_calls.ts',
+    find: 'if (denial !== null) return',
+    replace: "if (denial?.reason === 'command') return",
+  },
+  {
+    name: 'rule-unchecked-in-feed',
+    what: 'a feed tells keys that its user may not read',
+    file: 'src/kv/feed.ts',
+    find: 'new Visibility(read.visible)',
+    replace: 'new Visibility(undefined)',
+  },
+  {
+    name: 'rule-unchecked-in-else',
+    what: 'the ELSE of a TXN is not held against the rules',
+    file: 'src/access/rights.ts',
+    find: '[...request.success, ...request.failure]',
+    replace: 'request.success',
+  },
+  {
+    name: 'script-scans-hidden-keys',
+    what: 'a scan in a script sees all keys',
+    file: 'src/script/script_calls.ts',
+    find: 'this.#rights?.restrict(request) ?? request',
+    replace: 'request',
+  },
+  {
+    name: 'session-of-another-user',
+    what: "a user gets the answers of another user's session",
+    file: 'src/kv/sessions.ts',
+    find: ' || record.owner !== owner',
+    replace: '',
+  },
+  {
+    name: 'effects-after-conflict',
+    what: 'the effects of a script are applied although a watched key has changed',
+    file: 'src/kv/evaluation.ts',
+    find: " || compared.branch === 'failure'",
+    replace: '',
+  },
+  {
+    name: 'effects-of-failed-script',
+    what: 'a script that fails keeps what it has written',
+    file: 'src/kv/evaluation.ts',
+    find: "end === 'returned' ? this.#writes : []",
+    replace: 'this.#writes',
+  },
+  {
+    name: 'script-misses-pending-writes',
+    what: 'scripts run on the applied state, and starve each other',
+    file: 'src/replica/forecast.ts',
+    find: 'if (kind === EntryKind.Command) fork',
+    replace: 'if (kind !== EntryKind.Command && payload.length < 0) fork',
+  },
+  {
+    name: 'unknown-outcome-invites-retry',
+    what: 'RESP3 says TRYAGAIN of a write that may have taken effect',
+    file: 'src/server/session.ts',
+    find: 'said = withRedisCodes(said, this.#retryCode(results));',
+    replace:
+      "said = withRedisCodes(said.code === 'unknown' ? { ...said, code: 'unavailable' } : said, 'TRYAGAIN');",
+  },
+  {
+    name: 'users-unasked-after-start',
+    what: 'a node that has just started serves by the users that it knew',
+    file: 'src/server/front/users.ts',
+    find: '=== null) return false;',
+    replace: '=== null) return true;',
+  },
+  {
+    name: 'users-trusted-for-ever',
+    what: 'a node that was cut off serves a deleted user',
+    file: 'src/server/front/users.ts',
+    find: 'ageMs > TRUSTED_MS',
+    replace: 'ageMs > 100 * TRUSTED_MS',
+  },
+  {
+    name: 'users-not-flushed',
+    what: 'a node that restarts alone has forgotten its users',
+    file: 'src/server/front/users.ts',
+    find: 'store.flush(() => {});',
+    replace: 'return;',
+  },
+  {
+    name: 'flushall-drops-users',
+    what: 'FLUSHALL removes the users',
+    file: 'src/kv/sweep.ts',
+    find: 'if (bucket !== SYSTEM_BUCKET) buckets',
+    replace: 'buckets',
+  },
+  {
+    name: 'any-proof-will-do',
+    what: 'a peer with another secret is let in',
+    file: 'src/server/security.ts',
+    find: 'this.#secrets.isSame(proof, expected)',
+    replace: 'proof.length === expected.length',
+  },
+];

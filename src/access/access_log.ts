@@ -1,0 +1,68 @@
+/** The latest refusals, for `ACL LOG`. The node's log hears of them too, at most once a second. */
+import type { Clock } from '../io/clock.ts';
+import type { Logger } from '../io/logger.ts';
+
+const ENTRIES_MAX = 128;
+const PAUSE_MS = 1000;
+
+export interface Refused {
+  readonly reason: 'auth' | 'command' | 'key' | 'bucket';
+  readonly context: 'toplevel' | 'multi' | 'lua';
+  readonly object: string;
+  readonly username: string;
+}
+
+export interface AccessEntry extends Refused {
+  readonly id: number;
+  readonly count: number;
+  /** The line of `CLIENT INFO`. */
+  readonly client: string;
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+export class AccessLog {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** Equal refusals share an entry; the newest is last. */
+  readonly #entries = new Map<string, AccessEntry>();
+  #nextId = 0;
+  #loggedAtMs = Number.NEGATIVE_INFINITY;
+  #unlogged = 0;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Newest first. */
+  get entries(): AccessEntry[] {
+    return [...this.#entries.values()].reverse();
+  }
+
+  add(refused: Refused, from: string, client: string): void {
+    const { reason, context, object, username } = refused;
+    const name = [reason, context, object, username].join('\n');
+    const lastMs = Math.floor(this.#clock.wallMs());
+    const before = this.#entries.get(name) ?? { ...refused, id: this.#nextId++, count: 0, firstMs: lastMs };
+    this.#entries.delete(name);
+    this.#entries.set(name, { ...before, count: before.count + 1, client, lastMs });
+    const [oldest] = this.#entries.keys();
+    if (this.#entries.size > ENTRIES_MAX) this.#entries.delete(oldest);
+    this.#unlogged++;
+    if (this.#clock.monotonicMs() < this.#loggedAtMs + PAUSE_MS) return;
+    this.#logger.log('warn', 'access-denied', {
+      from,
+      user: username,
+      reason,
+      object,
+      refused: this.#unlogged,
+    });
+    this.#loggedAtMs = this.#clock.monotonicMs();
+    this.#unlogged = 0;
+  }
+
+  clear(): void {
+    this.#entries.clear();
+  }
+}

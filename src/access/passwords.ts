@@ -1,0 +1,104 @@
+/**
+ * Passwords as they are stored: `scrypt:salt:hash`, over the SHA-256 of the password. That digest is what Redis stores, so its `#digest`
+ * rules work here too. A password that has matched once is recognised without scrypt: pools open many connections.
+ */
+import type { Outcome } from '../base/errors.ts';
+import { fromUtf8 } from '../codec/bytes.ts';
+import type { Secrets } from '../io/secrets.ts';
+import type { Commands } from '../protocol/command.ts';
+import { problemWith } from './user.ts';
+
+const SALT_BYTES = 16;
+const REMEMBERED_MAX = 10_000;
+const RULES_MAX = 1024;
+
+export class Passwords {
+  readonly #secrets: Secrets;
+  /** By stored hash: the digest that it matches, signed with that hash. */
+  readonly #matched = new Map<string, string>();
+
+  constructor(secrets: Secrets) {
+    this.#secrets = secrets;
+  }
+
+  /** Tells the hash that the password matches, or null; maybe before this returns. */
+  match(password: Uint8Array, hashes: readonly string[], done: (hash: string | null) => void): void {
+    this.#match(this.#secrets.sha256(password), hashes, done);
+  }
+
+  /**
+   * Checks the words of `ACL SETUSER`, and puts stored hashes in the place of passwords. No error repeats a word, which may be a
+   * mistyped password.
+   * @param hashes Those that the user has.
+   */
+  toRules(
+    words: readonly Uint8Array[],
+    hashes: readonly string[],
+    commands: Commands,
+    done: (rules: Outcome<string[]>) => void,
+  ): void {
+    const rules: string[] = [];
+    const refuse = (why: string): void =>
+      done({ ok: false, error: new Error(`Error in ACL SETUSER modifier ${rules.length + 1}: ${why}`) });
+    const take = (rule: string): void => {
+      const problem =
+        rules.length < RULES_MAX ? problemWith(rule, commands) : `at most ${RULES_MAX} rules are taken`;
+      if (problem !== null) refuse(problem);
+      else {
+        rules.push(rule);
+        next();
+      }
+    };
+    const next = (): void => {
+      const word = words[rules.length];
+      const digest = word === undefined ? null : this.#digestIn(word);
+      if (word === undefined) done({ ok: true, value: rules });
+      else if (digest === null) take(fromUtf8(word));
+      else {
+        const isAdded = /^[>#]/.test(fromUtf8(word));
+        const added = rules.filter((rule) => rule[0] === '#').map((rule) => rule.slice(1));
+        this.#match(digest, [...hashes, ...added], (hash) => {
+          if (hash !== null) take(`${isAdded ? '#' : '!'}${hash}`);
+          else if (isAdded)
+            this.#hash(digest, this.#secrets.random(SALT_BYTES), (made) =>
+              take(`#${this.#remember(made, digest)}`),
+            );
+          else refuse('the user does not have the password that is to be removed');
+        });
+      }
+    };
+    next();
+  }
+
+  #digestIn(word: Uint8Array): string | null {
+    const text = fromUtf8(word);
+    if (/^[<>]/.test(text)) return this.#secrets.sha256(word.subarray(1));
+    return /^[#!][0-9a-f]{64}$/i.test(text) ? text.slice(1).toLowerCase() : null;
+  }
+
+  #match(digest: string, hashes: readonly string[], done: (hash: string | null) => void): void {
+    const secrets = this.#secrets;
+    const known = hashes.find((hash) =>
+      secrets.isSame(this.#matched.get(hash) ?? '', secrets.sign(hash, digest)),
+    );
+    const [hash, ...others] = hashes.filter((one) => !this.#matched.has(one));
+    if (known !== undefined || hash === undefined) {
+      done(known ?? null);
+      return;
+    }
+    this.#hash(digest, hash.split(':')[1], (made) => {
+      if (secrets.isSame(made, hash)) done(this.#remember(hash, digest));
+      else this.#match(digest, others, done);
+    });
+  }
+
+  #remember(hash: string, digest: string): string {
+    if (this.#matched.size >= REMEMBERED_MAX) this.#matched.clear();
+    this.#matched.set(hash, this.#secrets.sign(hash, digest));
+    return hash;
+  }
+
+  #hash(digest: string, salt: string, done: (hash: string) => void): void {
+    this.#secrets.stretch(digest, salt, (hash) => done(`scrypt:${salt}:${hash}`));
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * Decides what a user may do. Commands are checked by their entries of the table; keys and buckets by the request, whatever command
+ * made it. Connections, transactions and scripts all ask here. No answer depends on what is stored.
+ */
+import { unreachable } from '../base/assert.ts';
+import { utf8 } from '../codec/bytes.ts';
+import { matchesAnything } from '../kv/glob.ts';
+import {
+  isAdministration,
+  isLongRead,
+  isPoint,
+  isPointWrite,
+  keysOf,
+  type OfKey,
+  type Point,
+  type Request,
+} from '../kv/request.ts';
+import { Visibility } from '../kv/visibility.ts';
+import { printable } from '../protocol/arguments.ts';
+import type { ClientCommand, FoundCommand } from '../protocol/command.ts';
+import { DEFAULT_USER, names, rightsRules, type User } from './user.ts';
+
+export interface Denial {
+  readonly reason: 'command' | 'key' | 'bucket';
+  readonly object: string;
+}
+
+/** They end or change a login, or choose how answers look: no rule forbids them. */
+const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors']);
+
+export function describeDenial({ reason, object }: Denial): string {
+  return `this user has no permissions to ${reason === 'command' ? 'run' : 'access'} the '${object}' ${reason}`;
+}
+
+export class Rights {
+  readonly user: User;
+  /** No key and no bucket is hidden. */
+  readonly seesAll: boolean;
+  readonly #mayAll: boolean;
+  /** Patterns; undefined: all. */
+  readonly #visible: readonly Uint8Array[] | undefined;
+  readonly #bucketPatterns: readonly Uint8Array[] | undefined;
+  readonly #readable: Visibility;
+  readonly #writable: Visibility;
+  readonly #buckets: Visibility;
+  readonly #decided = new Map<FoundCommand, boolean>();
+
+  constructor(user: User) {
+    const keysWithout = (mark: string): string[] =>
+      user.keys.filter((rule) => !rule.startsWith(mark)).map((rule) => rule.slice(rule.indexOf('~') + 1));
+    this.user = user;
+    this.#visible = patternsOf(keysWithout('%W'));
+    this.#bucketPatterns = patternsOf(user.buckets ?? ['*']);
+    this.#readable = new Visibility(this.#visible);
+    this.#writable = new Visibility(patternsOf(keysWithout('%R')));
+    this.#buckets = new Visibility(this.#bucketPatterns);
+    this.seesAll = this.#readable.isAll && this.#buckets.isAll;
+    this.#mayAll = this.seesAll && this.#writable.isAll && user.commands.join() === '+@all';
+  }
+
+  /** Null: the user may. @param used See `CommandContext`. */
+  check(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
+    if (this.#mayAll || command.verb === 'invalid') return null;
+    for (const found of used) if (!this.#mayRun(found)) return { reason: 'command', object: found.name };
+    if (command.verb === 'use') return this.#checkBucket(command.bucket);
+    return 'request' in command ? this.#checkRequest(command.request) : null;
+  }
+
+  /** The request as this user asks it: scans skip what is hidden, scripts carry the rules, sessions have an owner. */
+  restrict<Asked extends Request>(request: Asked): Asked {
+    const { type } = request;
+    if (type === 'session-open' || type === 'session-write' || type === 'session-close')
+      return this.user.name === DEFAULT_USER ? request : { ...request, owner: this.user.name };
+    if (this.#mayAll) return request;
+    if (type === 'script') return { ...request, rules: rightsRules(this.user) };
+    if (!isLongRead(request)) return request;
+    const [visible, buckets] = [this.#visible, this.#bucketPatterns];
+    return {
+      ...request,
+      ...(visible && { visible }),
+      ...(type === 'list-buckets' && buckets && { buckets }),
+    };
+  }
+
+  #mayRun(command: FoundCommand): boolean {
+    let may = this.#decided.get(command);
+    if (may === undefined) {
+      may =
+        FREE.has(command.name) ||
+        this.user.commands.findLast((rule) => names(rule.slice(1), command))?.[0] === '+';
+      this.#decided.set(command, may);
+    }
+    return may;
+  }
+
+  #checkRequest(request: Request): Denial | null {
+    if (isPoint(request)) return this.#checkPoint(request);
+    if (isLongRead(request)) return 'bucket' in request ? this.#checkBucket(request.bucket) : null;
+    if (isAdministration(request)) return null;
+    switch (request.type) {
+      case 'transaction':
+      case 'program': {
+        const steps = request.type === 'program' ? request.steps : [...request.success, ...request.failure];
+        return (
+          first(request.guards, (guard) => this.#checkKey(guard, this.#readable)) ??
+          first(steps, (step) => this.#checkRequest(step))
+        );
+      }
+      case 'session-write':
+        return this.#checkRequest(request.write);
+      // Each command of a script is checked when it is called.
+      case 'script':
+      case 'session-open':
+      case 'session-close':
+      case 'tick':
+        return null;
+      case 'drop-bucket':
+      case 'delete-range':
+        return this.#checkBucket(request.bucket) ?? this.#checkAllKeys();
+      case 'drop-all':
+      case 'batch':
+        return this.#buckets.isAll ? this.#checkAllKeys() : { reason: 'bucket', object: '*' };
+      default:
+        return unreachable(request);
+    }
+  }
+
+  #checkPoint(point: Point): Denial | null {
+    const keys = keysOf(point);
+    const read = isBlind(point) ? [] : keys;
+    const written = isPointWrite(point) ? keys.slice(point.type === 'copy' ? 1 : 0) : [];
+    return (
+      first(read, (key) => this.#checkKey(key, this.#readable)) ??
+      first(written, (key) => this.#checkKey(key, this.#writable))
+    );
+  }
+
+  #checkKey({ bucket, key }: OfKey, allowed: Visibility): Denial | null {
+    return (
+      this.#checkBucket(bucket) ?? (allowed.shows(key) ? null : { reason: 'key', object: printable(key) })
+    );
+  }
+
+  #checkAllKeys(): Denial | null {
+    return this.#writable.isAll ? null : { reason: 'key', object: '*' };
+  }
+
+  #checkBucket(bucket: string): Denial | null {
+    return this.#buckets.isAll || this.#buckets.shows(utf8(bucket))
+      ? null
+      : { reason: 'bucket', object: bucket };
+  }
+}
+
+/** Its answer tells nothing of what was stored, not even whether there was a key. */
+function isBlind(point: Point): boolean {
+  if (point.type === 'set-if') return point.condition.type === 'always' && point.answer !== 'old';
+  return point.type === 'set' || (point.type === 'set-many' && point.condition === 'always');
+}
+
+function patternsOf(texts: readonly string[]): Uint8Array[] | undefined {
+  const patterns = texts.map(utf8);
+  return patterns.some(matchesAnything) ? undefined : patterns;
+}
+
+function first<Item>(items: readonly Item[], check: (item: Item) => Denial | null): Denial | null {
+  for (const item of items) {
+    const denial = check(item);
+    if (denial !== null) return denial;
+  }
+  return null;
+}

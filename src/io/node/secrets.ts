@@ -1,0 +1,32 @@
+/** Cryptography by `node:crypto`. */
+import { createHash, createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import type { Secrets } from '../secrets.ts';
+
+/** Part of the stored format: other costs need another name than `scrypt` before the hashes. */
+const COST = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
+const HASH_BYTES = 32;
+
+/** One hash at a time: they share Node's few threads with the syncs of the log. */
+let stretching: Promise<unknown> = Promise.resolve();
+
+export const nodeSecrets: Secrets = {
+  random: (bytes) => randomBytes(bytes).toString('hex'),
+  sha256: (bytes) => createHash('sha256').update(bytes).digest('hex'),
+  sign: (key, text) => createHmac('sha256', key).update(text).digest('hex'),
+  stretch: (secret, salt, done) => {
+    stretching = stretching.then(
+      () =>
+        new Promise<void>((resolve) => {
+          scrypt(secret, salt, HASH_BYTES, COST, (error, hash) => {
+            resolve();
+            if (error !== null) throw error;
+            done(hash.toString('hex'));
+          });
+        }),
+    );
+  },
+  isSame: (a, b) => {
+    const [one, other] = [Buffer.from(a), Buffer.from(b)];
+    return one.length === other.length && timingSafeEqual(one, other);
+  },
+};

@@ -1,0 +1,15 @@
+/**
+ * The seam for cryptography. Results are hexadecimal text.
+ *
+ * Promises: nobody can foresee `random`; `stretch` is slow on purpose and calls back later; `isSame` takes as long for any two
+ * texts of one length.
+ */
+export interface Secrets {
+  random(bytes: number): string;
+  sha256(bytes: Uint8Array): string;
+  /** HMAC-SHA-256. */
+  sign(key: string, text: string): string;
+  /** scrypt, to 32 bytes. */
+  stretch(secret: string, salt: string, done: (hash: string) => void): void;
+  isSame(a: string, b: string): boolean;
+}

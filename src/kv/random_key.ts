@@ -1,0 +1,51 @@
+/**
+ * RANDOMKEY without counting: halves the bucket at the first byte in which its ends differ, takes one half by chance, and picks
+ * from what is left once that fits into a page. Every key can come, though not equally often.
+ */
+import { sharedBytes } from '../codec/bytes.ts';
+import type { LongRead, Result } from './request.ts';
+
+type Range = Extract<LongRead, { type: 'range' }>;
+
+const PAGE_KEYS = 32;
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+/** Yields the pages that it needs, and is given their results. */
+export function* drawKey({
+  seed,
+  ...read
+}: Extract<LongRead, { type: 'random-key' }>): Generator<Range, Result, Result> {
+  let state = seed;
+  const below = (bound: number): number => {
+    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+    return Math.floor((state / 2 ** 32) * bound);
+  };
+  let range: Range = {
+    ...read,
+    type: 'range',
+    from: EMPTY,
+    to: null,
+    prefix: EMPTY,
+    limit: PAGE_KEYS,
+    answer: 'keys',
+    order: 'ascending',
+  };
+  // Stays the answer if the chosen half is deleted meanwhile.
+  let value: Uint8Array | null = null;
+  for (;;) {
+    const [next, ...keys] = valuesIn(yield range);
+    value = keys[below(keys.length)] ?? value;
+    const [first] = keys;
+    const [, last] = next === null ? [] : valuesIn(yield { ...range, limit: 1, order: 'descending' });
+    if (!first || !last) return { type: 'value', value };
+    const at = sharedBytes(first, last);
+    const middle = last.slice(0, at + 1);
+    middle[at] = Math.ceil(((first[at] ?? 0) + last[at]) / 2);
+    range = below(2) === 0 ? { ...range, to: middle } : { ...range, from: middle };
+  }
+}
+
+function valuesIn(result: Result): (Uint8Array | null)[] {
+  if (result.type === 'list') return result.items.flatMap(valuesIn);
+  return result.type === 'value' ? [result.value] : [];
+}

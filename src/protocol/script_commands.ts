@@ -1,0 +1,30 @@
+/** `EVAL script numkeys [key...] [argument...]`, and its forms by digest and for reading only. */
+import { checkKeys, type Invalid, integerIn, invalid, NOT_AN_INTEGER } from './arguments.ts';
+import type { ClientCommand, CommandContext } from './command.ts';
+
+/** A script is compiled in one turn. */
+const SCRIPT_BYTES_MAX = 256 * 1024;
+
+export function evaluate(
+  [source, count, ...rest]: readonly Uint8Array[],
+  context: CommandContext,
+  verb: string,
+): ClientCommand {
+  const keyCount = integerIn(count, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  if (keyCount === null) return NOT_AN_INTEGER;
+  if (keyCount < 0) return invalid("Number of keys can't be negative");
+  if (keyCount > rest.length) return invalid("Number of keys can't be greater than number of args");
+  const [keys, args] = [rest.slice(0, keyCount), rest.slice(keyCount)];
+  const mode = verb.endsWith('_RO') ? 'read' : 'write';
+  const request = { type: 'script', bucket: context.bucket, keys, source, args, mode } as const;
+  return (
+    checkScript(source) ??
+    checkKeys(keys, context) ?? { verb: verb.includes('SHA') ? 'evalsha' : 'eval', request }
+  );
+}
+
+export function checkScript({ length }: Uint8Array): Invalid | null {
+  return length <= SCRIPT_BYTES_MAX
+    ? null
+    : invalid(`script is ${length} bytes, the limit is ${SCRIPT_BYTES_MAX} (max script bytes)`);
+}

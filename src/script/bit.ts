@@ -1,0 +1,26 @@
+/** `bit`, as Lua BitOp has it: operations on signed integers of 32 bits. */
+import { type Library, numberIn, type Value } from './values.ts';
+
+function folding(combine: (a: number, b: number) => number): (...args: Value[]) => number {
+  return (first, ...others) => others.map(numberIn).reduce(combine, numberIn(first)) | 0;
+}
+
+export const BIT: Library = {
+  tobit: (value) => numberIn(value) | 0,
+  bnot: (value) => ~numberIn(value),
+  band: folding((a, b) => a & b),
+  bor: folding((a, b) => a | b),
+  bxor: folding((a, b) => a ^ b),
+  lshift: folding((a, b) => a << b),
+  rshift: folding((a, b) => a >>> b),
+  arshift: folding((a, b) => a >> b),
+  rol: folding((a, b) => (a << b) | (a >>> -b)),
+  ror: folding((a, b) => (a >>> b) | (a << -b)),
+  tohex: (value, digits = 8) => {
+    const hex = (numberIn(value) >>> 0)
+      .toString(16)
+      .padStart(8, '0')
+      .slice(-Math.abs(numberIn(digits)));
+    return numberIn(digits) < 0 ? hex.toUpperCase() : hex;
+  },
+};

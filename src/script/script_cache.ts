@@ -1,0 +1,47 @@
+/** The scripts that one node has been sent, by digest. As with Redis, a client that hears NOSCRIPT sends the source again. */
+import { printable } from '../protocol/arguments.ts';
+import { digestOf } from './interpreter.ts';
+
+const BYTES_MAX = 32 * 1024 * 1024;
+const OVERHEAD_BYTES = 256;
+
+export class ScriptCache {
+  /** The one used longest ago is first. */
+  readonly #sources = new Map<string, Uint8Array>();
+  #bytes = 0;
+
+  get size(): number {
+    return this.#sources.size;
+  }
+
+  /** Returns the digest. */
+  add(source: Uint8Array): string {
+    const digest = digestOf(source);
+    if (this.#use(digest) !== null) return digest;
+    this.#sources.set(digest, new Uint8Array(source));
+    this.#bytes += source.length + OVERHEAD_BYTES;
+    for (const [oldest, { length }] of this.#sources) {
+      if (this.#bytes <= BYTES_MAX) break;
+      this.#sources.delete(oldest);
+      this.#bytes -= length + OVERHEAD_BYTES;
+    }
+    return digest;
+  }
+
+  find(digest: Uint8Array): Uint8Array | null {
+    return this.#use(printable(digest).toLowerCase());
+  }
+
+  clear(): void {
+    this.#sources.clear();
+    this.#bytes = 0;
+  }
+
+  #use(digest: string): Uint8Array | null {
+    const source = this.#sources.get(digest);
+    if (source === undefined) return null;
+    this.#sources.delete(digest);
+    this.#sources.set(digest, source);
+    return source;
+  }
+}

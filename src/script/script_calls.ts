@@ -1,0 +1,71 @@
+/** `redis.call` of one running script: its words go through the command table and the user's rights, as those of a connection do. */
+import { describeDenial, Rights } from '../access/rights.ts';
+import { applyRules } from '../access/user.ts';
+import type { ScriptStore } from '../kv/evaluation.ts';
+import { isStep, isWrite, type Script } from '../kv/request.ts';
+import { answer } from '../protocol/answer.ts';
+import { inRedisWords } from '../protocol/arguments.ts';
+import type { Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
+import { makeCommand } from '../protocol/command_table.ts';
+import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/reply.ts';
+
+export interface ScriptSetting {
+  readonly commands: Commands;
+  readonly limits: ProtocolLimits;
+}
+
+const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
+
+export class ScriptCalls {
+  /** The state of `math.random`. */
+  seed: number;
+  /** What the store has thrown, such as damage: not the script's doing. */
+  storeError: unknown = null;
+  readonly #setting: ScriptSetting;
+  readonly #store: ScriptStore;
+  readonly #mode: Script['mode'];
+  readonly #rights: Rights | null;
+  #bucket: string;
+
+  constructor({ bucket, mode, rules }: Script, store: ScriptStore, setting: ScriptSetting, seed: number) {
+    this.seed = seed;
+    this.#setting = setting;
+    this.#store = store;
+    this.#mode = mode;
+    this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
+    this.#bucket = bucket;
+  }
+
+  /** From 0, and below 1. */
+  random(): number {
+    this.seed = (Math.imul(this.seed, 1_664_525) + 1_013_904_223) >>> 0;
+    return this.seed / 2 ** 32;
+  }
+
+  call([verb, ...args]: readonly Uint8Array[]): Reply {
+    const { commands, limits } = this.#setting;
+    const used: FoundCommand[] = [];
+    const command = makeCommand(verb, args, { commands, bucket: this.#bucket, used, ...limits });
+    if (command.verb === 'invalid') return errorReply(inRedisWords(command).message);
+    const denial = this.#rights?.check(command, used) ?? null;
+    if (denial !== null) return codedReply('NOPERM', describeDenial(denial));
+    if (command.verb === 'say') return command.reply;
+    if (command.verb === 'node' && command.name === 'time') return timeReply(this.#store.nowMs);
+    if (command.verb === 'use') {
+      this.#bucket = command.bucket;
+      return OK;
+    }
+    if (command.verb !== 'ask') return NOT_ALLOWED;
+    let { request } = command;
+    if (!isStep(request) || request.type === 'script' || 'terms' in request) return NOT_ALLOWED;
+    if (this.#mode === 'read' && isWrite(request))
+      return errorReply('Write commands are not allowed from read-only scripts.');
+    if (request.type === 'random-key') request = { ...request, seed: this.random() * 2 ** 32 };
+    try {
+      return answer('resp', command.form, this.#store.call(this.#rights?.restrict(request) ?? request), null);
+    } catch (error) {
+      this.storeError = error;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,67 @@
+/** Lua's values as the libraries here see them. A string has one character for each byte. */
+
+export const JSON_NULL = Symbol('cjson.null');
+/** A function, or whatever else cannot leave the interpreter. */
+export const OPAQUE = Symbol('opaque');
+
+export type Value = null | boolean | number | string | Table | typeof JSON_NULL | typeof OPAQUE;
+export type Table = Map<Value, Value>;
+export type Library = Readonly<Record<string, Value | ((...args: Value[]) => Value)>>;
+
+/** Tables within tables; one that holds itself ends here too. */
+export const DEPTH_MAX = 200;
+
+/** Thrown by a library function: an error that the script may catch. */
+export class LuaError {
+  readonly value: Value;
+
+  constructor(value: Value) {
+    this.value = value;
+  }
+}
+
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+}
+
+export function bytesOf(text: string): Uint8Array {
+  const { buffer, byteOffset, length } = Buffer.from(text, 'latin1');
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
+export function listOf(items: readonly Value[]): Table {
+  return new Map(items.map((item, at) => [at + 1, item]));
+}
+
+/** C's `%.14g`, by which Lua 5.1 turns numbers into strings. */
+export function formatNumber(number: number): string {
+  return Number.isInteger(number) && Math.abs(number) < 1e14 ? String(number) : formatGeneral(number, 14);
+}
+
+/** C's `%g` with so many digits. */
+export function formatGeneral(number: number, digits: number): string {
+  if (!Number.isFinite(number)) return String(number).toLowerCase().replace('inity', '');
+  const scientific = number.toExponential(digits - 1);
+  const exponent = Number(scientific.split('e')[1]);
+  const text =
+    exponent < -4 || exponent >= digits ? withLongExponent(scientific) : number.toPrecision(digits);
+  return text.replace(/(?:\.0*|(\.\d*[1-9])0*)(?=e|$)/, '$1');
+}
+
+/** C gives an exponent two digits at least. */
+export function withLongExponent(text: string): string {
+  return text.replace(/(?<=e[+-])\d$/, '0$&');
+}
+
+export function numberIn(value: Value | undefined): number {
+  if (typeof value === 'number') return value;
+  const number = typeof value === 'string' && value.trim() !== '' ? Number(value) : Number.NaN;
+  if (Number.isNaN(number)) throw new LuaError('bad argument: number expected');
+  return number;
+}
+
+export function stringIn(value: Value | undefined): string {
+  if (typeof value === 'string') return value;
+  if (typeof value === 'number') return formatNumber(value);
+  throw new LuaError('bad argument: string expected');
+}

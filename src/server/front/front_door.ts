@@ -1,0 +1,103 @@
+/** What the client connections of one node share. */
+
+import { AccessLog, type Refused } from '../../access/access_log.ts';
+import { LoginLanes } from '../../access/login_lanes.ts';
+import { Passwords } from '../../access/passwords.ts';
+import { DEFAULT_USER } from '../../access/user.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { GroupId } from '../../log/entry.ts';
+import { type Commands, DEFAULT_LIMITS, type ProtocolLimits } from '../../protocol/command.ts';
+import { COMMAND_TABLE } from '../../protocol/commands.ts';
+import type { Reply } from '../../protocol/reply.ts';
+import { ScriptCache } from '../../script/script_cache.ts';
+import type { ConnectionLimit } from '../connection_limit.ts';
+import { CursorTable } from '../cursor_table.ts';
+import type { HostedGroup } from '../hosted_group.ts';
+import { HttpRefusals } from '../http_refusals.ts';
+import { type NodeOptions, secretsOf } from '../node_options.ts';
+import type { ClientState } from './client_state.ts';
+import { KeyCounts } from './key_counts.ts';
+import { Users } from './users.ts';
+
+/** The version of Redis whose commands clients may expect. */
+export const REDIS_VERSION = '7.2.0';
+
+export interface NodeView {
+  readonly options: NodeOptions;
+  readonly first: HostedGroup;
+  readonly groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly connections: ConnectionLimit;
+  readonly port: () => number;
+  readonly status: () => Record<string, string | number>;
+  /** A defect: not something that a client did. */
+  readonly onFailure: (error: Error) => void;
+}
+
+export type Handler = (args: readonly Uint8Array[], client: ClientState, door: FrontDoor) => Reply;
+/** `done` is called once, maybe before this returns. */
+export type TaskHandler = (
+  args: readonly Uint8Array[],
+  client: ClientState,
+  door: FrontDoor,
+  done: (reply: Reply) => void,
+) => void;
+
+export class FrontDoor {
+  readonly node: NodeView;
+  readonly clock: Clock;
+  readonly limits: ProtocolLimits;
+  readonly commands: Commands;
+  readonly users: Users;
+  readonly passwords: Passwords;
+  readonly logins: LoginLanes;
+  readonly accessLog: AccessLog;
+  readonly httpRefusals: HttpRefusals;
+  readonly cursors: CursorTable;
+  readonly keyCounts: KeyCounts;
+  readonly scripts = new ScriptCache();
+  /** With their sessions; `end` closes one after the answers that are under way. */
+  readonly clients = new Map<ClientState, { end(): void }>();
+  readonly startedAtMs: number;
+  /** Since the start. */
+  readonly counts = {
+    clients: 0,
+    rejected: 0,
+    commands: 0,
+    errors: 0,
+    hits: 0,
+    misses: 0,
+    bytesIn: 0,
+    bytesOut: 0,
+  };
+
+  constructor(node: NodeView) {
+    const { options, first } = node;
+    const { clock } = options;
+    this.node = node;
+    this.clock = clock;
+    this.limits = options.limits ?? DEFAULT_LIMITS;
+    this.commands = options.commands ?? COMMAND_TABLE;
+    this.users = new Users(first, clock);
+    this.passwords = new Passwords(secretsOf(options));
+    this.logins = new LoginLanes(clock);
+    this.accessLog = new AccessLog(clock, options.logger);
+    this.httpRefusals = new HttpRefusals(options);
+    this.cursors = new CursorTable(options.random);
+    this.keyCounts = new KeyCounts(first.replica, clock);
+    this.startedAtMs = clock.monotonicMs();
+  }
+
+  /** The users have changed. A client that has lost its user or its password is closed; one that never had either only has to log in. */
+  reviewClients(): void {
+    for (const [client, session] of this.clients) {
+      const { userName } = client;
+      client.review(this.users);
+      const isLoggedOut = client.rights === null && typeof client.login?.hash === 'string';
+      if (isLoggedOut || (userName !== DEFAULT_USER && userName !== client.userName)) session.end();
+    }
+  }
+
+  noteRefusal(client: ClientState, refused: Refused): void {
+    this.accessLog.add(refused, client.connection.remote, client.describe(this.clock.monotonicMs()));
+  }
+}

@@ -1,0 +1,57 @@
+/** The implementation of each entry of `protocol/node_commands.ts`. */
+import { plainAnswer } from '../../protocol/answer.ts';
+import { integerIn, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
+import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol/reply.ts';
+import { checkScript } from '../../protocol/script_commands.ts';
+import { compileError } from '../../script/interpreter.ts';
+import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
+import { CLUSTER_HANDLERS } from './cluster_commands.ts';
+import { configGet, configSet } from './config_commands.ts';
+import type { Handler, TaskHandler } from './front_door.ts';
+import { info } from './info.ts';
+import { auth, hello } from './login_commands.ts';
+import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
+
+export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
+  ...CLIENT_HANDLERS,
+  ...CLUSTER_HANDLERS,
+  ...USER_HANDLERS,
+  info,
+  'config|get': configGet,
+  'config|set': configSet,
+  time: (_none, _client, { clock }) => timeReply(clock.wallMs()),
+  // A write is answered only when a majority holds it: there is nothing left to wait for.
+  wait: (args, { group }) => {
+    if (args.some((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER) === null))
+      return errorReply(NOT_AN_INTEGER.message);
+    return replyOf(Math.floor(group.replica.raft.configuration.voters.length / 2));
+  },
+  'script|load': ([source], _client, { scripts }) => {
+    const refusal = checkScript(source);
+    if (refusal !== null) return errorReply(refusal.message);
+    const error = compileError(source);
+    return error === null ? replyOf(scripts.add(source)) : plainAnswer(error);
+  },
+  'script|exists': (digests, _client, { scripts }) =>
+    replyOf(digests.map((digest) => (scripts.find(digest) === null ? 0 : 1))),
+  'script|flush': ([how], _client, { scripts }) => {
+    if (how !== undefined && !isWord(how, 'ASYNC') && !isWord(how, 'SYNC')) return SYNTAX_ERROR;
+    scripts.clear();
+    return OK;
+  },
+};
+
+export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
+  ...USER_TASKS,
+  hello,
+  auth,
+  merge: maintenance('merge'),
+  flush: maintenance('flush'),
+};
+
+/** Works on this node's own store: not a matter of the group. */
+function maintenance(verb: 'merge' | 'flush'): TaskHandler {
+  return (_none, { group }, _door, done) =>
+    group.store[verb]((error) => done(error === null ? OK : failureReply('internal', error.message)));
+}

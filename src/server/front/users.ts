@@ -1,0 +1,174 @@
+/**
+ * The users as one node knows them. They are one value in the first group, changed by compare-and-set.
+ *
+ * A node learns of a change when it applies it. That is not enough: a node that has just started or joined, or that cannot apply, still
+ * forwards requests. So it also asks the leader: before its first request, then once a second while there are requests. A request
+ * waits if the last answer is more than `TRUSTED_MS` old.
+ */
+import { Rights } from '../../access/rights.ts';
+import {
+  DEFAULT_USER,
+  formatUser,
+  formatUsers,
+  NO_USERS,
+  parseUsers,
+  type User,
+  type UserTable,
+} from '../../access/user.ts';
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import type { Clock } from '../../io/clock.ts';
+import { errorResult, type Result, SYSTEM_BUCKET } from '../../kv/request.ts';
+import type { HostedGroup } from '../hosted_group.ts';
+
+const REFRESH_MS = 1000;
+const TRUSTED_MS = 5000;
+const TABLE_BYTES_MAX = 4 * 1024 * 1024;
+const ATTEMPTS_MAX = 100;
+const PLACE = { bucket: SYSTEM_BUCKET, key: utf8('users') };
+const OK: Result = { type: 'ok' };
+
+export class Users {
+  table: UserTable = NO_USERS;
+  /** That of the stored value; 0: no user was ever made. */
+  revision = 0;
+  onChange: () => void = () => {};
+  readonly #group: HostedGroup;
+  readonly #clock: Clock;
+  /** A user who has not changed keeps the same object. */
+  readonly #rights = new Map<string, Rights>();
+  /** When the last question was sent that the leader has answered; null: none yet. */
+  #confirmedAtMs: number | null = null;
+  #isRefreshing = false;
+  /** This node's own copy is damaged. */
+  #isUnreadable = false;
+
+  constructor(group: HostedGroup, clock: Clock) {
+    this.#group = group;
+    this.#clock = clock;
+    group.stateMachine.onSystemChange = () => this.#load();
+    this.#load();
+  }
+
+  /** A connection that has not logged in is served. */
+  get isOpen(): boolean {
+    return this.rightsOf(DEFAULT_USER)?.user.hashes === null;
+  }
+
+  /** Null: there is no such user, or it is off. */
+  rightsOf(name: string): Rights | null {
+    const user = this.table.get(name);
+    if (user === undefined || !user.isOn) return null;
+    const rights = this.#rights.get(name) ?? new Rights(user);
+    this.#rights.set(name, rights);
+    return rights;
+  }
+
+  /** Whether a request may go on without `confirm`. Stale reads go by the users of the state that they read. */
+  isTrusted(purpose: 'request' | 'stale-read'): boolean {
+    if (purpose === 'stale-read' && !this.#isUnreadable) return true;
+    if (this.#confirmedAtMs === null) return false;
+    // Every change has gone through this node.
+    if (this.#group.replica.isAlone) return true;
+    const ageMs = this.#clock.monotonicMs() - this.#confirmedAtMs;
+    if (ageMs > TRUSTED_MS) return false;
+    if (ageMs > REFRESH_MS) this.refresh();
+    return true;
+  }
+
+  /** As `confirm`, with nobody waiting. */
+  refresh(): void {
+    if (this.#isRefreshing || this.#group.replica.leader === null) return;
+    this.#isRefreshing = true;
+    this.confirm(() => {
+      this.#isRefreshing = false;
+    });
+  }
+
+  /** After `ok` the table holds every change that was acknowledged before this call. */
+  confirm(done: (result: Result) => void): void {
+    const { router } = this.#group;
+    const askedAtMs = this.#clock.monotonicMs();
+    const end = ([result]: readonly Result[]): void => {
+      this.#take(result);
+      if (result.type !== 'error')
+        this.#confirmedAtMs = Math.max(askedAtMs, this.#confirmedAtMs ?? askedAtMs);
+      done(result.type === 'error' ? result : OK);
+    };
+    router.route(
+      [{ type: 'revisions', bucket: PLACE.bucket, keys: [PLACE.key] }],
+      ([result]) => {
+        if (revisionIn(result) > this.revision)
+          router.route([{ type: 'get-revision', ...PLACE }], end, 'leader');
+        else end([result]);
+      },
+      'leader',
+    );
+  }
+
+  /** @param edit Changes a copy of the table, and returns the answer. It is called again when another change came first. */
+  change(edit: (users: Map<string, User>) => Result, done: (result: Result) => void, attempt = 1): void {
+    const users = new Map(this.table);
+    const answer = edit(users);
+    const value = utf8(formatUsers(users));
+    if (value.length > TABLE_BYTES_MAX) {
+      done(
+        errorResult(
+          'invalid',
+          `the users would have ${value.length} bytes, the limit is ${TABLE_BYTES_MAX} (max user bytes)`,
+        ),
+      );
+      return;
+    }
+    const condition = { type: 'revision', revision: this.revision } as const;
+    const write = {
+      type: 'set-if',
+      ...PLACE,
+      value,
+      condition,
+      expiry: { type: 'never' },
+      answer: 'revision',
+    } as const;
+    this.#group.router.route([write], ([result]) => {
+      if (result.type === 'count') {
+        this.#adopt(result.count, value);
+        done(answer);
+      } else if (result.type === 'error') done(result);
+      else if (attempt >= ATTEMPTS_MAX)
+        done(errorResult('unavailable', 'others keep changing the users: try again'));
+      else this.confirm((read) => (read.type === 'ok' ? this.change(edit, done, attempt + 1) : done(read)));
+    });
+  }
+
+  #load(): void {
+    const { stateMachine, store, replica } = this.#group;
+    const result = stateMachine.read({ type: 'get-revision', ...PLACE }, 0);
+    if (result === 'due') return;
+    this.#isUnreadable = result.type === 'error';
+    this.#take(result);
+    if (revisionIn(result) <= store.flushedIndex) return;
+    // A node that restarts without a leader applies nothing of its log: it must find the users in its tables.
+    this.#clock.later(() => {
+      if (!replica.isStopped && !replica.isInstalling) store.flush(() => {});
+    });
+  }
+
+  #take(result: Result): void {
+    const stored = result.type === 'list' ? result.items[1] : undefined;
+    if (stored?.type === 'value' && stored.value !== null) this.#adopt(revisionIn(result), stored.value);
+  }
+
+  #adopt(revision: number, value: Uint8Array): void {
+    if (revision <= this.revision) return;
+    this.revision = revision;
+    this.table = parseUsers(fromUtf8(value));
+    for (const [name, { user }] of this.#rights) {
+      const now = this.table.get(name);
+      if (now === undefined || formatUser(now) !== formatUser(user)) this.#rights.delete(name);
+    }
+    this.onChange();
+  }
+}
+
+function revisionIn(result: Result): number {
+  return result.type === 'list' && result.items[0].type === 'count' ? result.items[0].count : 0;
+}

@@ -1,0 +1,91 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { NodeNetwork } from '../../src/io/node/network.ts';
+import { NodeTls, type NodeTlsOptions } from '../../src/io/node/tls.ts';
+import { makeAuthority } from '../process/certificates.ts';
+
+const host = '127.0.0.1';
+
+/** A listener that tells each connection who it is, once that has sent all. */
+async function listen(options: Partial<NodeTlsOptions> = {}, name = 'node') {
+  const authority = await makeAuthority();
+  onTestFinished(authority.remove);
+  const events: unknown[] = [];
+  const tls = new NodeTls((await authority.issue(name)).tls, {
+    nodeNames: ['node'],
+    logger: { log: (_level, _event, fields) => events.push(fields?.why) },
+    ...options,
+  });
+  const open = new Set();
+  const listener = new NodeNetwork({ tls }).listen(
+    { host, port: 0 },
+    (connection) => {
+      open.add(connection);
+      connection.handler = {
+        onData: () => {},
+        onEnd: () => {
+          connection.write(utf8(JSON.stringify(connection.tls ?? 'plain')));
+          connection.close();
+        },
+        onClose: () => expect(open.delete(connection)).toBe(true),
+      };
+    },
+    () => {},
+  );
+  onTestFinished(() => listener.close());
+  const port = await vi.waitUntil(() => listener.port);
+  const ask = async (how: ConnectionOptions | null) => {
+    const socket = how === null ? connect(port, host) : connectTls({ host, port, ...how });
+    return await socket
+      .end('x')
+      .toArray()
+      .then((parts) => JSON.parse(parts.join('')))
+      .catch(() => 'refused');
+  };
+  return { authority, tls, events, open, port, ask };
+}
+
+describe('a listener with TLS', () => {
+  it('tells plain connections, strangers, clients and nodes apart, and closes each once', async () => {
+    const { authority, tls, ask, open, port } = await listen();
+    const { ca } = authority;
+    const other = await makeAuthority();
+    onTestFinished(other.remove);
+    await once(connect(port, host).end().resume(), 'close');
+    expect(await ask(null)).toBe('plain');
+    expect(await ask({ ca })).toEqual({ name: null, isNode: false });
+    expect(await ask((await authority.issue('ann')).tls)).toEqual({ name: 'ann', isNode: false });
+    expect(await ask(tls.dialling)).toEqual({ name: 'node', isNode: true });
+    expect(await ask({ ...(await other.issue('node')).tls, ca })).toBe('refused');
+    expect(await ask({ ca, maxVersion: 'TLSv1.2' })).toBe('refused');
+    await vi.waitFor(() => expect(open.size).toBe(0), 5000);
+  });
+
+  it("is not taken for a node with a client's certificate", async () => {
+    const { tls, ask } = await listen({}, 'ann');
+    expect(await ask(tls.dialling)).toBe('refused');
+  });
+
+  it('lets handshakes wait for their turn', async () => {
+    const { tls, ask } = await listen({ handshakesMax: 1 });
+    expect(await Promise.all([1, 2, 3, 4].map(() => ask(tls.dialling)))).not.toContain('refused');
+  });
+
+  it('frees the place of a client that gives up', async () => {
+    const { tls, ask } = await listen({ handshakesMax: 1, handshakeMs: 3_600_000 });
+    expect(await ask({})).toBe('refused');
+    expect(await ask(tls.dialling)).toHaveProperty('isNode', true);
+  });
+
+  it('ends a handshake that hangs, and frees its place', async () => {
+    const { tls, ask, port, events } = await listen({ handshakesMax: 1, handshakeMs: 1500 });
+    const hanging = connect(port, host).resume();
+    hanging.write(Buffer.from([0x16]));
+    await once(hanging, 'close');
+    expect(events).toEqual(['the handshake takes too long']);
+    expect(await ask(tls.dialling)).toHaveProperty('isNode', true);
+  });
+});

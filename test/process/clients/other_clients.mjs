@@ -1,0 +1,72 @@
+// The clients in other languages, where this machine has their tools. Each is a program that does its job for each line of input.
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+const HERE = fileURLToPath(new URL('.', import.meta.url));
+const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients', import.meta.url));
+const REDIS_PY = 'redis==8.2.1';
+const PYTHONPATH = `${BUILT}/${REDIS_PY}`;
+const run = promisify(execFile);
+
+const LANGUAGES = [
+  {
+    needs: ['python3 -m pip --version'],
+    build: () =>
+      existsSync(PYTHONPATH) || run('python3', ['-m', 'pip', 'install', '--target', PYTHONPATH, REDIS_PY]),
+    programs: {
+      'redis-py': ['python3', `${HERE}redis_py.py`, 'plain'],
+      'redis-py cluster': ['python3', `${HERE}redis_py.py`, 'cluster'],
+    },
+  },
+  {
+    needs: ['go version'],
+    build: () =>
+      run('go', ['build', '-buildvcs=false', '-gcflags=all=-N -l', '-o', `${BUILT}/go-client`], {
+        cwd: `${HERE}go`,
+      }),
+    programs: { 'go-redis': [`${BUILT}/go-client`] },
+  },
+  {
+    needs: ['cargo --version', 'pkg-config openssl'],
+    build: () => run('cargo', ['build', '--locked', '--target-dir', `${BUILT}/rust`], { cwd: `${HERE}rust` }),
+    programs: { 'redis-rs': [`${BUILT}/rust/debug/client`] },
+  },
+];
+
+// They find the test's authority by SSL_CERT_FILE, which counts on Linux.
+const present = LANGUAGES.filter(({ needs, programs }) => {
+  const isThere =
+    process.platform === 'linux' && needs.every((line) => spawnSync(line, { shell: true }).status === 0);
+  if (!isThere)
+    process.stderr.write(`left out: ${Object.keys(programs).join(', ')}; needs Linux, ${needs.join(', ')}\n`);
+  return isThere;
+});
+
+export async function buildOtherClients() {
+  for (const { build } of present) await build();
+}
+
+function start([program, ...args], { port, login, caFile, onEnd }) {
+  const url = `${login ? `rediss://${login.username}:${login.password}@` : 'redis://'}127.0.0.1:${port}`;
+  const child = spawn(program, [...args, url], {
+    env: { ...process.env, PYTHONPATH, SSL_CERT_FILE: caFile },
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  onEnd(() => child.kill());
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  return async () => {
+    child.stdin.write('\n');
+    const { value = 'it has ended' } = await lines.next();
+    if (!/^\d+$/.test(value)) throw new Error(value);
+    return Number(value);
+  };
+}
+
+export const OTHER_CLIENTS = Object.fromEntries(
+  present
+    .flatMap(({ programs }) => Object.entries(programs))
+    .map(([name, words]) => [name, (target) => start(words, target)]),
+);

@@ -1,0 +1,70 @@
+/** redis-cli and redis-benchmark, and the commands of docs/security.md, where the machine has those tools. */
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ProcessCluster } from './cluster.ts';
+import { freeRange } from './ports.ts';
+
+const NEEDS =
+  'redis-cli --tls --version && redis-benchmark --version && openssl version | grep -v "OpenSSL 1\\|Libre"';
+const isThere = spawnSync('sh', ['-c', NEEDS]).status === 0;
+if (!isThere)
+  process.stderr.write(
+    "left out: Redis' tools and docs/security.md; needs redis-cli, redis-benchmark and OpenSSL 3\n",
+  );
+
+async function shell(line: string, cwd = tmpdir()): Promise<string> {
+  const { stdout, stderr } = await promisify(execFile)('sh', ['-c', line], { cwd });
+  return (stdout + stderr).trim();
+}
+
+describe.skipIf(!isThere)("Redis' tools", () => {
+  it('work in each of their modes', async () => {
+    const cluster = await ProcessCluster.prepare([], 1);
+    onTestFinished(() => cluster.stop());
+    const [port] = cluster.ports;
+    cluster.start(port);
+    await cluster.allAnswer();
+    const cli = `redis-cli -p ${port}`;
+    expect(await shell(`seq 500 | sed 's/.*/SET a-long-key:& &/' | ${cli} --pipe`)).toContain(
+      'errors: 0, replies: 500',
+    );
+    expect(await shell(`${cli} --scan --pattern '*:?00' | wc -l`)).toBe('5');
+    expect(await shell(`${cli} --bigkeys`)).toContain('500 strings with 1392 bytes');
+    expect(await shell(`${cli} --stat -i 0.01 | grep -m 1 '^500 '`)).toMatch(/^500 +[\d.]+M +\d/);
+    expect(await shell(`echo help getrev | FAKETTY=1 ${cli}`)).toContain('Revision and value of a key');
+    expect(await shell(`${cli} -3 --json CONFIG GET databases`)).toBe('{"databases":"16"}');
+    const measured = await shell(`redis-benchmark -p ${port} -t ping,set,get,incr,mset -n 200 --csv`);
+    expect(measured.split('\n')).toHaveLength(7);
+  });
+
+  it('take an operator to mutual TLS with two users by the ten commands of the manual', async () => {
+    const manual = readFileSync(new URL('../../docs/security.md', import.meta.url), 'utf8').replaceAll(
+      '9001',
+      String(await freeRange(3)),
+    );
+    const lines = [...manual.matchAll(/```sh\n(.*?)\n```/gs)].flatMap(([, block]) => block.split('\n'));
+    const cwd = mkdtempSync(join(tmpdir(), 'envelopedb-manual-'));
+    onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+    expect(lines).toHaveLength(10);
+    for (const line of lines.slice(0, 4)) await shell(line, cwd);
+    const nodes = spawn(process.execPath, [...ProcessCluster.program, ...lines[4].split(' ').slice(1)], {
+      cwd,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    });
+    onTestFinished(async () => {
+      if (nodes.kill()) await once(nodes, 'exit');
+    });
+    await once(nodes.stdout, 'data');
+    const answers = [];
+    for (const line of lines.slice(5)) answers.push((await shell(line, cwd)).split(' ')[0]);
+    expect(answers).toEqual(['OK', 'OK', 'OK', 'OK', 'NOPERM']);
+    expect(await shell(lines[9].replace(/--cert.*\.key/, ''), cwd)).toBe(
+      'ERR a client certificate is required',
+    );
+  }, 60_000);
+});

@@ -1,0 +1,166 @@
+/** TLS, the cluster secret and users, with real nodes. */
+import { readFileSync } from 'node:fs';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { Client, type ConnectOptions } from '../../src/client/client.ts';
+import { OnceClient } from '../../src/client/once_client.ts';
+import { type Authority, makeAuthority } from './certificates.ts';
+import { ProcessCluster } from './cluster.ts';
+import { freePorts } from './ports.ts';
+
+const host = '127.0.0.1';
+let authority: Authority;
+let cluster: ProcessCluster;
+
+beforeEach(async () => {
+  authority = await makeAuthority();
+});
+
+afterEach(async () => {
+  await cluster.stop();
+  authority.remove();
+});
+
+/** The answer, or why there is none. */
+async function ask(port: number, options: ConnectOptions, line = 'ACL WHOAMI'): Promise<string> {
+  try {
+    const client = await Client.connect({ host, port }, options);
+    const reply = await client.command(...line.split(' ')).finally(() => client.close());
+    return 'text' in reply ? reply.text : String('value' in reply && reply.value);
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+const logged = (text: string) => vi.waitFor(() => expect(cluster.log).toContain(text), 20_000);
+
+describe('a node', () => {
+  it('serves TLS on two ports, knows users by certificate, and takes renewed files', async () => {
+    const [second] = await freePorts(1);
+    cluster = await ProcessCluster.prepare(
+      [...(await authority.issue()).flags, '--tls-port', String(second)],
+      1,
+    );
+    const [port] = cluster.ports;
+    cluster.start(port);
+    await cluster.allAnswer();
+    const ann = await authority.issue('ann');
+    expect(await ask(second, {})).toBe('ERR TLS is required on this port');
+    expect(await ask(second, ann)).toBe('default');
+    expect(await ask(port, {}, 'ACL SETUSER ann on +@all')).toBe('OK');
+    expect([await ask(port, ann), await ask(second, ann)]).toEqual(['ann', 'ann']);
+    expect(await ask(port, {}, 'ACL SETUSER ann off')).toBe('OK');
+    expect(await ask(port, ann)).toMatch(/^NOAUTH/);
+
+    const other = await makeAuthority();
+    const { tls } = await other.issue();
+    other.remove();
+    const held = await Client.connect({ host, port }, { tls: { ca: authority.ca } });
+    authority.file('envelopedb-node.crt', tls.cert);
+    await logged('tls-not-reloaded');
+    expect(await ask(port, { tls: { ca: authority.ca } })).toBe('default');
+    authority.file('envelopedb-node.key', tls.key);
+    await logged('tls-reloaded');
+    expect(await ask(port, { tls: { ca: other.ca } })).toBe('default');
+    expect(await held.get('k')).toBeNull();
+    held.close();
+  });
+
+  it('takes a new password from its own host, running or stopped, and stores none', async () => {
+    cluster = await ProcessCluster.prepare([], 1);
+    const [port] = cluster.ports;
+    const directory = `${cluster.directory}/node-${port}`;
+    cluster.start(port);
+    await cluster.allAnswer();
+    await cluster.lock('root', 'forgotten');
+    const [password] = (await cluster.run('user', directory, 'root')).match(/\w{48}/) ?? [''];
+    expect(await ask(port, { user: 'root', password })).toBe('root');
+    const refused = new OnceClient({ addresses: [{ host, port }], user: 'root', password: 'forgotten' });
+    await expect(refused.write('INCR', 'n')).rejects.toThrow('WRONGPASS');
+    await refused.close();
+    await cluster.end(port, 'SIGKILL');
+    const file = authority.file('password', Buffer.from('\ufeffsésame ouvre\r\n', 'utf16le'));
+    expect(
+      await cluster.run('user', directory, 'new', '--password-file', file, '--rules', '+@all'),
+    ).toContain('not running');
+    cluster.start(port);
+    await logged('user-changed user=new');
+    expect(await ask(port, { user: 'new', password: 'sésame ouvre' })).toBe('new');
+    const stored = readFileSync(`${directory}/log/000001.log`, 'latin1');
+    expect([stored.includes('user root on #scrypt'), /forgotten|ouvre/.test(stored + cluster.log)]).toEqual([
+      true,
+      false,
+    ]);
+  });
+});
+
+describe('a cluster', () => {
+  it('turns mutual TLS and a secret on node by node under load, and then takes only nodes that have both', async () => {
+    const { flags, tls } = await authority.issue();
+    const secret = ['--cluster-secret-file', authority.file('secret', 'sixteen characters and more\n')];
+    cluster = await ProcessCluster.start();
+    await cluster.allAnswer();
+    await cluster.lock('root', 'his');
+    const writer = new OnceClient({
+      addresses: cluster.ports.map((port) => ({ host, port })),
+      ...cluster.access,
+    });
+    let [count, isWriting] = [0, true];
+    const writing = (async () => {
+      while (isWriting) expect(await writer.write('INCR', 'n')).toEqual({ type: 'integer', value: ++count });
+    })();
+    for (const stage of ['accept', 'send', 'require']) {
+      cluster.options = [
+        ...flags,
+        ...secret,
+        '--tls-clients',
+        'accept',
+        '--tls-peers',
+        stage,
+        '--cluster-secret-mode',
+        stage,
+      ];
+      for (const port of cluster.ports) {
+        await cluster.end(port, 'SIGTERM');
+        const before = count;
+        cluster.start(port);
+        await vi.waitFor(
+          async () =>
+            expect(Number(await ask(port, { ...cluster.access, tls }, 'READ STALE GET n'))).toBeGreaterThan(
+              before,
+            ),
+          20_000,
+        );
+      }
+    }
+    isWriting = false;
+    await writing;
+    await writer.close();
+    expect(cluster.log).not.toContain('access-denied');
+
+    const [first, , third] = cluster.ports;
+    const login = ['--user', 'root', '--password-file', authority.file('password', 'his')];
+    const [joiner] = await freePorts(1);
+    cluster.join(joiner, first, ...login);
+    await logged('voters="1 2 3 4" outgoing=""');
+    expect(await cluster.member(first, 'list', '--tls-ca', authority.caFile)).toContain('NOAUTH');
+    expect(await cluster.member(first, 'list', '--tls-ca', authority.caFile, ...login)).toContain(
+      `${joiner} voter`,
+    );
+
+    const ofClient = [
+      ...(await authority.issue('ann')).flags,
+      '--tls-peer-name',
+      'ann,envelopedb-node',
+      ...secret,
+    ];
+    for (const [options, why] of [
+      [ofClient, "has shown no node's certificate"],
+      [flags, 'has not proved the cluster secret'],
+    ] as const) {
+      await cluster.end(third, 'SIGKILL');
+      cluster.options = options;
+      cluster.start(third);
+      await logged(why);
+    }
+  }, 180_000);
+});

@@ -1,0 +1,96 @@
+import { createRequire } from 'node:module';
+import { describe, expect, it } from 'vitest';
+import { format } from '../../sim/dialect.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { ScriptCache } from '../../src/script/script_cache.ts';
+import { ServerRig } from '../server/rig.ts';
+
+const rig = new ServerRig(3);
+const client = rig.connect((rig.leader() % 3) + 1);
+const run = (source: string) => client.askUntilAnswered(format(['EVAL', source, '0'], 'resp')).trim();
+const MIB = "local s = ('x'):rep(1024):rep(1024) ";
+
+describe('a script', () => {
+  it.each([
+    ['while true do end', 'steps'],
+    ['while true do pcall(function() while true do end end) end', 'steps'],
+    ['local function f() while true do end end xpcall(f, f)', 'steps'],
+    ['local t = {} while true do t = {t} end', 'steps'],
+    ["return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", 'steps'],
+    ["return (''):rep(1e12)", 'steps'],
+    [`${MIB} redis.call('set', 'k', s) for i = 1, 40 do redis.call('append', 'k', 1) end`, 'value bytes'],
+    [
+      `local s = '"' .. ('\\226\\130\\172'):rep(1000):rep(4000) .. '"' for i = 1, 2 do redis.call('set', i, '{}') redis.call('jset', i, 'a', s) end`,
+      'write bytes',
+    ],
+    ['table.move({}, 1, 1e9, 2)', 'steps'],
+    ['local t = {} for i = 1, 50 do t = {t, t} end return t', 'steps'],
+    ["while true do redis.call('incr', 'n') end", 'steps'],
+    [`${MIB} local t = s .. '' .. 'x' s = s .. 'x' while s == t do end`, 'steps'],
+    ["local s = 'x' while true do s = s .. s end", 'memory'],
+    [`${MIB} return s:rep(1000)`, 'memory'],
+    [`${MIB} local t = {} for i = 1, 4000 do t[i] = s end return table.concat(t)`, 'memory'],
+    [`${MIB} for i = 1, 30 do redis.pcall('set', i, s) end`, 'write bytes'],
+    ["for i = 1, 30 do redis.call('setrange', i, 1e7, 'x') end", 'value bytes'],
+    ["while true do redis.call('dbsize') end", 'scan'],
+    [`${MIB} return s:rep(25)`, 'answer bytes'],
+    ['local t = {} for i = 1, 50 do t = {t} end return t', 'nested'],
+    ['local function f() return 1 + f() end f()', 'stack overflow'],
+    ["redis.call('incr', 'written') error('late')", 'late'],
+  ])('ends with nothing written: %s', (source, why) => {
+    expect(run(`redis.call('set', 'written', 1) ${source}`)).toMatch(new RegExp(`^-ERR .*${why}`));
+    expect(run("return redis.call('dbsize')")).toBe(':0');
+  });
+
+  it.each([
+    'string.len = nil',
+    "getmetatable('').__index.len = nil",
+    "rawset(string, 'len', 1)",
+    'setmetatable(_G, {})',
+    'table.insert(math, 1)',
+    'return load',
+    'return require',
+    'return os',
+    'return debug',
+    "return (''):dump()",
+    '\x1bLua',
+    "#!lua flags=no-writes\nredis.call('del', 'k')",
+  ])('cannot do %j', (source) => {
+    expect(run(source)).toMatch(/^-ERR/);
+    expect(run("return string.len('a') + ('b'):len()")).toBe(':2');
+  });
+
+  it('leaves nothing for its next run, nor for other users of fengari', () => {
+    const source = 'local n = #KEYS KEYS[1] = 1 _ENV = {KEYS = {1}} return n';
+    expect([run(source), run(source)]).toEqual([':0', ':0']);
+    expect(createRequire(import.meta.url)('fengari').luaconf.LUA_COMPAT_FLOATSTRING).toBe(false);
+  });
+
+  it('is refused when it would take long to compile', () => {
+    expect(run(`local a return a${' or a'.repeat(50_000)}`)).toContain('max script steps');
+    expect(run(`local a if a then ${'elseif a then '.repeat(15_000)} end`)).toContain('max script steps');
+  });
+
+  it('scans and deletes thousands of keys by small pages', () => {
+    run("for i = 1, 3000 do redis.call('set', 'key:' .. i, 1) end");
+    const source =
+      "local at, n = '0', 0 repeat local page = redis.call('scan', at) at, n = page[1], n + redis.call('del', unpack(page[2])) until at == '0' return n";
+    expect(run(source)).toBe(':3000');
+  });
+
+  it('is compiled again after many others', () => {
+    for (const n of [1, 2, 3, 4, 5, 6, 7, 1, 2])
+      expect(run(`return ${n} --${'x'.repeat(250_000)}`)).toBe(`:${n}`);
+    expect(run('x'.repeat(300_000))).toContain('max script bytes');
+  });
+
+  it('stays in the cache while it is used', () => {
+    const cache = new ScriptCache();
+    const [used, unused] = ['a', 'b'].map((source) => utf8(cache.add(utf8(source))));
+    for (let n = 0; n < 40; n++) {
+      cache.add(new Uint8Array(1 << 20).fill(n));
+      expect(cache.find(used)).toEqual(utf8('a'));
+    }
+    expect([cache.find(unused), cache.size]).toEqual([null, 32]);
+  });
+});

@@ -1,0 +1,19 @@
+/** A front door without users, before a router and a store that a test plays itself. */
+import { FrontDoor, type NodeView } from '../../src/server/front/front_door.ts';
+
+export function loneDoor(later: (task: () => void) => void, router: object, store: object = {}): FrontDoor {
+  const door = new FrontDoor({
+    options: { clock: { monotonicMs: () => 0, later } },
+    first: {
+      router,
+      store: { flushedIndex: 0, ...store },
+      replica: { leader: 1 },
+      stateMachine: { read: () => ({ type: 'nothing' }) },
+    },
+    onFailure: (error: Error) => {
+      throw error;
+    },
+  } as unknown as NodeView);
+  door.users.isTrusted = () => true;
+  return door;
+}
