@@ -1,19 +1,22 @@
 /** What earlier versions have stored opens whole: see `test/fixtures/make_stores.ts` for how the stores were made. */
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+
+import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
+import { answerOfReply } from '../../sim/reference/answer.ts';
 import type { Client } from '../../src/client/client.ts';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
+import { HELD } from '../fixtures/with_users.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 const FIXTURES = fileURLToPath(new URL('../fixtures', import.meta.url));
 const COMMITS = readdirSync(FIXTURES, { withFileTypes: true })
-  .filter((entry) => entry.isDirectory())
+  .filter((entry) => existsSync(join(FIXTURES, entry.name, 'embedded')))
   .map(({ name }) => name);
 
 const EXPECTED = contents();
@@ -56,6 +59,20 @@ function textOf(reply: ClientReply): string {
 function sorted(all: ReadonlyMap<string, ReadonlyMap<string, string>>): [string, [string, string][]][] {
   return [...all].map(([bucket, pairs]) => [bucket, [...pairs].sort(([a], [b]) => (a < b ? -1 : 1))]);
 }
+
+it('opens the users, sessions and entries of peer revision 4 that commit edf57ac has stored', async () => {
+  const running = await ProcessCluster.prepare([], 1);
+  cluster = running;
+  const [port] = running.ports;
+  copyOf('edf57ac', 'with-users', join(running.directory, `node-${port}`));
+  running.start(port);
+  const client = await eventually('a node that listens', 20_000, () =>
+    running.connect(port).catch(() => null),
+  );
+  for (const [line, answer] of [['PING', '!NOAUTH'], ['AUTH ann hers', 'OK'], ...HELD] as const)
+    expect([line, answerOfReply(await client.command(...line.split(' ')))]).toEqual([line, answer]);
+  client.close();
+});
 
 describe.each(COMMITS)('what commit %s has stored', (commit) => {
   it('opens whole as an embedded store, and takes writes', async () => {
