@@ -41,7 +41,12 @@ const HANDSHAKE = 0x16;
 const HANDSHAKE_MS = 10_000;
 const HANDSHAKES_MAX = 256;
 const LOG_PAUSE_MS = 1000;
-const VERSION = { minVersion: 'TLSv1.3' } as const;
+/** The suites that Node has by default, the cheapest first. */
+const VERSION = {
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256',
+  honorCipherOrder: true,
+} as const;
 
 export class NodeTls {
   readonly #options: NodeTlsOptions;
