@@ -1,5 +1,7 @@
 /** Which buckets there are: nobody keeps a list of them, their names are the beginnings of keys. */
+
 import { bucketOf, userRange } from '../kv/key_space.ts';
+import { SYSTEM_BUCKET } from '../kv/request.ts';
 import { type Engine, live, type Moment } from './engine.ts';
 
 /**
@@ -14,7 +16,8 @@ export function bucketNames(engine: Engine, moment: Moment): string[] {
     while (iterator.next()) {
       if (live(iterator.value(), moment.timeMs) === null) continue;
       const { bucket, end } = bucketOf(iterator.key());
-      names.push(bucket);
+      // A store that was made of a node's has its users.
+      if (bucket !== SYSTEM_BUCKET) names.push(bucket);
       iterator.seek(end);
     }
     return names;
