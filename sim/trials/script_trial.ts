@@ -1,6 +1,6 @@
 /**
  * Clients at three nodes count on one key, by pipelined scripts that read and write it and by INCR. Every count is told once, none is
- * lost, and no script is refused, unless the leader is cut off meanwhile. Then a watched key changes under a transaction with a script.
+ * lost, and no script is refused or run twice, unless the leader is cut off meanwhile. Then a watched key changes under a transaction with a script.
  */
 import type { SimRandom } from '../random.ts';
 import { describeAnswer } from '../reference/answer.ts';
@@ -28,6 +28,7 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
     const counts = new Set<number>();
     let unknown = 0;
     for (let round = 1; round <= ROUNDS; round++) {
+      const before = group.leader?.groupLog.lastIndex ?? 0;
       const sent = callers.map((caller) => {
         const commands = Array.from({ length: random.between(1, 4) }, () =>
           random.chance(700) ? COUNT : ['INCR', 'n'],
@@ -57,6 +58,9 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
         }
       }
       settle(group);
+      const entries = (group.leader?.groupLog.lastIndex ?? 0) - before;
+      if (lost === undefined && entries !== sent.flat().length)
+        throw new Error(`${sent.flat().length} commands have taken ${entries} entries`);
     }
     const [one, other] = [0, 1].map(() => new Caller(group, network, `node${group.leader?.replica.leader}`));
     one.expect(['GET', 'n'], (told) =>

@@ -36,7 +36,7 @@ class Bench {
   here: RunDone[] | null = null;
   /** Nodes that know no runs. */
   readonly earlier = new Set<number>();
-  /** What was sent last. */
+  /** What was sent or carried out last. */
   lastRun: Run = [];
   readonly unreachable = new Set<number>();
   /** Peers that were. */
@@ -58,7 +58,8 @@ class Bench {
       get servesReads() {
         return bench.here !== null;
       },
-      execute: (_run, done) => {
+      execute: (run, done) => {
+        bench.lastRun = run;
         if (bench.here === null) throw new Error('node 1 does not read for itself');
         bench.here.push(done);
       },
@@ -533,5 +534,44 @@ describe('a router that hears of another leader', () => {
     expect(bench.takeSent(2)).toEqual([]);
     for (const id of ids) bench.answer(2, id);
     expect(bench.answers).toHaveLength(2);
+  });
+});
+
+describe('while a member runs an earlier version', () => {
+  const of = { bucket: 'b', key: new Uint8Array(1) };
+  const known = { type: 'persist', ...of } as const;
+  const recent = { type: 'add-decimal', by: of.key, ...of } as const;
+
+  it.each<Request>([
+    recent,
+    { type: 'transaction', guards: [], success: [known], failure: [recent] },
+    { type: 'session-write', session: 1, number: 1, write: recent },
+    { type: 'session-open', idleMs: 1000, owner: 'ann' },
+    { type: 'expire', ...of, expiry: { type: 'at', ms: 1 }, when: 'expires-and-sooner' },
+    {
+      type: 'set-if',
+      ...of,
+      bucket: ' system',
+      value: of.key,
+      condition: { type: 'always' },
+      expiry: { type: 'never' },
+      answer: 'flag',
+    },
+  ])('the leader carries out a run up to a $type that the member would not understand', (write) => {
+    const bench = new Bench();
+    bench.earlier.add(3);
+    bench.here = [];
+    bench.move(1);
+    bench.ask(known, write);
+    expect(bench.lastRun).toEqual([known]);
+    bench.here[0]({ results: [COUNT], refusal: null });
+    expect(bench.answers).toEqual([[1, 'count invalid']]);
+  });
+
+  it('it is sent no pattern, which it would ignore', () => {
+    const bench = new Bench();
+    bench.earlier.add(2);
+    bench.ask({ type: 'keys', bucket: 'b', prefix: of.key, match: of.key });
+    expect([bench.takeSent(2), bench.answers]).toEqual([[], [[1, 'invalid']]]);
   });
 });
