@@ -8,7 +8,7 @@ import { maybe } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
 import { resultOfEffects } from '../kv/evaluation.ts';
 import { type Evaluated, errorResult, type Result, type Write } from '../kv/request.ts';
-import { answerBytes, isUnavailable, type RunDone } from '../kv/run.ts';
+import { answerBytes, outcomeOfOne, type RunDone, type RunOutcome } from '../kv/run.ts';
 import { entryTimeOf } from '../kv/write_codec.ts';
 import type { Term } from '../log/entry.ts';
 import { Forecast } from './forecast.ts';
@@ -86,31 +86,55 @@ export class ScriptQueue {
   /** Proposes a prefix of the run. The entries are consecutive: when one is lost, so are those after it. */
   #carryOut({ run, done }: Waiting, isTimeUp: () => boolean): void {
     const { refusal, term, propose } = this.#options;
-    const results: Result[] = [];
-    /** One for this call, and one for each proposal under way. */
-    let open = 1;
-    const close = (): void => {
-      if (--open > 0) return;
-      const count = results.findLastIndex((result) => !isUnavailable(result)) + 1;
-      done({ results: results.slice(0, count), refusal: results[count] ?? null });
-    };
+    const outcomes = new OutcomesInOrder(done);
+    let count = 0;
     let bytes = 0;
-    for (const [at, request] of run.entries()) {
+    do {
+      const at = count++;
       const timeMs = entryTimeOf(this.#options.timeMs());
-      const effects = refusal() ?? this.#forecast.evaluate(request, term(), timeMs);
-      if ('type' in effects) {
-        results[at] = effects;
-        break;
+      const effects = refusal() ?? this.#forecast.evaluate(run[at], term(), timeMs);
+      if ('type' in effects) outcomes.set(at, outcomeOfOne(run[at], effects));
+      else {
+        bytes += answerBytes(effects.result);
+        propose(effects.write, timeMs, (outcome) =>
+          outcomes.set(at, {
+            ...outcome,
+            results: outcome.results.map((applied) => resultOfEffects(effects.result, applied)),
+          }),
+        );
       }
-      open++;
-      propose(effects.write, timeMs, (outcome) => {
-        results[at] = outcome.refusal ?? resultOfEffects(effects.result, outcome.results[0]);
-        close();
-      });
-      bytes += answerBytes(effects.result);
-      // A result at this point is a refusal.
-      if (results[at] !== undefined || bytes > RUN_BYTES || isTimeUp()) break;
+      // One that has its outcome already was not proposed.
+    } while (count < run.length && !outcomes.has(count - 1) && bytes <= RUN_BYTES && !isTimeUp());
+    outcomes.set(count, { results: [], refusal: null });
+  }
+}
+
+/** Joins the outcomes of single requests into that of their run, which ends at the first one without a result. */
+class OutcomesInOrder {
+  readonly #outcomes: RunOutcome[] = [];
+  readonly #results: Result[] = [];
+  #done: RunDone | null;
+
+  constructor(done: RunDone) {
+    this.#done = done;
+  }
+
+  has(at: number): boolean {
+    return this.#outcomes[at] !== undefined;
+  }
+
+  set(at: number, outcome: RunOutcome): void {
+    this.#outcomes[at] = outcome;
+    for (let done = this.#done; done !== null && this.has(this.#results.length); done = this.#done) {
+      const {
+        results: [result],
+        refusal,
+      } = this.#outcomes[this.#results.length];
+      if (result !== undefined) this.#results.push(result);
+      else {
+        this.#done = null;
+        done({ results: this.#results, refusal });
+      }
     }
-    close();
   }
 }
