@@ -33,7 +33,6 @@ interface Workload {
   readonly script: Script;
   readonly connections?: number;
   readonly to?: 'all';
-  readonly tls?: true;
   /** The same for those that speak no RESP. */
   readonly etcd?: EtcdLoad['method'];
   readonly floor?: Script;
@@ -51,8 +50,8 @@ const EVAL = {
 };
 
 const WORKLOADS: readonly Workload[] = [
-  { name: 'SET', script: SETS, tls: true, etcd: 'Put', floor: framed(SETS) },
-  { name: 'GET', script: GETS, tls: true, etcd: 'Range' },
+  { name: 'SET', script: SETS, etcd: 'Put', floor: framed(SETS) },
+  { name: 'GET', script: GETS, etcd: 'Range' },
   { name: 'SET pipelined by 16', script: DATA.sets(16) },
   { name: 'GET pipelined by 16', script: DATA.gets(16) },
   { name: 'SET, 500 connections', script: SETS, connections: 500, etcd: 'Put' },
@@ -108,7 +107,6 @@ function runOf(
   { seconds, directory }: Pick<EtcdLoad, 'seconds' | 'directory'>,
 ): (() => Promise<Figures>) | null {
   const { connections = 50, to = 'leader', etcd: method } = workload;
-  if (system === 'with TLS' && workload.tls !== true) return null;
   if (system === 'etcd') {
     if (method === undefined) return null;
     const load = { method, connections, seconds, valueBytes: VALUE_BYTES, directory };
