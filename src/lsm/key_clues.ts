@@ -7,6 +7,7 @@
  * The bytes are taken, without their last two bits, for those of a floating-point number: of two that are not negative the
  * one whose bits are higher is the higher one. So one comparison does.
  */
+import { compareBytes, sharedBytes } from '../codec/bytes.ts';
 
 /** Of the eight bytes two bits are left out, by which no clue is infinite or none at all (NaN), and all are below 2. */
 const BITS_LEFT_OUT = 2;
@@ -17,6 +18,26 @@ const words = new Int32Array(2);
 const number = new Float64Array(words.buffer);
 const HIGH_WORD = new Uint8Array(new Uint16Array([1]).buffer)[0];
 const LOW_WORD = 1 - HIGH_WORD;
+
+/**
+ * The two keys whose prefix the clues should skip: the lowest and the highest, unless all but a few share much more. One key of another
+ * kind, such as the state machine's time, would otherwise give all the others the same clue.
+ */
+export function typicalEnds(
+  lowest: Uint8Array,
+  highest: Uint8Array,
+  samples: readonly Uint8Array[],
+): [Uint8Array, Uint8Array] {
+  const sorted = samples.toSorted(compareBytes);
+  const few = sorted.length >> 3;
+  if (few === 0) return [lowest, highest];
+  const [low, high] = [sorted[few], sorted[sorted.length - 1 - few]];
+  const shared = sharedBytes(low, high);
+  if (shared < sharedBytes(lowest, highest) + CLUE_BYTES / 2 || shared === high.length)
+    return [lowest, highest];
+  // Two bytes less: the keys just outside the samples keep clues of their own.
+  return [low.subarray(0, shared - 2), high];
+}
 
 export class KeyClues {
   #prefix: Uint8Array = new Uint8Array(0);

@@ -14,7 +14,7 @@
 import { assert } from '../base/assert.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import { KeyClues } from './key_clues.ts';
+import { KeyClues, typicalEnds } from './key_clues.ts';
 import { MemtableFilter } from './memtable_filter.ts';
 import { NodeIndex, type NodeKeys } from './node_index.ts';
 import { type RangeTombstone, RangeTombstones } from './range_tombstones.ts';
@@ -50,6 +50,9 @@ const LOOSE_RANGES_MAX = 64;
 const EMPTY = new Uint8Array(0);
 /** With so many nodes clues are made to fit the keys for the first time, and then whenever a quarter more have come. */
 const FIRST_CHOICE = 64;
+/** Clues are fitted to so many nodes, taken evenly from a list that has one of each `SAMPLE_STEP`. */
+const SAMPLES = 32;
+const SAMPLE_STEP = 61;
 /** Up to this many bytes a loop copies faster than a call. */
 const LOOP_BYTES_MAX = 16;
 
@@ -74,6 +77,7 @@ export class Memtable implements NodeKeys {
   /** False: another thread has it. */
   #hasIndex = true;
   readonly #clues = new KeyClues();
+  readonly #samples: number[] = [];
   /** Of the last key. */
   #tailClue = 0;
   /** At how many nodes clues are looked at next. */
@@ -111,6 +115,7 @@ export class Memtable implements NodeKeys {
     this.#index.clear();
     this.#filter.clear();
     this.#nextChoice = FIRST_CHOICE;
+    this.#samples.length = 0;
     this.#rangeTombstones.length = 0;
     this.#ranges = null;
     this.#fragmented = 0;
@@ -246,6 +251,7 @@ export class Memtable implements NodeKeys {
     if (this.isEmpty) this.firstIndex = sequence;
     this.lastIndex = sequence;
     this.entries++;
+    if (this.entries % SAMPLE_STEP === 0) this.#samples.push(node);
     if (this.entries >= this.#nextChoice) this.#fitClues();
   }
 
@@ -399,10 +405,12 @@ export class Memtable implements NodeKeys {
     return this.#clues.of(this.#bytes, start, start + this.#words[node]);
   };
 
-  /** What the first and the last key have in common, all have. */
   #fitClues(): void {
     this.#nextChoice = this.entries + Math.ceil(this.entries / 4);
-    if (!this.#clues.adapt(this.keyAt(this.after(0)), this.keyAt(this.#tail))) return;
+    const step = Math.ceil(this.#samples.length / SAMPLES);
+    const samples = this.#samples.filter((_node, at) => at % step === 0).map((node) => this.keyAt(node));
+    if (!this.#clues.adapt(...typicalEnds(this.keyAt(this.after(0)), this.keyAt(this.#tail), samples)))
+      return;
     this.#index.renew(this.#clueAt);
     this.#tailClue = this.#clueAt(this.#tail);
   }
