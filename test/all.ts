@@ -1,6 +1,6 @@
 /**
  * `npm test`: everything that checks the project, one step after the other, with a count at the end that adds up all
- * of them: lint, types, unit and process tests, simulated seeds. `npm run test:long` (`--long`) does the same with
+ * of them: lint, types, build, unit and process tests, simulated seeds. `npm run test:long` (`--long`) does the same with
  * more of each, within about half an hour on two idle cores: see `long.ts`.
  */
 import { spawn } from 'node:child_process';

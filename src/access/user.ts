@@ -29,7 +29,7 @@ export const CATEGORIES = (
   'set sortedset list hash bitmap hyperloglog geo stream pubsub blocking'
 ).split(' ');
 
-export const STORED_HASH = /^scrypt:[0-9a-f]{32}:[0-9a-f]{64}$/;
+const STORED_HASH = /^scrypt:[0-9a-f]{32}:[0-9a-f]{64}$/;
 const ALIASES = new Map([
   ['allkeys', '~*'],
   ['allcommands', '+@all'],

@@ -2,6 +2,7 @@
  * RANDOMKEY without counting: halves the bucket at the first byte in which its ends differ, takes one half by chance, and picks
  * from what is left once that fits into a page. Every key can come, though not equally often.
  */
+import { fractions } from '../base/fractions.ts';
 import { sharedBytes } from '../codec/bytes.ts';
 import type { LongRead, Result } from './request.ts';
 
@@ -15,11 +16,8 @@ export function* drawKey({
   seed,
   ...read
 }: Extract<LongRead, { type: 'random-key' }>): Generator<Range, Result, Result> {
-  let state = seed;
-  const below = (bound: number): number => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    return Math.floor((state / 2 ** 32) * bound);
-  };
+  const random = fractions(seed);
+  const below = (bound: number): number => Math.floor(random() * bound);
   let range: Range = {
     ...read,
     type: 'range',

@@ -1,5 +1,5 @@
 /** Runs: requests of one client that travel together and take effect in their order. */
-import { ITEM_BYTES, isWrite, type Request, type Result } from './request.ts';
+import { bytesOfFields, ITEM_BYTES, isWrite, type Request, type Result } from './request.ts';
 
 /** Writes, or reads of equal terms; a request of any other kind is alone. Never empty. */
 export type Run = readonly Request[];
@@ -34,9 +34,9 @@ export function outcomeOfOne(request: Request, result: Result): RunOutcome {
 export function answerBytes(result: Result): number {
   if (result.type === 'transaction') return answerBytes({ type: 'list', items: result.results });
   if (result.type === 'list') return result.items.reduce((sum, item) => sum + answerBytes(item), ITEM_BYTES);
-  // A character takes up to three bytes. Transactions count the short words of TYPE as items alone, on nodes of every version.
-  if (result.type === 'script-error') return ITEM_BYTES + 3 * result.message.length;
-  if (result.type === 'word') return Math.max(ITEM_BYTES, 3 * result.word.length - 2);
+  if (result.type === 'script-error') return ITEM_BYTES + bytesOfFields(result.message);
+  // Earlier versions count a word of TYPE as one item, and all replicas must abort the same transactions.
+  if (result.type === 'word') return Math.max(ITEM_BYTES, bytesOfFields(result.word));
   return ITEM_BYTES + (result.type === 'value' ? (result.value?.length ?? 0) : 0);
 }
 

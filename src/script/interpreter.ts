@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../base/assert.ts';
 import { toError } from '../base/errors.ts';
+import { fractions } from '../base/fractions.ts';
 import type { Interpreter } from '../kv/evaluation.ts';
 import { answerTooLong } from '../kv/point_reads.ts';
 import { ANSWER_BYTES_MAX, errorResult, type Result } from '../kv/request.ts';
@@ -169,7 +170,7 @@ const HOST: Library = {
   max: (first, ...others) => Math.max(numberIn(first), ...others.map(numberIn)),
   log10: (value) => Math.log10(numberIn(value)),
   randomseed: (seed) => {
-    calls().seed = numberIn(seed);
+    calls().random = fractions(numberIn(seed));
     return null;
   },
   parse: (value, base) => {

@@ -1,6 +1,8 @@
 /** `redis.call` of one running script: its words go through the command table and the user's rights, as those of a connection do. */
+
 import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
+import { fractions } from '../base/fractions.ts';
 import type { ScriptStore } from '../kv/evaluation.ts';
 import { isStep, isWrite, type Script } from '../kv/request.ts';
 import { answer } from '../protocol/answer.ts';
@@ -17,8 +19,8 @@ export interface ScriptSetting {
 const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
 
 export class ScriptCalls {
-  /** The state of `math.random`. */
-  seed: number;
+  /** `math.randomseed` replaces it. */
+  random: () => number;
   /** What the store has thrown, such as damage: not the script's doing. */
   storeError: unknown = null;
   readonly #setting: ScriptSetting;
@@ -28,18 +30,12 @@ export class ScriptCalls {
   #bucket: string;
 
   constructor({ bucket, mode, rules }: Script, store: ScriptStore, setting: ScriptSetting, seed: number) {
-    this.seed = seed;
+    this.random = fractions(seed);
     this.#setting = setting;
     this.#store = store;
     this.#mode = mode;
     this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
     this.#bucket = bucket;
-  }
-
-  /** From 0, and below 1. */
-  random(): number {
-    this.seed = (Math.imul(this.seed, 1_664_525) + 1_013_904_223) >>> 0;
-    return this.seed / 2 ** 32;
   }
 
   call([verb, ...args]: readonly Uint8Array[]): Reply {

@@ -42,7 +42,7 @@ const HANDSHAKE_MS = 10_000;
 const HANDSHAKES_MAX = 256;
 const LOG_PAUSE_MS = 1000;
 /** The suites that Node has by default, the cheapest first. */
-const VERSION = {
+const PROTOCOL_OPTIONS = {
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256',
   honorCipherOrder: true,
@@ -61,11 +61,11 @@ export class NodeTls {
   /** @throws Error when the credentials cannot be used. */
   constructor(credentials: Credentials, options: NodeTlsOptions) {
     this.#options = options;
-    this.#context = createSecureContext({ ...credentials, ...VERSION });
+    this.#context = createSecureContext({ ...credentials, ...PROTOCOL_OPTIONS });
     // A certificate is optional here; one that is shown must hold.
     this.#server = createServer({
       ...credentials,
-      ...VERSION,
+      ...PROTOCOL_OPTIONS,
       requestCert: credentials.ca !== undefined,
       rejectUnauthorized: false,
     });
@@ -77,8 +77,8 @@ export class NodeTls {
 
   /** For connections from now on. @throws Error as the constructor, and then changes nothing. */
   renew(credentials: Credentials): void {
-    this.#context = createSecureContext({ ...credentials, ...VERSION });
-    this.#server.setSecureContext({ ...credentials, ...VERSION });
+    this.#context = createSecureContext({ ...credentials, ...PROTOCOL_OPTIONS });
+    this.#server.setSecureContext({ ...credentials, ...PROTOCOL_OPTIONS });
   }
 
   get dialling(): ConnectionOptions {

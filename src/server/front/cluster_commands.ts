@@ -20,7 +20,7 @@ interface ShardNode {
 }
 
 /** CRC-16/XMODEM of the key, or of the part in its first braces (Redis Cluster specification, "Key distribution model"). */
-export function slotOf(key: Uint8Array): number {
+function slotOf(key: Uint8Array): number {
   const open = key.indexOf(OPEN);
   const close = open < 0 ? -1 : key.indexOf(CLOSE, open);
   let crc = 0;

@@ -79,8 +79,8 @@ export class Conversation {
     if (this.isQueueing) return this.#enqueue(command, used);
     if (!('request' in command)) return command.verb === 'task' ? null : this.#answerLocal(command);
     const bound = this.#bind(command);
-    if (command.verb !== 'ask' && !isRequest(bound)) return bound;
-    const request = this.#rights.restrict(bound as Request);
+    if (!isRequest(bound)) return bound;
+    const request = this.#rights.restrict(bound);
     // Transactions rest on the revisions that WATCH notes: those are always the latest.
     if (
       client.terms === undefined ||
