@@ -14,6 +14,7 @@ import type { Logger } from '../logger.ts';
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../network.ts';
 import { KEEP_ALIVE_MS, NodeConnection, SOCKET_OPTIONS } from './connection.ts';
 import { type Lookup, NodeListener } from './listener.ts';
+import { setImmediate } from './timers.ts';
 import type { NodeTls } from './tls.ts';
 
 export interface NodeNetworkOptions {
@@ -81,6 +82,7 @@ export class NodeNetwork implements Network {
       // An address that Node refuses to try, such as port 70000: told later, as any other failure.
       socket.destroy(toError(error));
     }
+    readBeforeFailing(socket);
     return new NodeConnection(socket, formatAddress(address), handler);
   }
 
@@ -103,5 +105,28 @@ export class NodeNetwork implements Network {
       const first = dials % Math.max(1, addresses.length);
       done(null, [...addresses.slice(first), ...addresses.slice(0, first)]);
     });
+  };
+}
+
+/**
+ * Node closes a socket when a write fails, and drops what has arrived unread. That may be the last answers of a node that has
+ * stopped, or its word on which requests it has read. So the failure waits until the loop has polled once more.
+ */
+function readBeforeFailing(socket: Socket): void {
+  type Done = (error?: Error | null) => void;
+  const { _write, _writev } = socket;
+  // A stream has one write under way.
+  let pending: Done;
+  const onWritten: Done = (error) => {
+    if (error) setImmediate(() => setImmediate(pending, error));
+    else pending();
+  };
+  socket._write = (chunk, encoding, done) => {
+    pending = done;
+    _write.call(socket, chunk, encoding, onWritten);
+  };
+  socket._writev = (chunks, done) => {
+    pending = done;
+    _writev?.call(socket, chunks, onWritten);
   };
 }
