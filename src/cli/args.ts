@@ -49,6 +49,13 @@ export interface CommandSpec {
   readonly options: Readonly<Record<string, OptionSpec>>;
 }
 
+export type Values = Readonly<Record<string, string | number | boolean>>;
+
+export interface Subcommand extends CommandSpec {
+  /** A failure is thrown, or told by `process.exitCode`. */
+  readonly run: (values: Values, positionals: readonly string[]) => Promise<void>;
+}
+
 export interface Program {
   readonly name: string;
   readonly version: string;

@@ -3,6 +3,8 @@ import type { LogLevel } from '../io/logger.ts';
 import { type CommandSpec, parse } from './args.ts';
 import { runBackup, runRestore } from './backup.ts';
 import { NODES, runCluster } from './cluster.ts';
+import { CONSOLE_COMMANDS } from './console_commands.ts';
+import { EXCHANGE_COMMANDS } from './exchange_commands.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { givenPath } from './given.ts';
 import { COMPRESSIONS, SCRUB_BYTES_PER_SECOND, TABLE_READS } from './host.ts';
@@ -334,13 +336,19 @@ const SPECS: readonly CommandSpec[] = [
 ];
 
 async function main(): Promise<void> {
-  const parsed = parse(process.argv.slice(2), SPECS, { name: 'envelopedb', version: version() });
+  const tools = [...CONSOLE_COMMANDS, ...EXCHANGE_COMMANDS];
+  const parsed = parse(process.argv.slice(2), [...SPECS, ...tools], {
+    name: 'envelopedb',
+    version: version(),
+  });
   if (parsed.kind === 'print') {
     (parsed.exitCode === 0 ? process.stdout : process.stderr).write(parsed.text);
     process.exitCode = parsed.exitCode;
     return;
   }
   const { values } = parsed;
+  const tool = tools.find(({ name }) => name === parsed.command);
+  if (tool !== undefined) return await tool.run(values, parsed.positionals);
   const common = {
     data: givenPath(String(values.data)),
     clear: values.clear === true,

@@ -1,0 +1,3 @@
+import type { Subcommand } from './args.ts';
+
+export const CONSOLE_COMMANDS: readonly Subcommand[] = [];
