@@ -1,3 +1,131 @@
-import type { Subcommand } from './args.ts';
+/** `envelopedb export` and `envelopedb import`. Both report on standard error: standard output is for data. */
+import { parseAddresses } from '../base/address.ts';
+import type { TransferOptions } from '../exchange/transfer.ts';
+import type { Subcommand, Values } from './args.ts';
+import { given, givenPath } from './given.ts';
+import { describeBytes, Progress } from './progress.ts';
+import { accessOf, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
-export const EXCHANGE_COMMANDS: readonly Subcommand[] = [];
+/** Without a total there is no bar, only a line at this interval. */
+const LINE_MS = 5000;
+const STANDARD_STREAMS = ['-', '/dev/stdin', '/dev/stdout'];
+
+const LINK_FLAGS = {
+  node: {
+    type: 'string',
+    valueName: 'HOST:PORT',
+    default: '127.0.0.1:9001',
+    description: 'Any node of the cluster; or several, separated by commas, to fail over',
+  },
+  bucket: { type: 'string', valueName: 'NAME', default: 'default', description: 'The bucket' },
+  timeout: {
+    type: 'integer',
+    valueName: 'SECONDS',
+    default: 60,
+    min: 1,
+    max: 1800,
+    description: 'How long a request is retried',
+  },
+  ...TLS_FLAGS,
+  ...LOGIN_FLAGS,
+} as const;
+
+export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
+  {
+    name: 'export',
+    summary: 'Write a bucket as JSON lines or as Redis commands',
+    usage: 'envelopedb export [FILE|-] [options]',
+    positionals: [
+      {
+        name: 'FILE',
+        description: 'The file to write or replace; - or none: standard output',
+        optional: true,
+      },
+    ],
+    options: {
+      format: {
+        type: 'string',
+        valueName: 'FORMAT',
+        default: 'jsonl',
+        choices: ['jsonl', 'redis'],
+        description: 'JSON lines, or commands for redis-cli --pipe',
+      },
+      prefix: {
+        type: 'string',
+        valueName: 'PREFIX',
+        default: '',
+        description: 'Only keys that start with this',
+      },
+      ...LINK_FLAGS,
+    },
+    run: runExport,
+  },
+  {
+    name: 'import',
+    summary: 'Read JSON lines, a JSON array or Redis commands into a bucket',
+    usage: 'envelopedb import FILE|- [options]',
+    positionals: [
+      { name: 'FILE', description: 'The file to read, whose format is detected; -: standard input' },
+    ],
+    options: {
+      key: {
+        type: 'string',
+        valueName: 'FIELD',
+        default: '',
+        description: 'Store each JSON object whole, with this field as its key',
+      },
+      ...LINK_FLAGS,
+    },
+    run: runImport,
+  },
+];
+
+async function runExport(values: Values, [file = '-']: readonly string[]): Promise<void> {
+  const { exportBucket } = await import('../exchange/transfer.ts');
+  const options = optionsOf(values, file);
+  const format = values.format === 'redis' ? 'redis' : 'jsonl';
+  const prefix = String(values.prefix);
+  const keys = await withProgress('exporting', (onProgress) =>
+    exportBucket({ ...options, format, prefix, onProgress }),
+  );
+  if (keys !== null) process.stderr.write(`exported ${counted(keys, 'key')} from bucket ${options.bucket}\n`);
+}
+
+async function runImport(values: Values, [file]: readonly string[]): Promise<void> {
+  const { importBucket } = await import('../exchange/transfer.ts');
+  const options = optionsOf(values, file);
+  const keyField = String(values.key) || null;
+  const records = await withProgress('importing', (onProgress) =>
+    importBucket({ ...options, keyField, onProgress }),
+  );
+  process.stderr.write(`imported ${counted(records, 'record')} into bucket ${options.bucket}\n`);
+}
+
+function optionsOf(values: Values, file: string): Omit<TransferOptions, 'onProgress'> {
+  return {
+    path: STANDARD_STREAMS.includes(file) ? null : givenPath(file),
+    addresses: given('--node', parseAddresses(String(values.node))),
+    bucket: String(values.bucket).trim(),
+    access: accessOf(values),
+    timeoutMs: 1000 * Number(values.timeout),
+  };
+}
+
+function withProgress<Result>(
+  label: string,
+  run: (onProgress: TransferOptions['onProgress']) => Promise<Result>,
+): Promise<Result> {
+  const progress = new Progress(process.stderr);
+  let shownMs = performance.now();
+  return run((bytes, total) => {
+    if (total !== null) progress.show(label, bytes, total);
+    else if (performance.now() - shownMs >= LINE_MS) {
+      shownMs = performance.now();
+      process.stderr.write(`${label}: ${describeBytes(bytes)}\n`);
+    }
+  }).finally(() => progress.end());
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,93 @@
+/**
+ * Entries as JSON objects, written and read. Bytes that are not text go in a `_base64` field.
+ *
+ *     {"key":"user:1","value":"Alice"}
+ *     {"key_base64":"/w==","value_base64":"AAE=","expires_at_ms":4102444800000}
+ */
+import { isUtf8 } from 'node:buffer';
+import type { JsonObject } from './json_objects.ts';
+import { type Entry, RecordError } from './record.ts';
+
+const EXPIRY = 'expires_at_ms';
+const FIELDS = ['key', 'key_base64', 'value', 'value_base64', EXPIRY];
+/** March 1973. A smaller number is in seconds or a duration, and would silently expire the key. */
+const EXPIRY_MS_MIN = 1e11;
+const FIELDS_SHOWN = 10;
+const KEY_HINT = 'to store each object whole, name its key with --key FIELD';
+
+export function formatJson({ key, value, expiresAtMs }: Entry): Buffer {
+  const expiry = expiresAtMs === null ? '' : `,"${EXPIRY}":${expiresAtMs}`;
+  return Buffer.from(`{${formatField('key', key)},${formatField('value', value)}${expiry}}\n`);
+}
+
+function formatField(name: string, bytes: Buffer): string {
+  return isUtf8(bytes) && !bytes.includes(0)
+    ? `"${name}":${JSON.stringify(bytes.toString())}`
+    : `"${name}_base64":"${bytes.toString('base64')}"`;
+}
+
+/** @param keyField Stores the whole object under this field; null: it is an entry. @throws RecordError */
+export function entryOf(object: JsonObject, keyField: string | null): Entry {
+  const { line, source, fields } = object;
+  const keyText = fields.get(keyField ?? 'key');
+  if (keyText !== undefined && !/^["\d-]/.test(keyText)) {
+    throw new RecordError(line, `"${keyField ?? 'key'}" must be a string or a number`);
+  }
+  if (keyField !== null) {
+    if (keyText === undefined) throw new RecordError(line, describeMissing(object, keyField));
+    return { key: bytesOf(keyText, line), value: source, expiresAtMs: null };
+  }
+  const entry = {
+    key: readField(object, 'key'),
+    value: readField(object, 'value'),
+    expiresAtMs: readExpiry(object),
+  };
+  for (const name of fields.keys()) {
+    if (FIELDS.includes(name)) continue;
+    const why = `the field ${JSON.stringify(name)} would be lost: a record has "key", "value" and "${EXPIRY}"`;
+    throw new RecordError(line, `${why}; ${KEY_HINT}`);
+  }
+  return entry;
+}
+
+function readField(object: JsonObject, name: string): Buffer {
+  const { line, fields } = object;
+  const plain = fields.get(name);
+  const encoded = fields.get(`${name}_base64`);
+  if (encoded === undefined) {
+    if (plain === undefined) throw new RecordError(line, `${describeMissing(object, name)}; ${KEY_HINT}`);
+    return bytesOf(plain, line);
+  }
+  if (plain !== undefined) throw new RecordError(line, `the object has both "${name}" and "${name}_base64"`);
+  const text: unknown = JSON.parse(encoded);
+  // Node skips the characters that it cannot decode, so encode again and compare.
+  const bytes = Buffer.from(typeof text === 'string' ? text : '', 'base64');
+  if (bytes.toString('base64') !== text) throw new RecordError(line, `"${name}_base64" is not padded base64`);
+  return bytes;
+}
+
+/** A string stands for its characters, any other JSON value for its source text. */
+function bytesOf(json: string, line: number): Buffer {
+  if (!json.startsWith('"')) return Buffer.from(json);
+  const text: string = JSON.parse(json);
+  if (/\p{Surrogate}/u.test(text)) {
+    throw new RecordError(line, 'a string holds half a surrogate pair, which UTF-8 cannot store');
+  }
+  return Buffer.from(text);
+}
+
+function readExpiry({ line, fields }: JsonObject): number | null {
+  const time: unknown = JSON.parse(fields.get(EXPIRY) ?? 'null');
+  if (time === null) return null;
+  if (typeof time === 'number' && Number.isSafeInteger(time) && time >= EXPIRY_MS_MIN) return time;
+  throw new RecordError(
+    line,
+    `"${EXPIRY}" must be a number of milliseconds since 1970, such as 4102444800000`,
+  );
+}
+
+function describeMissing({ fields }: JsonObject, name: string): string {
+  const names = [...fields.keys()].slice(0, FIELDS_SHOWN).map((field) => JSON.stringify(field));
+  if (fields.size > FIELDS_SHOWN) names.push('...');
+  return `the object has no "${name}" (its fields: ${names.join(', ') || 'none'})`;
+}

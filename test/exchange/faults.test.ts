@@ -1,0 +1,87 @@
+/** Import and export against a scripted node. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { Readable } from 'node:stream';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { ReplyReader } from '../../src/client/reply_reader.ts';
+import { BucketLink } from '../../src/exchange/bucket_link.ts';
+import { Importer } from '../../src/exchange/importer.ts';
+import { readBucket } from '../../src/exchange/read_bucket.ts';
+import { readWrites } from '../../src/exchange/read_writes.ts';
+import { bulkOf, itemsOf } from '../../src/exchange/replies.ts';
+
+const TIMEOUT_MS = 600_000;
+const BATCH = 'TXN THEN 2 INCR a 2 INCR b';
+const EXPIRED = '-ERR session 7 is not open';
+
+/** A step is a reply, `drop` for a lost connection, or the milliseconds for which the node hangs. */
+async function scripted(steps: (string | number)[]): Promise<{ link: BucketLink; heard: string[] }> {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  const heard: string[] = [];
+  const server = createServer((socket) => {
+    const reader = new ReplyReader();
+    socket.on('error', () => {});
+    socket.on('data', (bytes) => {
+      reader.push(bytes);
+      for (let next = reader.next(); next !== null; next = reader.next()) {
+        const command = itemsOf(next).map(bulkOf).join(' ');
+        const isRoutine = /^(ERRORS|USE|SESSION CLOSE)/.test(command);
+        if (!isRoutine) heard.push(command);
+        const step = isRoutine ? '+OK' : steps.shift();
+        if (typeof step === 'number') vi.advanceTimersByTime(step);
+        else if (step === 'drop') socket.destroy();
+        else socket.write(`${step}\r\n`);
+      }
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const addresses = [{ host: '127.0.0.1', port: (server.address() as AddressInfo).port }];
+  const link = new BucketLink({ addresses, bucket: 'b', access: {}, timeoutMs: TIMEOUT_MS });
+  onTestFinished(() => {
+    vi.useRealTimers();
+    link.close();
+    server.close();
+  });
+  return { link, heard };
+}
+
+function importTwo(link: BucketLink): Promise<string> {
+  const importer = new Importer(link);
+  const writes = readWrites(Readable.from([Buffer.from('INCR a\nINCR b')]), null);
+  return importer.run(writes).then(
+    () => 'done',
+    (error) => importer.describeStop(error),
+  );
+}
+
+it('repeats an unanswered batch under the same number', async () => {
+  const { link, heard } = await scripted([':7', 'drop', '-UNKNOWN outcome', TIMEOUT_MS / 2, '+OK']);
+  expect(await importTwo(link)).toBe('done');
+  expect(heard.slice(1)).toEqual(Array(4).fill(`SESSION DO 7 1 ${BATCH}`));
+});
+
+it('replaces an expired session when nothing is in doubt', async () => {
+  const { link, heard } = await scripted([':7', '-UNAVAILABLE no leader', EXPIRED, ':8', '+OK']);
+  expect(await importTwo(link)).toBe('done');
+  expect(heard.at(-1)).toBe(`SESSION DO 8 2 ${BATCH}`);
+});
+
+it.each([
+  [[TIMEOUT_MS]],
+  [['drop', EXPIRED]],
+  [['drop', '-NOPERM no']],
+  [['-INTERNAL disk']],
+])('names the records in doubt after %j', async (steps) => {
+  const { link, heard } = await scripted([':7', ...steps]);
+  expect(await importTwo(link)).toContain('Unknown, all or none: records 1 to 2 (lines 1 to 2).');
+  expect(heard).toHaveLength(1 + steps.length);
+});
+
+it('exports a key that keeps changing from a transaction', async () => {
+  const page = '*2\r\n$-1\r\n*2\r\n$1\r\nk\r\n$1\r\na';
+  const changed = ['*2\r\n:1\r\n$1\r\na', ':-1', '*2\r\n:2\r\n$1\r\nb'];
+  const transaction = ['+OK', '+QUEUED', '+QUEUED', '*2\r\n$1\r\nc\r\n:99'];
+  const { link } = await scripted([page, ...Array(4).fill(changed).flat(), ...transaction]);
+  const { value } = await readBucket(link, Buffer.alloc(0)).next();
+  expect(value).toEqual([{ key: Buffer.from('k'), value: Buffer.from('c'), expiresAtMs: 99 }]);
+});
