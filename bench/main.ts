@@ -5,6 +5,8 @@ import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
+import { benchMemory } from './memory.ts';
+import { benchMetrics } from './metrics.ts';
 import { benchQueue } from './queue.ts';
 import { benchReads } from './reads.ts';
 import { benchRebuild } from './rebuild.ts';
@@ -21,6 +23,8 @@ const BENCHES: Readonly<
   reads: { what: 'reads by a round of messages, by lease, and stale', run: benchReads },
   failover: { what: 'how long writes wait when the leader is killed', run: benchFailover },
   rebuild: { what: 'a follower of 1 GB rebuilt by snapshot under load', run: benchRebuild },
+  memory: { what: 'the memory budget under 10,000 clients that hold long values', run: benchMemory },
+  metrics: { what: 'what counting and scraping cost', run: benchMetrics },
   rig: { what: 'planted bugs that the simulator finds in a processor hour', run: benchRig },
 };
 

@@ -9,6 +9,7 @@ import { freePorts } from '../test/process/ports.ts';
 import { withLoad } from './load.ts';
 
 export interface Server {
+  readonly adminPorts?: readonly number[];
   /** The leader's first. */
   readonly ports: readonly number[];
   readonly pids: readonly number[];
@@ -21,14 +22,22 @@ export const START_MS = 30_000;
 /** /proc counts in hundredths of a second, whatever the kernel's own tick is. */
 const TICK_US = 10_000;
 
-export async function startCluster(nodes = 3, flags: readonly string[] = []): Promise<Server> {
+export async function startCluster(
+  nodes = 3,
+  flags: readonly string[] = [],
+  admin?: 'with-admin-ports',
+): Promise<Server> {
   const cluster = await ProcessCluster.prepare(flags, nodes);
+  const adminPorts = admin === undefined ? [] : await freePorts(nodes);
   try {
-    for (const port of cluster.ports) cluster.start(port);
+    for (const [at, port] of cluster.ports.entries()) {
+      if (admin !== undefined) cluster.options = [...flags, '--admin-port', String(adminPorts[at])];
+      cluster.start(port);
+    }
     await cluster.allAnswer();
     const leader = nodes === 1 ? cluster.ports[0] : await cluster.leader();
     const ports = [leader, ...cluster.ports.filter((port) => port !== leader)];
-    return { ports, pids: ports.map((port) => cluster.pidOf(port)), stop: () => cluster.stop() };
+    return { ports, adminPorts, pids: ports.map((port) => cluster.pidOf(port)), stop: () => cluster.stop() };
   } catch (error) {
     await cluster.stop();
     throw error;

@@ -2,8 +2,10 @@
  * Known bugs to plant, by the layer they are in. They test the simulator: a rig that does not find these soon would
  * not find others.
  */
+
 import { ACCESS_MUTANTS } from './access.ts';
 import { AVAILABILITY_MUTANTS } from './availability.ts';
+import { BACKUP_MUTANTS } from './backup.ts';
 import { DAMAGE_MUTANTS } from './damage.ts';
 import { DIVERGENCE_MUTANTS } from './divergence.ts';
 import { KV_MUTANTS } from './kv.ts';
@@ -30,4 +32,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...AVAILABILITY_MUTANTS,
   ...LIMIT_MUTANTS,
   ...ACCESS_MUTANTS,
+  ...BACKUP_MUTANTS,
 ];

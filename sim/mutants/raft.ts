@@ -133,8 +133,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'lease-too-long',
     what: 'a lease lasts three times as long as was promised',
     file: 'src/raft/core.ts',
-    find: '  return Math.floor((timing',
-    replace: '  return 3 * Math.floor((timing',
+    find: '  return Math.floor((timeoutMs',
+    replace: '  return 3 * Math.floor((timeoutMs',
   },
   {
     name: 'lease-from-the-answer',

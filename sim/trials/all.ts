@@ -5,6 +5,7 @@ import { setRareProbe } from '../../src/base/rare.ts';
 import type { SimRandom } from '../random.ts';
 import { tryAccess } from './access_trial.ts';
 import { tryAddresses } from './address_trial.ts';
+import { tryBackups } from './backup_trial.ts';
 import { tryBase } from './base_trial.ts';
 import { tryBuckets } from './bucket_trial.ts';
 import { tryBulk } from './bulk_trial.ts';
@@ -92,6 +93,7 @@ const TRIALS: readonly Trial[] = [
   { name: 'access trial', run: tryAccess, permille: 600 },
   { name: 'door trial', run: tryDoors, permille: 400 },
   { name: 'script trial', run: tryScripts, permille: 400 },
+  { name: 'backup trial', run: tryBackups, permille: 300 },
 ];
 
 /** Runs them in turn up to the first that fails; null: none did. */

@@ -9,14 +9,22 @@ import { CorruptionError } from '../base/errors.ts';
 import { equalBytes, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Disk } from '../io/disk.ts';
-import type { CopiedFile } from './file_copy.ts';
-import { LIST } from './paths.ts';
+import { type CopiedFile, checksumOf } from './file_copy.ts';
+import { LIST, storeFiles } from './paths.ts';
 import type { Steps } from './steps.ts';
 
 const HEAD = 'envelopedb backup 1';
 
 /** By name relative to the directory. */
 export type FileList = ReadonlyMap<string, CopiedFile>;
+
+/** Writes the list of the files as they are on the disk now. */
+export function* listStore(disk: Disk, directory: string): Steps<void> {
+  const list = new Map<string, CopiedFile>();
+  for (const name of storeFiles(disk, directory).files)
+    list.set(name, yield* checksumOf(disk, `${directory}/${name}`));
+  yield* writeList(disk, directory, list);
+}
 
 export function* writeList(disk: Disk, directory: string, files: FileList): Steps<void> {
   const file = disk.create(`${directory}/${LIST}`);

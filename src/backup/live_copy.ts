@@ -12,10 +12,9 @@ import type { Index } from '../log/entry.ts';
 import type { TableEntry } from '../lsm/manifest.ts';
 import { type OpenedFiles, renewManifest, tablePath } from '../lsm/store_files.ts';
 import { openTable } from '../lsm/table_reader.ts';
-import { type CopiedFile, checksumOf, copyFile, PIECE_BYTES } from './file_copy.ts';
-import { writeList } from './file_list.ts';
+import { copyFile, PIECE_BYTES } from './file_copy.ts';
+import { listStore } from './file_list.ts';
 import { type LogPart, writeLog } from './log_writing.ts';
-import { storeFiles } from './paths.ts';
 import { resultOf, type Steps } from './steps.ts';
 import type { Target } from './target.ts';
 
@@ -102,7 +101,7 @@ class Copying {
     for (const { number } of tables) yield* this.#takeTable(number);
     yield* this.#writeManifest();
     yield* this.#writeLog();
-    if (this.#options.tables === 'copy') yield* this.#writeList();
+    if (this.#options.tables === 'copy') yield* listStore(disk, this.#directory);
     return {
       tables: tables.length,
       linked: this.#linked,
@@ -196,14 +195,5 @@ class Copying {
 
   *#writeLog(): Steps<void> {
     this.#copiedBytes += yield* writeLog(this.#options, `${this.#directory}/log`, this.#state);
-  }
-
-  *#writeList(): Steps<void> {
-    const { disk } = this.#options;
-    const list = new Map<string, CopiedFile>();
-    for (const name of storeFiles(disk, this.#directory).files) {
-      list.set(name, yield* checksumOf(disk, `${this.#directory}/${name}`));
-    }
-    yield* writeList(disk, this.#directory, list);
   }
 }

@@ -27,7 +27,7 @@ function assertOutside(source: string, path: string): void {
 }
 
 /**
- * @param source The directory of the store that is copied.
+ * @param source The directory of the store that is copied; null: it is on another machine.
  * @param make Fills the target and gives it its name; or throws, having discarded it.
  * @param whyStop Asked between steps; an error ends the copy.
  * @throws EnvelopeError `INVALID`: the target lies in the source; `EXISTS`; `LOCKED` when the same copy is being made already;
@@ -35,11 +35,11 @@ function assertOutside(source: string, path: string): void {
  */
 export async function runCopy<T>(
   disk: NodeDisk,
-  { source, path }: { readonly source: string; readonly path: string },
+  { source, path }: { readonly source: string | null; readonly path: string },
   make: (target: Target) => Steps<T>,
   whyStop: () => Error | null = () => null,
 ): Promise<T> {
-  assertOutside(source, path);
+  if (source !== null) assertOutside(source, path);
   const target = new Target(disk, path);
   target.assertFree();
   mkdirSync(target.partial, { recursive: true });

@@ -10,6 +10,8 @@ import type { Disk } from '../io/disk.ts';
 import { DIRECTORIES, isDirectory, LIST, parentOf, storeFiles, withoutSlash } from './paths.ts';
 import type { Steps } from './steps.ts';
 
+type Leftovers = 'remove' | 'keep-tables';
+
 export class Target {
   /** Where it is made. */
   readonly partial: string;
@@ -34,15 +36,19 @@ export class Target {
     }
   }
 
-  /** Makes the directories. @throws EnvelopeError `EXISTS`, DiskError */
-  *begin(): Steps<void> {
+  /**
+   * Makes the directories.
+   * @param earlier What becomes of the files of an earlier attempt.
+   * @throws EnvelopeError `EXISTS`, DiskError
+   */
+  *begin(earlier: Leftovers = 'remove'): Steps<void> {
     this.assertFree();
     const disk = this.#disk;
     if (disk.exists(this.partial)) {
       rarely('what an earlier copy has left is removed');
       // It may have had the other name, see `discard`: no crash may bring that back with a part of the files.
       yield (done) => disk.syncDirectory(parentOf(this.path), done);
-      this.#clear();
+      this.#clear(earlier);
     }
     this.#state = 'begun';
     for (const name of DIRECTORIES) disk.makeDirectory(`${this.partial}/${name}`);
@@ -84,7 +90,7 @@ export class Target {
         this.#disk.renameDirectory(this.path, this.partial);
         return;
       }
-      this.#clear();
+      this.#clear('remove');
       for (const name of DIRECTORIES) this.#disk.removeDirectory(`${this.partial}/${name}`);
       // Unless somebody has it locked; then it is theirs to remove.
       if (this.#disk.list(this.partial).length === 0) this.#disk.removeDirectory(this.partial);
@@ -94,7 +100,7 @@ export class Target {
   }
 
   /** @throws EnvelopeError `EXISTS` when there is something else than such a copy in it: it is not ours to remove. */
-  #clear(): void {
+  #clear(leftovers: Leftovers): void {
     const { files, unknown } = storeFiles(this.#disk, this.partial);
     if (unknown.length > 0) {
       const what = `${unknown[0]} is in it, which no copy of a store has left there`;
@@ -106,6 +112,8 @@ export class Target {
       return this.#disk.list(directory).map((inner) => `${name}/${inner}`);
     });
     const list = this.#disk.exists(`${this.partial}/${LIST}`) ? [LIST] : [];
-    for (const name of new Set([...files, ...passing, ...list])) this.#disk.remove(`${this.partial}/${name}`);
+    for (const name of new Set([...files, ...passing, ...list]))
+      if (leftovers === 'remove' || !/^tables\/table-\d+$/.test(name))
+        this.#disk.remove(`${this.partial}/${name}`);
   }
 }

@@ -6,7 +6,10 @@
  * Options may stand before or behind positionals, as `--name value` or `--name=value`; of one that is given several
  * times the last counts; behind `--` everything is positional.
  */
+
 import { parseArgs } from 'node:util';
+import { closest } from 'fastest-levenshtein';
+import { formatAmount, parseAmount, unitsOf } from './units.ts';
 
 export type OptionSpec = StringOption | IntegerOption | FlagOption;
 
@@ -66,7 +69,9 @@ export type Parsed =
       readonly kind: 'run';
       readonly command: string;
       /** Every option of the command, its default where it was not given. */
-      readonly values: Readonly<Record<string, string | number | boolean>>;
+      readonly values: Values;
+      /** Those that were given. */
+      readonly given: readonly string[];
       readonly positionals: readonly string[];
     }
   | { readonly kind: 'print'; readonly text: string; readonly exitCode: 0 | 2 };
@@ -97,10 +102,12 @@ export function parse(argv: readonly string[], specs: readonly CommandSpec[], pr
   }
 }
 
+/** Options that an error lists. */
+const LISTED_MAX = 12;
 const HELP: readonly string[] = ['--help', '-h'];
 
 /** What the person at the terminal got wrong. */
-class UsageError extends Error {}
+export class UsageError extends Error {}
 
 function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
   const options: Record<string, { type: 'string' | 'boolean' }> = {};
@@ -113,9 +120,6 @@ function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
     return { kind: 'print', text: commandHelp(spec), exitCode: 0 };
   }
   const values: Record<string, string | number | boolean> = {};
-  for (const [name, option] of Object.entries(spec.options)) {
-    values[name] = option.type === 'flag' ? false : option.default;
-  }
   const positionals: string[] = [];
   for (const token of tokens) {
     if (token.kind === 'positional') positionals.push(token.value);
@@ -124,43 +128,71 @@ function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
     if (option === undefined || !token.rawName.startsWith('--')) throw unknownOption(token.rawName, spec);
     // What looks like the next option is not the value of this one, unless it is joined to it by `=`.
     const isNext = token.value?.startsWith('-') === true && !token.inlineValue;
-    values[token.name] = optionValue(token.name, option, isNext ? undefined : token.value);
+    values[token.name] = optionValue(token.rawName, option, isNext ? undefined : token.value);
   }
   const missing = spec.positionals[positionals.length];
   if (missing !== undefined && missing.optional !== true) throw new UsageError(`${missing.name} is missing`);
   const extra = positionals[spec.positionals.length];
   if (extra !== undefined) throw new UsageError(`unexpected argument '${extra}'`);
-  return { kind: 'run', command: spec.name, values, positionals };
+  return {
+    kind: 'run',
+    command: spec.name,
+    values: { ...defaultsOf(spec.options), ...values },
+    given: Object.keys(values),
+    positionals,
+  };
+}
+
+export function defaultsOf(options: CommandSpec['options']): Values {
+  return Object.fromEntries(
+    Object.entries(options).map(([name, option]) => [name, option.type === 'flag' ? false : option.default]),
+  );
 }
 
 function unknownOption(rawName: string, spec: CommandSpec): UsageError {
-  const known = [...Object.keys(spec.options), 'help'].map((name) => `--${name}`).join(', ');
-  return new UsageError(`unknown option '${rawName}'; ${spec.name} takes: ${known}`);
+  const known = [...Object.keys(spec.options), 'help'].map((name) => `--${name}`);
+  const hint =
+    known.length > LISTED_MAX
+      ? `did you mean ${closest(rawName, known)}?`
+      : `${spec.name} takes: ${known.join(', ')}`;
+  return new UsageError(`unknown option '${rawName}'; ${hint}`);
 }
 
-/** @param given What the option was given; undefined when it stood there alone. */
-function optionValue(name: string, option: OptionSpec, text: string | undefined): string | number | boolean {
+/**
+ * @param name As errors call the option.
+ * @param text Undefined when it stood there alone.
+ */
+export function optionValue(
+  name: string,
+  option: OptionSpec,
+  text: string | undefined,
+): string | number | boolean {
   if (option.type === 'flag') {
-    if (text !== undefined) throw new UsageError(`--${name} takes no value, but got '${text}'`);
+    if (text !== undefined) throw new UsageError(`${name} takes no value, but got '${text}'`);
     return true;
   }
   const given = text?.trim();
   if (text === undefined || given === undefined || given === '') {
-    throw new UsageError(`--${name} needs a value: --${name} ${option.valueName}`);
+    throw new UsageError(
+      `${name} needs a value${name.startsWith('--') ? `: ${name} ${option.valueName}` : ''}`,
+    );
   }
   if (option.type === 'integer') {
-    const value = Number(given);
-    if (!/^\d+$/.test(given) || value < option.min || value > option.max) {
+    const value = parseAmount(given, option.valueName);
+    if (value === null || value < option.min || value > option.max) {
       const range = `from ${option.min} to ${option.max}`;
-      throw new UsageError(`--${name} takes a whole number ${range}, not '${given}'`);
+      const units = unitsOf(option.valueName).join(', ');
+      throw new UsageError(
+        `${name} takes a whole number ${range}, not '${given}'${units && `; it may have a unit: ${units}`}`,
+      );
     }
     return value;
   }
-  if (option.choices !== undefined && !option.choices.includes(given)) {
-    throw new UsageError(`--${name} takes one of ${option.choices.join(', ')}, not '${given}'`);
+  if (option.choices !== undefined && !option.choices.includes(given.toLowerCase())) {
+    throw new UsageError(`${name} takes one of ${option.choices.join(', ')}, not '${given}'`);
   }
   // Of a path blanks may be a part: what reads the value knows.
-  return option.choices === undefined ? text : given;
+  return option.choices === undefined ? text : given.toLowerCase();
 }
 
 function usageError(program: Program, message: string, help: string): Parsed {
@@ -204,7 +236,8 @@ function describe(option: OptionSpec): string {
   if (option.type === 'flag') return option.description;
   const choices =
     option.type === 'string' && option.choices !== undefined ? `: ${option.choices.join(', ')}` : '';
-  const given = option.default === '' ? '' : ` (default ${option.default})`;
+  const usual = option.type === 'integer' ? formatAmount(option.default, option.valueName) : option.default;
+  const given = usual === '' ? '' : ` (default ${usual})`;
   return `${option.description}${choices}${given}`;
 }
 

@@ -10,14 +10,14 @@ import { createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
+import type { Values } from './args.ts';
 import type { ClusterNodeCommand } from './cluster_node.ts';
-import type { SecurityFlags } from './security_flags.ts';
 
 export interface ClusterCommand {
   /** Of the first node; the others take the next ones. */
   readonly port: number;
   readonly data: string;
-  readonly flags: SecurityFlags;
+  readonly flags: Values;
   readonly clear: boolean;
   readonly logLevel: LogLevel | 'silent';
 }
@@ -84,7 +84,9 @@ function isTaken(port: number): Promise<boolean> {
 }
 
 function startNode(port: number, ports: readonly number[], command: ClusterCommand): ChildProcess {
-  const { data, clear, logLevel, flags } = command;
+  const { data, clear, logLevel } = command;
+  const firstAdminPort = Number(command.flags['admin-port']);
+  const flags = { ...command.flags, 'admin-port': firstAdminPort && firstAdminPort + port - command.port };
   const peers = ports.map((peer) => `${HOST}:${peer}`).join(',');
   const node: ClusterNodeCommand = { port: String(port), host: HOST, peers, data, clear, logLevel, flags };
   const entry = fileURLToPath(new URL(`cluster_node${import.meta.url.slice(-3)}`, import.meta.url));

@@ -3,27 +3,33 @@
  * orderly stop.
  */
 
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, statfsSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
+import type { AdminServer } from '../admin/admin_server.ts';
+import { parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Logger, LogLevel } from '../io/logger.ts';
 import type { Address } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
-import { nodeCompressions } from '../io/node/compression.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import { openFilesMax } from '../io/node/open_files.ts';
 import { NodeRandom } from '../io/node/random.ts';
+import { notifySystemd } from '../io/node/systemd.ts';
+import type { NodeTls } from '../io/node/tls.ts';
 import { Node, type NodeOptions } from '../server/node.ts';
 import { CONNECTIONS_MAX } from '../server/node_options.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
+import type { Values } from './args.ts';
 import { clearDirectory } from './clear_directory.ts';
 import { exitStatusOf } from './exit_status.ts';
+import { given } from './given.ts';
 import { founderIdentity, join, joinAnew, readIdentity, writeIdentity } from './identity.ts';
 import { exposureOf, networkOf } from './node_security.ts';
-import { accessOf, type SecurityFlags, securityOf } from './security_flags.ts';
+import { accessOf, securityOf } from './security_flags.ts';
+import { diskOptionsOf, tuningOf } from './settings.ts';
 import { serveUserChanges } from './user.ts';
 import { version } from './version.ts';
 
@@ -35,13 +41,6 @@ type Start =
   /** One that was added later, or is to be added now, by way of a node of the group. */
   | { readonly type: 'joined'; readonly self: Address; readonly via: Address | null };
 
-const SEGMENT_BYTES_MAX = 16 * 1024 * 1024;
-/** Of so many the log consists at least, when it is as long as it may be. */
-const SEGMENTS = 8;
-/** 10 GB in three quarters of an hour, for a few thousandths of a core. */
-export const SCRUB_BYTES_PER_SECOND = 4 * 1024 * 1024;
-/** How tables may be compressed; the first is no compression. */
-export const COMPRESSIONS: readonly string[] = ['none', ...nodeCompressions.map(({ name }) => name)];
 /** Of the descriptors that the system allows; half of them where it allows fewer than twice as many. */
 const RESERVED_FILES = 256;
 /**
@@ -51,36 +50,34 @@ const RESERVED_FILES = 256;
  */
 const HEAP_GROWTH_PERCENT = 200;
 const LISTEN_POLL_MS = 5;
-/** How tables may be read; the first unless said otherwise. See `Reads`. */
-export const TABLE_READS: readonly string[] = ['mapped', 'pieces'];
 
 export interface Common {
   readonly directory: string;
   /** Where to listen; left out: where the others reach the node. */
   readonly listen?: Address | null;
   readonly clear: boolean;
-  /** How much of the log is kept on the disk; left out: as much as a node keeps by default. */
-  readonly logBytes?: number;
-  /** How fast tables are read through for damage; 0: never. Left out: as fast as a node does by default. */
-  readonly scrubBytesPerSecond?: number;
-  /** One of `COMPRESSIONS`; the first unless said otherwise. */
-  readonly compression?: string;
-  /** One of `TABLE_READS`; the first unless said otherwise. */
-  readonly readTables?: string;
-  readonly flags?: SecurityFlags;
+  /** See `settings.ts` and `security_flags.ts`. */
+  readonly flags?: Values;
   readonly logLevel: LogLevel | 'silent';
 }
 
 /** Starts the node and returns once it listens. The process ends when the node fails later: see `exitStatusOf`. */
 export async function startNode(options: HostOptions): Promise<Node> {
   const { directory, flags = {} } = options;
-  const logger = new NodeLogger({ level: options.logLevel });
+  const logger = new NodeLogger({
+    level: options.logLevel,
+    format: flags['log-format'] === 'json' ? 'json' : 'logfmt',
+  });
   logger.log('info', 'starting', { version: version(), nodejs: process.version, directory });
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
   const security = securityOf(flags);
   const network = networkOf(flags, logger);
+  const tuning = tuningOf(flags);
+  const diskOptions = diskOptionsOf(flags);
+  const disk = new NodeDisk(diskOptions);
   mkdirSync(directory, { recursive: true });
   const lock = lockDirectory(directory);
+  const admin = await openAdminPort(flags, { logger, disk, tls: network.tls });
   // A group that does not take this node must not cost it what it holds.
   const anew =
     options.clear && options.type === 'joined' && options.via !== null
@@ -89,28 +86,23 @@ export async function startNode(options: HostOptions): Promise<Node> {
   if (options.clear) clearDirectory(directory);
   if (anew !== null) writeIdentity(directory, anew);
   const place = await placeOf(options);
-  // Whoever reads a table: the node, and the thread that merges them.
-  const reads = options.readTables === TABLE_READS[1] ? 'pread' : 'auto';
   const node = await new Promise<Node>((resolve, reject) => {
     Node.open(
       {
+        ...tuning,
         ...place,
         directory,
-        disk: new GuardedDisk(new NodeDisk({ reads }), lock),
+        disk: new GuardedDisk(disk, lock),
         clock: new NodeClock(),
         network,
         ...(security && { security }),
         processUsage,
         random: new NodeRandom(),
         logger,
-        connectionsMax: connectionsMax(logger),
-        ...logTuning(options.logBytes),
-        store: {
-          runBuilder: new ThreadRunBuilder(reads),
-          compressions: nodeCompressions,
-          compression: options.compression === COMPRESSIONS[0] ? null : (options.compression ?? null),
-          scrubBytesPerSecond: options.scrubBytesPerSecond ?? SCRUB_BYTES_PER_SECOND,
-        },
+        logging: logger,
+        diskSpace: () => diskSpace(directory),
+        connectionsMax: connectionsMax(tuning.connectionsMax ?? CONNECTIONS_MAX, logger),
+        store: { ...tuning.store, runBuilder: new ThreadRunBuilder(diskOptions.reads) },
         onFailure: (error) => {
           process.stderr.write(`envelopedb: node ${place.id} cannot go on: ${error.message}\n`);
           process.exit(exitStatusOf(error));
@@ -127,7 +119,36 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const why = exposureOf(host, node, security ?? {});
   if (why !== null) logger.log('warn', 'unprotected', { host, port: node.port, why });
   void serveUserChanges(node, directory, logger);
+  if (admin !== null) admin.node = node;
   return node;
+}
+
+async function openAdminPort(
+  flags: Values,
+  { logger, disk, tls }: { logger: NodeLogger; disk: NodeDisk; tls: NodeTls | undefined },
+): Promise<AdminServer | null> {
+  if (!flags['admin-port']) return null;
+  const address = {
+    host: given('--admin-host', parseHost(String(flags['admin-host']))),
+    port: Number(flags['admin-port']),
+  };
+  const { AdminServer } = await import('../admin/admin_server.ts');
+  const admin = new AdminServer(
+    { version: version(), events: logger.counts, pageCache: disk.pageCache },
+    tls,
+  );
+  await admin.listen(address);
+  logger.log('info', 'admin-listening', address);
+  return admin;
+}
+
+function diskSpace(directory: string): { freeBytes: number; totalBytes: number } | null {
+  try {
+    const { bavail, blocks, bsize } = statfsSync(directory);
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  } catch {
+    return null;
+  }
 }
 
 const processUsage: Required<NodeOptions>['processUsage'] = () => {
@@ -150,20 +171,13 @@ function residentBytes(): number {
 }
 
 /** So many that clients cannot take the descriptors that the node needs for its files: it would end without them. */
-function connectionsMax(logger: Logger): number {
+function connectionsMax(wanted: number, logger: Logger): number {
   const files = openFilesMax();
-  if (files === null) return CONNECTIONS_MAX;
+  if (files === null) return wanted;
   const connections = Math.max(Math.floor(files / 2), files - RESERVED_FILES);
-  if (connections >= CONNECTIONS_MAX) return CONNECTIONS_MAX;
+  if (connections >= wanted) return wanted;
   logger.log('warn', 'connections-limited', { connections, open_files: files });
   return connections;
-}
-
-/** Only whole segments are given up: where little is to be kept, they are small. */
-function logTuning(logBytes: number | undefined): Pick<NodeOptions, 'log' | 'snapshots'> {
-  if (logBytes === undefined) return {};
-  const segmentBytes = Math.min(SEGMENT_BYTES_MAX, Math.floor(logBytes / SEGMENTS));
-  return { log: { segmentBytes }, snapshots: { logBytesMax: logBytes } };
 }
 
 async function placeOf(
@@ -191,14 +205,17 @@ async function placeOf(
   return { id, members: [], listen: listen ?? self, address: self, addresses, cluster, identity };
 }
 
-/** Stops the node in order at the first SIGINT or SIGTERM; a second one ends the process at once. */
+/** Stops the node in order at the first SIGINT or SIGTERM; a second one ends the process at once. Tells systemd. */
 export function stopOnSignal(node: Node): void {
+  const { logger } = node.internals.door.node.options;
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.on(signal, () => {
       if (node.isStopped) process.exit(130);
+      notifySystemd('STOPPING=1', logger);
       stopNode(node);
     });
   }
+  notifySystemd('READY=1', logger);
 }
 
 /** Stops the node in order, and then the process. */

@@ -43,6 +43,10 @@ const FILE = 'identity.json';
 const FOUNDER_FILE = 'founder.json';
 const IDENTITY_MAX = 2 ** 47;
 
+export function drawIdentity(): number {
+  return randomInt(1, IDENTITY_MAX);
+}
+
 /** Null: the directory has none, so its node is one of those that the group was founded with, or it is new. */
 export function readIdentity(directory: string): Identity | null {
   const path = `${directory}/${FILE}`;
@@ -90,7 +94,7 @@ export async function join(
         `${directory} holds the data of a node that did not join: start it without --join, or begin with --clear`,
       );
     }
-    known = { identity: randomInt(1, IDENTITY_MAX), node: 0, cluster: 0 };
+    known = { identity: drawIdentity(), node: 0, cluster: 0 };
     writeIdentity(directory, known);
   }
   if (known.node > 0) return known;
@@ -105,7 +109,7 @@ export async function join(
  * here. A node that ends in between is a member without a directory, which must be removed.
  */
 export async function joinAnew(via: Address, self: Address, access?: AccessOptions): Promise<Identity> {
-  const identity = randomInt(1, IDENTITY_MAX);
+  const identity = drawIdentity();
   return { identity, ...(await askToJoin({ identity, via, self, access })) };
 }
 
@@ -114,7 +118,7 @@ export async function joinAnew(via: Address, self: Address, access?: AccessOptio
  * a file of its own, so that such a directory is not taken for that of a node that joined.
  */
 export function founderIdentity(directory: string): number {
-  const identity = readFounderIdentity(directory) ?? randomInt(1, IDENTITY_MAX);
+  const identity = readFounderIdentity(directory) ?? drawIdentity();
   writeJson(directory, FOUNDER_FILE, { identity });
   return identity;
 }

@@ -70,8 +70,8 @@ export class CommandConnection {
     this.#connection.write(encodeCommand(parts));
   }
 
-  close(): void {
-    this.#end('the client was closed');
+  close(why = 'the client was closed'): void {
+    this.#end(why);
   }
 
   #onData(bytes: Uint8Array): void {

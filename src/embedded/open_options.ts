@@ -17,12 +17,12 @@ export interface OpenOptions {
    * many as the log needs. Default 16 MiB: less is for a store that is to take little room.
    */
   readonly segmentBytes?: number;
-  /** Sizes and limits of the storage engine, see docs/storage.md. */
+  /** Sizes and limits of the storage engine, see docs/tuning.md. */
   readonly tuning?: StoreTuning;
   readonly logLevel?: LogLevel | 'silent';
   /**
    * Tables are read past the system's cache into one of the store's own, of this many bytes, which is allocated at once.
-   * Without it they are mapped. See docs/storage.md.
+   * Without it they are mapped. See docs/tuning.md.
    */
   readonly pageCacheBytes?: number;
   /**

@@ -1,5 +1,5 @@
 /**
- * Makes a new store of what can be read of a damaged one, and says what could not: `docs/operations.md` has the rules. The
+ * Makes a new store of what can be read of a damaged one, and says what could not: `docs/backups.md` has the rules. The
  * old directory is only read.
  *
  * All records that are whole, of whatever table, are merged into one run: of each key the version with the highest sequence

@@ -20,6 +20,8 @@ export interface StoreCopyOptions {
   readonly compressions: readonly Compression[];
   /** Bytes copied or checked so far, and of how many. */
   readonly onProgress: (what: 'copying' | 'checking', bytes: number, of: number) => void;
+  /** Changes the copy when it has been checked, before it gets its name. */
+  readonly finish?: () => Steps<void>;
 }
 
 export interface StoreCopy {
@@ -49,6 +51,7 @@ export function* copyStore(
   try {
     yield* target.begin();
     const copy = yield* fill(disk, directory, target, options);
+    if (options.finish !== undefined) yield* options.finish();
     yield* target.commit();
     return copy;
   } catch (error) {

@@ -16,6 +16,7 @@
 
 import { assert } from '../base/assert.ts';
 import { DiskError, EnvelopeError, type Outcome } from '../base/errors.ts';
+import { Histogram } from '../base/histogram.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import { DirectorySync } from '../io/directory_sync.ts';
 import type { Disk } from '../io/disk.ts';
@@ -74,7 +75,7 @@ export interface LogStatistics {
 const MIB = 1024 * 1024;
 const SEGMENT_BYTES_DEFAULT = 16 * MIB;
 const SEGMENT_BYTES_MIN = 64;
-const CACHE_BYTES_DEFAULT = 8 * MIB;
+export const CACHE_BYTES_DEFAULT = 8 * MIB;
 /** How long after a sync a log with nothing to write leaves its marker: a busy one has written a batch by then. */
 const MARKER_DELAY_MS = 5;
 
@@ -118,6 +119,10 @@ export class Log {
   #markerTimer: Timer | null = null;
 
   #syncs = 0;
+  /** From writing a batch until it is durable. */
+  readonly syncDurations = new Histogram();
+  /** Null: no batch is being synced. */
+  #writtenAtMs: number | null = null;
   #records: number;
 
   /**
@@ -412,6 +417,7 @@ export class Log {
     assert(!this.#tail.isBusy, 'one sync is in flight at a time');
     this.#flushIsWanted = false;
     this.#batches++;
+    this.#writtenAtMs = this.#options.clock.monotonicMs();
     this.#writtenGroups = this.#batchGroups;
     this.#batchGroups = [];
     this.#writtenMends = this.#batchMends;
@@ -450,6 +456,9 @@ export class Log {
   #onDurable(): void {
     this.#batch.release();
     this.#syncs++;
+    if (this.#writtenAtMs !== null)
+      this.syncDurations.add(this.#options.clock.monotonicMs() - this.#writtenAtMs);
+    this.#writtenAtMs = null;
     this.#endIsDurable = this.#endsAttested;
     const advanced = this.#writtenGroups;
     this.#writtenGroups = [];

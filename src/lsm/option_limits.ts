@@ -5,7 +5,7 @@ const MIB = 1024 * 1024;
 const ANY = Number.POSITIVE_INFINITY;
 
 /** Both ends are allowed. All but an endless one are integers. */
-const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
+export const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
   memtableBytes: [0, 1024 * MIB],
   blockBytes: [1, 64 * MIB],
   restartInterval: [1, ANY],

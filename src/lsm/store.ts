@@ -69,6 +69,8 @@ export class Store {
    * With quarantine compaction leaves it alone from now on; keys that cannot be read give errors in any case.
    */
   onDamage: (table: Table, error: CorruptionError) => void = () => {};
+  /** How often `writable` has become false. */
+  stalls = 0;
   readonly #options: StoreSettings;
   readonly #tables: TableSet;
   readonly #compactor: Compactor;
@@ -515,6 +517,7 @@ export class Store {
     );
     const { writable } = this;
     const becameWritable = writable && !this.#wasWritable;
+    if (this.#wasWritable && !writable) this.stalls++;
     this.#wasWritable = writable;
     if (becameWritable) this.onWritable();
   }

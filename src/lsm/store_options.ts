@@ -1,4 +1,4 @@
-/** What a store can be told, and what it tells about itself. `docs/storage.md` explains the limits. */
+/** What a store can be told, and what it tells about itself. `docs/tuning.md` explains the limits. */
 
 import { EnvelopeError } from '../base/errors.ts';
 import type { Clock } from '../io/clock.ts';
@@ -200,11 +200,18 @@ export function settingsOf(options: StoreOptions): StoreSettings {
   checkOptions(settings);
   const { disk, directory } = settings;
   const compression = compressionOf(settings);
-  const blockCacheBytes =
-    options.blockCacheBytes ??
-    (compression === null ? DEFAULTS.blockCacheBytes : BLOCK_CACHE_WITH_COMPRESSION_BYTES);
+  const blockCacheBytes = blockCacheBytesOf(options);
   const blockCache = blockCacheBytes > 0 ? new BlockCache(blockCacheBytes) : null;
   return { ...settings, compression, blockCacheBytes, blockCache, names: new DirectorySync(disk, directory) };
+}
+
+export function blockCacheBytesOf({
+  blockCacheBytes,
+  compression = null,
+}: Pick<StoreOptions, 'blockCacheBytes' | 'compression'>): number {
+  return (
+    blockCacheBytes ?? (compression === null ? DEFAULTS.blockCacheBytes : BLOCK_CACHE_WITH_COMPRESSION_BYTES)
+  );
 }
 
 function compressionOf({ compression: name, compressions }: typeof DEFAULTS): Compression | null {

@@ -20,8 +20,8 @@ const STAR = 0x2a;
 export class ClientParser {
   readonly #input = new ClientInput();
   readonly #context: Omit<CommandContext, 'bucket' | 'used'> & { bucket: string; used: FoundCommand[] };
-  readonly #text: TextParser;
-  readonly #resp: RespParser;
+  #text: TextParser;
+  #resp: RespParser;
   #dialect: Dialect = 'text';
   #isWithin = false;
   /** After a fatal command nobody can tell where the next one begins. */
@@ -55,6 +55,19 @@ export class ClientParser {
   /** Bytes that have come and are of no command yet. */
   get unreadBytes(): number {
     return this.#input.bytes;
+  }
+
+  /** Those, and the part of a command that has been read. */
+  get heldBytes(): number {
+    return this.#input.bytes + (this.#isWithin ? this.#text.heldBytes + this.#resp.heldBytes : 0);
+  }
+
+  /** Drops what it holds, and takes nothing more. */
+  abandon(): void {
+    this.#isOver = true;
+    this.#input.clear();
+    this.#text = new TextParser(this.#input, this.#context);
+    this.#resp = new RespParser(this.#input, this.#context);
   }
 
   /** Nothing has come of a further command. */
@@ -91,10 +104,7 @@ export class ClientParser {
   }
 
   #handOut(command: ClientCommand): ClientCommand {
-    if (command.verb === 'invalid' && command.fatal) {
-      this.#isOver = true;
-      this.#input.clear();
-    }
+    if (command.verb === 'invalid' && command.fatal) this.abandon();
     return command;
   }
 

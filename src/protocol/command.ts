@@ -1,5 +1,5 @@
 import type { ReadTerms, Request, Script } from '../kv/request.ts';
-import type { Reply } from './reply.ts';
+import type { FailureCode, Reply } from './reply.ts';
 
 /**
  * What the parsers of all dialects produce: one discriminated union, so that a session does not care how a command
@@ -55,12 +55,14 @@ export type ClientCommand =
       readonly fatal: boolean;
       readonly unwatched?: true;
       readonly isHttp?: true;
+      readonly code?: FailureCode;
     };
 
 export type NodeCommandName =
   | 'info'
   | 'time'
   | 'wait'
+  | `slowlog|${'get' | 'len' | 'reset'}`
   | `config|${'get' | 'set'}`
   | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict'}`
   | `cluster|${'slots' | 'shards' | 'nodes' | 'info' | 'keyslot' | 'myid'}`
@@ -72,6 +74,7 @@ export type TaskName =
   | 'auth'
   | 'merge'
   | 'flush'
+  | `backup|${'open' | 'read' | 'digest'}`
   | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users'}`;
 
 /** How a dialect says a result; `deleted`: in text that it is done, `page`: with a cursor that goes on. */

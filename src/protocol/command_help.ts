@@ -77,6 +77,8 @@ export const HELP = {
   MERGE: ['', 'Merges the tables of this node'],
   FLUSH: ['', 'Flushes the memtable of this node'],
   INFO: ['[section...]', 'The state of this node'],
+  SLOWLOG: ['GET|LEN|RESET [count]', 'The latest slow commands of this node'],
+  BACKUP: ['OPEN|READ|DIGEST [argument...]', 'The tables of this node, for envelopedb backup'],
   PING: ['[message]', 'PONG, or the message'],
   ECHO: ['message', 'The message'],
   TIME: ['', 'The wall clock of this node'],

@@ -45,6 +45,16 @@ export const NODE_COMMANDS = {
     GET: atOnce('config|get', ADMIN, 1, PATTERNS_MAX),
     SET: atOnce('config|set', ADMIN, 2, ANY),
   }),
+  SLOWLOG: family('admin', {
+    GET: atOnce('slowlog|get', ADMIN, 0, 1),
+    LEN: atOnce('slowlog|len', ADMIN),
+    RESET: atOnce('slowlog|reset', ADMIN),
+  }),
+  BACKUP: family('admin', {
+    OPEN: task('backup|open', ADMIN),
+    READ: task('backup|read', ADMIN, 3),
+    DIGEST: task('backup|digest', ADMIN, 3),
+  }),
   CLIENT: family('connection', {
     ID: atOnce('client|id', OWN),
     GETNAME: atOnce('client|getname', OWN),

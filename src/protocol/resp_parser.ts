@@ -22,6 +22,10 @@ const HEADER_BYTES_MAX = 32;
 /** Room for a verb, options and a few more keys beside the largest key and value. */
 const SPARE_BYTES = 1024 * 1024;
 
+/** Memory of a word that is kept, beside its bytes, and of one that is only counted. */
+const VIEW_BYTES = 100;
+const POINTER_BYTES = 8;
+
 /** What reading a header can yield beside a number. */
 const INCOMPLETE = -2;
 const MALFORMED = -3;
@@ -47,6 +51,14 @@ export class RespParser {
     this.#input = input;
     this.#context = context;
     this.#commandBytesMax = context.keyBytes + context.valueBytes + SPARE_BYTES;
+  }
+
+  /** Memory of the command under way. */
+  get heldBytes(): number {
+    if (this.#elements < 0) return 0;
+    return this.#objection === null
+      ? this.#argBytes + VIEW_BYTES * this.#args.length
+      : POINTER_BYTES * this.#args.length;
   }
 
   read(): Reading {

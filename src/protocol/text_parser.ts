@@ -37,6 +37,10 @@ export class TextParser {
     this.#context = context;
   }
 
+  get heldBytes(): number {
+    return this.#pieceBytes;
+  }
+
   read(): Reading {
     const input = this.#input;
     while (input.fill()) {

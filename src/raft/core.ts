@@ -27,6 +27,8 @@ export interface RaftTiming {
    * heartbeats long, or one lost message costs an election.
    */
   readonly electionTimeoutMs: number;
+  /** The shortest election timeout that any node may have: leases rest on it. Left out: all have this node's. */
+  readonly electionTimeoutMsMin?: number;
 }
 
 /**
@@ -308,7 +310,8 @@ export class Core {
 function leaseMs({ clockDriftPpmMax, timing }: CoreOptions): number | null {
   if (clockDriftPpmMax === null) return null;
   const drift = clockDriftPpmMax / 1_000_000;
-  return Math.floor((timing.electionTimeoutMs * (1 - drift)) / (1 + drift));
+  const timeoutMs = timing.electionTimeoutMsMin ?? timing.electionTimeoutMs;
+  return Math.floor((timeoutMs * (1 - drift)) / (1 + drift));
 }
 
 /** Their addresses are known to those that are given them. */

@@ -81,6 +81,10 @@ export class Leader {
     return Math.min(this.#nextHeartbeatMs, this.#nextQuorumCheckMs, transferMs);
   }
 
+  get followers(): ReadonlyMap<NodeId, Readonly<Progress>> {
+    return this.#followers;
+  }
+
   get isTransferring(): boolean {
     return this.#transfer !== null;
   }

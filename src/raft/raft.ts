@@ -152,6 +152,11 @@ export class Raft {
     return this.#role.changeMembership(change);
   }
 
+  /** How far the log of each follower is known to match; empty unless this node leads. */
+  get followers(): ReadonlyMap<NodeId, { readonly matchIndex: Index }> {
+    return this.#role.role === 'leader' ? this.#role.followers : new Map();
+  }
+
   /** This node leads and has begun to hand over: it takes no proposals. */
   get isTransferring(): boolean {
     return this.#role.role === 'leader' && this.#role.isTransferring;

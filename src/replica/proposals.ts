@@ -51,6 +51,8 @@ export class Proposals {
   /** Ascending by index, and so by deadline. */
   readonly #queue = new Queue<Proposal>();
   #bytes = 0;
+  /** All its entries are committed and applied. */
+  onCommitted: (proposal: Proposal) => void = () => {};
 
   /** Payload bytes of all. */
   get bytes(): number {
@@ -94,6 +96,7 @@ export class Proposals {
     if (oldest === null || nextOf(oldest) !== entry.index) return;
     if (this.holds(entry)) {
       assert(result !== null, 'a wanted result is given');
+      if (entry.index === oldest.last) this.onCommitted(oldest);
       this.#decide(oldest, result);
       return;
     }

@@ -4,6 +4,7 @@
  *
  * A run ends early when what it has read is long: whoever asked comes back for the rest.
  */
+import { Queue } from '../base/queue.ts';
 import type { Clock } from '../io/clock.ts';
 import { answersValues, isLongRead, type Read, type Result } from '../kv/request.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
@@ -36,7 +37,15 @@ const READ_RECORDS_PER_TURN = 2048;
 /** With the longest answer of one read it still fits into what nodes send each other. */
 const RUN_BYTES = 1024 * 1024;
 
+/** Reads of keys that take several turns, at a time: each may gather a long answer. Further ones wait. */
+const GATHERING_MAX = 8;
+
 export class ReadRuns {
+  /** Bytes of values read so far. */
+  valueBytes = 0;
+  #gathering = 0;
+  /** Runs whose next read waits for one of those to end. */
+  readonly #queued = new Queue<ReadRun>();
   readonly #options: ReadRunsOptions;
   /** Those that wait for something. */
   readonly #waiting = new Set<ReadRun>();
@@ -74,6 +83,11 @@ export class ReadRuns {
         return;
       }
       const read = reads[results.length];
+      if (this.#gathering >= GATHERING_MAX && gathers(read)) {
+        this.#waiting.add(run);
+        this.#queued.push(run);
+        return;
+      }
       const result = isLongRead(read)
         ? stateMachine.readLong(read, run.groupMs)
         : stateMachine.read(read, run.groupMs);
@@ -85,13 +99,17 @@ export class ReadRuns {
         this.#step(run, result);
         return;
       }
+      const before = run.bytes;
       if (!take(run, result)) return;
+      this.valueBytes += run.bytes - before;
     }
     run.done({ results, refusal: null });
   }
 
   #step(run: ReadRun, read: { step(records: number): Result | null; cancel(): void }): void {
     const { clock, refusal } = this.#options;
+    const places = gathers(run.reads[run.results.length]) ? 1 : 0;
+    this.#gathering += places;
     run.cancel = () => read.cancel();
     this.#waiting.add(run);
     const step = (): void => {
@@ -105,6 +123,8 @@ export class ReadRuns {
       }
       this.#waiting.delete(run);
       run.cancel = null;
+      this.#gathering -= places;
+      if (this.#queued.size > 0) clock.after(0, this.#startQueued);
       if (result !== null) {
         if (take(run, result)) this.#goOn(run);
         return;
@@ -114,6 +134,14 @@ export class ReadRuns {
     };
     step();
   }
+
+  readonly #startQueued = (): void => {
+    while (this.#gathering < GATHERING_MAX) {
+      const run = this.#queued.shift();
+      if (run === null) return;
+      if (this.#waiting.delete(run)) this.#goOn(run);
+    }
+  };
 
   /**
    * What the read met should have expired by now: the group must know that before a client does. The tick under way may
@@ -132,6 +160,10 @@ export class ReadRuns {
       this.#goOn(run);
     });
   }
+}
+
+function gathers(read: Read): boolean {
+  return read.type === 'keys' || (read.type === 'range' && read.limit > READ_RECORDS_PER_TURN);
 }
 
 /** False: the run has ended, since what the read met is damaged. */

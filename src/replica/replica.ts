@@ -10,6 +10,7 @@
  */
 
 import { toError } from '../base/errors.ts';
+import { Histogram } from '../base/histogram.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
 import {
@@ -48,7 +49,7 @@ import { StateCare } from './state_care.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 
 /** Entries that a follower may have to apply and still answers reads itself. */
-const SERVING_LAG_MAX = 10_000;
+export const SERVING_LAG_MAX = 10_000;
 
 export class Replica {
   readonly #options: ReplicaOptions;
@@ -66,6 +67,12 @@ export class Replica {
   readonly #applier: Applier;
   readonly #administrator: Administrator;
   readonly #care: StateCare;
+
+  /** Writes proposed; from there to the turn that applies them; applying, by turn. */
+  readonly counts = { proposals: 0, commits: new Histogram(), applies: new Histogram() };
+  #turnAtMs = 0;
+  /** The highest commit index that a leader has told, which may lie past this log. */
+  #heardCommitIndex: Index = 0;
 
   #lastConfigurations: readonly Configuration[];
   /** Who belongs to the group, as this node knows it, has changed: see `raft.configurations`. */
@@ -173,6 +180,8 @@ export class Replica {
       onConfiguration: (entry) => this.#administrator.onConfiguration(entry),
       planTurn,
     });
+    this.#proposals.onCommitted = ({ first, last, deadlineMs }) =>
+      this.counts.commits.add(this.#turnAtMs + answerTimeoutMs - deadlineMs, last - first + 1);
     log.onDurable = (index) => this.#onDurable(index);
     store.onWritable = planTurn;
     store.onDamage = () => this.mender.onDamage();
@@ -227,6 +236,15 @@ export class Replica {
   /** Another state takes the place of what the store holds, or does once more: consensus may not be told of it yet. */
   get isInstalling(): boolean {
     return this.#care.snapshots.isInstalling;
+  }
+
+  get isFetchingSnapshot(): boolean {
+    return this.#care.snapshots.isBusy;
+  }
+
+  /** Entries that are known to be committed and are not applied here. */
+  get lag(): number {
+    return Math.max(0, Math.max(this.#heardCommitIndex, this.#raft.commitIndex) - this.appliedIndex);
   }
 
   /** Reads that this node is asked for are better answered here than passed on: it knows whom to ask and keeps up. */
@@ -286,6 +304,7 @@ export class Replica {
       return;
     }
     const deadlineMs = clock.monotonicMs() + answerTimeoutMs;
+    this.counts.proposals += last - first + 1;
     this.#proposals.add({
       first,
       last,
@@ -390,6 +409,8 @@ export class Replica {
   step(from: NodeId, message: TimedMessage): void {
     if (this.#stopped) return;
     if (message.term >= this.#raft.term) this.#time.hear(message);
+    if (message.type === 'append')
+      this.#heardCommitIndex = Math.max(this.#heardCommitIndex, message.commitIndex);
     this.#raft.step(from, message, this.#options.clock.monotonicMs());
     this.#planTurn();
   }
@@ -445,6 +466,7 @@ export class Replica {
 
   #turn(): void {
     const nowMs = this.#options.clock.monotonicMs();
+    this.#turnAtMs = nowMs;
     if (nowMs >= this.#raft.deadlineMs) this.#raft.tick(nowMs);
     this.#administrator.expire(nowMs);
     this.#proposals.expire(nowMs);
@@ -455,7 +477,7 @@ export class Replica {
     this.#outbox.persistAndSend(output);
     if (output.isUnfinished) this.#planTurn();
     this.#options.flush();
-    this.#applier.apply();
+    if (this.appliedIndex < this.#raft.commitIndex) this.#apply();
     this.#scripts.onApplied();
     this.#care.review(nowMs);
     this.#reads.review(output.reads, nowMs);
@@ -464,6 +486,13 @@ export class Replica {
     this.#noticeLeader();
     this.#noticeMembers();
     this.#setTimer();
+  }
+
+  #apply(): void {
+    const { clock } = this.#options;
+    const [startMs, before] = [clock.monotonicMs(), this.appliedIndex];
+    this.#applier.apply();
+    if (this.appliedIndex > before) this.counts.applies.add(clock.monotonicMs() - startMs);
   }
 
   #onDurable(index: Index): void {

@@ -44,6 +44,9 @@ interface ReadBatch {
   readonly deadlineMs: number;
 }
 
+/** Values read in one turn: thousands of long ones would keep heartbeats waiting. */
+const TURN_BYTES = 16 * 1024 * 1024;
+
 const NOT_IN_TIME = errorResult('unavailable', 'no leader has vouched for the read in time');
 const STOPPING = errorResult('unavailable', 'the node is stopping');
 
@@ -203,6 +206,7 @@ export class ReplicaReads {
   #run(): void {
     if (this.#confirmed.length === 0) return;
     const { store, time } = this.#options;
+    const bytesMax = this.#runs.valueBytes + TURN_BYTES;
     const ready = this.#confirmed;
     this.#confirmed = [];
     for (const confirmed of ready) {
@@ -213,7 +217,14 @@ export class ReplicaReads {
         continue;
       }
       const nowMs = time.nowMs();
-      for (const { reads, done } of batch.runs) this.#runs.run(reads, nowMs, done);
+      let next = 0;
+      while (next < batch.runs.length && this.#runs.valueBytes < bytesMax) {
+        const { reads, done } = batch.runs[next++];
+        this.#runs.run(reads, nowMs, done);
+      }
+      if (next === batch.runs.length) continue;
+      this.#confirmed.push({ index, batch: { ...batch, runs: batch.runs.slice(next) } });
+      this.#options.planTurn();
     }
   }
 

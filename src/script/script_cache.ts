@@ -2,13 +2,17 @@
 import { printable } from '../protocol/arguments.ts';
 import { digestOf } from './interpreter.ts';
 
-const BYTES_MAX = 32 * 1024 * 1024;
+export const SCRIPT_CACHE_BYTES = 32 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;
 
 export class ScriptCache {
   /** The one used longest ago is first. */
   readonly #sources = new Map<string, Uint8Array>();
   #bytes = 0;
+
+  get bytes(): number {
+    return this.#bytes;
+  }
 
   get size(): number {
     return this.#sources.size;
@@ -21,7 +25,7 @@ export class ScriptCache {
     this.#sources.set(digest, new Uint8Array(source));
     this.#bytes += source.length + OVERHEAD_BYTES;
     for (const [oldest, { length }] of this.#sources) {
-      if (this.#bytes <= BYTES_MAX) break;
+      if (this.#bytes <= SCRIPT_CACHE_BYTES) break;
       this.#sources.delete(oldest);
       this.#bytes -= length + OVERHEAD_BYTES;
     }

@@ -6,8 +6,9 @@ export function careStatus(
   { mender, comparison, repair }: Replica,
   store: Store,
 ): Record<string, string | number> {
-  const { scrubbedBytes, scrubs } = store.statistics();
+  const { tableBytes, scrubbedBytes, scrubs } = store.statistics();
   return {
+    table_bytes: tableBytes,
     damaged_tables: store.quarantined.length,
     mending: mender.phase,
     mending_bytes: mender.fetchedBytes,

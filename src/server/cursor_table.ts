@@ -7,7 +7,7 @@
 import type { Random } from '../io/random.ts';
 import { REMEMBERED_CURSORS } from '../protocol/scan_commands.ts';
 
-const KEY_BYTES_MAX = 16 * 1024 * 1024;
+export const CURSOR_BYTES_MAX = 16 * 1024 * 1024;
 const CURSORS_MAX = 10_000;
 /** Of a key that is remembered, beside its bytes. */
 const OVERHEAD_BYTES = 100;
@@ -23,6 +23,10 @@ export class CursorTable {
     this.#random = random;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** The number to ask with. */
   remember(key: Uint8Array, user: string): bigint {
     this.#next ??= REMEMBERED_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 21n;
@@ -30,7 +34,7 @@ export class CursorTable {
     this.#keys.set(cursor, { key, user });
     this.#bytes += key.length + OVERHEAD_BYTES;
     for (const [oldest, forgotten] of this.#keys) {
-      if (this.#bytes <= KEY_BYTES_MAX && this.#keys.size <= CURSORS_MAX) break;
+      if (this.#bytes <= CURSOR_BYTES_MAX && this.#keys.size <= CURSORS_MAX) break;
       this.#keys.delete(oldest);
       this.#bytes -= forgotten.key.length + OVERHEAD_BYTES;
     }

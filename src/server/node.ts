@@ -7,7 +7,7 @@
  * disk, stops with the reason (`onFailure`) instead of answering wrongly.
  */
 
-import { describeStored, formatAddress, storedAddress } from '../base/address.ts';
+import { formatAddress, storedAddress } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
 import { type Outcome, toError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
@@ -22,29 +22,36 @@ import type { Log } from '../log/log.ts';
 import type { Store } from '../lsm/store.ts';
 import { DEFAULT_LIMITS, type ProtocolLimits } from '../protocol/command.ts';
 import { COMMAND_TABLE } from '../protocol/commands.ts';
-import { foundingConfiguration, memberOf } from '../raft/configuration.ts';
+import { foundingConfiguration } from '../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
 import { decodeMessage, MessageEncoder } from '../replica/message_codec.ts';
-import { describeMending, dropCovered, fenceForgotten } from '../replica/repair/log_damage.ts';
+import { dropCovered, fenceForgotten } from '../replica/repair/log_damage.ts';
 import { Replica } from '../replica/replica.ts';
 import { decodeSnapshotMessage, encodeSnapshotMessage } from '../replica/transfer/codec.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, mendLog } from '../replica/transfer/snapshots.ts';
 import { luaInterpreter } from '../script/interpreter.ts';
-import { careStatus } from './care_status.ts';
 import { ConnectionLimit } from './connection_limit.ts';
 import { FrontDoor } from './front/front_door.ts';
 import { setUser } from './front/user_commands.ts';
 import type { GroupParts, HostedGroup } from './hosted_group.ts';
+import { memoryPlan } from './memory_plan.ts';
 import { directoryOf, type NodeParts, openParts, releaseParts } from './node_opening.ts';
-import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions, secretsOf } from './node_options.ts';
+import {
+  CONNECTIONS_MAX,
+  DEFAULT_TIMEOUTS,
+  FIRST_GROUP,
+  type NodeOptions,
+  secretsOf,
+} from './node_options.ts';
+import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
 import { type Answer, PeerAcceptor } from './peer_acceptor.ts';
 import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from './peer_protocol.ts';
 import { Peers } from './peers.ts';
 import { RefusedClient } from './refused_client.ts';
-import { Router, type RouterTimeouts } from './router.ts';
+import { Router } from './router.ts';
 import { RUNS_REVISION } from './run_frames.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from './security.ts';
 import { Session } from './session.ts';
@@ -52,14 +59,12 @@ import { Shutdown } from './shutdown.ts';
 import { StrangerWatch } from './stranger_watch.ts';
 import { UnheardConnection } from './unheard_connection.ts';
 
-export type { NodeOptions } from './node_options.ts';
+export { DEFAULT_TIMEOUTS, type NodeOptions } from './node_options.ts';
 
 const WAITING_MAX = 10_000;
 /** A client that has asked or connected no longer ago than this is about to ask. */
 const BUSY_MS = 500;
 const PROPOSAL_BYTES_MAX = 64 * 1024 * 1024;
-
-export const DEFAULT_TIMEOUTS: RouterTimeouts = { noLeaderMs: 3000, answerMs: 10_000 };
 
 export class Node {
   readonly replica: Replica;
@@ -105,6 +110,8 @@ export class Node {
   }
 
   private constructor(options: NodeOptions, { log, groups }: NodeParts) {
+    // Throws before anything has started.
+    memoryPlan(options);
     this.#options = options;
     this.#connections = new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX);
     this.#log = log;
@@ -248,33 +255,17 @@ export class Node {
 
   /** What INFO shows: lined-up `name:value` pairs, flat. */
   status(): Record<string, string | number> {
-    const { raft } = this.replica;
-    const { configuration } = raft;
-    const leader = raft.leader === null ? undefined : memberOf(configuration, raft.leader);
-    return {
-      node: this.#options.id,
-      nodes: configuration.members.length,
-      voters: configuration.voters.join(' '),
-      learners: configuration.learners.join(' '),
-      cluster: this.#peers.cluster,
-      role: raft.role,
-      leader: raft.leader ?? 'none',
-      leader_address: leader === undefined ? 'none' : describeStored(leader.address),
-      term: raft.term,
-      commit_index: raft.commitIndex,
-      applied_index: this.replica.appliedIndex,
-      first_index: this.groupLog.firstIndex,
-      last_index: this.groupLog.lastIndex,
-      log_bytes: this.groupLog.storedBytes,
-      durable_index: this.groupLog.durableIndex,
-      flushed_index: this.store.flushedIndex,
-      out_of_space: (this.#log.outOfSpace ?? this.store.outOfSpace)?.message ?? 'no',
-      ...careStatus(this.replica, this.store),
-      clock_ahead_ms: this.replica.clockAheadMs,
-      connections: this.#connections.size,
-      ...this.#peers.watch.status(),
-      ...describeMending(raft.mending, this.groupLog),
-    };
+    return nodeStatus(this.#door, this.#peers, this.whyNotReady());
+  }
+
+  /** Empty: it is ready for clients. */
+  whyNotReady(): NotReady[] {
+    return this.isStopped ? ['stopping'] : [...new Set([...this.#groups.values()].flatMap(whyNotReady))];
+  }
+
+  /** For the admin port; not a stable interface. */
+  get internals(): { readonly door: FrontDoor; readonly log: Log; readonly peers: Peers } {
+    return { door: this.#door, log: this.#log, peers: this.#peers };
   }
 
   /**
@@ -508,6 +499,7 @@ export class Node {
     this.#closeListeners();
     this.#strangers.stop();
     this.#door.logins.stop();
+    this.#door.backups.stop();
     for (const { router, replica } of this.#groups.values()) {
       router.stop();
       replica.stop();

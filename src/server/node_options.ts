@@ -2,7 +2,7 @@
 
 import type { Clock } from '../io/clock.ts';
 import type { Disk } from '../io/disk.ts';
-import type { Logger } from '../io/logger.ts';
+import type { Logger, LogLevel } from '../io/logger.ts';
 import type { Address, Network } from '../io/network.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import type { Random } from '../io/random.ts';
@@ -16,11 +16,14 @@ import type { RaftTiming } from '../raft/core.ts';
 import type { FlowLimits } from '../raft/flow.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { SnapshotLimits } from '../replica/transfer/snapshots.ts';
+import type { SlowLogLimits } from './front/slow_log.ts';
 import type { RouterTimeouts } from './router.ts';
 import type { SecurityOptions } from './security.ts';
 
 /** `connectionsMax`, unless said otherwise. */
 export const CONNECTIONS_MAX = 10_000;
+
+export const DEFAULT_TIMEOUTS: RouterTimeouts = { noLeaderMs: 3000, answerMs: 10_000 };
 
 export interface NodeOptions {
   /** Place of this node in `members`, from 1; of a node that was added later, the number that it was given. */
@@ -58,6 +61,13 @@ export interface NodeOptions {
   readonly processUsage?: () => Readonly<
     Record<'id' | 'memoryBytes' | 'userSeconds' | 'systemSeconds', number>
   >;
+  /** For INFO and metrics; null: it cannot be told. */
+  readonly diskSpace?: () => { readonly freeBytes: number; readonly totalBytes: number } | null;
+  /** `CONFIG SET loglevel` changes this. */
+  readonly logging?: { level: LogLevel | 'silent' };
+  readonly slowLog?: SlowLogLimits;
+  /** For memtables, caches and clients together; see `memory_plan.ts`. Left out: 1 GiB for clients. */
+  readonly memoryBytes?: number;
   readonly timing?: RaftTiming;
   readonly flow?: Partial<FlowLimits>;
   readonly snapshots?: Partial<SnapshotLimits>;

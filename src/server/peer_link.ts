@@ -112,6 +112,11 @@ export class PeerLink {
     return this.#isUp;
   }
 
+  /** The peer has let this node in, and has not fallen silent. */
+  get isAnswering(): boolean {
+    return this.#isUp && this.#isAnswered;
+  }
+
   get revision(): number {
     return this.#revision;
   }

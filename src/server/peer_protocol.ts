@@ -9,10 +9,12 @@
  * The dialling node opens with `PREAMBLE`, whose first byte no client dialect begins with, then a `hello`. With a cluster
  * secret, challenges and proofs come between the two: see `security.ts`.
  */
+
 import { Decoder, Encoder } from '@msgpack/msgpack';
 import { EnvelopeError } from '../base/errors.ts';
 import { writeFrame } from '../codec/frame.ts';
 import { ANSWER_BYTES_MAX } from '../kv/request.ts';
+import { DEFAULT_LIMITS } from '../protocol/command.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { LastRead } from './last_read.ts';
 
@@ -46,7 +48,8 @@ export const FrameKind = {
 
 /** Frames larger than this are refused: the largest value or answer, with room for what is around it. */
 export function frameBytesMax(valueBytesMax: number): number {
-  return Math.max(2 * valueBytesMax, ANSWER_BYTES_MAX) + 4 * 1024 * 1024;
+  // Another node may take longer values from its clients than this one.
+  return Math.max(2 * valueBytesMax, 2 * DEFAULT_LIMITS.valueBytes, ANSWER_BYTES_MAX) + 4 * 1024 * 1024;
 }
 
 export interface Hello {

@@ -83,6 +83,10 @@ export class Peers {
     return this.#links.get(peer)?.revision ?? 0;
   }
 
+  isUp(peer: NodeId): boolean {
+    return this.#links.get(peer)?.isAnswering === true;
+  }
+
   /** See `RouterOptions`. */
   earlierMember(): NodeId | null {
     for (const [peer, link] of this.#links)

@@ -28,7 +28,7 @@ const NONCE_BYTES = 16;
 
 /** Why a client is not served; null: it is. */
 export function clientRefusal(
-  { tls }: Connection,
+  { tls }: Pick<Connection, 'tls'>,
   { clientsNeed = 'nothing' }: SecurityOptions,
 ): string | null {
   if (clientsNeed === 'nothing') return null;

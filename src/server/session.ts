@@ -6,7 +6,7 @@
  * alone. One run is under way at a time, and what comes meanwhile makes the next one. So a client always reads its own earlier
  * writes, and its writes take effect in the order in which it sent them.
  *
- * Memory is bounded: by the size of a run, and by what a client may leave unread.
+ * Memory is bounded: by the size of a run, by what a client may leave unread, and for all clients by `front/client_memory.ts`.
  */
 
 import type { Rights } from '../access/rights.ts';
@@ -18,13 +18,12 @@ import {
   bytesOfFields,
   errorResult,
   isWrite,
-  type LongRead,
   type ReadTerms,
   type Request,
   type Result,
   sameTerms,
 } from '../kv/request.ts';
-import { isUnavailable } from '../kv/run.ts';
+import { answerBytes, isUnavailable } from '../kv/run.ts';
 import { type Dialect, plainAnswer } from '../protocol/answer.ts';
 import { fatal } from '../protocol/arguments.ts';
 import { ClientParser } from '../protocol/client_parser.ts';
@@ -32,8 +31,11 @@ import type { ClientCommand } from '../protocol/command.ts';
 import { failureReply, type Reply, withCodes, withRedisCodes } from '../protocol/reply.ts';
 import { type Protocol, writeReply } from '../protocol/reply_writer.ts';
 import { answersValues, bytesOfCommand, bytesOfRequest, type Kind, kindOf } from './command_kind.ts';
+import { ALLOWANCE_BYTES, type Holder, MEMORY_FULL } from './front/client_memory.ts';
 import { ClientState } from './front/client_state.ts';
+import { type CommandCounts, countError } from './front/command_statistics.ts';
 import { Conversation, isRequest } from './front/conversation.ts';
+import { waitForFeed } from './front/feed_wait.ts';
 import type { FrontDoor } from './front/front_door.ts';
 import { TASKS } from './front/handlers.ts';
 import type { Pause } from './router.ts';
@@ -64,10 +66,10 @@ const TOO_LONG = fatal(
   `more than ${STRANGER_BYTES_MAX} bytes or ${STRANGER_COMMANDS_MAX} commands before AUTH`,
 );
 
-/** Between two looks whether this node has applied something that a client may wait for. */
-const FEED_PAUSE_MS = 20;
-/** So long a waiting feed rests on what this node applies: one that lags or is cut off learns of no change. */
-const FEED_ASK_MS = 1000;
+const NO_MEMORY = { verb: 'invalid', message: MEMORY_FULL, code: 'overloaded', fatal: false } as const;
+const NO_MEMORY_TO_ANSWER = errorResult('overloaded', MEMORY_FULL);
+/** Memory of a command of the run, beside its keys and values. */
+const SLOT_BYTES = 400;
 
 /** A command of the run at hand, in the order of the answers. */
 interface Slot {
@@ -75,14 +77,14 @@ interface Slot {
   readonly dialect: Dialect;
   readonly protocol: Protocol;
   readonly saysCodes: boolean;
+  readonly counts: CommandCounts;
   /** What the group is asked; its answer comes later. */
   readonly request: Request | null;
   readonly reply: Reply | null;
 }
 
-type FeedRead = Extract<LongRead, { type: 'feed' }>;
-
-export class Session implements ConnectionHandler {
+export class Session implements ConnectionHandler, Holder {
+  countedBytes = 0;
   readonly #connection: Connection;
   readonly #door: FrontDoor;
   readonly #client: ClientState;
@@ -116,6 +118,11 @@ export class Session implements ConnectionHandler {
   /** A feed without changes is read again then. */
   #feedPause: Pause | null = null;
   #paused = false;
+  /** A write has said that the client is behind with reading: `onDrain` will come. */
+  #awaitsDrain = false;
+  /** The connection has given up its buffers. */
+  #isGone = false;
+  #gatheredAtMs = 0;
   /** The client has finished sending; what it has sent is still carried out. */
   #inputEnded = false;
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
@@ -141,11 +148,34 @@ export class Session implements ConnectionHandler {
     return this.#client.rights === null;
   }
 
+  get heldBytes(): number {
+    if (this.#isGone) return 0;
+    const blocked = this.#blocked === null ? 0 : bytesOfCommand(this.#blocked);
+    return (
+      this.#commandBytes +
+      blocked +
+      this.#parser.heldBytes +
+      this.#conversation.heldBytes +
+      this.#connection.bufferedBytes
+    );
+  }
+
+  get activeAtMs(): number {
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs);
+  }
+
+  evict(): void {
+    this.#ending = 'closed';
+    this.#isGone = true;
+    this.#parser.abandon();
+    this.#connection.destroy();
+  }
+
   /** Takes no more commands, and closes when the run at hand is answered. */
   end(): void {
     if (this.#ending !== 'no') return;
     this.#ending = 'after-answers';
-    if (this.#connection.bufferedBytes >= UNREAD_BYTES_MAX) this.#close();
+    if (this.#hasUnread) this.#close();
     else this.#door.clock.later(this.#proceedTask);
   }
 
@@ -155,7 +185,7 @@ export class Session implements ConnectionHandler {
    */
   isExpected(sinceMs: number, busyMs: number): boolean {
     if (this.#ending !== 'no' || this.#client.heardAtMs >= sinceMs) return false;
-    return Math.max(this.#client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
+    return this.activeAtMs >= sinceMs - busyMs;
   }
 
   /** The node stops, and its routers have: what has come is answered, by a refusal at least, and then the connection ends. */
@@ -179,6 +209,7 @@ export class Session implements ConnectionHandler {
   }
 
   onDrain(): void {
+    this.#awaitsDrain = false;
     this.#proceed();
   }
 
@@ -191,7 +222,10 @@ export class Session implements ConnectionHandler {
   onClose(): void {
     this.#ending = 'closed';
     if (this.#feedPause !== null) this.#client.group.router.cancelPause(this.#feedPause);
+    this.#isGone = true;
     this.#door.clients.delete(this.#client);
+    this.#door.memory.update(this);
+    this.#door.backups.close(this.#client);
     this.#door.node.connections.delete(this.#connection);
   }
 
@@ -199,12 +233,23 @@ export class Session implements ConnectionHandler {
     return this.#ending === 'closed';
   }
 
+  get #commandBytes(): number {
+    return this.#bytes + SLOT_BYTES * this.#slots.length;
+  }
+
+  /** The client has to read answers before it is served again. */
+  get #hasUnread(): boolean {
+    return (
+      this.#connection.bufferedBytes >= UNREAD_BYTES_MAX || (this.#awaitsDrain && this.#door.memory.isFull)
+    );
+  }
+
   /** Gathers runs and has them carried out, until one is under way or there is nothing to do. */
   #proceed(): void {
     if (this.#isProceeding) return;
     this.#isProceeding = true;
     try {
-      while (!this.#isAsking && !this.#hasClosed && this.#connection.bufferedBytes < UNREAD_BYTES_MAX) {
+      while (!this.#isAsking && !this.#hasClosed && !this.#hasUnread) {
         if (this.#slots.length === 0) this.#gather();
         if (this.#slots.length > 0) this.#carryOut();
         else if (this.#blocked !== null && this.#ending === 'no') this.#confirmUsers();
@@ -214,6 +259,7 @@ export class Session implements ConnectionHandler {
         }
       }
       this.#regulate();
+      this.#door.memory.update(this);
     } catch (error) {
       this.#door.node.onFailure(toError(error));
     }
@@ -225,7 +271,9 @@ export class Session implements ConnectionHandler {
   #gather(): void {
     while (this.#kind !== 'alone' && this.#ending === 'no') {
       if (this.#slots.length >= RUN_COMMANDS_MAX || this.#bytes >= RUN_BYTES_MAX) return;
-      const command = this.#blocked ?? this.#next();
+      const { isFull } = this.#door.memory;
+      if (isFull && this.#commandBytes > ALLOWANCE_BYTES) return;
+      const command = this.#blocked ?? (isFull ? this.#nextShort() : this.#next());
       if (command === null) return;
       const kind = this.#kindOf(command);
       this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
@@ -251,6 +299,19 @@ export class Session implements ConnectionHandler {
     return this.#inputEnded && !this.#isLeaving ? this.#parser.end() : null;
   }
 
+  /** As `#next`, while memory is short. The rest of a command that has come in part cannot be skipped, so its connection ends. */
+  #nextShort(): ClientCommand | null {
+    const command = this.#next();
+    if (command === null) {
+      if (this.#parser.heldBytes <= ALLOWANCE_BYTES) return null;
+      this.#parser.abandon();
+      return { ...NO_MEMORY, fatal: true };
+    }
+    if (!('request' in command) || this.#conversation.heldBytes + bytesOfCommand(command) <= ALLOWANCE_BYTES)
+      return command;
+    return command.verb === 'watch' ? { ...NO_MEMORY, unwatched: true } : NO_MEMORY;
+  }
+
   #mayJoin(command: ClientCommand, kind: Kind): boolean {
     if (this.#requests.length === 0) return this.#confirmation !== null || this.#trustsUsers(command);
     if (kind !== this.#kind || this.#bytes + bytesOfCommand(command) > RUN_BYTES_MAX) return false;
@@ -260,7 +321,7 @@ export class Session implements ConnectionHandler {
 
   /** Whether the users that this node knows are recent enough to judge the command by. */
   #trustsUsers(command: ClientCommand): boolean {
-    if (command.verb === 'task') return !command.name.startsWith('acl|');
+    if (command.verb === 'task') return !command.name.startsWith('acl|') && command.name !== 'backup|open';
     // Without users, other groups do not depend on the first.
     if (this.#door.users.revision === 0 && this.#client.group !== this.#door.node.first) return true;
     if (!('request' in command)) return command.verb !== 'exec' || this.#door.users.isTrusted('request');
@@ -289,7 +350,7 @@ export class Session implements ConnectionHandler {
   /** Stops reading from the client while it has too much waiting; starts again when that has gone down. */
   #regulate(): void {
     if (this.#hasClosed) return;
-    const isHeldUp = this.#isAsking || this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
+    const isHeldUp = this.#isAsking || this.#hasUnread;
     const isFull = isHeldUp && this.#parser.unreadBytes > WAITING_BYTES_MAX;
     if (isFull === this.#paused) return;
     this.#paused = isFull;
@@ -308,6 +369,8 @@ export class Session implements ConnectionHandler {
     // Nothing is parsed after it before this.
     const { dialect } = this.#parser;
     const { protocol, saysCodes, rights } = this.#client;
+    const counts = this.#door.statistics.of(this.#parser.used[0]);
+    if (this.#slots.length === 0) this.#gatheredAtMs = this.#door.clock.monotonicMs();
     const request = this.#conversation.take(command);
     if (kind !== 'local') this.#kind = kind;
     if (isRequest(request)) {
@@ -316,11 +379,11 @@ export class Session implements ConnectionHandler {
       this.#terms = this.#termsOf(command);
       this.#rights = rights;
       this.#requests.push(request);
-      this.#slots.push({ command, dialect, protocol, saysCodes, request, reply: null });
+      this.#slots.push({ command, dialect, protocol, saysCodes, counts, request, reply: null });
       return;
     }
     this.#bytes += bytesOfFields(request);
-    this.#slots.push({ command, dialect, protocol, saysCodes, request: null, reply: request });
+    this.#slots.push({ command, dialect, protocol, saysCodes, counts, request: null, reply: request });
     if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
       this.#ending = 'after-answers';
   }
@@ -341,7 +404,17 @@ export class Session implements ConnectionHandler {
     }
     this.#isAsking = true;
     if (command.verb === 'ask' && command.waitMs > 0 && request.type === 'feed') {
-      this.#readFeed(request, this.#door.clock.monotonicMs() + command.waitMs);
+      const { clock } = this.#door;
+      waitForFeed(request, {
+        group: this.#client.group,
+        clock,
+        deadlineMs: clock.monotonicMs() + command.waitMs,
+        isEnding: () => this.#ending !== 'no',
+        onPause: (pause) => {
+          this.#feedPause = pause;
+        },
+        done: this.#onResults,
+      });
     } else this.#client.group.router.route(this.#requests, this.#onResults);
   }
 
@@ -349,12 +422,20 @@ export class Session implements ConnectionHandler {
     this.#isAsking = false;
     // These may have waited long, and have not asked the leader for the users.
     const isOutdated = this.#client.rights !== this.#rights && this.#requests.some(isStaleOrFeed);
-    this.#answer(isOutdated ? this.#requests.map(() => RIGHTS_CHANGED) : results);
+    this.#answer(isOutdated ? this.#requests.map(() => RIGHTS_CHANGED) : this.#affordable(results));
     // Not from within what has answered.
     const isMore =
       this.#slots.length > 0 || this.#blocked !== null || this.#parser.unreadBytes > 0 || this.#inputEnded;
     if (isMore && !this.#isProceeding) this.#door.clock.later(this.#proceedTask);
   };
+
+  /** A read has changed nothing, so it can still be refused. */
+  #affordable(results: readonly Result[]): readonly Result[] {
+    if (!this.#door.memory.isFull) return results;
+    return results.map((result, at) =>
+      isWrite(this.#requests[at]) || answerBytes(result) <= ALLOWANCE_BYTES ? result : NO_MEMORY_TO_ANSWER,
+    );
+  }
 
   /**
    * Answers the run as far as it was carried out, in one write. The rest is still at hand.
@@ -362,27 +443,32 @@ export class Session implements ConnectionHandler {
    */
   #answer(results: readonly Result[]): void {
     const answers: Uint8Array[] = [];
-    const { counts } = this.#door;
+    const { counts: totals, clock, slowLog, memory } = this.#door;
+    this.#answeredAtMs = clock.monotonicMs();
+    const ms = this.#answeredAtMs - this.#gatheredAtMs;
     let next = 0;
     let answered = 0;
     let longest = 0;
-    for (const { command, dialect, protocol, saysCodes, request, reply } of this.#slots) {
+    for (const { command, dialect, protocol, saysCodes, counts, request, reply } of this.#slots) {
       if (request !== null && next === results.length) break;
       answered++;
       let said =
         request === null ? reply : this.#conversation.replyTo(dialect, command, request, results[next++]);
       if (said === null) continue;
+      counts.durations.add(ms);
+      if (said.type === 'error') countError(counts, said.code);
       if (saysCodes) said = withCodes(said);
       if (said.type === 'error') {
-        counts.errors++;
+        totals.errors++;
         if (protocol === 3) said = withRedisCodes(said, this.#retryCode(results));
       }
       const bytes = writeReply(said, protocol);
-      counts.bytesOut += bytes.length;
+      totals.bytesOut += bytes.length;
       longest = Math.max(longest, bytes.length);
       answers.push(bytes);
     }
-    counts.commands += answered;
+    totals.commands += answered;
+    if (slowLog.isSlow(ms)) this.#noteSlow(ms, answered);
     if (this.#valueWrites > 0)
       this.#answerBytes = Math.max(ANSWER_BYTES_MIN, longest, Math.floor(this.#answerBytes * 0.75));
     this.#slots = answered === this.#slots.length ? [] : this.#slots.slice(answered);
@@ -393,8 +479,8 @@ export class Session implements ConnectionHandler {
       this.#valueWrites = 0;
     }
     if (this.#hasClosed) return;
-    this.#answeredAtMs = this.#door.clock.monotonicMs();
-    this.#connection.write(joinInSlab(answers));
+    if (!this.#connection.write(joinInSlab(answers))) this.#awaitsDrain = true;
+    memory.update(this);
     if (this.#ending === 'after-answers' && this.#slots.length === 0) this.#close();
   }
 
@@ -405,29 +491,11 @@ export class Session implements ConnectionHandler {
     return this.#client.group.replica.leader === null ? 'CLUSTERDOWN' : 'TRYAGAIN';
   }
 
-  /**
-   * Asks again, each time from where it has come to, until there is a change or it is time to answer: as soon as this node has
-   * applied something more, and now and then in any case. So a group that has nothing new is hardly asked.
-   */
-  #readFeed(request: FeedRead, deadlineMs: number): void {
-    const { clock } = this.#door;
-    const { router, store } = this.#client.group;
-    const appliedIndex = store.appliedIndex;
-    router.route([request], (results) => {
-      const through = emptyFeedThrough(results[0]);
-      if (through === null || clock.monotonicMs() >= deadlineMs || this.#ending !== 'no') {
-        this.#onResults(results);
-        return;
-      }
-      const next = { ...request, since: through };
-      const askMs = Math.min(deadlineMs, clock.monotonicMs() + FEED_ASK_MS);
-      const look = (): void => {
-        const isDue = store.appliedIndex > appliedIndex || clock.monotonicMs() >= askMs;
-        if (isDue || router.isStopped) this.#readFeed(next, deadlineMs);
-        else this.#feedPause = router.pause(FEED_PAUSE_MS, look);
-      };
-      this.#feedPause = router.pause(FEED_PAUSE_MS, look);
-    });
+  #noteSlow(ms: number, commands: number): void {
+    const { command, counts, request } =
+      this.#slots.find((slot) => slot.request !== null) ?? this.#slots[commands - 1];
+    if (command.verb !== 'ask' || command.waitMs === 0)
+      this.#door.slowLog.add(this.#client, { name: counts.name, request, commands, ms });
   }
 
   #runTask({ name, args }: Extract<ClientCommand, { verb: 'task' }>): void {
@@ -460,12 +528,4 @@ export class Session implements ConnectionHandler {
 
 function isStaleOrFeed(request: Request): boolean {
   return !isWrite(request) && (request.type === 'feed' || request.terms?.consistency === 'stale');
-}
-
-/** Up to where a feed has come that tells no change; null when it tells one, or is an error. */
-function emptyFeedThrough(result: Result): number | null {
-  if (result.type !== 'list') return null;
-  const [through, changes] = result.items;
-  if (through?.type !== 'count' || changes?.type !== 'list') return null;
-  return changes.items.length === 0 ? through.count : null;
 }

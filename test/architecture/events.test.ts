@@ -1,4 +1,4 @@
-/** Whoever reads a warning or an error in a node's log finds it in the manual. */
+/** Whoever reads an event in a node's log finds it in the manual. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -14,12 +14,9 @@ function eventsToLookUp(): Set<string> {
   const events = new Set<string>();
   for (const path of readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })) {
     if (!path.endsWith('.ts')) continue;
-    for (const [call, level, logged, problem] of readFileSync(join(ROOT, 'src', path), 'utf8').matchAll(
-      CALL,
-    )) {
+    for (const [call, , logged, problem] of readFileSync(join(ROOT, 'src', path), 'utf8').matchAll(CALL)) {
       const event = problem ?? logged ?? '';
-      if (level === "'info'" || level === "'debug'" || PASSED_ON.test(event) || path === 'io/logger.ts')
-        continue;
+      if (PASSED_ON.test(event) || path === 'io/logger.ts') continue;
       expect(event, `${path}: ${call} names its event`).toMatch(/^'[a-z-]+'$/);
       events.add(event.slice(1, -1));
     }
@@ -27,12 +24,13 @@ function eventsToLookUp(): Set<string> {
   return events;
 }
 
-it('lists each warning and error of the log among the symptoms in docs/operations.md', () => {
-  const manual = readFileSync(join(ROOT, 'docs/operations.md'), 'utf8');
-  const symptoms = /^## Symptoms\n(.*?)^## /ms.exec(manual)?.[1] ?? '';
+it('lists each event of the log in the manual', () => {
+  const manual = ['troubleshooting', 'monitoring']
+    .map((page) => readFileSync(join(ROOT, `docs/${page}.md`), 'utf8'))
+    .join();
   const events = eventsToLookUp();
   expect(events).toContain('node-failed');
   expect(events).toContain('peer-unreachable');
-  const missing = [...events].filter((event) => !new RegExp(`\`${event}[ \`]`).test(symptoms));
+  const missing = [...events].filter((event) => !new RegExp(`\`${event}[ \`]`).test(manual));
   expect(missing).toEqual([]);
 });

@@ -20,7 +20,20 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   threads: ['base', 'io', 'io/node', 'lsm', 'kv'],
   access: ['base', 'io', 'codec', 'kv', 'protocol'],
   script: ['base', 'codec', 'kv', 'protocol', 'access'],
-  server: ['access', 'script', 'base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv', 'protocol', 'replica'],
+  server: [
+    'backup',
+    'access',
+    'script',
+    'base',
+    'io',
+    'codec',
+    'log',
+    'raft',
+    'lsm',
+    'kv',
+    'protocol',
+    'replica',
+  ],
   client: ['base', 'io', 'io/node', 'codec'],
   backup: ['base', 'io', 'io/node', 'codec', 'log', 'lsm'],
   embedded: ['base', 'io', 'io/node', 'codec', 'log', 'lsm', 'kv', 'threads', 'backup'],
@@ -28,9 +41,12 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   inspect: ['base', 'io', 'io/node', 'codec', 'log', 'lsm', 'kv', 'replica', 'backup'],
   console: ['base', 'codec', 'protocol', 'client'],
   exchange: ['base', 'codec', 'protocol', 'client'],
-  admin: ['base', 'io', 'io/node', 'codec', 'lsm', 'server'],
+  live_backup: ['base', 'io', 'codec', 'log', 'lsm', 'kv', 'raft', 'replica', 'client', 'backup', 'inspect'],
+  admin: ['access', 'protocol', 'base', 'io', 'io/node', 'codec', 'lsm', 'server'],
   cli: [
     'admin',
+    'live_backup',
+    'log',
     'console',
     'exchange',
     'lsm',
@@ -51,7 +67,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-const CORE = ['base', 'codec', 'log', 'lsm', 'raft', 'replica', 'kv', 'protocol', 'access'];
+const CORE = ['base', 'codec', 'log', 'lsm', 'raft', 'replica', 'kv', 'protocol', 'access', 'live_backup'];
 
 interface SourceFile {
   readonly path: string;
@@ -77,7 +93,7 @@ function layerOf(path: string): string {
 describe('the layers', () => {
   it('are all listed here', () => {
     const found = [...new Set(files.map((file) => file.layer))].filter((layer) => layer !== 'index').sort();
-    expect(Object.keys(ALLOWED)).toEqual(expect.arrayContaining(found));
+    expect(found).toEqual(Object.keys(ALLOWED).sort());
   });
 
   it('import only downwards', () => {

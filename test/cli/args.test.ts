@@ -62,9 +62,10 @@ describe('a command line', () => {
       kind: 'run',
       command: 'serve',
       values: { data: './data', nodes: 3, level: 'info', clear: false },
+      given: [],
       positionals: ['80'],
     });
-    expect(run('stop')).toEqual({ kind: 'run', command: 'stop', values: {}, positionals: [] });
+    expect(run('stop')).toEqual({ kind: 'run', command: 'stop', values: {}, given: [], positionals: [] });
   });
 
   it('takes options before and behind the arguments, joined or apart, the last of several', () => {

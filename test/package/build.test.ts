@@ -132,7 +132,12 @@ describe('the package as it is installed', () => {
     expect(consumer.runBundled('whole', program('{}'), { format: 'esm', packages })).toBe('2000\n');
   }, 60_000);
 
-  it.each(['README.md', 'docs/embedding.md'])('runs the examples of %s as they are written', (page) => {
+  it.each([
+    'README.md',
+    'docs/embedding.md',
+    'docs/level.md',
+    'docs/tuning.md',
+  ])('runs the examples of %s as they are written', (page) => {
     const examples = [...readFileSync(join(ROOT, page), 'utf8').matchAll(/```ts\n(.*?)```/gs)];
     expect(examples.length).toBeGreaterThan(1);
     // The first is what a stranger tries, in whatever version of Node: nothing makes older code of it.

@@ -1,4 +1,4 @@
-/** Backup and restore as docs/operations.md says: all directories, whole, of nodes that do not run. */
+/** Backup and restore as docs/backups.md says: all directories, whole, of nodes that do not run. */
 import { mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -39,20 +39,23 @@ const NAME_BREAKERS = /[\s"=\p{Cc}\p{Cf}]/gu;
 const UNPRINTABLE = /[\u007f-\u009f\u2028\u2029\p{Cf}]/gu;
 
 export class NodeLogger implements Logger {
-  readonly #least: number;
+  level: LogLevel | 'silent';
+  /** How often each event has occurred, written or not. */
+  readonly counts = new Map<string, number>();
   readonly #format: LogFormat;
   readonly #write: (line: string) => void;
   readonly #wallMs: () => number;
 
   constructor(options: NodeLoggerOptions) {
-    this.#least = SEVERITY[options.level];
+    this.level = options.level;
     this.#format = options.format ?? 'logfmt';
     this.#write = options.write ?? writeToStandardError;
     this.#wallMs = options.wallMs ?? wallMs;
   }
 
   log(level: LogLevel, event: string, fields: LogFields = {}): void {
-    if (SEVERITY[level] < this.#least) return;
+    this.counts.set(event, (this.counts.get(event) ?? 0) + 1);
+    if (SEVERITY[level] < SEVERITY[this.level]) return;
     // biome-ignore lint/style/noRestrictedGlobals: it only writes down the time that it is given
     const time = new Date(this.#wallMs()).toISOString();
     const line =

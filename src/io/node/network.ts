@@ -45,6 +45,10 @@ export class NodeNetwork implements Network {
     this.#options = options;
   }
 
+  get tls(): NodeTls | undefined {
+    return this.#options.tls;
+  }
+
   /** `onError` may also come after the port is known, when accepting fails. */
   listen(
     address: Address,

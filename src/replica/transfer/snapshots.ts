@@ -34,7 +34,7 @@ export interface SnapshotLimits {
   readonly bytesPerSecondMax: number;
 }
 
-export const DEFAULT_SNAPSHOT_LIMITS: SnapshotLimits = {
+export const DEFAULT_SNAPSHOT_LIMITS: Readonly<Record<keyof SnapshotLimits, number>> = {
   logTailEntries: 100_000,
   logBytesMax: 256 * 1024 * 1024,
   chunkBytes: 1024 * 1024,

@@ -8,7 +8,7 @@ import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { Users } from './users.ts';
 
-interface Login {
+export interface Login {
   readonly name: string;
   /** The stored password that it has matched; null: none was needed. */
   readonly hash: string | null;

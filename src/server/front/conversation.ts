@@ -15,7 +15,15 @@ import {
 import { answer, type Dialect } from '../../protocol/answer.ts';
 import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
 import { formatTerms, keepTo } from '../../protocol/read_terms.ts';
-import { codedReply, errorReply, NO_LIST, OK, type Reply, replyOf } from '../../protocol/reply.ts';
+import {
+  codedReply,
+  errorReply,
+  failureReply,
+  NO_LIST,
+  OK,
+  type Reply,
+  replyOf,
+} from '../../protocol/reply.ts';
 import type { ClientState } from './client_state.ts';
 import type { FrontDoor } from './front_door.ts';
 import { HANDLERS } from './handlers.ts';
@@ -42,6 +50,11 @@ export class Conversation {
   constructor(client: ClientState, door: FrontDoor) {
     this.#client = client;
     this.#door = door;
+  }
+
+  /** Watched keys and queued commands. */
+  get heldBytes(): number {
+    return this.#transaction?.bytes ?? 0;
   }
 
   /** Between MULTI and EXEC. */
@@ -128,7 +141,9 @@ export class Conversation {
     const client = this.#client;
     if (command.verb === 'invalid') {
       if (command.isHttp === true) this.#door.httpRefusals.onRefused(client.connection);
-      return errorReply(command.message);
+      return command.code === undefined
+        ? errorReply(command.message)
+        : failureReply(command.code, command.message);
     }
     if (client.rights === null) return ['auth', 'hello', 'quit'].includes(used[0].name) ? null : NO_AUTH;
     const denial = client.rights.check(command, used);

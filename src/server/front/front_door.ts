@@ -14,9 +14,14 @@ import type { ConnectionLimit } from '../connection_limit.ts';
 import { CursorTable } from '../cursor_table.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { HttpRefusals } from '../http_refusals.ts';
+import { memoryPlan } from '../memory_plan.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
+import { BackupSource } from './backup_source.ts';
+import { ClientMemory, type Holder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
+import { CommandStatistics } from './command_statistics.ts';
 import { KeyCounts } from './key_counts.ts';
+import { DEFAULT_SLOW_LOG, SlowLog } from './slow_log.ts';
 import { Users } from './users.ts';
 
 /** The version of Redis whose commands clients may expect. */
@@ -54,9 +59,13 @@ export class FrontDoor {
   readonly httpRefusals: HttpRefusals;
   readonly cursors: CursorTable;
   readonly keyCounts: KeyCounts;
+  readonly statistics = new CommandStatistics();
+  readonly slowLog: SlowLog;
+  readonly memory: ClientMemory;
+  readonly backups: BackupSource;
   readonly scripts = new ScriptCache();
   /** With their sessions; `end` closes one after the answers that are under way. */
-  readonly clients = new Map<ClientState, { end(): void }>();
+  readonly clients = new Map<ClientState, Holder & { end(): void }>();
   readonly startedAtMs: number;
   /** Since the start. */
   readonly counts = {
@@ -84,6 +93,9 @@ export class FrontDoor {
     this.httpRefusals = new HttpRefusals(options);
     this.cursors = new CursorTable(options.random);
     this.keyCounts = new KeyCounts(first.replica, clock);
+    this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
+    this.memory = new ClientMemory(memoryPlan(options).clients, () => this.clients.values(), options);
+    this.backups = new BackupSource(options);
     this.startedAtMs = clock.monotonicMs();
   }
 

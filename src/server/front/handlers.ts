@@ -20,6 +20,16 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   info,
   'config|get': configGet,
   'config|set': configSet,
+  'slowlog|get': ([word], _client, { slowLog }) => {
+    const count = word === undefined ? 10 : integerIn(word, -1, Number.MAX_SAFE_INTEGER);
+    if (count === null) return errorReply('count should be greater than or equal to -1');
+    return replyOf(slowLog.entries.slice(0, count < 0 ? undefined : count));
+  },
+  'slowlog|len': (_none, _client, { slowLog }) => replyOf(slowLog.entries.length),
+  'slowlog|reset': (_none, _client, { slowLog }) => {
+    slowLog.reset();
+    return OK;
+  },
   time: (_none, _client, { clock }) => timeReply(clock.wallMs()),
   // A write is answered only when a majority holds it: there is nothing left to wait for.
   wait: (args, { group }) => {
@@ -46,6 +56,9 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   ...USER_TASKS,
   hello,
   auth,
+  'backup|open': (_none, client, { backups }, done) => backups.open(client, done),
+  'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
+  'backup|digest': (args, client, { backups }, done) => done(backups.read(client, args, 'digest')),
   merge: maintenance('merge'),
   flush: maintenance('flush'),
 };

@@ -1,4 +1,5 @@
 /** INFO: this node's own fields, and sections with Redis' names for its tools. */
+import { BOUNDS_MS } from '../../base/histogram.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { bucketOfDatabase, DATABASES } from '../../protocol/key_commands.ts';
 import type { ClientState } from './client_state.ts';
@@ -56,15 +57,41 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       total_net_output_bytes: counts.bytesOut,
       total_error_replies: counts.errors,
       rejected_connections: counts.rejected,
+      request_latency_ms: requestLatency(door),
+      evicted_clients: door.memory.evicted,
       evicted_keys: 0,
       keyspace_hits: counts.hits,
       keyspace_misses: counts.misses,
     },
     Replication: { master_repl_offset: replica.appliedIndex },
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
+    Commandstats: commandStatistics(door),
     Cluster: { cluster_enabled: 0 },
     Keyspace: client.rights?.seesAll === true ? keyspace(door) : {},
   };
+}
+
+/** How many reads and writes took at most each bound: `0.1=12,0.25=40,...,inf=97`. */
+function requestLatency({ statistics }: FrontDoor): string {
+  const counts = statistics.all
+    .filter(({ isRequest }) => isRequest)
+    .map(({ durations }) => durations.cumulative());
+  return [...BOUNDS_MS, 'inf']
+    .map((bound, at) => `${bound}=${counts.reduce((sum, one) => sum + one[at], 0)}`)
+    .join();
+}
+
+function commandStatistics({ statistics }: FrontDoor): Fields {
+  const fields: Record<string, string> = {};
+  for (const { name, durations, errors } of statistics.all) {
+    if (durations.count === 0) continue;
+    const usec = Math.round(1000 * durations.sumMs);
+    const rejected = errors.get('rejected') ?? 0;
+    const failed = [...errors.values()].reduce((sum, count) => sum + count, 0) - rejected;
+    fields[`cmdstat_${name}`] =
+      `calls=${durations.count},usec=${usec},usec_per_call=${(usec / durations.count).toFixed(2)},rejected_calls=${rejected},failed_calls=${failed}`;
+  }
+  return fields;
 }
 
 function keyspace({ keyCounts }: FrontDoor): Fields {

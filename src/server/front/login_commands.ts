@@ -9,7 +9,7 @@ import { codedReply, errorReply, OK, type Reply, replyOf } from '../../protocol/
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import { secretsOf } from '../node_options.ts';
 import { refuseName } from './client_commands.ts';
-import type { ClientState } from './client_state.ts';
+import type { ClientState, Login } from './client_state.ts';
 import { type FrontDoor, REDIS_VERSION, type TaskHandler } from './front_door.ts';
 
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
@@ -35,9 +35,32 @@ function logIn(
   door: FrontDoor,
   done: (reply: Reply) => void,
 ): void {
-  const { users, passwords } = door;
   const name = args.length === 1 ? DEFAULT_USER : fromUtf8(args[0]);
-  const host = client.connection.remote.replace(/:\d+$/, '');
+  const { remote } = client.connection;
+  const isAbandoned = (): boolean => !door.clients.has(client);
+  checkPassword(door, { name, password: args[args.length - 1], remote, isAbandoned }, (login) => {
+    const username = args.length === 1 ? name : printable(args[0]);
+    if (login !== null) client.logIn(login, door.users);
+    else door.noteRefusal(client, { reason: 'auth', context: 'toplevel', object: 'AUTH', username });
+    done(login === null ? WRONG : OK);
+  });
+}
+
+interface Claim {
+  readonly name: string;
+  readonly password: Uint8Array;
+  readonly remote: string;
+  readonly isAbandoned: () => boolean;
+}
+
+/** `done` gets null for a wrong one, after a pause that slows guessing down. */
+export function checkPassword(
+  door: FrontDoor,
+  { name, password, remote, isAbandoned }: Claim,
+  done: (login: Login | null) => void,
+): void {
+  const { users, passwords } = door;
+  const host = remote.replace(/:\d+$/, '');
   let matched: string | null = null;
   // Asked again at the end: the user may change meanwhile.
   const isRight = (): boolean => {
@@ -45,20 +68,14 @@ function logIn(
     return hashes === null || (matched !== null && hashes?.includes(matched) === true);
   };
   door.logins.add(`${host} ${name}`, {
-    guess: secretsOf(door.node.options).sha256(args[args.length - 1]),
-    isAbandoned: () => !door.clients.has(client),
+    guess: secretsOf(door.node.options).sha256(password),
+    isAbandoned,
     check: (tell) =>
-      passwords.match(args[args.length - 1], users.rightsOf(name)?.user.hashes ?? [], (hash) => {
+      passwords.match(password, users.rightsOf(name)?.user.hashes ?? [], (hash) => {
         matched = hash;
         tell(isRight());
       }),
-    done: (wasRight) => {
-      const isIn = wasRight && isRight();
-      const username = args.length === 1 ? name : printable(args[0]);
-      if (isIn) client.logIn({ name, hash: matched }, users);
-      else door.noteRefusal(client, { reason: 'auth', context: 'toplevel', object: 'AUTH', username });
-      done(isIn ? OK : WRONG);
-    },
+    done: (wasRight) => done(wasRight && isRight() ? { name, hash: matched } : null),
   });
 }
 

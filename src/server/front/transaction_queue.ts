@@ -42,6 +42,10 @@ export class TransactionQueue {
     this.#bytesMax = keyBytes + valueBytes + SPARE_BYTES;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get isOpen(): boolean {
     return this.bucketBefore !== null;
   }

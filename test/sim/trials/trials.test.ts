@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/random.ts';
 import { tryAccess } from '../../../sim/trials/access_trial.ts';
 import { tryAddresses } from '../../../sim/trials/address_trial.ts';
+import { tryBackups } from '../../../sim/trials/backup_trial.ts';
 import { tryBase } from '../../../sim/trials/base_trial.ts';
 import { tryBuckets } from '../../../sim/trials/bucket_trial.ts';
 import { tryClients } from '../../../sim/trials/client_trial.ts';
@@ -59,6 +60,7 @@ const TRIALS = {
   tryAccess,
   tryDoors,
   tryScripts,
+  tryBackups,
 };
 const SEEDS = runs(25);
 

@@ -1,0 +1,29 @@
+/** Counts durations in fixed buckets. Recording allocates nothing, so it stays on in every node. */
+
+/** Upper bounds, each included; a last bucket has none. */
+export const BOUNDS_MS: readonly number[] = [
+  0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000,
+];
+
+export class Histogram {
+  count = 0;
+  sumMs = 0;
+  readonly #buckets = new Float64Array(BOUNDS_MS.length + 1);
+
+  add(ms: number, times = 1): void {
+    let bucket = 0;
+    while (bucket < BOUNDS_MS.length && ms > BOUNDS_MS[bucket]) bucket++;
+    this.#buckets[bucket] += times;
+    this.count += times;
+    this.sumMs += ms * times;
+  }
+
+  /** How many were at most each bound, and then how many there were. */
+  cumulative(): number[] {
+    let count = 0;
+    return Array.from(this.#buckets, (more) => {
+      count += more;
+      return count;
+    });
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Settings from a file and from the environment. Flags win over variables, and those over the file. One name serves all three:
+ * `--log-level`, `ENVELOPEDB_LOG_LEVEL`, and `log-level` (or `level` in the table `[log]`).
+ */
+import { readFileSync } from 'node:fs';
+import { closest, distance } from 'fastest-levenshtein';
+import { parse, stringify, TomlError } from 'smol-toml';
+import { toError } from '../base/errors.ts';
+import { decodeText } from '../codec/text_encoding.ts';
+import { type CommandSpec, optionValue, UsageError, type Values } from './args.ts';
+import { givenPath } from './given.ts';
+import { formatAmount } from './units.ts';
+
+const PREFIX = 'ENVELOPEDB_';
+/** A file that says `clear` would wipe the node at every start. */
+const FLAGS_ONLY = ['clear', 'config'];
+const TYPO_EDITS_MAX = 2;
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface Configured {
+  readonly values: Values;
+  /** Where each value comes from; none for a default. */
+  readonly sources: ReadonlyMap<string, string>;
+  readonly warnings: readonly string[];
+}
+
+/** @param given The options that the command line names. @throws UsageError */
+export function configure(
+  spec: CommandSpec,
+  { values: flags, given }: { readonly values: Values; readonly given: readonly string[] },
+  environment: Environment,
+): Configured {
+  const names = Object.keys(spec.options).filter((name) => !FLAGS_ONLY.includes(name));
+  const values = { ...flags };
+  const sources = new Map(given.map((name) => [name, `--${name}`]));
+  const set = (name: string, text: string, source: string, label: string): void => {
+    const value = optionValue(label, spec.options[name], text);
+    if (given.includes(name)) return;
+    values[name] = value;
+    sources.set(name, source);
+  };
+  const file = givenPath(String(flags.config || (environment[`${PREFIX}CONFIG`] ?? '')));
+  for (const [name, text] of file === '' ? [] : readSettings(file)) {
+    if (FLAGS_ONLY.includes(name)) throw new UsageError(`${file}: ${name} can only be given as --${name}`);
+    if (!names.includes(name))
+      throw new UsageError(
+        `${file}: ${spec.name} has no setting '${name}'; did you mean '${nearest(name, names)}'?`,
+      );
+    set(name, text, file, `${file}: ${name}`);
+  }
+  const warnings: string[] = [];
+  const variables = names.map((name) => PREFIX + name.toUpperCase().replaceAll('-', '_'));
+  for (const [variable, text = ''] of Object.entries(environment)) {
+    // Kubernetes sets ENVELOPEDB_PORT=tcp://... in every pod when a service has that name.
+    if (!variable.startsWith(PREFIX) || text.trim() === '' || text.startsWith('tcp://')) continue;
+    const meant = closest(variable.toUpperCase(), variables);
+    if (meant === variable) set(names[variables.indexOf(meant)], text, variable, variable);
+    else if (distance(meant, variable.toUpperCase()) <= TYPO_EDITS_MAX)
+      warnings.push(`${variable} is ignored; did you mean ${meant}?`);
+  }
+  return { values, sources, warnings };
+}
+
+/** Prefers names that share most words: `max-connections` is `connections-max`. */
+function nearest(name: string, names: readonly string[]): string {
+  const typo = closest(name, names);
+  if (distance(name, typo) <= TYPO_EDITS_MAX) return typo;
+  const words = name.split('-');
+  const shared = (other: string): number =>
+    other
+      .split('-')
+      .filter((word) => words.includes(word))
+      .join('').length;
+  const most = Math.max(...names.map(shared));
+  return closest(
+    name,
+    names.filter((other) => shared(other) === most),
+  );
+}
+
+function readSettings(file: string): Map<string, string> {
+  const settings = new Map<string, string>();
+  const take = (table: object, prefix: string): void => {
+    for (const [key, value] of Object.entries(table)) {
+      const name =
+        prefix +
+        key
+          .replace(/([a-z])([A-Z])/g, '$1-$2')
+          .toLowerCase()
+          .replaceAll('_', '-');
+      const items: unknown[] = Array.isArray(value) ? value : [value];
+      if (settings.has(name)) throw new Error(`${name} is set twice`);
+      if (items.every((item) => typeof item === 'string' || typeof item === 'number'))
+        settings.set(name, items.join(','));
+      else if (Object.prototype.toString.call(value) === '[object Object]') take(value, `${name}-`);
+      else if (FLAGS_ONLY.includes(name)) settings.set(name, '');
+      else throw new Error(`${name} must be text, a number, or a list of them`);
+    }
+  };
+  try {
+    const text = decodeText(readFileSync(file));
+    if (text === null) throw new Error('it is not text in UTF-8 or UTF-16');
+    take(parse(text), '');
+    return settings;
+  } catch (error) {
+    throw new UsageError(
+      `${file}${error instanceof TomlError ? `, line ${error.line}` : ''}: ${toError(error).message}`,
+    );
+  }
+}
+
+/** A configuration file that says the same. Defaults are commented out. */
+export function describeConfiguration({ options }: CommandSpec, { values, sources }: Configured): string {
+  let text = '';
+  for (const [name, option] of Object.entries(options)) {
+    if (FLAGS_ONLY.includes(name)) continue;
+    const value = values[name];
+    const amount = option.type === 'integer' ? formatAmount(Number(value), option.valueName) : value;
+    const line = stringify({ [name]: amount === String(value) ? value : amount }).trim();
+    const source = sources.get(name)?.replace(/\p{Cc}/gu, '?');
+    text += `${(source === undefined ? `# ${line}` : line).padEnd(44)} # ${source ?? 'default'}\n`;
+  }
+  return text;
+}

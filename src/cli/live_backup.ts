@@ -1,0 +1,156 @@
+/** `envelopedb backup --from`, and `envelopedb restore` with archives, `--peers` and `--as`. */
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { readList } from '../backup/file_list.ts';
+import { runCopy } from '../backup/locked_target.ts';
+import { Target } from '../backup/target.ts';
+import { parseAddress, parseAddresses } from '../base/address.ts';
+import { EnvelopeError } from '../base/errors.ts';
+import { seamsFor } from '../client/seams.ts';
+import { NodeClock } from '../io/node/clock.ts';
+import { nodeCompressions } from '../io/node/compression.ts';
+import { nodeSecrets } from '../io/node/secrets.ts';
+import { fetchBackup } from '../live_backup/fetch_backup.ts';
+import { type RestoreOptions, restoreNode } from '../live_backup/restore_node.ts';
+import { pack, unpack } from './archive.ts';
+import { UsageError, type Values } from './args.ts';
+import { runRestore } from './backup.ts';
+import { given, givenPath } from './given.ts';
+import { drawIdentity } from './identity.ts';
+import { describeBytes, Progress } from './progress.ts';
+import { accessOf } from './security_flags.ts';
+import { assertStore, offlineDisk } from './store_directory.ts';
+
+/** @returns what to print. */
+export async function backUpCluster(to: string, values: Values): Promise<string> {
+  if (to === '-') {
+    if (process.stdout.isTTY)
+      throw new UsageError('standard output is a terminal: send it to a file or a pipe');
+    return await withScratch(tmpdir(), (scratch) => backUpPacked(`${scratch}/backup`, to, values));
+  }
+  if (!/\.(tar|tar\.gz|tgz)$/i.test(to)) return `${to}: ${await fetchTo(to, values)}`;
+  if (existsSync(to)) throw new EnvelopeError('EXISTS', `${to} is there already: name a new file`);
+  return await backUpPacked(`${to}.unpacked`, to, values);
+}
+
+async function backUpPacked(directory: string, to: string, values: Values): Promise<string> {
+  const disk = offlineDisk();
+  // An earlier attempt was cut off while it packed: its tables are of use, but its state is old.
+  if (readList(disk, directory) !== null)
+    disk.renameDirectory(directory, new Target(disk, directory).partial);
+  const summary = await fetchTo(directory, values);
+  await pack(directory, to);
+  rmSync(directory, { recursive: true });
+  return `${to === '-' ? 'standard output' : to}: ${summary}`;
+}
+
+async function fetchTo(path: string, values: Values): Promise<string> {
+  const disk = offlineDisk();
+  const base = values.base === '' ? null : givenPath(String(values.base));
+  if (base !== null && readList(disk, base) === null)
+    throw new UsageError(`--base ${base} is not the directory of a backup`);
+  const progress = new Progress(process.stderr);
+  const options = {
+    ...seamsFor(accessOf(values)),
+    from: given('--from', parseAddress(String(values.from))),
+    disk,
+    clock: new NodeClock(),
+    secrets: nodeSecrets,
+    base,
+    bytesPerSecond: Number(values['bytes-per-second']),
+    compressions: nodeCompressions,
+    onProgress: progress.show,
+    onRetry: ({ message }: Error) => {
+      progress.end();
+      process.stderr.write(`trying again: ${message}\n`);
+    },
+  };
+  try {
+    const { index, tables, bytes, fetchedBytes } = await runCopy(disk, { source: base, path }, (target) =>
+      fetchBackup(target, options),
+    );
+    return `complete at revision ${index}, every checksum holds (${tables} tables, ${describeBytes(bytes)}; ${describeBytes(fetchedBytes)} fetched)\n`;
+  } finally {
+    progress.end();
+  }
+}
+
+/** A directory to make, and the command that starts it. */
+interface Place extends Pick<RestoreOptions, 'member'> {
+  readonly path: string;
+  readonly start: string;
+}
+
+/** @returns what to print. */
+export async function restore(from: string, directory: string, values: Values): Promise<string> {
+  const places = placesOf(directory, values);
+  for (const { path } of places ?? [{ path: directory }]) new Target(offlineDisk(), path).assertFree();
+  const fromDirectory = (backup: string): Promise<string> =>
+    places === null ? runRestore(backup, directory) : restoreNodes(backup, places);
+  if (from !== '-' && statSync(from, { throwIfNoEntry: false })?.isDirectory() !== false)
+    return await fromDirectory(from);
+  return await withScratch(dirname(resolve(places?.[0].path ?? directory)), async (scratch) => {
+    await unpack(from, scratch);
+    return await fromDirectory(scratch);
+  });
+}
+
+/** Null: the backup is copied as it is. */
+function placesOf(directory: string, values: Values): Place[] | null {
+  if (values.peers === '') {
+    if (values.node !== 0) throw new UsageError('--node needs --peers');
+    return values.as === ''
+      ? null
+      : [{ path: directory, member: null, start: `server --data ${quoted(directory)}` }];
+  }
+  if (values.as !== '') throw new UsageError('--as and --peers do not go together');
+  const peers = given('--peers', parseAddresses(String(values.peers)));
+  const places = peers
+    .map(({ host, port }, at) => ({
+      path: `${directory}/node-${port}`,
+      member: { peers, node: at + 1, identity: drawIdentity() },
+      start: `node ${port} --host ${quoted(host)} --data ${quoted(directory)}`,
+    }))
+    .filter(({ member }) => values.node === 0 || values.node === member.node);
+  if (places.length === 0 || new Set(places.map(({ path }) => path)).size < places.length)
+    throw new UsageError(`say with --node which of --peers this machine is, from 1 to ${peers.length}`);
+  return places;
+}
+
+async function restoreNodes(backup: string, places: readonly Place[]): Promise<string> {
+  const disk = offlineDisk();
+  assertStore(disk, backup);
+  const progress = new Progress(process.stderr);
+  const options = { disk, clock: new NodeClock(), compressions: nodeCompressions, onProgress: progress.show };
+  try {
+    for (const { path, member } of places)
+      await runCopy(disk, { source: backup, path }, (target) =>
+        restoreNode(backup, target, { ...options, member }),
+      );
+  } finally {
+    progress.end();
+  }
+  return `restored, every checksum holds. To start:\n${places.map(({ start }) => `  envelopedb ${start}\n`).join('')}`;
+}
+
+function quoted(word: string): string {
+  return /^[\w./:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/** The directory is removed at the end, also when a signal ends the process. */
+async function withScratch(parent: string, use: (directory: string) => Promise<string>): Promise<string> {
+  mkdirSync(parent, { recursive: true });
+  const directory = mkdtempSync(join(parent, 'envelopedb-backup-'));
+  const remove = (): void => rmSync(directory, { recursive: true, force: true });
+  for (const signal of ['SIGINT', 'SIGTERM'])
+    process.once(signal, () => {
+      remove();
+      process.kill(process.pid, signal);
+    });
+  try {
+    return await use(directory);
+  } finally {
+    remove();
+  }
+}

@@ -1,0 +1,248 @@
+/** The options that tune a node, and what they come to. Most are named after the field that they set. */
+import { EnvelopeError } from '../base/errors.ts';
+import { LOG_LEVELS } from '../io/logger.ts';
+import { nodeCompressions } from '../io/node/compression.ts';
+import type { NodeDiskOptions } from '../io/node/disk.ts';
+import { SETTLING_MS } from '../kv/steady_time.ts';
+import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
+import { LIMITS } from '../lsm/option_limits.ts';
+import { type CompactionStrategy, DEFAULTS } from '../lsm/store_options.ts';
+import { DEFAULT_LIMITS } from '../protocol/command.ts';
+import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
+import { DEFAULT_FLOW } from '../raft/flow.ts';
+import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
+import { DEFAULT_SLOW_LOG, SLOW_ENTRIES_MAX } from '../server/front/slow_log.ts';
+import { MEMORY_BYTES, memoryPlan } from '../server/memory_plan.ts';
+import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS, type NodeOptions } from '../server/node_options.ts';
+import { defaultsOf, type OptionSpec, type Values } from './args.ts';
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const GIB = 1024 * MIB;
+const TIB = 1024 * GIB;
+const HOUR_MS = 3_600_000;
+const SEGMENT_BYTES_MAX = 16 * MIB;
+/** Only whole segments are given up, so a full log has at least so many. */
+const SEGMENTS = 8;
+/** In an election timeout: with fewer, one late message costs an election. */
+const HEARTBEATS_MIN = 4;
+
+function integer(valueName: string) {
+  return (usual: number, min: number, max: number, description: string): OptionSpec => ({
+    type: 'integer',
+    valueName,
+    default: usual,
+    min,
+    max,
+    description,
+  });
+}
+const [bytes, ms, count, port] = ['BYTES', 'MS', 'N', 'PORT'].map(integer);
+
+function choice(choices: readonly string[], description: string, usual = choices[0]): OptionSpec {
+  return { type: 'string', valueName: 'NAME', default: usual, choices, description };
+}
+
+/** Numbers of the store, with its own defaults and limits. */
+const STORE = {
+  memtableBytes: 'A memtable of this size is flushed',
+  immutableMemtablesMax: 'Writes stall when so many memtables wait for their flush',
+  blockBytes: 'Size of the blocks of a table',
+  restartInterval: 'Records between restart points of a block',
+  filterBitsPerKey: 'Size of Bloom filters; 0: none',
+  tableBytes: 'Size of a table',
+  mergeAtTables: 'So many runs in level 0 are merged',
+  levelBytes: 'Size of level 1',
+  levelGrowth: 'Factor from one level to the next',
+  slowAtRuns: 'Compaction hurries from so many runs on',
+  stopAtRuns: 'Writes stall from so many runs on',
+  slowAtDebtBytes: 'Compaction hurries when it lags by so much',
+  stopAtDebtBytes: 'Writes stall when it lags by so much',
+  stepBytes: 'Background work is done in steps of this size',
+  outOfSpaceRetryMs: 'Pause before a table is written again to a full disk',
+  deadRunKeys: 'Scans remember stretches of so many deleted keys',
+};
+const STORE_FIELDS = Object.keys(STORE) as (keyof typeof STORE)[];
+
+function flagOf(field: string): string {
+  return field.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}
+
+function storeOption(field: keyof typeof STORE): [string, OptionSpec] {
+  const [min, max] = LIMITS[field];
+  const kind = field.endsWith('Bytes') ? bytes : field.endsWith('Ms') ? ms : count;
+  // A size of a few bytes is one whose unit was forgotten.
+  return [flagOf(field), kind(DEFAULTS[field], kind === bytes ? KIB : min, Math.min(max, TIB), STORE[field])];
+}
+
+export const SETTINGS = {
+  'admin-port': port(0, 0, 65_535, 'HTTP port for /livez, /readyz, /status and /metrics; 0: none'),
+  'admin-host': {
+    type: 'string',
+    valueName: 'HOST',
+    default: '127.0.0.1',
+    description: 'Where that port listens',
+  },
+  'log-level': choice(LOG_LEVELS, 'Least severe events that are written to standard error', 'info'),
+  'log-format': choice(['text', 'json'], 'How they are written'),
+  'slowlog-ms': ms(DEFAULT_SLOW_LOG.slowMs, 0, HOUR_MS, 'Commands that take so long are kept for SLOWLOG'),
+  'slowlog-entries': count(DEFAULT_SLOW_LOG.entriesMax, 0, SLOW_ENTRIES_MAX, 'How many are kept'),
+
+  'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches and what clients hold'),
+  'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
+  'key-bytes-max': bytes(DEFAULT_LIMITS.keyBytes, KIB, DEFAULT_LIMITS.keyBytes, 'Longest key in a command'),
+  'value-bytes-max': bytes(
+    DEFAULT_LIMITS.valueBytes,
+    KIB,
+    DEFAULT_LIMITS.valueBytes,
+    'Longest value in a command',
+  ),
+  'no-leader-timeout-ms': ms(
+    DEFAULT_TIMEOUTS.noLeaderMs,
+    100,
+    HOUR_MS,
+    'How long a command waits for a leader',
+  ),
+  'answer-timeout-ms': ms(DEFAULT_TIMEOUTS.answerMs, 100, HOUR_MS, 'How long it waits for its answer'),
+
+  'heartbeat-ms': ms(DEFAULT_TIMING.heartbeatMs, 10, 10_000, 'How often a leader shows that it is there'),
+  'election-timeout-ms': ms(
+    DEFAULT_TIMING.electionTimeoutMs,
+    DEFAULT_TIMING.electionTimeoutMs,
+    60_000,
+    'A follower campaigns after this silence, or up to twice as much',
+  ),
+  'clock-drift-ppm-max': count(
+    DEFAULT_CLOCK_DRIFT_PPM_MAX,
+    0,
+    500_000,
+    'How far the pace of a clock may be off, in millionths; 0: unknown, so no leases',
+  ),
+  'clock-settling-ms': ms(
+    SETTLING_MS,
+    0,
+    24 * HOUR_MS,
+    'So long after a start, expiry follows a wall clock that is set ahead',
+  ),
+  'append-bytes-max': bytes(DEFAULT_FLOW.appendBytesMax, KIB, 8 * MIB, 'Size of one append to a follower'),
+  'append-entries-max': count(DEFAULT_FLOW.appendEntriesMax, 1, 16_384, 'Entries in it'),
+  'appends-per-turn-max': count(
+    DEFAULT_FLOW.appendsPerTurnMax,
+    1,
+    64,
+    'Appends to a follower in one turn of the event loop',
+  ),
+  'in-flight-max': count(DEFAULT_FLOW.inFlightMax, 1, 4096, 'Unanswered appends to a follower'),
+  'in-flight-bytes-max': bytes(DEFAULT_FLOW.inFlightBytesMax, KIB, 64 * MIB, 'Their size'),
+  'uncommitted-bytes-max': bytes(
+    DEFAULT_FLOW.uncommittedBytesMax,
+    KIB,
+    DEFAULT_FLOW.uncommittedBytesMax,
+    'Writes that may wait for a majority',
+  ),
+
+  'log-bytes': bytes(
+    DEFAULT_SNAPSHOT_LIMITS.logBytesMax,
+    MIB,
+    TIB,
+    'How much of the log is kept: a node that lags further is sent a snapshot',
+  ),
+  'log-tail-entries': count(
+    DEFAULT_SNAPSHOT_LIMITS.logTailEntries,
+    0,
+    10_000_000,
+    'Entries that are kept for such nodes',
+  ),
+  'log-cache-bytes': bytes(CACHE_BYTES_DEFAULT, 64 * KIB, GIB, 'The end of the log that stays in memory'),
+  'log-preallocate': choice(['ahead', 'never'], 'Whether files of the log are allocated before their use'),
+  'snapshot-bytes-per-second': bytes(
+    DEFAULT_SNAPSHOT_LIMITS.bytesPerSecondMax,
+    MIB,
+    TIB,
+    'How fast snapshots and repairs are fetched',
+  ),
+  'snapshot-chunk-bytes': bytes(
+    DEFAULT_SNAPSHOT_LIMITS.chunkBytes,
+    KIB,
+    8 * MIB,
+    'The pieces that they are sent in',
+  ),
+
+  'scrub-bytes-per-second': bytes(
+    4 * MIB,
+    0,
+    GIB,
+    'How fast tables are read through, over and over, to find damage; 0: never',
+  ),
+  'read-tables': choice(
+    ['mapped', 'pieces'],
+    'Mapped into memory where that is possible; or in pieces, for a disk that fails to read some',
+  ),
+  'page-cache-bytes': bytes(
+    0,
+    0,
+    3 * GIB,
+    "Read tables past the system's cache, into one of this size; 0: use the system's",
+  ),
+  'block-cache-bytes': bytes(0, 0, TIB, 'Cache of blocks; 0: none, or 32MiB with compression'),
+  compression: choice(
+    ['none', ...nodeCompressions.map(({ name }) => name)],
+    'How the tables that are written from now on are compressed',
+  ),
+  compaction: choice(['levelled', 'size-tiered'], 'How tables are merged'),
+  ...Object.fromEntries(STORE_FIELDS.map(storeOption)),
+} satisfies Record<string, OptionSpec>;
+
+export function diskOptionsOf(values: Values): NodeDiskOptions {
+  const pageCacheBytes = Number(values['page-cache-bytes'] ?? 0);
+  if (pageCacheBytes > 0) return { reads: 'direct', pageCacheBytes };
+  return { reads: values['read-tables'] === 'pieces' ? 'pread' : 'auto' };
+}
+
+/** @throws EnvelopeError when settings do not go together. */
+export function tuningOf(given: Values): Partial<NodeOptions> {
+  const values = { ...defaultsOf(SETTINGS), ...given };
+  const number = (name: keyof typeof SETTINGS): number => Number(values[name]);
+  const numbers = (fields: readonly string[]): Record<string, number> =>
+    Object.fromEntries(fields.map((field) => [field, Number(values[flagOf(field)])]));
+  const [heartbeatMs, electionTimeoutMs] = [number('heartbeat-ms'), number('election-timeout-ms')];
+  if (electionTimeoutMs < HEARTBEATS_MIN * heartbeatMs)
+    throw new EnvelopeError(
+      'USAGE',
+      `election-timeout-ms (${electionTimeoutMs}) must be at least ${HEARTBEATS_MIN} times heartbeat-ms (${heartbeatMs})`,
+    );
+  const [keyBytes, valueBytes] = [number('key-bytes-max'), number('value-bytes-max')];
+  const tuning: Partial<NodeOptions> = {
+    // Nodes may differ in their timeouts, but none has less than the default.
+    timing: { heartbeatMs, electionTimeoutMs, electionTimeoutMsMin: DEFAULT_TIMING.electionTimeoutMs },
+    timeouts: { noLeaderMs: number('no-leader-timeout-ms'), answerMs: number('answer-timeout-ms') },
+    clockDriftPpmMax: number('clock-drift-ppm-max') || null,
+    clockSettlingMs: number('clock-settling-ms'),
+    flow: numbers(Object.keys(DEFAULT_FLOW)),
+    limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes },
+    connectionsMax: number('connections-max'),
+    // The page cache belongs to the disk, which the node does not look into.
+    memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
+    slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },
+    log: {
+      segmentBytes: Math.min(SEGMENT_BYTES_MAX, Math.floor(number('log-bytes') / SEGMENTS)),
+      cacheBytes: number('log-cache-bytes'),
+      preallocate: values['log-preallocate'] as 'ahead' | 'never',
+    },
+    snapshots: {
+      logBytesMax: number('log-bytes'),
+      logTailEntries: number('log-tail-entries'),
+      bytesPerSecondMax: number('snapshot-bytes-per-second'),
+      chunkBytes: number('snapshot-chunk-bytes'),
+    },
+    store: {
+      ...numbers([...STORE_FIELDS, 'scrubBytesPerSecond']),
+      ...(number('block-cache-bytes') > 0 && { blockCacheBytes: number('block-cache-bytes') }),
+      compaction: values.compaction as CompactionStrategy,
+      compression: values.compression === 'none' ? null : String(values.compression),
+      compressions: nodeCompressions,
+    },
+  };
+  memoryPlan(tuning);
+  return tuning;
+}

@@ -1,0 +1,267 @@
+/** The commands that change a cluster's members and users, and those that work on data directories. */
+import { type Subcommand, UsageError } from './args.ts';
+import { runBackup } from './backup.ts';
+import { givenPath } from './given.ts';
+import { runInspect } from './inspect.ts';
+import { runMember } from './member.ts';
+import { runReaddress } from './readdress.ts';
+import { runRepair } from './repair.ts';
+import { accessOf, LOGIN_FLAGS, readGiven, TLS_FLAGS } from './security_flags.ts';
+import { runUser } from './user.ts';
+import { runVerify } from './verify.ts';
+
+export const TOOL_COMMANDS: readonly Subcommand[] = [
+  {
+    name: 'member',
+    summary: 'Tell who belongs to a running cluster, and change that',
+    usage: 'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID [options]',
+    positionals: [
+      {
+        name: 'ACTION',
+        description: 'list, add, remove, promote (a learner, at once), transfer (leadership)',
+      },
+      { name: 'WHICH', description: 'The address of a new node, or the number of a member', optional: true },
+    ],
+    options: {
+      node: {
+        type: 'string',
+        valueName: 'HOST:PORT',
+        default: '127.0.0.1:9001',
+        description: 'Any node of the cluster',
+      },
+      ...TLS_FLAGS,
+      ...LOGIN_FLAGS,
+    },
+    run: async (values, [action, which = null]) => {
+      process.stdout.write(
+        await runMember({ action, which, node: String(values.node), access: accessOf(values) }),
+      );
+    },
+  },
+  {
+    name: 'user',
+    summary: 'Give a user a new password without logging in, on the host of a node',
+    usage: 'envelopedb user DIR NAME [options]',
+    positionals: [
+      { name: 'DIR', description: 'The data directory of a node, running or not, such as ./data/node-9001' },
+      { name: 'NAME', description: 'The user; it is made if need be, and turned on' },
+    ],
+    options: {
+      'password-file': {
+        type: 'string',
+        valueName: 'FILE',
+        default: '',
+        description: 'Holds the password; without it one is made up and printed',
+      },
+      rules: {
+        type: 'string',
+        valueName: 'RULES',
+        default: '',
+        description: "Rules to add, as for ACL SETUSER: '~* +@all'",
+      },
+    },
+    run: async (values, [directory, name]) => {
+      await runUser({
+        directory: givenPath(directory),
+        name: name.trim(),
+        password: readGiven(values, 'password-file'),
+        rules: String(values.rules),
+      });
+    },
+  },
+  {
+    name: 'readdress',
+    summary: 'Move a node that is not running, and with it its cluster, to other addresses',
+    usage: 'envelopedb readdress DIR --peers LIST',
+    positionals: [{ name: 'DIR', description: "The node's data directory, such as ./data/node-9001" }],
+    options: {
+      peers: {
+        type: 'string',
+        valueName: 'LIST',
+        default: '',
+        description:
+          'The new host:port of every member, in the order of member list, or each as ID=HOST:PORT; the same list for the directories of all nodes',
+      },
+    },
+    run: async (values, [directory]) => {
+      process.stdout.write(await runReaddress(givenPath(directory), String(values.peers)));
+    },
+  },
+  {
+    name: 'verify',
+    summary: 'Check every byte of a store that is not running',
+    usage: 'envelopedb verify DIR',
+    positionals: [
+      {
+        name: 'DIR',
+        description: 'A data directory: ./data/node-9001, ./db_data, or that of an embedded store',
+      },
+    ],
+    options: {},
+    run: async (_values, [directory]) => {
+      if (!runVerify(givenPath(directory))) process.exitCode = 1;
+    },
+  },
+  {
+    name: 'backup',
+    summary: 'Copy a running cluster or a stopped store, and check every byte of the copy',
+    usage: 'envelopedb backup DIR TO, or envelopedb backup --from HOST:PORT TO [options]',
+    positionals: [
+      { name: 'DIR', description: 'The data directory of a store that is not running', optional: true },
+      {
+        name: 'TO',
+        description:
+          'A new or empty directory; with --from also NAME.tar, NAME.tar.gz, or - for standard output',
+        optional: true,
+      },
+    ],
+    options: {
+      from: {
+        type: 'string',
+        valueName: 'HOST:PORT',
+        default: '',
+        description: 'Any node of a running cluster',
+      },
+      base: {
+        type: 'string',
+        valueName: 'DIR',
+        default: '',
+        description: 'An earlier backup of that node: tables that it has are not fetched again',
+      },
+      'bytes-per-second': {
+        type: 'integer',
+        valueName: 'BYTES',
+        default: 2 ** 26,
+        min: 1024,
+        max: 2 ** 40,
+        description: 'How fast tables are fetched',
+      },
+      ...TLS_FLAGS,
+      ...LOGIN_FLAGS,
+    },
+    run: async (values, positionals) => {
+      const names = values.from === '' ? ['DIR', 'TO'] : ['TO'];
+      if (positionals.length < names.length) throw new UsageError(`${names[positionals.length]} is missing`);
+      if (positionals.length > names.length) throw new UsageError('--from stands in the place of DIR');
+      const [first, second] = positionals.map(givenPath);
+      if (values.from !== '') {
+        const { backUpCluster } = await import('./live_backup.ts');
+        (first === '-' ? process.stderr : process.stdout).write(await backUpCluster(first, values));
+      } else if (values.base !== '') throw new UsageError('--base needs --from');
+      else process.stdout.write(await runBackup(first, second));
+    },
+  },
+  {
+    name: 'restore',
+    summary: 'Make a store, a server or a new cluster of a backup, and check every byte of it',
+    usage: 'envelopedb restore FROM DIR [options]',
+    positionals: [
+      {
+        name: 'FROM',
+        description: 'A backup, a checkpoint, any copy of a data directory, or - for standard input',
+      },
+      { name: 'DIR', description: 'The data directory to make: it does not exist, or is empty' },
+    ],
+    options: {
+      peers: {
+        type: 'string',
+        valueName: 'LIST',
+        default: '',
+        description: 'host:port of every node of a new cluster; each gets DIR/node-PORT',
+      },
+      node: {
+        type: 'integer',
+        valueName: 'N',
+        default: 0,
+        min: 0,
+        max: 65_535,
+        description: 'Only the node at this place of the list, from 1; 0: all',
+      },
+      as: {
+        type: 'string',
+        valueName: 'KIND',
+        default: '',
+        choices: ['server'],
+        description: 'Make a standalone server of the backup of a cluster',
+      },
+    },
+    run: async (values, [from, directory]) => {
+      const { restore } = await import('./live_backup.ts');
+      process.stdout.write(await restore(givenPath(from), givenPath(directory), values));
+    },
+  },
+  {
+    name: 'repair',
+    summary: 'Make a new store of what can be read of a damaged one, and say what is lost',
+    usage: 'envelopedb repair DIR [options]',
+    positionals: [
+      { name: 'DIR', description: 'The data directory of a store that is not running; it is only read' },
+    ],
+    options: {
+      to: {
+        type: 'string',
+        valueName: 'NEWDIR',
+        default: '',
+        description: 'The directory to make: it does not exist, or is empty (default DIR.repaired)',
+      },
+      as: {
+        type: 'string',
+        valueName: 'KIND',
+        default: '',
+        choices: ['store', 'server'],
+        description:
+          "Of a node's directory, what to make of its data: an embedded store, or a standalone server's",
+      },
+      log: {
+        type: 'string',
+        valueName: 'RULE',
+        default: 'around',
+        choices: ['around', 'until'],
+        description: 'Writes behind a lost one are carried out all the same, or left out',
+      },
+    },
+    run: async (values, [directory]) => {
+      const { text, isLossless } = await runRepair({
+        directory: givenPath(directory),
+        to: String(values.to),
+        as: values.as as '' | 'store' | 'server',
+        log: values.log as 'around' | 'until',
+      });
+      process.stdout.write(text);
+      if (!isLossless) process.exitCode = 1;
+    },
+  },
+  {
+    name: 'inspect',
+    summary: 'Print what is in a file of a store: a table, a log segment, a manifest, term and vote',
+    usage: 'envelopedb inspect FILE [options]',
+    positionals: [
+      {
+        name: 'FILE',
+        description:
+          'tables/table-N, tables/manifest-N, tables/CURRENT, log/N.log, vote-a, vote-b or snapshot',
+      },
+    ],
+    options: {
+      json: { type: 'flag', description: 'One JSON object a line, with bytes in hexadecimal as well' },
+      values: { type: 'flag', description: 'Values too, not only how long they are' },
+      limit: {
+        type: 'integer',
+        valueName: 'N',
+        default: 0,
+        min: 0,
+        max: Number.MAX_SAFE_INTEGER,
+        description: 'Stop after so many records; 0: go through all',
+      },
+    },
+    run: async ({ json, values, limit }, [file]) => {
+      const command = {
+        file: givenPath(file),
+        json: json === true,
+        values: values === true,
+        limit: Number(limit),
+      };
+      if (!(await runInspect(command))) process.exitCode = 1;
+    },
+  },
+];

@@ -1,0 +1,74 @@
+/**
+ * The latest slow runs of one node, in the form of Redis' SLOWLOG. An entry names the first command of the run and its key.
+ * Values and passwords are never kept.
+ */
+import type { Clock } from '../../io/clock.ts';
+import type { Request } from '../../kv/request.ts';
+import type { Plain } from '../../protocol/reply.ts';
+import type { ClientState } from './client_state.ts';
+
+export interface SlowLogLimits {
+  /** Negative: nothing is kept. */
+  readonly slowMs: number;
+  readonly entriesMax: number;
+}
+
+export const DEFAULT_SLOW_LOG: SlowLogLimits = { slowMs: 100, entriesMax: 128 };
+export const SLOW_ENTRIES_MAX = 10_000;
+const KEY_BYTES_MAX = 128;
+
+interface SlowRun {
+  readonly name: string;
+  readonly request: Request | null;
+  readonly commands: number;
+  readonly ms: number;
+}
+
+export class SlowLog {
+  slowMs: number;
+  entriesMax: number;
+  /** Oldest first. */
+  #entries: Plain[] = [];
+  /** Since the start. */
+  count = 0;
+  readonly #clock: Clock;
+
+  constructor(clock: Clock, { slowMs, entriesMax }: SlowLogLimits) {
+    this.#clock = clock;
+    this.slowMs = slowMs;
+    this.entriesMax = entriesMax;
+  }
+
+  /** Newest first. */
+  get entries(): Plain[] {
+    return this.#entries.toReversed().slice(0, this.entriesMax);
+  }
+
+  isSlow(ms: number): boolean {
+    return ms >= this.slowMs && this.slowMs >= 0;
+  }
+
+  add(client: ClientState, { name, request, commands, ms }: SlowRun): void {
+    const words: Plain[] = name.toUpperCase().split('|');
+    const key =
+      request !== null && 'key' in request
+        ? request.key
+        : request !== null && 'keys' in request && request.keys[0];
+    if (key) words.push(key.slice(0, KEY_BYTES_MAX));
+    if (commands > 1) words.push(`... (${commands - 1} more in the pipeline)`);
+    const seconds = Math.floor(this.#clock.wallMs() / 1000);
+    this.#entries.push([
+      this.count++,
+      seconds,
+      Math.round(1000 * ms),
+      words,
+      client.connection.remote,
+      client.name,
+    ]);
+    while (this.#entries.length > this.entriesMax) this.#entries.shift();
+  }
+
+  reset(): void {
+    this.#entries = [];
+  }
+}

@@ -1,0 +1,17 @@
+# For `promtool test rules`: of two nodes, only the one in trouble raises alerts.
+rule_files: [../../docs/monitoring/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'envelopedb_has_leader{instance="well"}', values: 1x20 }
+      - { series: 'envelopedb_has_leader{instance="ill"}', values: 1 0x19 }
+      - { series: 'envelopedb_disk_size_bytes{instance="well"}', values: 100x20 }
+      - { series: 'envelopedb_disk_size_bytes{instance="ill"}', values: 100x20 }
+      - { series: 'envelopedb_disk_free_bytes{instance="well"}', values: 50x20 }
+      - { series: 'envelopedb_disk_free_bytes{instance="ill"}', values: 10x20 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="EnvelopeDBNoLeader", instance="ill"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBDiskFilling", instance="ill"}', value: 1 }

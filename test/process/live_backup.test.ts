@@ -1,0 +1,109 @@
+/** Backups of running nodes, as docs/backups.md describes them. */
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { afterEach, expect, it, vi } from 'vitest';
+import { OnceClient, open } from '../../src/index.ts';
+import { startCli } from '../cli/run_cli.ts';
+import { PROGRAM } from '../loader.ts';
+import { ProcessCluster } from './cluster.ts';
+
+const clusters: ProcessCluster[] = [];
+const at = (port: number) => `127.0.0.1:${port}`;
+
+afterEach(async () => {
+  for (const cluster of clusters.splice(0)) await cluster.stop();
+});
+
+it('restores a backup taken under load at other addresses, with exactly the state at its revision', async () => {
+  const old = await ProcessCluster.start(['--memtable-bytes', '256KiB', '--compression', 'deflate']);
+  clusters.push(old);
+  const leader = await old.leader();
+  await old.allAnswer();
+  const from = at(old.ports.find((port) => port !== leader) ?? 0);
+  const writer = new OnceClient({ addresses: old.ports.map((port) => ({ host: '127.0.0.1', port })) });
+  const writes: { key: string; revision: number; value: string }[] = [];
+  let isLoading = true;
+  const load = Array.from({ length: 8 }, async (_none, lane) => {
+    for (let n = 0; isLoading; n++) {
+      const [key, value] = [`k${lane}:${n % 50}`, String(n).repeat(50)];
+      const reply = await writer.write('SET', key, value, 'REV');
+      writes.push({
+        key,
+        value,
+        revision: reply.type === 'integer' ? reply.value : expect.fail(JSON.stringify(reply)),
+      });
+    }
+  });
+  const [first, second] = [`${old.directory}/first`, `${old.directory}/second.tar.gz`];
+  expect(await old.run('backup', '--from', from, first)).toContain('every checksum holds');
+  const acknowledged = Math.max(...writes.map(({ revision }) => revision));
+  const index = Number(
+    /revision (\d+)/.exec(await old.run('backup', '--from', from, '--base', first, second))?.[1],
+  );
+  await vi.waitFor(() => expect(writes.at(-1)?.revision).toBeGreaterThan(index), 20_000);
+  isLoading = false;
+  await Promise.all(load);
+  await writer.close();
+  expect(index).toBeGreaterThanOrEqual(acknowledged);
+
+  const fresh = await ProcessCluster.prepare();
+  clusters.push(fresh);
+  const restore = ['--peers', fresh.ports.map(at).join()];
+  // The third is restored from the wrong backup.
+  for (const [place, backup] of [second, second, first].entries())
+    expect(
+      await fresh.run('restore', backup, fresh.directory, ...restore, '--node', String(place + 1)),
+    ).toContain(`envelopedb node ${fresh.ports[place]}`);
+  for (const port of fresh.ports) fresh.start(port);
+  const client = await fresh.connect(await fresh.leader());
+  const expected = new Map(
+    writes.filter(({ revision }) => revision <= index).map((write) => [write.key, write]),
+  );
+  expect(await client.command('DBSIZE')).toEqual({ type: 'integer', value: expected.size });
+  const found = await Promise.all([...expected.keys()].map((key) => client.getRevision(key)));
+  expect(found.map((one) => [one?.revision, new TextDecoder().decode(one?.value)])).toEqual(
+    [...expected.values()].map(({ revision, value }) => [revision, value]),
+  );
+  await client.set('after', 'restore');
+  client.close();
+  await fresh.allAnswer();
+  const [right, , wrong] = await Promise.all(fresh.ports.map((port) => fresh.info(port)));
+  expect([wrong?.get('leader'), wrong?.get('cluster') === right?.get('cluster')]).toEqual(['none', false]);
+}, 180_000);
+
+it('keeps to its rate, resumes, fetches only what is new, and goes through a pipe', async () => {
+  const server = await ProcessCluster.prepare(['--table-bytes', '100kB'], 1);
+  clusters.push(server);
+  const { directory, ports } = server;
+  server.start(ports[0]);
+  await server.allAnswer();
+  const client = await server.connect(ports[0]);
+  await Promise.all(Array.from({ length: 400 }, (_none, n) => client.set(`k${n}`, 'v'.repeat(10_240))));
+  await client.command('MERGE');
+  client.close();
+  const backup = ['backup', '--from', at(ports[0])];
+  const slow = startCli([...backup, `${directory}/a`, '--bytes-per-second', '200kB']);
+  await vi.waitFor(
+    () => expect(readdirSync(`${directory}/a.partial/tables`).length).toBeGreaterThan(3),
+    30_000,
+  );
+  slow.kill('SIGKILL');
+  await once(slow, 'exit');
+  expect(existsSync(`${directory}/a`)).toBe(false);
+  expect(await server.run(...backup, `${directory}/a`)).toMatch(/3\.9 MiB; ([12]\.\d|3\.[0-7]) MiB fetched/);
+  const piped = spawnSync(process.execPath, [...PROGRAM, ...backup, '-', '--base', `${directory}/a`], {
+    maxBuffer: 2 ** 24,
+  });
+  expect(String(piped.stderr)).toContain('0 bytes fetched');
+
+  const restore = (input: Buffer) =>
+    spawnSync(process.execPath, [...PROGRAM, 'restore', '-', `${directory}/store`], { input }).status;
+  expect([piped.stdout.subarray(0, 2 ** 21), readFileSync('README.md'), piped.stdout].map(restore)).toEqual([
+    1, 1, 0,
+  ]);
+  const db = await open(`${directory}/store`);
+  expect(db.bucket('default').get('k399')).toHaveLength(10_240);
+  await db.close();
+  expect(readdirSync(directory).sort()).toEqual(['a', `node-${ports[0]}`, 'store']);
+}, 120_000);

@@ -1,0 +1,82 @@
+/** Sessions of a real node on connections whose unread bytes the test sets. */
+import { describe, expect, it } from 'vitest';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import type { Connection } from '../../src/io/network.ts';
+import { Session } from '../../src/server/session.ts';
+import { ServerRig } from './rig.ts';
+
+const LONG = 'v'.repeat(20_000);
+const FULL = /^-ERR overloaded: the memory for clients is used up/;
+
+/** @param shares Of the budget: what clients leave unread. */
+function withUnread(...shares: number[]) {
+  const rig = new ServerRig(1);
+  const { door } = (rig.machine(rig.leader()).node ?? expect.fail()).internals;
+  const client = rig.connect(1);
+  client.ask(`SET long ${LONG}\n`);
+  const readers = shares.map((share) => {
+    const reader = {
+      bufferedBytes: 0,
+      isDestroyed: false,
+      write: (bytes: Uint8Array) => {
+        expect(fromUtf8(bytes)).toBe('+PONG\r\n');
+        reader.bufferedBytes = Math.floor(share * door.memory.bytesMax);
+      },
+      destroy: () => {
+        reader.isDestroyed = true;
+      },
+    };
+    new Session(reader as unknown as Connection, door).onData(utf8('PING\n'));
+    return reader;
+  });
+  return { rig, door, client, readers, closed: () => readers.map(({ isDestroyed }) => isDestroyed) };
+}
+
+describe('when the memory for clients is full', () => {
+  it('short commands go on, and long ones and long answers are refused until it is free', () => {
+    const { client, readers, closed } = withUnread(0.8);
+    expect(client.ask('SET k 1\nGET k\n')).toBe('+OK\r\n$1\r\n1\r\n');
+    expect(client.ask('GET long\n')).toMatch(FULL);
+    expect(client.ask(`SET k ${LONG}\n`)).toMatch(FULL);
+    expect(client.ask('INCR k\n'.repeat(500), 2000)).toMatch(/:501\r\n$/);
+    readers[0].bufferedBytes = 0;
+    client.ask('PING\n');
+    expect([client.ask('GET long\n').includes(LONG), closed()]).toEqual([true, [false]]);
+  });
+
+  it('a write that has taken effect is answered, however long its answer', () => {
+    expect(withUnread(0.8).client.ask('GETDEL long\n')).toContain(LONG);
+  });
+
+  it('a transaction that grows long is refused as a whole', () => {
+    const { client } = withUnread(0.8);
+    expect(client.ask(`MULTI\n${'SET k 1\n'.repeat(500)}EXEC\nGET k\n`)).toMatch(
+      /overloaded.*\r\n-EXECABORT.*\r\n\$-1\r\n$/,
+    );
+  });
+
+  it.each([
+    `SET k ${LONG}`,
+    `*3\r\n$3\r\nSET\r\n$20000\r\n${LONG}\r\n`,
+  ])('half a long command is refused, and its connection ends: %#', (text) => {
+    const { client } = withUnread(0.8);
+    expect([client.ask(text), client.isClosed]).toEqual([expect.stringMatching(FULL), true]);
+  });
+
+  it('the largest holder is closed after ten seconds, or at once past the whole budget', () => {
+    expect(withUnread(0.3, 0.5, 0.3).closed()).toEqual([false, true, false]);
+    const { rig, client, closed } = withUnread(0.3, 0.5);
+    rig.run(11_000);
+    client.ask('PING\n');
+    expect(closed()).toEqual([false, true]);
+  });
+});
+
+it('counts what a connection holds until it closes', () => {
+  const { rig, door, client } = withUnread();
+  client.ask(`MULTI\nSET k ${LONG}\nSET k ${LONG}`);
+  expect(door.memory.bytes).toBeGreaterThan(2 * LONG.length);
+  client.end();
+  rig.run(2000);
+  expect(door.memory.bytes).toBe(0);
+});
