@@ -1,0 +1,19 @@
+/** Reads the parts of a reply. A part that is missing or has another type reads as empty. */
+import type { ClientReply } from '../client/reply_reader.ts';
+import { fromUtf8 } from '../codec/bytes.ts';
+
+export function itemsOf(reply: ClientReply | undefined): readonly ClientReply[] {
+  return reply?.type === 'array' ? (reply.items ?? []) : [];
+}
+
+export function bytesOf(reply: ClientReply | undefined): Uint8Array {
+  return (reply?.type === 'bulk' ? reply.value : null) ?? new Uint8Array(0);
+}
+
+export function textOf(reply: ClientReply | undefined): string {
+  return reply?.type === 'simple' ? reply.text : fromUtf8(bytesOf(reply));
+}
+
+export function numberOf(reply: ClientReply | undefined): number {
+  return reply?.type === 'integer' || reply?.type === 'big-integer' ? Number(reply.value) : 0;
+}
