@@ -1,0 +1,109 @@
+import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import fc from 'fast-check';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { quote } from '../../src/console/escape.ts';
+import { prettyJson } from '../../src/console/json.ts';
+import { History } from '../../src/console/prompt/history.ts';
+import { pipedLines } from '../../src/console/prompt/piped_lines.ts';
+import { splitLine } from '../../src/console/prompt/split_line.ts';
+import { complete, hint } from '../../src/console/prompt/suggestions.ts';
+import { fitCells, widthOf } from '../../src/console/top/layout.ts';
+import { trafficBetween, UNKNOWN_TRAFFIC } from '../../src/console/top/traffic.ts';
+
+const SEEDED = { seed: 25, numRuns: 200 };
+const anyText = fc.oneof(fc.string(), fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }));
+
+function split(line: string): string[] | string {
+  const words = splitLine(utf8(line));
+  return words.ok ? words.value.map(fromUtf8) : words.why;
+}
+
+describe('the line splitter', () => {
+  it('reads back any quoted bytes, and keeps JSON as typed', () => {
+    const quoted = fc
+      .oneof(fc.uint8Array(), anyText.map(utf8))
+      .map((bytes) => ({ typed: quote(bytes), bytes }));
+    const json = fc
+      .json({ maxDepth: 2 })
+      .map((text) => ({ typed: `[ ${text} ]`, bytes: utf8(`[ ${text} ]`) }));
+    const property = fc.property(fc.array(fc.oneof(quoted, json)), (words) => {
+      const line = utf8(words.map(({ typed }) => typed).join(' \t'));
+      expect(splitLine(line)).toEqual({ ok: true, value: words.map(({ bytes }) => Buffer.from(bytes)) });
+    });
+    fc.assert(property, SEEDED);
+  });
+
+  it('quotes as redis-cli does', () => {
+    expect(split(String.raw`{tag}:1 [1]* a"b c" 'it\'s\n' "" voilà`)).toEqual([
+      '{tag}:1',
+      '[1]*',
+      'ab c',
+      "it's\\n",
+      '',
+      'voilà',
+    ]);
+    expect(split('GET "a')).toBe('word 2 has no closing quote');
+    expect(split('SET k {"a": }')).toContain('not valid JSON');
+  });
+});
+
+describe('the prompt', () => {
+  it('indents JSON without changing a number', () => {
+    expect(prettyJson(utf8('[12345678901234567890,{"a\\"":1.0,"b":[ ]}]'))?.join('\n')).toBe(
+      '[\n  12345678901234567890,\n  {\n    "a\\"": 1.0,\n    "b": []\n  }\n]',
+    );
+  });
+
+  it('completes and hints at the words that may still follow', () => {
+    expect(complete('acl wh')[0]).toEqual(['whoami ']);
+    expect(complete('SET k v KE')[0]).toEqual(['KEEPTTL ']);
+    expect(complete('SET KE')[0]).toEqual([]);
+    expect(hint('scan 0 count 5')).toBe(' [MATCH pattern] [TYPE type]');
+  });
+
+  it('keeps its history private and free of passwords', () => {
+    const directory = mkdtempSync(join(tmpdir(), 'envelopedb-history-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const path = join(directory, 'history');
+    writeFileSync(path, 'PING\n', { mode: 0o644 });
+    const history = new History(path, expect.fail);
+    for (const line of [
+      'auth x',
+      '"AUTH" "x',
+      'HELLO 3 AUTH a x',
+      'acl setusr a >x',
+      ' SET a x',
+      'GET auth:1',
+    ])
+      history.add(line);
+    expect(history.load()).toEqual(['GET auth:1', 'PING']);
+    expect(statSync(path).mode & 0o777).toBe(0o600);
+  });
+
+  it.each(['utf8', 'utf16le'] as const)('reads %s that arrives byte by byte', async (encoding) => {
+    const chunks = Array.from(Buffer.from('\ufeffGET é\nPING', encoding), (byte) => Buffer.of(byte));
+    const lines: string[] = [];
+    for await (const line of pipedLines(Readable.from(chunks))) lines.push(fromUtf8(line));
+    expect(lines).toEqual(['GET é', 'PING']);
+  });
+});
+
+describe('top', () => {
+  it('fits any text to its cells, without control characters', () => {
+    const property = fc.property(anyText, fc.nat(20), (text, width) => {
+      expect(widthOf(fitCells(text, width))).toBe(width);
+      expect(fitCells(text, width)).not.toMatch(/\p{C}/u);
+    });
+    fc.assert(property, SEEDED);
+  });
+
+  it('measures traffic between two polls, but not across a restart', () => {
+    const [before, after] = ['1=10,5=10,inf=10', '1=70,5=110,inf=110'];
+    expect(trafficBetween(before, after, 500)).toEqual({ perSecond: 200, p50Ms: 1, p99Ms: 5 });
+    expect(trafficBetween(after, before, 500)).toBe(UNKNOWN_TRAFFIC);
+  });
+});
