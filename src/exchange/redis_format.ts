@@ -2,12 +2,13 @@
  * Redis commands, written and read. An export is one SET a key in RESP, as `redis-cli --pipe` takes it. An import
  * may mix RESP with inline commands and `#` comments; it accepts only writes of named keys.
  */
+
+import { splitWords } from '../client/split_words.ts';
 import { isWord, printable, WORDS_MAX } from '../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../protocol/command.ts';
 import { COMMAND_TABLE } from '../protocol/commands.ts';
 import type { Input } from './input.ts';
 import { type Entry, RecordError, requireUtf8, setCommand, type Write } from './record.ts';
-import { splitWords } from './split_words.ts';
 
 const CRLF = Buffer.from('\r\n');
 /** Bounds memory only: the node has a lower limit, and names it. */

@@ -64,6 +64,7 @@ export function nodeStatus(
     connections: node.connections.size,
     ...peers.watch.status(),
     ...describeMending(raft.mending, log),
+    addresses: configuration.members.map(({ id, address }) => `${id}=${describeStored(address)}`).join(' '),
     ready: notReady.join(', ') || 'yes',
     ...(space && { disk_free_bytes: space.freeBytes, disk_total_bytes: space.totalBytes }),
     client_memory_bytes: memory.bytes,

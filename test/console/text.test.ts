@@ -46,7 +46,7 @@ describe('the line splitter', () => {
       '',
       'voilà',
     ]);
-    expect(split('GET "a')).toBe('word 2 has no closing quote');
+    expect(split('GET "a')).toBe('the quote " is not closed');
     expect(split('SET k {"a": }')).toContain('not valid JSON');
   });
 });

@@ -83,7 +83,14 @@ export class ClusterMonitor {
     const views = this.nodes.map((node) => `${node.field('voters')}/${node.field('learners')}`).join();
     if (knownId === '' || (views === this.#listedViews && !this.#isListWanted)) return;
     this.#isListWanted = false;
-    const text = textOf(await this.ask('MEMBER', 'LIST'));
+    // MEMBER LIST needs a leader. Until there is one, the first node's own view shows the others.
+    if (this.#listedViews === '' && this.#current.field('leader') === 'none')
+      this.#adopt(this.#current.field('addresses').replace(/(\d+)=(\S+) ?/g, '$1 $2 -\n'), cluster);
+    if (this.#adopt(textOf(await this.ask('MEMBER', 'LIST')), cluster)) this.#listedViews = views;
+  }
+
+  /** False: the list names nobody. */
+  #adopt(text: string, cluster: NodeMonitor['cluster']): boolean {
     const nodes: NodeMonitor[] = [];
     for (const [, id, stored, membership] of text.matchAll(/^(\d+) (\S+) (.*?)(?: leader)?$/gm)) {
       const address = parseAddress(stored);
@@ -92,9 +99,9 @@ export class ClusterMonitor {
         (address.ok ? new NodeMonitor(address.value, this.#access) : null);
       if (node !== null) nodes.push(Object.assign(node, { id, cluster, membership }));
     }
-    if (nodes.length === 0) return;
+    if (nodes.length === 0) return false;
     for (const node of this.nodes) if (!nodes.includes(node)) node.close();
     this.nodes = nodes;
-    this.#listedViews = views;
+    return true;
   }
 }

@@ -7,7 +7,11 @@ import type { Parsed } from '../base/address.ts';
 const BLANKS = ' \t\r\n';
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' };
 
-export function splitWords(line: Buffer): Parsed<Buffer[]> {
+/** @param endOfLiteral Asked where a word starts: the end of a word that is taken as it stands, or null. */
+export function splitWords(
+  line: Buffer,
+  endOfLiteral?: (text: string, start: number) => number | null,
+): Parsed<Buffer[]> {
   // One character a byte, and a blank that ends the last word.
   const text = `${line.toString('latin1')} `;
   const bytes = Buffer.allocUnsafe(text.length);
@@ -20,6 +24,12 @@ export function splitWords(line: Buffer): Parsed<Buffer[]> {
     if (quote === null && BLANKS.includes(character)) {
       if (start !== null) words.push(bytes.subarray(start, length));
       start = null;
+      continue;
+    }
+    const end = start === null ? (endOfLiteral?.(text, at) ?? null) : null;
+    if (end !== null && BLANKS.includes(text[end])) {
+      words.push(line.subarray(at, end));
+      at = end;
       continue;
     }
     start ??= length;
