@@ -14,6 +14,56 @@ export interface Equivalent {
 
 export const EQUIVALENT: readonly Equivalent[] = [
   {
+    file: 'src/kv/state_digest.ts',
+    before: '#lastIndex: Index = 0;',
+    after: '#lastIndex: Index = 1;',
+    why: 'the first entry lies past `#endIndex`, so it begins a window either way',
+  },
+  {
+    file: 'src/lsm/block_lookup.ts',
+    before: '#shared = 0;',
+    after: '#shared = 1;',
+    why: 'it is set before every read of it',
+  },
+  {
+    file: 'src/lsm/table_cursor.ts',
+    before: '#block = 0;',
+    after: '#block = 1;',
+    why: 'it is read only while there is a reader, and set with each',
+  },
+  {
+    file: 'src/codec/crc32_range.ts',
+    before: 'const table = new Int32Array(8 * ROW);',
+    after: 'const table = new Int32Array(9 * ROW);',
+    why: 'the added row is never read',
+  },
+  {
+    file: 'src/kv/batch.ts',
+    before:
+      'this.#reserve(1 + 4 * VARINT_BYTES_MAX + (isNamed ? 3 * bucket.length : 0) + key.length + valueBytes);',
+    after:
+      'this.#reserve(1 + 5 * VARINT_BYTES_MAX + (isNamed ? 3 * bucket.length : 0) + key.length + valueBytes);',
+    why: 'it only reserves a few more bytes',
+  },
+  {
+    file: 'src/codec/bytes.ts',
+    before: 'const CALL_BYTES_MIN = 16;',
+    after: 'const CALL_BYTES_MIN = 15;',
+    why: 'both ways of copying give the same bytes',
+  },
+  {
+    file: 'src/io/directory_sync.ts',
+    before: 'this.#told = [];',
+    after: ';',
+    why: 'the next start replaces the list before anybody reads it',
+  },
+  {
+    file: 'src/lsm/block_reader.ts',
+    before: '#keyBytes = new Uint8Array(64);',
+    after: '#keyBytes = new Uint8Array(0);',
+    why: 'the buffer grows to each key before that is written',
+  },
+  {
     file: 'src/kv/key_space.ts',
     before: 'const separator = name.indexOf(SEPARATOR, 1);',
     after: 'const separator = name.indexOf(SEPARATOR, 0);',

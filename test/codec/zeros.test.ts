@@ -27,3 +27,7 @@ describe('where bytes stop being zero', () => {
     expect(lastNonZero(new Uint8Array(64), 3)).toBe(3);
   });
 });
+
+it('finds a single byte at any place', () => {
+  for (let at = 0; at < 100; at++) expect(lastNonZero(new Uint8Array(100).with(at, 1), 0)).toBe(at + 1);
+});

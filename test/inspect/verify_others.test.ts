@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { describeVerification } from '../../src/cli/verify.ts';
 import { writeFrame } from '../../src/codec/frame.ts';
 import { open } from '../../src/index.ts';
-import { type Verification, verify } from '../../src/inspect/verify.ts';
+import { isStore, type Verification, verify } from '../../src/inspect/verify.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 import { SnapshotFileWriter } from '../../src/replica/transfer/snapshot_file.ts';
 
@@ -227,4 +227,9 @@ it('names each damaged place of a log, not only the first', async () => {
   }
   const paths = check().damage.map(({ path }) => path);
   expect(paths).toEqual(segments.slice(1, 3).map((name) => `${directory}/log/${name}`));
+});
+
+it('takes a log without tables for a store', () => {
+  rmSync(`${directory}/tables`, { recursive: true });
+  expect(isStore(disk, directory)).toBe(true);
 });

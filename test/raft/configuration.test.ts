@@ -111,3 +111,14 @@ describe('addresses that members were given later', () => {
     expect(readdressed(before, new Map([[9, 'n9:1']]))).toBe(before);
   });
 });
+
+it('reads a configuration of 31 members, and none of a later version', () => {
+  const members = Array.from({ length: 31 }, (_none, at) => ({
+    id: at + 1,
+    address: `a:${at + 1}`,
+    identity: 0,
+  }));
+  const bytes = encodeConfiguration(foundingConfiguration(members));
+  expect(decodeConfiguration(bytes).members).toEqual(members);
+  expect(() => decodeConfiguration(bytes.with(0, 9))).toThrow('version 9 is not known');
+});

@@ -94,3 +94,10 @@ describe('a script', () => {
     expect([cache.find(unused), cache.size]).toEqual([null, 32]);
   });
 });
+
+it('counts long words of a call as steps, and answers a number past 64 bits as Redis does', () => {
+  expect(run("local s = ('x'):rep(60000) for i = 1, 300 do redis.pcall('nonsense', s) end")).toContain(
+    'steps',
+  );
+  expect(run('return 2^63')).toBe(':-9223372036854775808');
+});

@@ -371,3 +371,14 @@ describe('a node with damaged tables', () => {
     for (const id of [1, 2, 3]) expect(rig.machine(id).failure).toBe(null);
   });
 });
+
+it('gives nothing of a state that must be rebuilt to another node, or to a backup', () => {
+  const { rig, leader, follower } = filled();
+  const [one, other] = [follower, 6 - leader - follower].map((id) => rig.machine(id).node?.replica.mender);
+  rig.crash(leader);
+  for (const mender of [one, other]) mender?.rebuild();
+  rig.run(10_000);
+  expect([one?.mustRebuild, other?.mustRebuild]).toEqual([true, true]);
+  expect(rig.connect(follower).ask('BACKUP OPEN\n', 5000)).toMatch(/^-ERR/);
+  expect(rig.machine(follower).node?.whyNotReady()).toContain('rebuilding');
+});

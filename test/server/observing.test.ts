@@ -105,3 +105,19 @@ it('answers more long scans than it carries out at a time', () => {
   rig.run(1000);
   expect(new Set(scanners.map((scanner) => scanner.take()))).toEqual(new Set(['*1\r\n$5\r\nk4999\r\n']));
 });
+
+it('refuses a family of commands without its subcommand and group 0, and takes a category without commands', () => {
+  expect(started(1).client.ask('SLOWLOG\nGROUP 0\nACL SETUSER ann -@pubsub\n')).toMatch(
+    /^-ERR wrong number.*\r\n-ERR group '0' is not.*\r\n\+OK/,
+  );
+});
+
+it('keeps no table of a bucket that was dropped and swept', () => {
+  const { rig, client } = started(1);
+  client.ask('SET k v\nFLUSH\nFLUSHDB\n', 2000);
+  client.ask('MERGE\n', 2000);
+  const { disk, node } = rig.machine(1);
+  expect(disk.files().filter((path) => path.includes('/table-')).length).toBe(
+    node?.store.statistics().tables,
+  );
+});
