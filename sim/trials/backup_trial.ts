@@ -28,7 +28,7 @@ const KEYS = 80;
 const STEP_MS = 20;
 const STEPS_MAX = 5000;
 const BYTES_PER_SECOND = 20_000;
-const QUIET = { compressions: [], onProgress: () => {}, onRetry: () => {} };
+const QUIET = { secrets: nodeSecrets, compressions: [], onProgress: () => {}, onRetry: () => {} };
 
 export function tryBackups(random: SimRandom, mark: Mark = () => {}): string | null {
   return runTrial(random, mark, [], () => new BackupTrial(random).run());
@@ -125,7 +125,6 @@ class BackupTrial {
         disk,
         clock: target.clock,
         network: this.#damaging(group.network.attach(target.process, target.host)),
-        secrets: nodeSecrets,
         from: { host: source.host, port: NODE_PORT },
         base,
         bytesPerSecond: BYTES_PER_SECOND,

@@ -56,7 +56,7 @@ export function* checksumOf(
 }
 
 /** Shows a file piece by piece; the checksum of all. */
-function* piecesOf(file: ReadFile, use: (piece: Uint8Array) => void): Steps<number> {
+export function* piecesOf(file: ReadFile, use: (piece: Uint8Array) => void): Steps<number> {
   let checksum = 0;
   for (let at = 0; at < file.size; at += PIECE_BYTES) {
     const piece = file.view(at, Math.min(PIECE_BYTES, file.size - at));

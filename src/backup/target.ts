@@ -28,6 +28,8 @@ export class Target {
   /** @throws EnvelopeError `EXISTS` when there is something under the name already; DiskError */
   assertFree(): void {
     const { path } = this;
+    if (path === '.')
+      throw new EnvelopeError('EXISTS', 'a copy cannot replace the working directory: name a new one');
     if (!this.#disk.exists(path)) return;
     if (!isDirectory(this.#disk, path)) throw new EnvelopeError('EXISTS', `${path} is a file`);
     const [first] = this.#disk.list(path);

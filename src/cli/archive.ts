@@ -14,8 +14,8 @@ export async function pack(directory: string, to: string): Promise<void> {
   const names = [LIST, ...storeFiles(offlineDisk(), directory).files];
   const archive = create({ cwd: directory, portable: true, strict: true, gzip: /gz$/i.test(to) }, names);
   if (to === '-') return await pipeline(archive, process.stdout);
-  await pipeline(archive, createWriteStream(`${to}.partial`, { flush: true, mode: 0o600 }));
-  renameSync(`${to}.partial`, to);
+  await pipeline(archive, createWriteStream(`${directory}.tar`, { flush: true }));
+  renameSync(`${directory}.tar`, to);
   syncDirectoryNow(dirname(to));
 }
 
@@ -32,7 +32,8 @@ export async function unpack(from: string, directory: string): Promise<void> {
     });
     for await (const piece of from === '-' ? process.stdin : createReadStream(from)) files.write(piece);
     files.end();
-    if (!offlineDisk().exists(`${directory}/${LIST}`)) throw new Error(`it has no file ${LIST}`);
+    if (!offlineDisk().exists(`${directory}/${LIST}`))
+      throw new Error(`it has no file ${LIST} at its top; unpack it, and name the directory that has one`);
   } catch (error) {
     throw new EnvelopeError(
       'FORMAT',

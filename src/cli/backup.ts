@@ -10,12 +10,14 @@ import { lockToRead } from '../io/node/directory_lock.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
+export const ARCHIVE = /\.(tar|tar\.gz|tgz)$/i;
 const OF_A_NODE =
   "this is a node's directory: where others belong to its group, a backup is one of them all, made while none of them runs (docs/backups.md)";
 
 /** @returns what to print. @throws EnvelopeError, CorruptionError, DiskError */
 export async function runBackup(directory: string, to: string): Promise<string> {
-  return describe(to, await copyTo('backup', directory, to));
+  const note = ARCHIVE.test(to) ? `${to} is a directory: only --from makes archives\n` : '';
+  return note + describe(to, await copyTo('backup', directory, to));
 }
 
 /** @returns what to print. @throws EnvelopeError, CorruptionError, DiskError */

@@ -1,5 +1,6 @@
 /** `envelopedb backup --from`, and `envelopedb restore` with archives, `--peers` and `--as`. */
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { readList } from '../backup/file_list.ts';
@@ -10,12 +11,13 @@ import { EnvelopeError } from '../base/errors.ts';
 import { seamsFor } from '../client/seams.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
+import { lockDirectory } from '../io/node/directory_lock.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import { fetchBackup } from '../live_backup/fetch_backup.ts';
 import { type RestoreOptions, restoreNode } from '../live_backup/restore_node.ts';
 import { pack, unpack } from './archive.ts';
 import { UsageError, type Values } from './args.ts';
-import { runRestore } from './backup.ts';
+import { ARCHIVE, runRestore } from './backup.ts';
 import { given, givenPath } from './given.ts';
 import { drawIdentity } from './identity.ts';
 import { describeBytes, Progress } from './progress.ts';
@@ -24,14 +26,24 @@ import { assertStore, offlineDisk } from './store_directory.ts';
 
 /** @returns what to print. */
 export async function backUpCluster(to: string, values: Values): Promise<string> {
+  // A backup holds all data, and the users.
+  process.umask(0o077);
   if (to === '-') {
     if (process.stdout.isTTY)
       throw new UsageError('standard output is a terminal: send it to a file or a pipe');
     return await withScratch(tmpdir(), (scratch) => backUpPacked(`${scratch}/backup`, to, values));
   }
-  if (!/\.(tar|tar\.gz|tgz)$/i.test(to)) return `${to}: ${await fetchTo(to, values)}`;
+  if (!ARCHIVE.test(to)) return `${to}: ${await fetchTo(to, values)}`;
   if (existsSync(to)) throw new EnvelopeError('EXISTS', `${to} is there already: name a new file`);
-  return await backUpPacked(`${to}.unpacked`, to, values);
+  const partial = `${to}.partial`;
+  mkdirSync(partial, { recursive: true });
+  const lock = lockDirectory(partial);
+  try {
+    return await backUpPacked(`${partial}/backup`, to, values);
+  } finally {
+    lock.release();
+    if (readdirSync(partial).length === 0) rmdirSync(partial);
+  }
 }
 
 async function backUpPacked(directory: string, to: string, values: Values): Promise<string> {
@@ -122,7 +134,13 @@ async function restoreNodes(backup: string, places: readonly Place[]): Promise<s
   const disk = offlineDisk();
   assertStore(disk, backup);
   const progress = new Progress(process.stderr);
-  const options = { disk, clock: new NodeClock(), compressions: nodeCompressions, onProgress: progress.show };
+  const options = {
+    disk,
+    secrets: nodeSecrets,
+    clock: new NodeClock(),
+    compressions: nodeCompressions,
+    onProgress: progress.show,
+  };
   try {
     for (const { path, member } of places)
       await runCopy(disk, { source: backup, path }, (target) =>

@@ -8,9 +8,7 @@ import { EXCHANGE_COMMANDS } from './exchange_commands.ts';
 import { exitStatusOf } from './exit_status.ts';
 /** The `envelopedb` command: picks the subcommand, gathers its options and runs it. */
 import { given } from './given.ts';
-import { NODE_COMMANDS } from './node_commands.ts';
-import { securityOf } from './security_flags.ts';
-import { tuningOf } from './settings.ts';
+import { checkNode, NODE_COMMANDS } from './node_commands.ts';
 import { TOOL_COMMANDS } from './tool_commands.ts';
 import { version } from './version.ts';
 
@@ -48,8 +46,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const configured = configure(command, flags, process.env);
   for (const warning of configured.warnings) process.stderr.write(`envelopedb: ${warning}\n`);
   if (!isDry) return await command.run(configured.values, []);
-  tuningOf(configured.values);
-  securityOf(configured.values);
+  checkNode(command, configured.values);
   process.stdout.write(describeConfiguration(command, configured));
 }
 

@@ -1,12 +1,13 @@
 /** The commands that run nodes. They also take their options from a file and from the environment: see `config.ts`. */
+import { parseHost } from '../base/address.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { type OptionSpec, type Subcommand, UsageError, type Values } from './args.ts';
 import { NODES, runCluster } from './cluster.ts';
-import { givenPath } from './given.ts';
-import { runNode } from './node.ts';
-import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS } from './security_flags.ts';
+import { given, givenPath } from './given.ts';
+import { hostOptionsOf, type NodeCommand, runNode } from './node.ts';
+import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS, securityOf } from './security_flags.ts';
 import { runServer } from './server.ts';
-import { SETTINGS } from './settings.ts';
+import { SETTINGS, tuningOf } from './settings.ts';
 
 const CONFIG: OptionSpec = {
   type: 'string',
@@ -23,6 +24,26 @@ function commonOf(values: Values) {
     flags: values,
     logLevel: values['log-level'] as LogLevel | 'silent',
   };
+}
+
+function nodeCommandOf(values: Values): NodeCommand {
+  const [port, host, peers, join, listen] = [
+    values.port,
+    values.host,
+    values.peers,
+    values.join,
+    values.listen,
+  ].map(String);
+  return { ...commonOf(values), port, host, peers, join, listen };
+}
+
+/** Throws what a start would throw for these options, as far as that shows without starting. */
+export function checkNode({ name }: Subcommand, values: Values): void {
+  tuningOf(values);
+  securityOf(values);
+  for (const host of ['host', 'admin-host'])
+    if (host in values) given(`--${host}`, parseHost(String(values[host])));
+  if (name === 'node' && values.port !== 0) hostOptionsOf(nodeCommandOf(values));
 }
 
 export const NODE_COMMANDS: readonly Subcommand[] = [
@@ -114,8 +135,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
     },
     run: async (values) => {
       if (values.port === 0) throw new UsageError('PORT is missing');
-      const [host, peers, join, listen] = [values.host, values.peers, values.join, values.listen].map(String);
-      await runNode({ ...commonOf(values), port: String(values.port), host, peers, join, listen });
+      await runNode(nodeCommandOf(values));
     },
   },
   {

@@ -1,5 +1,5 @@
 /** The options that tune a node, and what they come to. Most are named after the field that they set. */
-import { EnvelopeError } from '../base/errors.ts';
+import { toError } from '../base/errors.ts';
 import { LOG_LEVELS } from '../io/logger.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import type { NodeDiskOptions } from '../io/node/disk.ts';
@@ -14,7 +14,7 @@ import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
 import { DEFAULT_SLOW_LOG, SLOW_ENTRIES_MAX } from '../server/front/slow_log.ts';
 import { MEMORY_BYTES, memoryPlan } from '../server/memory_plan.ts';
 import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS, type NodeOptions } from '../server/node_options.ts';
-import { defaultsOf, type OptionSpec, type Values } from './args.ts';
+import { defaultsOf, type OptionSpec, UsageError, type Values } from './args.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -199,7 +199,7 @@ export function diskOptionsOf(values: Values): NodeDiskOptions {
   return { reads: values['read-tables'] === 'pieces' ? 'pread' : 'auto' };
 }
 
-/** @throws EnvelopeError when settings do not go together. */
+/** @throws UsageError when settings do not go together. */
 export function tuningOf(given: Values): Partial<NodeOptions> {
   const values = { ...defaultsOf(SETTINGS), ...given };
   const number = (name: keyof typeof SETTINGS): number => Number(values[name]);
@@ -207,8 +207,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     Object.fromEntries(fields.map((field) => [field, Number(values[flagOf(field)])]));
   const [heartbeatMs, electionTimeoutMs] = [number('heartbeat-ms'), number('election-timeout-ms')];
   if (electionTimeoutMs < HEARTBEATS_MIN * heartbeatMs)
-    throw new EnvelopeError(
-      'USAGE',
+    throw new UsageError(
       `election-timeout-ms (${electionTimeoutMs}) must be at least ${HEARTBEATS_MIN} times heartbeat-ms (${heartbeatMs})`,
     );
   const [keyBytes, valueBytes] = [number('key-bytes-max'), number('value-bytes-max')];
@@ -243,6 +242,10 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
       compressions: nodeCompressions,
     },
   };
-  memoryPlan(tuning);
+  try {
+    memoryPlan(tuning);
+  } catch (error) {
+    throw new UsageError(toError(error).message);
+  }
   return tuning;
 }

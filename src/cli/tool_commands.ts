@@ -148,6 +148,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
         const { backUpCluster } = await import('./live_backup.ts');
         (first === '-' ? process.stderr : process.stdout).write(await backUpCluster(first, values));
       } else if (values.base !== '') throw new UsageError('--base needs --from');
+      else if (second === '-') throw new UsageError('standard output needs --from');
       else process.stdout.write(await runBackup(first, second));
     },
   },

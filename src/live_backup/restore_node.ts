@@ -5,17 +5,19 @@
  * cluster's number is made of the backup and the addresses: its nodes refuse those of the old cluster, and any that were restored
  * from another backup or started empty, whose logs would seem to match theirs.
  */
-import { encodeList, readList } from '../backup/file_list.ts';
+
+import { piecesOf } from '../backup/file_copy.ts';
+import { readList } from '../backup/file_list.ts';
 import { resultOf, type Steps } from '../backup/steps.ts';
 import type { Target } from '../backup/target.ts';
 import { type Address, storedAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
-import { crc32 } from '../codec/crc32.ts';
 import { isNodeDirectory } from '../inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../inspect/store_copy.ts';
 import type { Clock } from '../io/clock.ts';
 import type { AppendFile, Disk } from '../io/disk.ts';
+import type { Secrets } from '../io/secrets.ts';
 import { configurationKey } from '../kv/key_space.ts';
 import { recoverLog } from '../log/recovery.ts';
 import { RecordKind } from '../lsm/record.ts';
@@ -30,6 +32,7 @@ import { GROUP, TERM, writeStore } from './store_writing.ts';
 export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 'onProgress'> {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly secrets: Pick<Secrets, 'sha256'>;
   /** Null: a standalone server. */
   readonly member: {
     readonly peers: readonly Address[];
@@ -42,31 +45,48 @@ export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 
 export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
   const { disk, member } = options;
   const { partial } = target;
-  const list = readList(disk, backup);
-  if (list === null || isNodeDirectory(disk, backup)) throw notOfCluster();
+  if (readList(disk, backup) === null || isNodeDirectory(disk, backup)) throw notOfCluster();
   const members =
     member?.peers.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })) ?? [];
   if (members.length > MEMBERS_MAX)
     throw new EnvelopeError('USAGE', `a cluster has at most ${MEMBERS_MAX} members`);
   const configuration = member && encodeConfiguration(foundingConfiguration(members));
   function* finish(): Steps<void> {
-    const index = yield* replaceMembers(options, partial, configuration);
+    yield* replaceMembers(options, partial, configuration);
     yield* writeVotes(disk, partial, member?.node ?? 1);
-    if (member === null || list === null) return;
+    if (member === null) return;
     const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]));
-    const cluster = crc32(encodeList(list), crc32(utf8(JSON.stringify([index, addresses]))));
+    const cluster = yield* clusterNumber(options, `${partial}/tables`);
     const identity = JSON.stringify({ identity: member.identity, node: member.node, cluster, addresses });
     yield* writeFile(disk, `${partial}/identity.json`, (file) => file.append(utf8(`${identity}\n`)));
   }
   return yield* copyStore(disk, backup, target, { ...options, purpose: 'restore', finish });
 }
 
-/** Returns the index that the store has then. */
+/**
+ * The tables hold the data, the index and the new addresses. The checksums of the backup's list would not do: a block's own CRC
+ * cancels its contents out of a CRC over the file.
+ */
+function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string): Steps<number> {
+  let digest = '';
+  for (const { number } of readState(disk, directory).tables) {
+    const file = disk.open(tablePath(directory, number));
+    try {
+      yield* piecesOf(file, (piece) => {
+        digest = secrets.sha256(utf8(digest + secrets.sha256(piece)));
+      });
+    } finally {
+      file.close();
+    }
+  }
+  return Number.parseInt(digest.slice(0, 8), 16);
+}
+
 function* replaceMembers(
   options: RestoreOptions,
   directory: string,
   configuration: Uint8Array | null,
-): Steps<number> {
+): Steps<void> {
   const { disk } = options;
   const { flushedIndex, nextFile: number, tables } = readState(disk, `${directory}/tables`);
   if ((recoverLog(disk, `${directory}/log`).groups.get(GROUP)?.lastIndex ?? 0) > flushedIndex)
@@ -87,7 +107,6 @@ function* replaceMembers(
   const { low, end } = table;
   table.close();
   yield* writeStore(options, directory, index, [...tables, { number, level: 0, run: number, low, end }]);
-  return index;
 }
 
 function* writeVotes(disk: Disk, directory: string, node: number): Steps<void> {

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { afterEach, expect, it, vi } from 'vitest';
+import { restore as restoreHere } from '../../src/cli/live_backup.ts';
 import { OnceClient, open } from '../../src/index.ts';
 import { startCli } from '../cli/run_cli.ts';
 import { PROGRAM } from '../loader.ts';
@@ -35,6 +36,8 @@ it('restores a backup taken under load at other addresses, with exactly the stat
       });
     }
   });
+  // A failure is reported where they are awaited, or has ended the test before.
+  void Promise.allSettled(load);
   const [first, second] = [`${old.directory}/first`, `${old.directory}/second.tar.gz`];
   expect(await old.run('backup', '--from', from, first)).toContain('every checksum holds');
   const acknowledged = Math.max(...writes.map(({ revision }) => revision));
@@ -107,3 +110,20 @@ it('keeps to its rate, resumes, fetches only what is new, and goes through a pip
   await db.close();
   expect(readdirSync(directory).sort()).toEqual(['a', `node-${ports[0]}`, 'store']);
 }, 120_000);
+
+it('makes different clusters of backups that differ only in a value', async () => {
+  const place = await ProcessCluster.prepare();
+  clusters.push(place);
+  const numbers = [];
+  for (const value of ['v1', 'v2']) {
+    const path = `${place.directory}/${value}`;
+    const db = await open(path);
+    await db.bucket().put('k', value);
+    await db.flush();
+    await db.backup(`${path}.backup`);
+    await db.close();
+    await restoreHere(`${path}.backup`, `${path}.nodes`, { peers: '127.0.0.1:1', node: 0, as: '' });
+    numbers.push(JSON.parse(readFileSync(`${path}.nodes/node-1/identity.json`, 'utf8')).cluster);
+  }
+  expect(numbers[0]).not.toBe(numbers[1]);
+});

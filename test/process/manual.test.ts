@@ -23,7 +23,16 @@ it.skipIf(!hasTools)(
   async () => {
     const place = await ProcessCluster.prepare([], PORTS.length);
     const real = (port: string) => place.ports[PORTS.indexOf(port)];
-    const options = { cwd: place.directory, env: { ...process.env, no_proxy: '*' } };
+    // No command is repeated, so a busy machine must not cause an election.
+    const options = {
+      cwd: place.directory,
+      env: {
+        ...process.env,
+        no_proxy: '*',
+        ENVELOPEDB_LOG_LEVEL: 'error',
+        ENVELOPEDB_ELECTION_TIMEOUT_MS: '2s',
+      },
+    };
     const nodes = new Map<string, ChildProcess>();
     const stop = async (...ports: string[]) => {
       for (const node of ports.map((port) => nodes.get(port))) if (node?.kill()) await once(node, 'exit');
@@ -67,7 +76,7 @@ it.skipIf(!hasTools)(
         continue;
       }
       await stop(started);
-      nodes.set(started, spawn('sh', args, { ...options, stdio: 'ignore' }));
+      nodes.set(started, spawn('sh', args, { ...options, stdio: ['ignore', 'ignore', 'inherit'] }));
       if (started === '8888') await settle(started);
       else if (started >= '9003') await settle(...PORTS.slice(0, PORTS.indexOf(started) + 1));
     }
