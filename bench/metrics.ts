@@ -1,60 +1,75 @@
-/** What metrics cost: a cluster that is scraped every second, in turns with one that has no admin port, and with another build. */
+/**
+ * What metrics cost: a cluster that is scraped, against one without an admin port, which may be of another build. The difference is
+ * smaller than the noise of the machine, so the two take many short turns, and several pairs of clusters are measured.
+ */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ProcessCluster } from '../test/process/cluster.ts';
+import { BUILT_MAIN } from './built.ts';
 import { DataSet } from './data_set.ts';
-import { cellsOf, measureInTurns, measureScript, TITLES } from './rounds.ts';
+import { measureScript } from './rounds.ts';
 import { type Server, startCluster } from './servers.ts';
-import { formatTable } from './table.ts';
+
+const PAIRS = 4;
+/** With one scrape among them: one for five seconds of load. */
+const TURNS = 25;
+const TURN = { connections: 50, seconds: 0.2 };
 
 export async function benchMetrics(args: readonly string[]): Promise<void> {
-  const options = {
-    against: { type: 'string' },
-    rounds: { type: 'string', default: '15' },
-    help: { type: 'boolean' },
-  } as const;
-  const { against, rounds, help } = parseArgs({ args: [...args], options }).values;
+  const { against, help } = parseArgs({
+    args: [...args],
+    options: { against: { type: 'string' }, help: { type: 'boolean' } },
+  }).values;
   if (help) {
-    process.stdout.write('Usage: npm run bench -- metrics [--against BUILT_CHECKOUT] [--rounds 15]\n');
+    process.stdout.write('Usage: npm run bench -- metrics [--against BUILT_CHECKOUT]\n');
     return;
   }
   const data = new DataSet({ keys: 20_000, valueBytes: 100 });
-  const servers: Record<string, Server> = {};
-  try {
-    servers.scraped = await startCluster(3, [], 'with-admin-ports');
-    servers['no admin port'] = await startCluster();
-    if (against !== undefined) {
-      ProcessCluster.program = [join(against, 'dist/src/cli/main.js')];
-      servers['other build'] = await startCluster();
+  const loads = Object.entries({ GET: data.gets(), 'GET pipelined': data.gets(16), SET: data.sets() });
+  const costs = loads.map((): number[] => []);
+  for (let pair = 1; pair <= PAIRS; pair++) {
+    process.stderr.write(`pair ${pair}/${PAIRS}\n`);
+    const servers: Server[] = [];
+    try {
+      ProcessCluster.program = [BUILT_MAIN];
+      servers.push(await startCluster(3, [], 'with-admin-ports'));
+      if (against !== undefined) ProcessCluster.program = [join(against, 'dist/src/cli/main.js')];
+      servers.push(await startCluster());
+      for (const server of servers) await Promise.all([data.fill(server.ports[0]), scrape(server)]);
+      for (const [at, [, script]] of loads.entries()) costs[at].push(await costOf(servers, script));
+    } finally {
+      for (const server of servers) await server.stop();
     }
-    for (const { ports } of Object.values(servers)) await data.fill(ports[0]);
-    const rows = Object.entries({
-      SET: data.sets(),
-      GET: data.gets(),
-      'GET pipelined': data.gets(16),
-    }).flatMap(([load, script]) =>
-      Object.entries(servers).map(([name, server]) => ({
-        name: `${load}: ${name}`,
-        run: async () =>
-          (
-            await Promise.all([
-              measureScript(server, script, { connections: 50, seconds: 1 }),
-              scrape(server),
-            ])
-          )[0],
-      })),
-    );
-    const figures = await measureInTurns(rows, Number(rounds));
+  }
+  for (const [at, [name]] of loads.entries()) {
+    const mean = costs[at].reduce((sum, cost) => sum + cost) / PAIRS;
     process.stdout.write(
-      formatTable([['', ...TITLES], ...rows.map(({ name }, at) => [name, ...cellsOf(figures[at])])]),
+      `${name}: costs ${mean.toFixed(1)} % of the throughput (${costs[at].map((cost) => cost.toFixed(1)).join(', ')})\n`,
     );
-  } finally {
-    for (const server of Object.values(servers)) await server.stop();
   }
 }
 
+/** By how many per cent the first server is slower than the second. */
+async function costOf(
+  servers: readonly Server[],
+  script: Parameters<typeof measureScript>[1],
+): Promise<number> {
+  const rates = [0, 0];
+  for (const server of servers) await measureScript(server, script, { ...TURN, seconds: 1.5 });
+  for (let turn = 0; turn < TURNS; turn++) {
+    for (const at of turn % 2 === 0 ? [0, 1] : [1, 0]) {
+      const [{ rate }] = await Promise.all([
+        measureScript(servers[at], script, TURN),
+        turn === 0 && scrape(servers[at]),
+      ]);
+      rates[at] += rate;
+    }
+  }
+  return 100 * (1 - rates[0] / rates[1]);
+}
+
 async function scrape({ adminPorts = [] }: Server): Promise<void> {
-  // In the middle of the load.
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  // When the load has begun.
+  await new Promise((resolve) => setTimeout(resolve, 50));
   for (const port of adminPorts) await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
 }

@@ -10,8 +10,6 @@ interface Sample {
   readonly metricName?: string;
 }
 
-const PREFIX = 'envelopedb_';
-
 /** One series for each field. */
 export function by(label: string, values: Readonly<Record<string, number>>): [Labels, number][] {
   return Object.entries(values).map(([name, value]) => [{ [label]: name }, value]);
@@ -19,6 +17,11 @@ export function by(label: string, values: Readonly<Record<string, number>>): [La
 
 export class Families {
   readonly all: object[] = [];
+  readonly #prefix: string;
+
+  constructor(prefix: string) {
+    this.#prefix = prefix;
+  }
 
   gauge(name: string, help: string, series: Series<number>): void {
     this.#add('gauge', name, help, samplesOf(series));
@@ -33,19 +36,19 @@ export class Families {
     const samples = (series instanceof Histogram ? [[{}, series] as const] : series).flatMap(
       ([labels, histogram]) => [
         ...histogram.cumulative().map((value, at) => ({
-          metricName: `${PREFIX}${name}_bucket`,
+          metricName: `${this.#prefix}${name}_bucket`,
           labels: { ...labels, le: bounds[at] },
           value,
         })),
-        { metricName: `${PREFIX}${name}_sum`, labels, value: histogram.sumMs / 1000 },
-        { metricName: `${PREFIX}${name}_count`, labels, value: histogram.count },
+        { metricName: `${this.#prefix}${name}_sum`, labels, value: histogram.sumMs / 1000 },
+        { metricName: `${this.#prefix}${name}_count`, labels, value: histogram.count },
       ],
     );
     this.#add('histogram', name, help, samples);
   }
 
   #add(type: string, name: string, help: string, values: readonly Sample[]): void {
-    this.all.push({ name: PREFIX + name, help: `${help}.`, type, aggregator: 'first', values });
+    this.all.push({ name: this.#prefix + name, help: `${help}.`, type, aggregator: 'first', values });
   }
 }
 

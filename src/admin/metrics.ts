@@ -1,5 +1,6 @@
 /** What /metrics says of a node. */
-import { AggregatorRegistry, collectDefaultMetrics, Registry } from 'prom-client';
+
+import { AggregatorRegistry, Registry } from 'prom-client';
 import type { PageCache } from '../io/node/page_cache.ts';
 import type { StoreStatistics } from '../lsm/store_options.ts';
 import type { FrontDoor } from '../server/front/front_door.ts';
@@ -7,6 +8,7 @@ import { memoryPlan } from '../server/memory_plan.ts';
 import type { Node } from '../server/node.ts';
 import { NOT_READY } from '../server/node_status.ts';
 import { by, Families } from './families.ts';
+import { ProcessMetrics } from './process_metrics.ts';
 
 export interface MetricSources {
   readonly version: string;
@@ -20,19 +22,15 @@ const ERROR_CODES = ['rejected', 'unavailable', 'overloaded', 'unknown', 'corrup
 
 export class Metrics {
   static readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
-  readonly #process = new Registry();
+  readonly #process = new ProcessMetrics();
   readonly #sources: MetricSources;
 
   constructor(sources: MetricSources) {
     this.#sources = sources;
-    collectDefaultMetrics({ register: this.#process });
-    // These walk over every connection, and some are gauges with the names of counters.
-    for (const { name } of this.#process.getMetricsAsArray())
-      if (name.startsWith('nodejs_active_')) this.#process.removeSingleMetric(name);
   }
 
   async render(node: Node): Promise<string> {
-    const out = new Families();
+    const out = new Families('envelopedb_');
     const statistics = node.store.statistics();
     out.gauge('build_info', 'Always 1', [
       [{ version: this.#sources.version, node: node.replica.raft.id }, 1],
@@ -42,10 +40,7 @@ export class Metrics {
     health(out, node, this.#sources);
     tables(out, node, statistics);
     memory(out, node.internals.door, statistics, this.#sources);
-    return await Registry.merge([
-      AggregatorRegistry.aggregate([out.all]),
-      this.#process,
-    ] as Registry[]).metrics();
+    return await AggregatorRegistry.aggregate([out.all, this.#process.collect()]).metrics();
   }
 }
 

@@ -10,10 +10,18 @@ export class Histogram {
   sumMs = 0;
   readonly #buckets = new Float64Array(BOUNDS_MS.length + 1);
 
+  /** The commands of a run have one duration: its bucket is searched once. */
+  #lastMs = 0;
+  #lastBucket = 0;
+
   add(ms: number, times = 1): void {
-    let bucket = 0;
-    while (bucket < BOUNDS_MS.length && ms > BOUNDS_MS[bucket]) bucket++;
-    this.#buckets[bucket] += times;
+    if (ms !== this.#lastMs) {
+      let bucket = 0;
+      while (bucket < BOUNDS_MS.length && ms > BOUNDS_MS[bucket]) bucket++;
+      this.#lastMs = ms;
+      this.#lastBucket = bucket;
+    }
+    this.#buckets[this.#lastBucket] += times;
     this.count += times;
     this.sumMs += ms * times;
   }

@@ -122,6 +122,8 @@ export class Session implements ConnectionHandler, Holder {
   #awaitsDrain = false;
   /** The connection has given up its buffers. */
   #isGone = false;
+  #drainedAtMs = 0;
+  /** When the run at hand could begin; known without another look at the clock. */
   #gatheredAtMs = 0;
   /** The client has finished sending; what it has sent is still carried out. */
   #inputEnded = false;
@@ -210,6 +212,7 @@ export class Session implements ConnectionHandler, Holder {
 
   onDrain(): void {
     this.#awaitsDrain = false;
+    this.#drainedAtMs = this.#door.clock.monotonicMs();
     this.#proceed();
   }
 
@@ -370,7 +373,7 @@ export class Session implements ConnectionHandler, Holder {
     const { dialect } = this.#parser;
     const { protocol, saysCodes, rights } = this.#client;
     const counts = this.#door.statistics.of(this.#parser.used[0]);
-    if (this.#slots.length === 0) this.#gatheredAtMs = this.#door.clock.monotonicMs();
+    if (this.#slots.length === 0) this.#gatheredAtMs = Math.max(this.activeAtMs, this.#drainedAtMs);
     const request = this.#conversation.take(command);
     if (kind !== 'local') this.#kind = kind;
     if (isRequest(request)) {
