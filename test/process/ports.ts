@@ -2,27 +2,30 @@ import { createServer } from 'node:net';
 
 const HOST = '127.0.0.1';
 
+/**
+ * Below the range from which systems give ports to outgoing connections, and with a band for each worker of the test runner: so
+ * nobody takes a port between its choice and its use, or while its node restarts.
+ */
+const BAND = 500;
+const FIRST = 12_000 + BAND * (Number(process.env.VITEST_POOL_ID ?? 0) % 40);
+let next = Math.floor(Math.random() * BAND);
+
 /** Loopback ports that nobody listens on at the moment. */
 export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
   const ports: number[] = [];
-  for (const server of servers) {
-    await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
-    const address = server.address();
-    if (address === null || typeof address === 'string') throw new Error('no port');
-    ports.push(address.port);
+  for (let tried = 0; ports.length < count; tried++) {
+    if (tried === BAND) throw new Error(`there are no ${count} free ports from ${FIRST} on`);
+    const port = FIRST + (next++ % BAND);
+    if (await isFree(port)) ports.push(port);
   }
-  for (const server of servers) await new Promise((resolve) => server.close(resolve));
   return ports;
 }
 
 /** The first of so many consecutive ones. */
 export async function freeRange(count: number): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
-    const [first = 0] = await freePorts(1);
-    const range = Array.from({ length: count }, (_, place) => first + place);
-    const free = await Promise.all(range.map(isFree));
-    if (free.every(Boolean)) return first;
+    const ports = await freePorts(count);
+    if (ports.every((port, at) => port === ports[0] + at)) return ports[0];
   }
   throw new Error(`there are no ${count} consecutive free ports`);
 }
