@@ -101,7 +101,8 @@ export class BucketLink {
     this.#connection = connection;
     this.#hasConnected = true;
     requireSuccess(await this.#attempt(connection, [['ERRORS', 'CODES']]));
-    requireSuccess(await this.#attempt(connection, [['USE', bucket]]));
+    // A user of that bucket alone need not have the right to USE.
+    if (bucket !== 'default') requireSuccess(await this.#attempt(connection, [['USE', bucket]]));
     return connection;
   }
 

@@ -6,7 +6,7 @@
  */
 import { Queue } from '../base/queue.ts';
 import type { Clock } from '../io/clock.ts';
-import { answersValues, isLongRead, type Read, type Result } from '../kv/request.ts';
+import { answersValues, errorResult, isLongRead, type Read, type Result } from '../kv/request.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { GroupTime } from './group_time.ts';
@@ -39,6 +39,8 @@ const RUN_BYTES = 1024 * 1024;
 
 /** Reads of keys that take several turns, at a time: each may gather a long answer. Further ones wait. */
 const GATHERING_MAX = 8;
+const QUEUED_MAX = 1024;
+const TOO_MANY = errorResult('overloaded', `overloaded: ${QUEUED_MAX} long scans wait already`);
 
 export class ReadRuns {
   /** Bytes of values read so far. */
@@ -84,6 +86,10 @@ export class ReadRuns {
       }
       const read = reads[results.length];
       if (this.#gathering >= GATHERING_MAX && gathers(read)) {
+        if (this.#queued.size >= QUEUED_MAX) {
+          results.push(TOO_MANY);
+          continue;
+        }
         this.#waiting.add(run);
         this.#queued.push(run);
         return;
@@ -99,9 +105,7 @@ export class ReadRuns {
         this.#step(run, result);
         return;
       }
-      const before = run.bytes;
-      if (!take(run, result)) return;
-      this.valueBytes += run.bytes - before;
+      if (!this.#take(run, result)) return;
     }
     run.done({ results, refusal: null });
   }
@@ -126,13 +130,26 @@ export class ReadRuns {
       this.#gathering -= places;
       if (this.#queued.size > 0) clock.after(0, this.#startQueued);
       if (result !== null) {
-        if (take(run, result)) this.#goOn(run);
+        if (this.#take(run, result)) this.#goOn(run);
         return;
       }
       read.cancel();
       run.done({ results: run.results, refusal: refused });
     };
     step();
+  }
+
+  /** False: the run has ended, since what the read met is damaged. */
+  #take(run: ReadRun, result: Result): boolean {
+    if (isDamage(result)) {
+      run.done({ results: run.results, refusal: result });
+      return false;
+    }
+    const bytes = answersValues(run.reads[run.results.length]) ? valueBytes(result) : 0;
+    run.bytes += bytes;
+    this.valueBytes += bytes;
+    run.results.push(result);
+    return true;
   }
 
   readonly #startQueued = (): void => {
@@ -164,15 +181,4 @@ export class ReadRuns {
 
 function gathers(read: Read): boolean {
   return read.type === 'keys' || (read.type === 'range' && read.limit > READ_RECORDS_PER_TURN);
-}
-
-/** False: the run has ended, since what the read met is damaged. */
-function take(run: ReadRun, result: Result): boolean {
-  if (isDamage(result)) {
-    run.done({ results: run.results, refusal: result });
-    return false;
-  }
-  if (answersValues(run.reads[run.results.length])) run.bytes += valueBytes(result);
-  run.results.push(result);
-  return true;
 }

@@ -118,8 +118,6 @@ export class Session implements ConnectionHandler, Holder {
   /** A feed without changes is read again then. */
   #feedPause: Pause | null = null;
   #paused = false;
-  /** A write has said that the client is behind with reading: `onDrain` will come. */
-  #awaitsDrain = false;
   /** The connection has given up its buffers. */
   #isGone = false;
   #drainedAtMs = 0;
@@ -162,8 +160,12 @@ export class Session implements ConnectionHandler, Holder {
     );
   }
 
-  get activeAtMs(): number {
-    return Math.max(this.#client.heardAtMs, this.#answeredAtMs);
+  isIdleSince(ms: number): boolean {
+    return !this.#isAsking && this.#activeAtMs < ms;
+  }
+
+  get #activeAtMs(): number {
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs);
   }
 
   evict(): void {
@@ -187,7 +189,7 @@ export class Session implements ConnectionHandler, Holder {
    */
   isExpected(sinceMs: number, busyMs: number): boolean {
     if (this.#ending !== 'no' || this.#client.heardAtMs >= sinceMs) return false;
-    return this.activeAtMs >= sinceMs - busyMs;
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
   }
 
   /** The node stops, and its routers have: what has come is answered, by a refusal at least, and then the connection ends. */
@@ -207,11 +209,12 @@ export class Session implements ConnectionHandler, Holder {
     this.#door.counts.bytesIn += bytes.length;
     this.#strangerBytes = this.isStranger ? this.#strangerBytes + bytes.length : 0;
     this.#parser.push(bytes);
+    // Idle holders make room before this client is refused anything.
+    if (this.#door.memory.isFull) this.#door.memory.update(this);
     this.#proceed();
   }
 
   onDrain(): void {
-    this.#awaitsDrain = false;
     this.#drainedAtMs = this.#door.clock.monotonicMs();
     this.#proceed();
   }
@@ -242,9 +245,7 @@ export class Session implements ConnectionHandler, Holder {
 
   /** The client has to read answers before it is served again. */
   get #hasUnread(): boolean {
-    return (
-      this.#connection.bufferedBytes >= UNREAD_BYTES_MAX || (this.#awaitsDrain && this.#door.memory.isFull)
-    );
+    return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
   }
 
   /** Gathers runs and has them carried out, until one is under way or there is nothing to do. */
@@ -310,8 +311,9 @@ export class Session implements ConnectionHandler, Holder {
       this.#parser.abandon();
       return { ...NO_MEMORY, fatal: true };
     }
-    if (!('request' in command) || this.#conversation.heldBytes + bytesOfCommand(command) <= ALLOWANCE_BYTES)
-      return command;
+    const isKept =
+      'request' in command || (this.#conversation.isQueueing && ['say', 'node'].includes(command.verb));
+    if (!isKept || this.#conversation.heldBytes + bytesOfFields(command) <= ALLOWANCE_BYTES) return command;
     return command.verb === 'watch' ? { ...NO_MEMORY, unwatched: true } : NO_MEMORY;
   }
 
@@ -373,7 +375,7 @@ export class Session implements ConnectionHandler, Holder {
     const { dialect } = this.#parser;
     const { protocol, saysCodes, rights } = this.#client;
     const counts = this.#door.statistics.of(this.#parser.used[0]);
-    if (this.#slots.length === 0) this.#gatheredAtMs = Math.max(this.activeAtMs, this.#drainedAtMs);
+    if (this.#slots.length === 0) this.#gatheredAtMs = this.#activeAtMs;
     const request = this.#conversation.take(command);
     if (kind !== 'local') this.#kind = kind;
     if (isRequest(request)) {
@@ -435,9 +437,14 @@ export class Session implements ConnectionHandler, Holder {
   /** A read has changed nothing, so it can still be refused. */
   #affordable(results: readonly Result[]): readonly Result[] {
     if (!this.#door.memory.isFull) return results;
-    return results.map((result, at) =>
-      isWrite(this.#requests[at]) || answerBytes(result) <= ALLOWANCE_BYTES ? result : NO_MEMORY_TO_ANSWER,
-    );
+    let room = ALLOWANCE_BYTES - this.#connection.bufferedBytes;
+    return results.map((result, at) => {
+      const bytes = answerBytes(result);
+      if (!isWrite(this.#requests[at]) && bytes > Math.max(room, MEMORY_FULL.length))
+        return NO_MEMORY_TO_ANSWER;
+      room -= bytes;
+      return result;
+    });
   }
 
   /**
@@ -482,7 +489,7 @@ export class Session implements ConnectionHandler, Holder {
       this.#valueWrites = 0;
     }
     if (this.#hasClosed) return;
-    if (!this.#connection.write(joinInSlab(answers))) this.#awaitsDrain = true;
+    this.#connection.write(joinInSlab(answers));
     memory.update(this);
     if (this.#ending === 'after-answers' && this.#slots.length === 0) this.#close();
   }

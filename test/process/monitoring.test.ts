@@ -28,14 +28,14 @@ afterEach(async () => {
 
 async function start(nodes: number, flags: string[] = []): Promise<void> {
   cluster = await ProcessCluster.prepare([], nodes);
-  const free = (await freePorts(2 * nodes)).filter((port) => !cluster.ports.includes(port));
+  const free = await freePorts(nodes);
   for (const [at, port] of cluster.ports.entries()) {
     const file = `${cluster.directory}/${port}.toml`;
     adminPorts.set(port, free[at]);
     // On a busy machine an election would add errors that the test does not count.
     writeFileSync(
       file,
-      `admin-port = ${free[at]}\nelection-timeout-ms = "1500ms"\nmemtable-bytes = "64KiB"\n[log]\nformat = "json"\n`,
+      `admin-port = ${free[at]}\nelection-timeout-ms = "2500ms"\nmemtable-bytes = "64KiB"\n[log]\nformat = "json"\n`,
     );
     cluster.options = ['--config', file, ...flags];
     cluster.start(port);
@@ -103,7 +103,7 @@ it('counts what was sent, and tells of nodes that are killed', async () => {
     'flushes_total',
     'disk_free_bytes',
   ])
-    expect(counted[name], name).toBeGreaterThan(0);
+    await soon(async () => expect((await scrape(leader))[name], name).toBeGreaterThan(0));
   const peer = JSON.parse((await get(killed, '/status'))[1]).node;
 
   await soon(async () =>

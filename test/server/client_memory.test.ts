@@ -17,17 +17,20 @@ function withUnread(...shares: number[]) {
   const readers = shares.map((share) => {
     const reader = {
       bufferedBytes: 0,
+      answers: 0,
       isDestroyed: false,
       write: (bytes: Uint8Array) => {
         expect(fromUtf8(bytes)).toBe('+PONG\r\n');
+        reader.answers++;
         reader.bufferedBytes = Math.floor(share * door.memory.bytesMax);
       },
       destroy: () => {
         reader.isDestroyed = true;
       },
     };
-    new Session(reader as unknown as Connection, door).onData(utf8('PING\n'));
-    return reader;
+    const session = new Session(reader as unknown as Connection, door);
+    session.onData(utf8('PING\n'));
+    return Object.assign(reader, { session });
   });
   return { rig, door, client, readers, closed: () => readers.map(({ isDestroyed }) => isDestroyed) };
 }
@@ -42,6 +45,12 @@ describe('when the memory for clients is full', () => {
     readers[0].bufferedBytes = 0;
     client.ask('PING\n');
     expect([client.ask('GET long\n').includes(LONG), closed()]).toEqual([true, [false]]);
+  });
+
+  it('a client that has not read its answers is still heard', () => {
+    const { readers } = withUnread(0.8, 0.001);
+    readers[1].session.onData(utf8('PING\n'));
+    expect(readers[1].answers).toBe(2);
   });
 
   it('a write that has taken effect is answered, however long its answer', () => {
@@ -67,7 +76,7 @@ describe('when the memory for clients is full', () => {
     expect(withUnread(0.3, 0.5, 0.3).closed()).toEqual([false, true, false]);
     const { rig, client, closed } = withUnread(0.3, 0.5);
     rig.run(11_000);
-    client.ask('PING\n');
+    expect(client.ask(`SET k ${LONG}\n`)).toBe('+OK\r\n');
     expect(closed()).toEqual([false, true]);
   });
 });

@@ -138,7 +138,13 @@ export class KeysScreen implements Screen {
         0,
         tree.rows.findIndex(({ bucket }) => bucket === this.#firstBucket),
       );
-      if (this.#row !== undefined) await tree.open(this.#row);
+      try {
+        if (this.#row !== undefined) await tree.open(this.#row);
+      } catch (error) {
+        // The next poll begins again.
+        tree.rows.length = 0;
+        throw error;
+      }
     }
     const shown = this.#follow();
     // A long value is read once, not at every poll.

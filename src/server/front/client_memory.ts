@@ -13,8 +13,8 @@ export interface Holder {
   readonly heldBytes: number;
   /** What the budget has counted for it. */
   countedBytes: number;
-  /** When it last sent something or was answered. */
-  readonly activeAtMs: number;
+  /** It has neither sent nor taken anything since then, and does not wait for the node. */
+  isIdleSince(ms: number): boolean;
   /** Closes it at once; it holds nothing then. */
   evict(): void;
 }
@@ -82,8 +82,9 @@ export class ClientMemory {
       logger.log('warn', 'client-memory-full', { bytes, bytes_max: this.bytesMax, evicted: this.evicted });
     }
     const candidates = [...this.#holders()].filter(
-      ({ countedBytes, activeAtMs }) =>
-        bytes > this.bytesMax || (countedBytes > ALLOWANCE_BYTES && nowMs - activeAtMs > STALLED_MS),
+      (holder) =>
+        bytes > this.bytesMax ||
+        (holder.countedBytes > ALLOWANCE_BYTES && holder.isIdleSince(nowMs - STALLED_MS)),
     );
     for (const holder of candidates.sort((a, b) => b.countedBytes - a.countedBytes)) {
       if (!this.isFull) return;
