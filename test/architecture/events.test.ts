@@ -1,4 +1,4 @@
-/** Whoever reads an event in a node's log finds it in the manual. */
+/** The manual lists every event that a node logs. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -9,9 +9,9 @@ import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 
 export interface Holder {
-  /** What it holds now. */
+  /** Its memory now. */
   readonly heldBytes: number;
-  /** What the budget has counted for it. */
+  /** Its memory at the last count. */
   countedBytes: number;
   /** It has neither sent nor taken anything since then, and does not wait for the node. */
   isIdleSince(ms: number): boolean;
@@ -59,7 +59,7 @@ export class ClientMemory {
     return this.#bytes;
   }
 
-  /** What a connection holds may have changed. This may evict any of them. */
+  /** Counts a connection again. This may evict any connection. */
   update(holder: Holder): void {
     this.#count(holder);
     if (this.isFull) this.#review();
