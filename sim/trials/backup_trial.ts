@@ -111,7 +111,8 @@ class BackupTrial {
     const source = random.pick(this.#old);
     const caller = this.#atLeader();
     if (source.node !== group.leader && random.chance(500)) {
-      group.cutOff(source);
+      // Only its peers are blocked: the request for the backup must reach it while it lags.
+      for (const peer of this.#old) if (peer !== source) group.network.block(peer.host, source.host);
       source.clock.after(random.between(20, 140), () => group.network.healAll());
     }
     const acknowledged = caller.ask('SET', 'last', path, 'REV');
