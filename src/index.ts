@@ -46,6 +46,15 @@ export type { OpenOptions } from './embedded/open_options.ts';
 export type { Bounds, Range } from './embedded/range.ts';
 export type { Scan } from './embedded/scan.ts';
 export type { Synchronous, Transaction } from './embedded/transaction.ts';
+export type {
+  VectorItem,
+  VectorMatch,
+  VectorSearchOptions,
+  VectorStatistics,
+  Vectors,
+  VectorsOptions,
+  VectorWorkOptions,
+} from './embedded/vectors.ts';
 export type { Damage, Verification } from './inspect/verify.ts';
 export { type VerifyOptions, verifyStore } from './inspect/verify_store.ts';
 export type { Clock, Timer } from './io/clock.ts';

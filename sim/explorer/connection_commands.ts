@@ -35,6 +35,7 @@ export type ConnectionMeaning =
 
 export type AnyMeaning = Meaning | ConnectionMeaning;
 
+const VECTOR_TRIAL = 'the vector trial has it';
 const DOOR_TRIAL = 'the access trial sends it, to a cluster of its own';
 const OF_NODE = 'it is about the node, not about what is stored; test/server has it';
 
@@ -53,6 +54,21 @@ export const LEFT_OUT = {
   EVALSHA: DOOR_TRIAL,
   EVAL_RO: DOOR_TRIAL,
   EVALSHA_RO: DOOR_TRIAL,
+  VADD: VECTOR_TRIAL,
+  VREM: VECTOR_TRIAL,
+  VSIM: VECTOR_TRIAL,
+  VCARD: VECTOR_TRIAL,
+  VDIM: VECTOR_TRIAL,
+  VEMB: VECTOR_TRIAL,
+  VGETATTR: VECTOR_TRIAL,
+  VSETATTR: VECTOR_TRIAL,
+  VINFO: VECTOR_TRIAL,
+  VISMEMBER: VECTOR_TRIAL,
+  VLINKS: VECTOR_TRIAL,
+  VRANDMEMBER: VECTOR_TRIAL,
+  VRANGE: VECTOR_TRIAL,
+  VINDEX: VECTOR_TRIAL,
+  VSEARCH: VECTOR_TRIAL,
   CLIENT: OF_NODE,
   CLUSTER: OF_NODE,
   TIME: OF_NODE,

@@ -348,9 +348,9 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'refused-iterator-holds-tables',
     what: 'an iterator that cannot be had because of damage keeps the tables of that moment open',
     file: 'src/lsm/store.ts',
-    find: '    const { version } = this.#tables;\n    const sources = iteratorSources(memtables, version, range, visible);\n    version.hold();\n',
+    find: '    const sources = iteratorSources(memtables, version, range, visible);\n    version.hold();\n',
     replace:
-      '    const version = this.#tables.version.hold();\n    const sources = iteratorSources(memtables, version, range, visible);\n',
+      '    version.hold();\n    const sources = iteratorSources(memtables, version, range, visible);\n',
   },
   {
     name: 'mended-away',

@@ -95,6 +95,11 @@ export function answerOfResult(result: Result): Answer {
       return result.names;
     case 'word':
       return result.word;
+    case 'double':
+      return String(result.value);
+    case 'flag':
+      return Number(result.value);
+    case 'map':
     case 'list':
       return result.items.map(answerOfResult);
     case 'nothing':

@@ -118,6 +118,8 @@ export class ReferenceModel {
           else this.#put({ bucket, key }, fromUtf8(value), ttlMs === 0 ? FOREVER : this.#nowMs + ttlMs);
         }
         return 'OK';
+      case 'vector-batch':
+        throw new Error(`the model of values has no '${write.type}'`);
       default:
         return this.#once(write);
     }
@@ -154,6 +156,7 @@ export class ReferenceModel {
       for (const bucket of this.buckets()) this.#once({ type: 'drop-bucket', bucket });
       return 'OK';
     }
+    if ('index' in write) throw new Error(`the model of values has no '${write.type}'`);
     if (write.type !== 'transaction') return this.#write(write);
     const branch = write.guards.every((guard) => this.#guardHolds(guard)) ? 'success' : 'failure';
     const answers = this.run(this.#revision, write[branch]);
@@ -260,6 +263,8 @@ export class ReferenceModel {
           read.answer === 'keys' ? matching(page, read.match && [read.match]) : entries,
         ];
       }
+      default:
+        throw new Error(`the model of values has no '${read.type}'`);
     }
   }
 
@@ -399,6 +404,8 @@ export class ReferenceModel {
         return this.#edit(write, kept, found === null ? null : deletePart(found.text, write.path)) ?? 0;
       case 'json-add':
         return this.#edit(write, kept, found === null ? null : addToPart(found.text, write.path, write.by));
+      default:
+        throw new Error(`the model of values has no '${write.type}'`);
     }
   }
 

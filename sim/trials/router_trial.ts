@@ -192,7 +192,7 @@ class RouterTrial {
       waitingMax: WAITING_MAX,
       send: (to, frame) => this.#links.send(id, to, frame),
       revisionOf: (peer) => (peer === this.#earlier ? 2 : PEER_REVISION),
-      earlierMember: () => null,
+      earliestMember: () => null,
       // Nobody hangs here: see `hang_trial.ts`.
       doubt: () => {},
     });

@@ -78,7 +78,7 @@ export class Rights {
     return {
       ...request,
       ...(visible && { visible }),
-      ...(type === 'list-buckets' && buckets && { buckets }),
+      ...((type === 'list-buckets' || type.startsWith('index-')) && buckets && { buckets }),
     };
   }
 
@@ -95,6 +95,9 @@ export class Rights {
 
   #checkRequest(request: Request): Denial | null {
     if (isPoint(request)) return this.#checkPoint(request);
+    if ('key' in request) return this.#checkKey(request, this.#readable);
+    // It counts keys that the user may not see.
+    if (request.type === 'index-info' && !this.#readable.isAll) return { reason: 'key', object: '*' };
     if (isLongRead(request)) return 'bucket' in request ? this.#checkBucket(request.bucket) : null;
     if (isAdministration(request)) return null;
     switch (request.type) {
@@ -119,6 +122,9 @@ export class Rights {
         return this.#checkBucket(request.bucket) ?? this.#checkAllKeys();
       case 'drop-all':
       case 'batch':
+      case 'vector-batch':
+      case 'index-create':
+      case 'index-drop':
         return this.#buckets.isAll ? this.#checkAllKeys() : { reason: 'bucket', object: '*' };
       default:
         return unreachable(request);

@@ -25,7 +25,7 @@ export type UserTable = ReadonlyMap<string, User>;
 
 /** Redis' categories, so that its rules can be copied; those of other data types are empty here. */
 export const CATEGORIES = (
-  'keyspace read write string admin fast slow dangerous connection transaction scripting ' +
+  'keyspace read write string admin fast slow dangerous connection transaction scripting vectorset search ' +
   'set sortedset list hash bitmap hyperloglog geo stream pubsub blocking'
 ).split(' ');
 

@@ -221,6 +221,9 @@ function memory(
     by('budget', { ...plan, ...(pages && { page_cache: pages.budgetBytes }) }),
   );
   out.gauge('memory_used_bytes', 'Use of the shares that are not filled for good', by('budget', used));
+  const vectors = door.node.first.replica.vectors.totals;
+  out.gauge('vector_memory_bytes', 'Vector indexes, which no budget bounds', vectors.memoryBytes);
+  out.gauge('vector_pending_changes', 'Changes that vector indexes have yet to build', vectors.pending);
   out.gauge(
     'table_memory_bytes',
     'Indexes and filters of tables, which no budget bounds',

@@ -8,8 +8,8 @@ import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
 const PARTS = ['log', 'tables', 'vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change'] as const;
-/** Of the nodes that this one has met. */
-const MET = /^identity-\d+(\.new)?$/;
+/** The nodes that this one has met, and checkpoints of vector indexes. */
+const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
 
 type Remove = (path: string) => void;
 
@@ -18,7 +18,7 @@ export function clearDirectory(directory: string, remove: Remove = removeAll): v
   for (const name of IDENTITIES) if (existsSync(`${directory}/${name}`)) remove(`${directory}/${name}`);
   syncDirectoryNow(directory);
   for (const part of PARTS) if (existsSync(`${directory}/${part}`)) remove(`${directory}/${part}`);
-  for (const name of readdirSync(directory)) if (MET.test(name)) remove(`${directory}/${name}`);
+  for (const name of readdirSync(directory)) if (NUMBERED.test(name)) remove(`${directory}/${name}`);
 }
 
 function removeAll(path: string): void {

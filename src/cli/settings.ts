@@ -1,4 +1,5 @@
 /** The options that tune a node, and what they come to. Most are named after the field that they set. */
+
 import { toError } from '../base/errors.ts';
 import { LOG_LEVELS } from '../io/logger.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
@@ -14,6 +15,8 @@ import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
 import { DEFAULT_SLOW_LOG, SLOW_ENTRIES_MAX } from '../server/front/slow_log.ts';
 import { MEMORY_BYTES, memoryPlan } from '../server/memory_plan.ts';
 import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS, type NodeOptions } from '../server/node_options.ts';
+import { DEFAULT_VECTOR_THREADS, VectorThreads } from '../threads/vector_threads.ts';
+import { THREADS_MAX } from '../vector/lane.ts';
 import { defaultsOf, type OptionSpec, UsageError, type Values } from './args.ts';
 
 const KIB = 1024;
@@ -90,6 +93,8 @@ export const SETTINGS = {
 
   'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches and what clients hold'),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
+  'vector-threads': count(DEFAULT_VECTOR_THREADS, 1, THREADS_MAX, 'Threads for vector indexes'),
+  'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Pause between the steps of VINDEX CREATE'),
   'key-bytes-max': bytes(DEFAULT_LIMITS.keyBytes, KIB, DEFAULT_LIMITS.keyBytes, 'Longest key in a command'),
   'value-bytes-max': bytes(
     DEFAULT_LIMITS.valueBytes,
@@ -220,6 +225,10 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     flow: numbers(Object.keys(DEFAULT_FLOW)),
     limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes },
     connectionsMax: number('connections-max'),
+    vectors: {
+      workers: new VectorThreads(number('vector-threads')),
+      backfillPauseMs: number('vector-backfill-pause-ms'),
+    },
     // The page cache belongs to the disk, which the node does not look into.
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
     slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },

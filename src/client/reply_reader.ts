@@ -115,6 +115,9 @@ export class ReplyReader {
         return { type: 'error', text: rest };
       case ':':
         return parseInteger(rest);
+      case '#':
+        if (rest !== 't' && rest !== 'f') throw new Error(`not a boolean: '${rest.slice(0, 64)}'`);
+        return { type: 'integer', value: rest === 't' ? 1 : 0 };
       case '_':
         return { type: 'bulk', value: null };
       case ',':

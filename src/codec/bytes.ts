@@ -38,6 +38,8 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 /** Of short texts a loop makes bytes ten times as fast as a call of the encoder: 0.05 µs instead of 0.6 for 16 characters. */
 const LOOP_CHARACTERS_MAX = 32;
+/** The same for decoding. V8 would keep a longer text as a chain of its pieces. */
+const LOOP_DECODED_MAX = 12;
 
 export function utf8(text: string): Uint8Array {
   if (text.length > LOOP_CHARACTERS_MAX) return encoder.encode(text);
@@ -52,7 +54,13 @@ export function utf8(text: string): Uint8Array {
 
 /** Decodes UTF-8; malformed bytes become U+FFFD. */
 export function fromUtf8(bytes: Uint8Array): string {
-  return decoder.decode(bytes);
+  if (bytes.length > LOOP_DECODED_MAX) return decoder.decode(bytes);
+  let text = '';
+  for (let i = 0; i < bytes.length; i++) {
+    if (bytes[i] > 0x7f) return decoder.decode(bytes);
+    text += String.fromCharCode(bytes[i]);
+  }
+  return text;
 }
 
 /** Null when the bytes are not UTF-8. */

@@ -1,8 +1,10 @@
 /** Writes of any buckets that take effect together or not at all, and what must hold for that. */
+
 import { EnvelopeError, LimitError } from '../base/errors.ts';
 import { BatchWriter } from '../kv/batch.ts';
 import { holds } from '../kv/point_writes.ts';
-import { VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
+import { bytesOfFields, COMMAND_OVERHEAD_BYTES, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
+import type { VectorWrite } from '../kv/vectors/requests.ts';
 import {
   Bucket,
   type Check,
@@ -15,27 +17,32 @@ import {
 import { checkedDurability, checkedTtlMs, checkOptions } from './checks.ts';
 import { giveBackBytes, lendBytes } from './edit_memory.ts';
 import type { Engine } from './engine.ts';
+import { type VectorItem, Vectors } from './vectors.ts';
 
 /** Of keys and values, and a few bytes more for each. */
 const BATCH_BYTES_MAX = VALUE_BYTES_MAX;
+
+type BatchWrite = Extract<Write, { readonly edits: Uint8Array }>;
 
 /** Writes of any buckets, in order, as one. What is added is copied at once. */
 export class Batch {
   readonly #engine: Engine;
   readonly #writer = new BatchWriter(lendBytes);
   #checks: Check[] = [];
+  #vectors: VectorWrite[] = [];
+  #vectorBytes = 0;
 
   constructor(engine: Engine) {
     this.#engine = engine;
   }
 
   get size(): number {
-    return this.#writer.size;
+    return this.#writer.size + this.#vectors.length;
   }
 
   /** Of keys and values so far, and a few bytes more for each. */
   get sizeBytes(): number {
-    return this.#writer.sizeBytes;
+    return this.#writer.sizeBytes + this.#vectorBytes;
   }
 
   /** @throws LimitError, EnvelopeError `INVALID`; the batch is as before then. */
@@ -45,7 +52,7 @@ export class Batch {
     const ttlMs = options === undefined ? 0 : ttlOf(options);
     const keyBytes = bucket.keyBytes(key);
     const valueBytes = bucket.valueBytes(value);
-    checkRoom(this.#writer, keyBytes.length + valueBytes.length);
+    checkRoom(this, keyBytes.length + valueBytes.length);
     this.#writer.put(bucket.name, keyBytes, valueBytes, ttlMs);
     return this;
   }
@@ -53,9 +60,18 @@ export class Batch {
   delete<K, V>(bucket: Bucket<K, V>, key: K): this {
     Bucket.checkWritable(bucket, this.#engine);
     const keyBytes = bucket.keyBytes(key);
-    checkRoom(this.#writer, keyBytes.length);
+    checkRoom(this, keyBytes.length);
     this.#writer.delete(bucket.name, keyBytes);
     return this;
+  }
+
+  /** As `Vectors.add`. @throws as `put` */
+  addVector<A>(set: Vectors<A>, item: VectorItem<A>): this {
+    return this.#addWrite(Vectors.writeOf(set, this.#engine, { item }));
+  }
+
+  deleteVector<A>(set: Vectors<A>, id: string): this {
+    return this.#addWrite(Vectors.writeOf(set, this.#engine, { id }));
   }
 
   /**
@@ -73,6 +89,8 @@ export class Batch {
   clear(): this {
     this.#writer.clear();
     this.#checks = [];
+    this.#vectors = [];
+    this.#vectorBytes = 0;
     return this;
   }
 
@@ -87,12 +105,12 @@ export class Batch {
     }
     const { durability = 'sync' } = options;
     checkedDurability(durability);
-    if (this.#writer.size === 0) return;
-    const edits = this.#writer.take();
+    const write = this.#take();
+    if (write === null) return;
     try {
-      await written(this.#engine, { type: 'batch', edits }, durability);
+      await written(this.#engine, write, durability);
     } finally {
-      giveBackBytes(edits);
+      giveBackBytes(write.edits);
     }
   }
 
@@ -101,24 +119,41 @@ export class Batch {
     checkOptions('writeIf', options);
     const durability = checkedDurability(options.durability ?? 'sync');
     const checks = this.#checks;
-    const edits = this.#writer.size === 0 ? null : this.#writer.take();
-    this.clear();
+    const { sizeBytes } = this;
+    const write = this.#take();
     let isMet = false;
     try {
       const decide = (): Write | null => {
         isMet = checks.every(({ key, condition }) => holds(condition, this.#engine.find(key, null)));
-        return isMet && edits !== null ? { type: 'batch', edits } : null;
+        return isMet ? write : null;
       };
-      await decided(this.#engine, decide, durability, edits?.length ?? 0);
+      await decided(this.#engine, decide, durability, sizeBytes);
     } finally {
-      if (edits !== null) giveBackBytes(edits);
+      if (write !== null) giveBackBytes(write.edits);
     }
     return isMet;
+  }
+
+  /** Empties a batch. Null: it held no write. */
+  #take(): BatchWrite | null {
+    const writes = this.#vectors;
+    const edits = this.size === 0 ? null : this.#writer.take();
+    this.clear();
+    if (edits === null) return null;
+    return writes.length === 0 ? { type: 'batch', edits } : { type: 'vector-batch', writes, edits };
+  }
+
+  #addWrite(write: VectorWrite): this {
+    const bytes = COMMAND_OVERHEAD_BYTES + bytesOfFields(write);
+    checkRoom(this, bytes);
+    this.#vectorBytes += bytes;
+    this.#vectors.push(write);
+    return this;
   }
 }
 
 /** @throws LimitError when a batch has no room for so many bytes more. */
-export function checkRoom(writer: BatchWriter, bytes: number): void {
+export function checkRoom(writer: Pick<BatchWriter, 'sizeBytes'>, bytes: number): void {
   if (writer.sizeBytes + bytes > BATCH_BYTES_MAX) {
     throw new LimitError('batchBytes', `a batch has ${BATCH_BYTES_MAX} bytes at most`);
   }

@@ -27,6 +27,13 @@ const OPTIONS = {
   clear: new Set(['durability', ...LONG_WORK]),
   compact: new Set(LONG_WORK),
   backup: new Set(LONG_WORK),
+  vectors: new Set(['dimensions', 'metric', 'quantization', 'links', 'buildEffort', 'bucket']),
+  add: new Set(['durability']),
+  addMany: new Set(['durability', ...LONG_WORK]),
+  'an item': new Set(['id', 'vector', 'attributes']),
+  search: new Set(['count', 'effort', 'filter', 'exact', 'signal']),
+  searchIds: new Set(['count', 'effort', 'signal']),
+  indexed: new Set(LONG_WORK),
 } satisfies Record<string, ReadonlySet<string>>;
 
 /** @throws EnvelopeError `INVALID` */

@@ -2,6 +2,7 @@
  * An embedded store: `open` one in a directory of this process. Reads are synchronous; a write is a promise that is
  * fulfilled when the write is durable. One process at a time opens a directory.
  */
+
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkDirectory, checkFields, checkLongWork, checkObject } from '../base/arguments.ts';
@@ -20,6 +21,7 @@ import { clearInterval, setInterval } from '../io/node/timers.ts';
 import { DEFAULT_BUCKET } from '../kv/request.ts';
 import type { ReadSnapshot } from '../lsm/read_snapshot.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
+import { VectorThreads } from '../threads/vector_threads.ts';
 import { Batch } from './batch.ts';
 import { Bucket, type BucketReader, type WriteOptions } from './bucket.ts';
 import { bucketNames } from './bucket_names.ts';
@@ -30,6 +32,8 @@ import { type Encoding, encodingOf, type KeyEncoding, type TypeOf, type ValueEnc
 import { Engine, type EngineOptions, type Moment } from './engine.ts';
 import { checkOpenOptions, type OpenOptions } from './open_options.ts';
 import { type Synchronous, type Transaction, transact } from './transaction.ts';
+import { VectorReads } from './vector_reads.ts';
+import { Vectors, type VectorsOptions } from './vectors.ts';
 
 const BUFFERED_MS = 100;
 const PROGRESS_MS = 100;
@@ -87,6 +91,7 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
   const { bufferedMs = BUFFERED_MS, tuning = {}, logLevel = 'silent', background = 'thread' } = options;
   const reads = pageCacheBytes === undefined ? 'auto' : 'direct';
   const thread = background === 'thread' ? new ThreadRunBuilder(reads) : null;
+  const workers = background === 'thread' ? new VectorThreads(options.vectorThreads) : undefined;
   const disk = new NodeDisk(pageCacheBytes === undefined ? { reads } : { reads, pageCacheBytes });
   const engine = await openEngine({
     disk: new GuardedDisk(disk, lock),
@@ -96,6 +101,7 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
     bufferedMs,
     ...(segmentBytes === undefined ? {} : { segmentBytes }),
     store: { runBuilder: thread, ...tuning },
+    vectors: { workers },
     compressions: nodeCompressions,
   }).catch((error: unknown) => {
     void thread?.close();
@@ -103,6 +109,7 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
   });
   return new Database(engine, disk.pageCache, () => {
     void thread?.close();
+    workers?.close();
     lock.release();
   });
 }
@@ -138,12 +145,14 @@ export class Database {
   readonly #pageCache: PageCache | null;
   readonly #onClosed: () => void;
   readonly #copies: Copies;
+  readonly #vectorReads: VectorReads;
   #closing: Promise<void> | null = null;
 
   /** For `open`. */
   constructor(engine: Engine, pageCache: PageCache | null, onClosed: () => void) {
     this.#engine = engine;
     this.#copies = new Copies(engine);
+    this.#vectorReads = new VectorReads(engine);
     this.#pageCache = pageCache;
     this.#onClosed = onClosed;
   }
@@ -174,6 +183,14 @@ export class Database {
     } finally {
       snapshot.release();
     }
+  }
+
+  /**
+   * A handle to a vector set, which need not exist, with attributes of the type `A`; see docs/vectors.md.
+   * @throws EnvelopeError `INVALID` when the set exists with other settings.
+   */
+  vectors<A = unknown>(name: string, options: VectorsOptions): Vectors<A> {
+    return new Vectors(this.#engine, this.#vectorReads, name, options);
   }
 
   /** Gathers writes that take effect together or not at all. */
@@ -307,6 +324,7 @@ export class Database {
     try {
       await settled((done) => this.#engine.close(done));
     } finally {
+      this.#vectorReads.end();
       await copies;
       this.#onClosed();
     }

@@ -8,6 +8,7 @@
  * A start applies the entries behind what tables cover. Tables may cover more than the log has made durable: then they are
  * ahead, and the log begins anew behind them.
  */
+
 import type { HeldState } from '../backup/live_copy.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
@@ -24,6 +25,8 @@ import { StateMachine } from '../kv/state_machine.ts';
 import { SteadyTime } from '../kv/steady_time.ts';
 import { storedExpiry } from '../kv/stored_expiry.ts';
 import { decodeStored, decodeStoredAt, NEVER, type StoredValue } from '../kv/stored_value.ts';
+import { VectorIndexes, type VectorTuning } from '../kv/vectors/indexes.ts';
+import type { Reading } from '../kv/vectors/reading.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
 import { EntryKind, type Index } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
@@ -59,6 +62,7 @@ export interface EngineOptions {
   readonly logger: Logger;
   readonly segmentBytes?: number;
   readonly store?: StoreTuning;
+  readonly vectors?: VectorTuning;
   /** Those that tables may be compressed with. */
   readonly compressions?: readonly Compression[];
   /** A buffered write is durable this long after it was made, and the time of a sync, at the latest. */
@@ -93,6 +97,7 @@ const DECISION_BYTES = 64;
 const WAITING_DECISION_BYTES = 1024;
 
 export class Engine {
+  readonly vectors: VectorIndexes;
   readonly #options: EngineOptions;
   readonly #log: Log;
   readonly #entries: GroupLog;
@@ -165,6 +170,9 @@ export class Engine {
     assertJoined(options.directory, flushedIndex, this.#entries.firstIndex);
     if (this.#entries.lastIndex < flushedIndex) this.#entries.reset(flushedIndex, TERM);
     this.#machine = new StateMachine(store, NO_JOURNAL);
+    const isReady = (): boolean => store.appliedIndex >= this.#entries.lastIndex;
+    this.vectors = new VectorIndexes({ ...options, ...options.vectors, store, isReady, onDamage: () => {} });
+    this.#machine.useIndexes(this.vectors);
     this.#pace = new WritePace(options.clock, store, log, () => this.#resume());
     this.#time = new SteadyTime(options);
     this.#clockAlarm = new ClockAlarm(options.logger, { directory: options.directory });
@@ -251,6 +259,12 @@ export class Engine {
   iterator(range: IteratorRange, snapshot: Moment | null): StoreIterator {
     this.assertOpen();
     return snapshot === null ? this.#store.iterator(range) : snapshot.view.iterator(range);
+  }
+
+  /** See `StateMachine.reading`. */
+  reading(): Reading {
+    this.assertOpen();
+    return this.#machine.reading();
   }
 
   /** The state of now, until it is released. */
@@ -359,6 +373,7 @@ export class Engine {
       if (next !== null) this.#carryOutPostponed(next);
     }
     this.#closed = true;
+    this.vectors.stop();
     this.#bufferedTimer?.cancel();
     this.#refusePostponed(this.#refusal());
     this.#flushLog();
@@ -446,7 +461,10 @@ export class Engine {
     try {
       result = this.#machine.applyWrite(index, { timeMs, write }, 'wanted');
     } catch (error) {
-      // Nothing was written; the entry's place is taken all the same.
+      // Nothing of it stays; the entry's place is taken all the same.
+      this.#store.abandonEntry();
+      this.#machine.abandonEntry();
+      this.#machine.applyNothing(index);
       this.#append(index, EntryKind.Noop, new Uint8Array(0));
       done({ ok: false, error: toError(error) });
       return;
@@ -540,6 +558,7 @@ export class Engine {
     const giveUp = (error: unknown): void => {
       if (isOver) return;
       isOver = true;
+      this.vectors.stop();
       this.#store.close();
       this.#log.close(() => fail(error));
     };
@@ -557,6 +576,7 @@ export class Engine {
       if (isOver) return;
       this.#store.onWritable = () => this.#resume();
       this.#store.onFailure = (error) => this.#fail(error);
+      this.vectors.review();
       done();
     };
     this.#store.onWritable = proceed;

@@ -1,8 +1,10 @@
 /** What may be said when a store is opened: anything else is an error that names it, not a store that does something else. */
+
 import { checkFields, checkObject, told } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
+import { THREADS_MAX } from '../vector/lane.ts';
 import type { StoreTuning } from './engine.ts';
 
 export interface OpenOptions {
@@ -30,6 +32,8 @@ export interface OpenOptions {
    * between other work.
    */
   readonly background?: 'thread' | 'steps';
+  /** Threads that build and search vector indexes, unless `background` is `steps`. Default: the processors less one, from 1 to 4. */
+  readonly vectorThreads?: number;
 }
 
 const SEGMENT_BYTES_MIN = 4096;
@@ -49,6 +53,7 @@ const CHECKS: { readonly [name in keyof OpenOptions]-?: Check } = {
   logLevel: isOneOf('debug', 'info', 'warn', 'error', 'silent'),
   pageCacheBytes: isWhole(1, PAGE_CACHE_BYTES_MAX),
   background: isOneOf('thread', 'steps'),
+  vectorThreads: isWhole(1, THREADS_MAX),
 };
 
 /** `expiry` and `compressions` are the embedded store's own. */

@@ -127,7 +127,7 @@ function isRetried(message: string): boolean {
   return RETRIED.some((start) => message.startsWith(start));
 }
 
-function requireSuccess(replies: ClientReply[]): ClientReply[] {
+export function requireSuccess(replies: ClientReply[]): ClientReply[] {
   for (const reply of replies) if (reply.type === 'error') throw new ClientError('REPLY', reply.text);
   return replies;
 }

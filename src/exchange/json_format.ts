@@ -8,7 +8,7 @@ import { isUtf8 } from 'node:buffer';
 import type { JsonObject } from './json_objects.ts';
 import { type Entry, RecordError } from './record.ts';
 
-const EXPIRY = 'expires_at_ms';
+export const EXPIRY = 'expires_at_ms';
 const FIELDS = ['key', 'key_base64', 'value', 'value_base64', EXPIRY];
 /** March 1973. A smaller number is in seconds or a duration, and would silently expire the key. */
 const EXPIRY_MS_MIN = 1e11;
@@ -20,7 +20,7 @@ export function formatJson({ key, value, expiresAtMs }: Entry): Buffer {
   return Buffer.from(`{${formatField('key', key)},${formatField('value', value)}${expiry}}\n`);
 }
 
-function formatField(name: string, bytes: Buffer): string {
+export function formatField(name: string, bytes: Buffer): string {
   return isUtf8(bytes) && !bytes.includes(0)
     ? `"${name}":${JSON.stringify(bytes.toString())}`
     : `"${name}_base64":"${bytes.toString('base64')}"`;
@@ -50,7 +50,7 @@ export function entryOf(object: JsonObject, keyField: string | null): Entry {
   return entry;
 }
 
-function readField(object: JsonObject, name: string): Buffer {
+export function readField(object: JsonObject, name: string): Buffer {
   const { line, fields } = object;
   const plain = fields.get(name);
   const encoded = fields.get(`${name}_base64`);
@@ -76,7 +76,7 @@ function bytesOf(json: string, line: number): Buffer {
   return Buffer.from(text);
 }
 
-function readExpiry({ line, fields }: JsonObject): number | null {
+export function readExpiry({ line, fields }: JsonObject): number | null {
   const time: unknown = JSON.parse(fields.get(EXPIRY) ?? 'null');
   if (time === null) return null;
   if (typeof time === 'number' && Number.isSafeInteger(time) && time >= EXPIRY_MS_MIN) return time;

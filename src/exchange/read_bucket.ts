@@ -6,22 +6,24 @@
  */
 import type { CommandParts } from '../client/command_connection.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
-import type { BucketLink } from './bucket_link.ts';
+import { requireSuccess } from './bucket_link.ts';
+import { type Link, readSet, type Warn } from './read_vectors.ts';
 import type { Entry } from './record.ts';
 import { bulkOf, integerOf, itemsOf } from './replies.ts';
+import type { VectorRecord } from './vector_record.ts';
 
-type Link = Pick<BucketLink, 'ask'>;
+type Pages = AsyncGenerator<(Entry | VectorRecord)[]>;
 
 const PAGE_KEYS = 1000;
 const REREADS = 3;
 const DASH = Buffer.from('-');
 
-export async function* readBucket(link: Link, prefix: Buffer): AsyncGenerator<Entry[]> {
+export async function* readBucket(link: Link, prefix: Buffer, warn: Warn): Pages {
   const matches = (key: Buffer): boolean => prefix.equals(key.subarray(0, prefix.length));
   let from: Buffer | null = prefix;
   while (from !== null && matches(from)) {
     const { keys, next } = await listKeys(link, from);
-    yield await readEntries(link, keys.filter(matches));
+    yield* readEntries(link, keys.filter(matches), warn);
     from = next;
   }
 }
@@ -35,16 +37,22 @@ async function listKeys(link: Link, from: Buffer): Promise<{ keys: Buffer[]; nex
   return { keys: keys.flatMap((key) => bulkOf(key) ?? []), next: bulkOf(next) };
 }
 
-async function readEntries(link: Link, keys: readonly Buffer[]): Promise<Entry[]> {
-  if (keys.length === 0) return [];
-  const replies = await link.ask(keys.flatMap(readsOf));
+async function* readEntries(link: Link, keys: readonly Buffer[], warn: Warn): Pages {
+  if (keys.length === 0) return;
+  const replies = await link.send(keys.flatMap(readsOf));
   const entries: Entry[] = [];
   for (const [at, key] of keys.entries()) {
-    const read = unchangedEntry(key, replies.slice(3 * at, 3 * at + 3));
+    const last = replies[3 * at + 2];
+    if (last.type === 'error' && last.text.startsWith('WRONGTYPE ')) {
+      yield entries.splice(0);
+      yield* readSet(link, key, warn);
+      continue;
+    }
+    const read = unchangedEntry(key, requireSuccess(replies.slice(3 * at, 3 * at + 3)));
     const entry = read === 'changed' ? await reread(link, key) : read;
     if (entry !== null) entries.push(entry);
   }
-  return entries;
+  yield entries;
 }
 
 async function reread(link: Link, key: Buffer): Promise<Entry | null> {

@@ -5,6 +5,8 @@ import { entryOf } from './json_format.ts';
 import { jsonObjects } from './json_objects.ts';
 import { RecordError, setCommand, type Write } from './record.ts';
 import { redisWrites } from './redis_format.ts';
+import { PART, vectorRecordOf } from './vector_json.ts';
+import { vectorCommand } from './vector_record.ts';
 
 /** @param keyField The value of `--key`. @throws RecordError */
 export async function* readWrites(
@@ -15,7 +17,9 @@ export async function* readWrites(
   const first = await input.peek();
   if (first === '{' || first === '[') {
     for await (const object of jsonObjects(input)) {
-      yield { line: object.line, words: setCommand(entryOf(object, keyField)) };
+      const isVector = keyField === null && object.fields.has(PART);
+      const words = isVector ? vectorCommand(vectorRecordOf(object)) : setCommand(entryOf(object, keyField));
+      yield { line: object.line, words };
     }
     return;
   }

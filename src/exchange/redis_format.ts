@@ -1,5 +1,5 @@
 /**
- * Redis commands, written and read. An export is one SET a key in RESP, as `redis-cli --pipe` takes it. An import
+ * Redis commands, written and read. An export is one command a record in RESP, as `redis-cli --pipe` takes it. An import
  * may mix RESP with inline commands and `#` comments; it accepts only writes of named keys.
  */
 
@@ -9,13 +9,14 @@ import { DEFAULT_LIMITS } from '../protocol/command.ts';
 import { COMMAND_TABLE } from '../protocol/commands.ts';
 import type { Input } from './input.ts';
 import { type Entry, RecordError, requireUtf8, setCommand, type Write } from './record.ts';
+import { type VectorRecord, vectorCommand } from './vector_record.ts';
 
 const CRLF = Buffer.from('\r\n');
 /** Bounds memory only: the node has a lower limit, and names it. */
 const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
 
-export function formatRedis(entry: Entry): Buffer {
-  const words = setCommand(entry);
+export function formatRedis(entry: Entry | VectorRecord): Buffer {
+  const words = 'part' in entry ? vectorCommand(entry) : setCommand(entry);
   const bulks = words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, CRLF]);
   return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...bulks]);
 }

@@ -7,8 +7,12 @@ import { BucketLink, type LinkOptions } from './bucket_link.ts';
 import { Importer } from './importer.ts';
 import { formatJson } from './json_format.ts';
 import { readBucket } from './read_bucket.ts';
+import { warnOfIndexes } from './read_vectors.ts';
 import { readWrites } from './read_writes.ts';
+import type { Entry } from './record.ts';
 import { formatRedis } from './redis_format.ts';
+import { formatVectorJson } from './vector_json.ts';
+import type { VectorRecord } from './vector_record.ts';
 import { writeWhole } from './write_whole.ts';
 
 export interface TransferOptions extends LinkOptions {
@@ -36,13 +40,14 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
   let keys = 0;
   async function* chunks(): AsyncGenerator<Buffer> {
     let bytes = 0;
-    for await (const entries of readBucket(link, Buffer.from(prefix))) {
-      const chunk = Buffer.concat(entries.map(format === 'redis' ? formatRedis : formatJson));
+    for await (const entries of readBucket(link, Buffer.from(prefix), warn)) {
+      const chunk = Buffer.concat(entries.map(format === 'redis' ? formatRedis : formatLine));
       yield chunk;
-      keys += entries.length;
+      keys += entries.filter((entry) => !('part' in entry) || entry.part === 'begin').length;
       bytes += chunk.length;
       onProgress(bytes, null);
     }
+    await warnOfIndexes(link, options.bucket, warn);
   }
   const outcome = path === null ? 'The output is incomplete.' : `${path} was not written.`;
   const restoreSignals = exitOnSignal(() => `interrupted\n${outcome}`);
@@ -86,6 +91,14 @@ export async function importBucket(options: ImportOptions): Promise<number> {
     stream.destroy();
     link.close();
   }
+}
+
+function formatLine(entry: Entry | VectorRecord): Buffer {
+  return 'part' in entry ? formatVectorJson(entry) : formatJson(entry);
+}
+
+function warn(message: string): void {
+  process.stderr.write(`envelopedb: warning: ${message}\n`);
 }
 
 /** @returns a function that removes the handlers. */

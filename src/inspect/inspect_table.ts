@@ -70,8 +70,8 @@ function recordOf(records: BlockReader, block: number, { values }: InspectOption
 function storedFields(key: Uint8Array, bytes: Uint8Array): Fields {
   if (!isUserKey(key)) return { value: bytes };
   try {
-    const { revision, expiresAtMs, value } = decodeStored(bytes);
-    const said = { revision, value: value.slice() };
+    const { revision, expiresAtMs, value, vectorSet } = decodeStored(bytes);
+    const said: Fields = vectorSet === 0 ? { revision, value: value.slice() } : { revision, vectorSet };
     return expiresAtMs === NEVER ? said : { ...said, expiresAtMs };
   } catch {
     return { value: bytes };

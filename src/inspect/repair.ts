@@ -6,6 +6,7 @@
  * number counts, unless a range tombstone covers it. Behind them goes a log with the entries that the tables do not cover;
  * the next start carries them out. An entry that is lost leaves an empty one in its place.
  */
+
 import { writeLog } from '../backup/log_writing.ts';
 import { resultOf, type Steps } from '../backup/steps.ts';
 import type { Target } from '../backup/target.ts';
@@ -19,6 +20,8 @@ import { configurationKey } from '../kv/key_space.ts';
 import { decodeWrite } from '../kv/write_codec.ts';
 import { type Entry, EntryKind, type Index } from '../log/entry.ts';
 import type { TableEntry } from '../lsm/manifest.ts';
+import type { RangeTombstone } from '../lsm/range_tombstones.ts';
+import type { Cursor } from '../lsm/record.ts';
 import { Retention } from '../lsm/retention.ts';
 import { RunWriter } from '../lsm/run_writer.ts';
 import { type OpenedFiles, readState, renewManifest, tablePath } from '../lsm/store_files.ts';
@@ -26,6 +29,7 @@ import { DEFAULTS } from '../lsm/store_options.ts';
 import { openTable } from '../lsm/table_reader.ts';
 import { HardStateFile } from '../replica/hard_state_file.ts';
 import { ANY_KEY, type Loss } from './loss.ts';
+import { repairVectors } from './repair_vectors.ts';
 import { type LogSalvage, salvageLog } from './salvage_log.ts';
 import { SalvageCursor, type SurveyedTable, surveyTable } from './salvage_tables.ts';
 import { isStore, tablesIn, verify } from './verify.ts';
@@ -101,6 +105,7 @@ class Repairing {
   readonly #losses: Loss[] = [];
   readonly #notes: string[] = [];
   #bytes = 0;
+  #lastTable = 0;
   #recordsKept = 0;
 
   constructor(disk: Disk, directory: string, partial: string, options: RepairOptions) {
@@ -122,6 +127,7 @@ class Repairing {
     const written = yield* this.#writeTables(start);
     const flushedIndex = this.#continueBehind(start.flushedIndex, log);
     yield* this.#writeManifest(written, flushedIndex);
+    if (this.#losses.length > 0) yield* this.#mendVectors(flushedIndex);
     const lastIndex = this.#lastIndex(flushedIndex, log);
     yield* this.#writeLog(log, flushedIndex, lastIndex);
     if (this.#options.as === 'server') yield* this.#writeVotes();
@@ -217,7 +223,6 @@ class Repairing {
 
   *#writeTables({ tables }: Start): Steps<TableEntry[]> {
     const disk = this.#disk;
-    const directory = `${this.#partial}/tables`;
     const totalBytes = tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const records = new SalvageCursor(tables, {
       disk,
@@ -230,18 +235,42 @@ class Repairing {
         this.#options.onProgress(Math.min(this.#bytes, totalBytes), totalBytes);
       },
     });
+    try {
+      return yield* this.#writeRun(
+        records,
+        tables.flatMap(({ ranges }) => ranges),
+      );
+    } finally {
+      records.close();
+    }
+  }
+
+  *#mendVectors(flushedIndex: Index): Steps<void> {
+    const place = {
+      disk: this.#disk,
+      directory: `${this.#partial}/tables`,
+      clock: this.#options.clock,
+      logger: { log: () => {} },
+    };
+    const tables = yield* repairVectors(place, this.#notes, (records) => this.#writeRun(records, []));
+    if (tables !== null) yield* this.#writeManifest(tables, flushedIndex);
+  }
+
+  *#writeRun(records: Cursor, tombstones: readonly RangeTombstone[]): Steps<TableEntry[]> {
+    const disk = this.#disk;
+    const directory = `${this.#partial}/tables`;
     const retention = new Retention({
       snapshots: [],
-      tombstones: tables.flatMap(({ ranges }) => ranges),
+      tombstones,
       below: { mayHold: () => false },
       expiry: null,
     });
-    let last = 0;
+    this.#recordsKept = 0;
     const writer = new RunWriter(
       disk,
       { ...DEFAULTS, directory, compression: null },
       { records, retention },
-      () => ++last,
+      () => ++this.#lastTable,
     );
     try {
       for (const file of writer.steps()) {
@@ -254,7 +283,6 @@ class Repairing {
       }
     } finally {
       writer.close();
-      records.close();
     }
     return writer.numbers.map((number) => {
       const table = openTable(disk, tablePath(directory, number), number);

@@ -1,5 +1,5 @@
 /** Writes that are not done yet, over cells that they would change: a transaction reads its own, and keeps or drops all. */
-import type { Cells } from './live_keys.ts';
+import type { Cells } from './key_value_store.ts';
 
 /** For one call of a function. */
 const ARGUMENTS_MAX = 4096;

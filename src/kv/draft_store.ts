@@ -1,7 +1,9 @@
 /** A whole store as it would be after some writes, which never reach the real one. See `StateMachine.fork`. */
+
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { type Change, Draft } from './draft.ts';
+import { isUserKey } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
 export class DraftStore extends Draft implements KeyValueStore {
@@ -23,6 +25,8 @@ export class DraftStore extends Draft implements KeyValueStore {
   }
 
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
+    // Other ranges hold vectors that nothing refers to any more, and may be millions.
+    if (!isUserKey(gte)) return;
     const iterator = this.iterator({ gte, lt });
     try {
       while (iterator.next()) this.delete(iterator.key());

@@ -114,7 +114,7 @@ function answer(keys: LiveKeys, bucket: string, changes: readonly Found[], whole
         { type: 'count', count: found?.revision ?? revision },
         word,
         kind === ChangeKind.Drop ? NO_VALUE : { type: 'value', value: key },
-        found === null ? NO_VALUE : { type: 'value', value: found.copy() },
+        found?.vectorSet !== 0 ? NO_VALUE : { type: 'value', value: found.copy() },
       ],
     });
   }

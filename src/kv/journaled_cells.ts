@@ -1,8 +1,7 @@
 /** The store, with a note in the journal of every user's key that is written. */
 import { ChangeKind, type Journal } from './journal.ts';
 import { isUserKey } from './key_space.ts';
-import type { KeyValueStore } from './key_value_store.ts';
-import type { Cells } from './live_keys.ts';
+import type { Cells, KeyValueStore } from './key_value_store.ts';
 
 export class JournaledCells implements Cells {
   readonly #store: KeyValueStore;

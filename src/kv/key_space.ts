@@ -10,6 +10,7 @@
  * - `00 'd' bucket`: a bucket was dropped and its remains are still being swept;
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
+ * - `00 'u'`, `00 'v'`, `00 'w'`: vectors, see `vectors/records.ts`;
  * - `00 'x' time key`: the store key `key` expires then.
  */
 
@@ -65,6 +66,14 @@ export function bucketRange(bucket: string): Required<KeyRange> {
   return { gte, lt: behindBucket(gte) };
 }
 
+/** The keys of a bucket that begin with `prefix`. */
+export function prefixRange(bucket: string, prefix: Uint8Array): Required<KeyRange> {
+  const gte = storeKey(bucket, prefix);
+  const lt = gte.slice(0, gte.findLastIndex((byte) => byte !== 0xff) + 1);
+  lt[lt.length - 1]++;
+  return { gte, lt };
+}
+
 export const userRange: Required<KeyRange> = {
   gte: new Uint8Array([USER_SPACE]),
   lt: new Uint8Array([USER_SPACE + 1]),
@@ -113,12 +122,15 @@ function behindBucket(prefix: Uint8Array): Uint8Array {
 }
 
 const SYSTEM_SPACE = 0x00;
-const Owner = {
+export const Owner = {
   Answer: 0x61,
   Configuration: 0x63,
   Drop: 0x64,
   Session: 0x73,
   Time: 0x74,
+  Collection: 0x75,
+  Vectors: 0x76,
+  Catalogue: 0x77,
   Expiry: 0x78,
 } as const;
 const NUMBER_BYTES = 8;
@@ -174,7 +186,7 @@ export function answerKey(session: number, number: number): Uint8Array {
   return whole;
 }
 
-function systemKey(owner: number, bytes: number): Uint8Array {
+export function systemKey(owner: number, bytes: number): Uint8Array {
   const whole = new Uint8Array(2 + bytes);
   whole[0] = SYSTEM_SPACE;
   whole[1] = owner;

@@ -14,6 +14,17 @@ export interface KeyValueStore {
   has(key: Uint8Array): boolean;
   /** @param range With `reverse` from its end downwards. */
   iterator(range?: KeyRange & { readonly reverse?: boolean }): KeyValueIterator;
+  /** The state of now, whatever is written later. Without it, a read of vectors has to end within the turn. */
+  pin?(): PinnedView;
+}
+
+/** Where bytes are: the store, or a transaction's draft over it. Keys and values are copied. */
+export type Cells = Pick<KeyValueStore, 'get' | 'put' | 'delete'>;
+export type StoreView = Pick<KeyValueStore, 'get' | 'iterator'>;
+
+export interface PinnedView extends StoreView {
+  /** Idempotent. */
+  release(): void;
 }
 
 export interface KeyRange {

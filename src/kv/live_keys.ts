@@ -7,16 +7,20 @@
  * stays gone. A read hands in the group's time only to find out whether it meets a key that should be gone by
  * now (`metDue`); the leader then moves the time on by a log entry before it answers.
  */
+import { EnvelopeError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
-import { decodeStored, encodeStored, encodeStoredRange, NEVER, type StoredValue } from './stored_value.ts';
-
-/** Where bytes are: the store, or a transaction's draft over it. Keys and values are copied. */
-export interface Cells {
-  get(key: Uint8Array): Uint8Array | null;
-  put(key: Uint8Array, value: Uint8Array): void;
-  delete(key: Uint8Array): void;
-}
+import type { Cells } from './key_value_store.ts';
+import { errorResult, type Result } from './request.ts';
+import {
+  decodeStored,
+  encodeStored,
+  encodeStoredRange,
+  encodeStoredSet,
+  NEVER,
+  type StoredValue,
+} from './stored_value.ts';
+import type { Catalogue } from './vectors/catalogue.ts';
 
 /** What the state machine knows beside the keys. All of it is in the store as well. */
 export interface MachineState {
@@ -26,6 +30,22 @@ export interface MachineState {
   readonly drops: Map<string, Index>;
   /** No key expires before this; for leaders only, to know when a tick is worth its while. */
   nextDueMs: number;
+  vectors: Catalogue;
+}
+
+export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
+
+/** A command for values has met a vector set, or the reverse. It has written nothing. */
+export class WrongType extends EnvelopeError {
+  constructor() {
+    super('REFUSED', WRONG_TYPE);
+  }
+}
+
+/** @throws the error, unless it is a `WrongType`. */
+export function wrongTypeResult(error: unknown): Result {
+  if (error instanceof WrongType) return errorResult('invalid', WRONG_TYPE);
+  throw error;
 }
 
 const EMPTY = new Uint8Array(0);
@@ -55,6 +75,13 @@ export class LiveKeys {
     return this.live(bucket, bytes);
   }
 
+  /** As `find`, for a command that uses the value. @throws WrongType */
+  findValue(bucket: string, key: Uint8Array): StoredValue | null {
+    const found = this.find(bucket, key);
+    if (found !== null && found.vectorSet !== 0) throw new WrongType();
+    return found;
+  }
+
   /** What the store keeps for a key of `bucket`; null when the key is there no more. */
   live(bucket: string, bytes: Uint8Array): StoredValue | null {
     const stored = decodeStored(bytes);
@@ -67,15 +94,22 @@ export class LiveKeys {
     return stored;
   }
 
-  /** @param expiresAtMs `NEVER` or a point in time; when that has passed, the key is gone at once. */
-  put(bucket: string, key: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
+  /**
+   * @param expiresAtMs `NEVER` or a point in time; when that has passed, the key is gone at once.
+   * @param vectorSet See `StoredValue`.
+   */
+  put(bucket: string, key: Uint8Array, value: Uint8Array, expiresAtMs: number, vectorSet = 0): void {
     const name = lentStoreKey(bucket, key, 0, key.length);
+    const stored =
+      vectorSet === 0
+        ? encodeStored(value, this.revision, expiresAtMs)
+        : encodeStoredSet(vectorSet, this.revision, expiresAtMs);
     if (expiresAtMs === NEVER) {
-      this.cells.put(name, encodeStored(value, this.revision, NEVER));
+      this.cells.put(name, stored);
     } else if (expiresAtMs <= this.state.nowMs) {
       this.cells.delete(name);
     } else {
-      this.cells.put(name, encodeStored(value, this.revision, expiresAtMs));
+      this.cells.put(name, stored);
       this.remember(name, expiresAtMs);
     }
   }

@@ -6,7 +6,7 @@
 import { unreachable } from '../base/assert.ts';
 import { compareBytes, utf8 } from '../codec/bytes.ts';
 import { Glob } from './glob.ts';
-import { bucketOf, bucketRange, storeKey, userKeyOf, userRange } from './key_space.ts';
+import { bucketOf, prefixRange, storeKey, userKeyOf, userRange } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import { answerTooLong } from './point_reads.ts';
@@ -18,6 +18,7 @@ import {
   type LongRead,
   type Result,
   SYSTEM_BUCKET,
+  type VectorScan,
 } from './request.ts';
 import { NEVER, type StoredValue } from './stored_value.ts';
 import { Visibility } from './visibility.ts';
@@ -28,6 +29,8 @@ export interface SteppedRead {
    * @throws CorruptionError, DiskError
    */
   step(records: number): Result | null;
+  /** After an unfinished step. True: it waits for a worker, and calls `resume` when the next step is of use. */
+  waits?(resume: () => void): boolean;
   /** Idempotent; a finished read needs none. */
   cancel(): void;
 }
@@ -38,7 +41,7 @@ const PAGE_BYTES = 1024 * 1024;
 export function startLongRead(
   store: KeyValueStore,
   state: MachineState,
-  read: Exclude<LongRead, { type: 'feed' }>,
+  read: Exclude<LongRead, { type: 'feed' } | VectorScan>,
 ): SteppedRead {
   const live = new LiveKeys(store, { ...state, drops: new Map(state.drops) });
   const visibility = new Visibility(read.visible);
@@ -274,10 +277,11 @@ class Page implements Gatherer {
     this.#last = name;
     this.#bytes += name.length;
     if (this.#match?.matches(name) === false) return 'more';
+    if (this.#read.kind === (found.vectorSet === 0 ? 'vectorset' : 'string')) return 'more';
     this.#items.push({ type: 'value', value: name });
     if (this.#read.answer === 'entries') {
       this.#bytes += found.length;
-      this.#items.push({ type: 'value', value: found.copy() });
+      this.#items.push({ type: 'value', value: found.vectorSet === 0 ? found.copy() : null });
     }
     return 'more';
   }
@@ -301,19 +305,10 @@ function rangeOf(
   to: Uint8Array | null,
 ): Required<KeyRange> {
   const gte = storeKey(bucket, compareBytes(from, prefix) < 0 ? prefix : from);
-  let lt = behindPrefix(bucket, prefix);
+  let { lt } = prefixRange(bucket, prefix);
   if (to !== null) {
     const end = storeKey(bucket, to);
     if (compareBytes(end, lt) < 0) lt = end;
   }
   return { gte, lt };
-}
-
-function behindPrefix(bucket: string, prefix: Uint8Array): Uint8Array {
-  let length = prefix.length;
-  while (length > 0 && prefix[length - 1] === 0xff) length--;
-  if (length === 0) return bucketRange(bucket).lt;
-  const end = storeKey(bucket, prefix.slice(0, length));
-  end[end.length - 1]++;
-  return end;
 }

@@ -4,7 +4,7 @@ import { unreachable } from '../base/assert.ts';
 import { strictUtf8, utf8 } from '../codec/bytes.ts';
 import { parseInteger } from './integer.ts';
 import { jsonGet } from './json_path.ts';
-import type { LiveKeys } from './live_keys.ts';
+import { type LiveKeys, wrongTypeResult } from './live_keys.ts';
 import {
   ANSWER_BYTES_MAX,
   errorResult,
@@ -14,6 +14,7 @@ import {
   type Result,
 } from './request.ts';
 import { NEVER } from './stored_value.ts';
+import { readSet, vectorBytes } from './vectors/set_points.ts';
 
 const NO_VALUE: Result = { type: 'value', value: null };
 const NOTHING: Result = { type: 'nothing' };
@@ -26,14 +27,22 @@ const MS_PER_SECOND = 1000;
 
 /** @throws CorruptionError, DiskError when it cannot be told. */
 export function readPoint(keys: LiveKeys, read: PointRead): Result {
+  try {
+    return carryOut(keys, read);
+  } catch (error) {
+    return wrongTypeResult(error);
+  }
+}
+
+function carryOut(keys: LiveKeys, read: PointRead): Result {
   const { bucket } = read;
   switch (read.type) {
     case 'get': {
-      const found = keys.find(bucket, read.key);
+      const found = keys.findValue(bucket, read.key);
       return found === null ? NO_VALUE : { type: 'value', value: found.copy() };
     }
     case 'json-get': {
-      const found = keys.find(bucket, read.key);
+      const found = keys.findValue(bucket, read.key);
       if (found === null) return NO_VALUE;
       const document = strictUtf8(found.copy());
       return document === null ? NOT_UTF8 : jsonGet(document, read.path);
@@ -50,7 +59,7 @@ export function readPoint(keys: LiveKeys, read: PointRead): Result {
     case 'get-many':
       return getMany(keys, bucket, read.keys);
     case 'get-revision': {
-      const found = keys.find(bucket, read.key);
+      const found = keys.findValue(bucket, read.key);
       if (found === null) return NOTHING;
       return {
         type: 'list',
@@ -70,23 +79,31 @@ export function readPoint(keys: LiveKeys, read: PointRead): Result {
       return { type: 'list', items };
     }
     case 'length':
-      return { type: 'count', count: keys.find(bucket, read.key)?.length ?? 0 };
+      return { type: 'count', count: keys.findValue(bucket, read.key)?.length ?? 0 };
     case 'get-range':
       return {
         type: 'value',
-        value: partOf(keys.find(bucket, read.key)?.value ?? EMPTY, read.start, read.end),
+        value: partOf(keys.findValue(bucket, read.key)?.value ?? EMPTY, read.start, read.end),
       };
     case 'describe': {
       const found = keys.find(bucket, read.key);
       if (found === null) return NO_VALUE;
-      if (read.aspect === 'bytes') return { type: 'count', count: read.key.length + found.length };
-      const text = found.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
+      const isSet = found.vectorSet !== 0;
+      if (read.aspect === 'bytes')
+        return { type: 'count', count: read.key.length + (isSet ? vectorBytes(keys, read) : found.length) };
+      const text = !isSet && found.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
       return { type: 'value', value: utf8(parseInteger(found.value) === null ? text : 'int') };
     }
-    case 'kind':
-      return { type: 'word', word: keys.find(bucket, read.key) === null ? 'none' : 'string' };
+    case 'kind': {
+      const found = keys.find(bucket, read.key);
+      if (found === null) return { type: 'word', word: 'none' };
+      return { type: 'word', word: found.vectorSet === 0 ? 'string' : 'vectorset' };
+    }
     case 'expiry':
       return { type: 'count', count: expiryOf(keys, read) };
+    case 'vector-set':
+    case 'vector-element':
+      return readSet(keys, read);
     default:
       return unreachable(read);
   }
@@ -105,7 +122,7 @@ function getMany(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): 
     const found = keys.find(bucket, key);
     bytes += ITEM_BYTES + (found?.length ?? 0);
     if (bytes > ANSWER_BYTES_MAX) return answerTooLong();
-    items.push(found === null ? NO_VALUE : { type: 'value', value: found.copy() });
+    items.push(found?.vectorSet !== 0 ? NO_VALUE : { type: 'value', value: found.copy() });
   }
   return { type: 'list', items };
 }

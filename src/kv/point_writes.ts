@@ -8,7 +8,7 @@ import { concatBytes, equalBytes, strictUtf8, utf8 } from '../codec/bytes.ts';
 import { formatDecimal, parseDecimal } from './decimal.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from './integer.ts';
 import { type Edit, jsonAdd, jsonDelete, jsonSet } from './json_edit.ts';
-import type { LiveKeys } from './live_keys.ts';
+import { type LiveKeys, wrongTypeResult } from './live_keys.ts';
 import {
   type Condition,
   type Expiry,
@@ -19,6 +19,7 @@ import {
   VALUE_BYTES_MAX,
 } from './request.ts';
 import { NEVER, type StoredValue } from './stored_value.ts';
+import { writeSet } from './vectors/set_points.ts';
 
 const OK: Result = { type: 'ok' };
 const NO_VALUE: Result = { type: 'value', value: null };
@@ -30,6 +31,14 @@ type Of<Type extends PointWrite['type']> = Extract<PointWrite, { readonly type: 
 
 /** @throws CorruptionError, DiskError when it meets damage: a replica that cannot tell must not go on. */
 export function writePoint(keys: LiveKeys, write: PointWrite): Result {
+  try {
+    return carryOut(keys, write);
+  } catch (error) {
+    return wrongTypeResult(error);
+  }
+}
+
+function carryOut(keys: LiveKeys, write: PointWrite): Result {
   switch (write.type) {
     case 'set':
       keys.put(write.bucket, write.key, write.value, NEVER);
@@ -39,7 +48,7 @@ export function writePoint(keys: LiveKeys, write: PointWrite): Result {
     case 'set-if':
       return setIf(keys, write);
     case 'get-delete': {
-      const found = keys.find(write.bucket, write.key);
+      const found = keys.findValue(write.bucket, write.key);
       if (found === null) return NO_VALUE;
       const value = found.copy();
       keys.delete(write.bucket, write.key);
@@ -50,7 +59,7 @@ export function writePoint(keys: LiveKeys, write: PointWrite): Result {
     case 'add':
       return add(keys, write);
     case 'append': {
-      const found = keys.find(write.bucket, write.key);
+      const found = keys.findValue(write.bucket, write.key);
       const value = concatBytes([found?.value ?? EMPTY, write.value]);
       if (value.length > VALUE_BYTES_MAX) return valueTooLong(value.length);
       keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
@@ -69,7 +78,7 @@ export function writePoint(keys: LiveKeys, write: PointWrite): Result {
     case 'persist': {
       const found = keys.find(write.bucket, write.key);
       if (found === null || found.expiresAtMs === NEVER) return ZERO;
-      keys.put(write.bucket, write.key, found.value, NEVER);
+      keys.put(write.bucket, write.key, found.value, NEVER, found.vectorSet);
       return ONE;
     }
     case 'set-range':
@@ -81,6 +90,7 @@ export function writePoint(keys: LiveKeys, write: PointWrite): Result {
     case 'copy': {
       const found = keys.find(write.bucket, write.key);
       if (found === null) return ZERO;
+      if (found.vectorSet !== 0) return errorResult('invalid', 'a vector set cannot be copied');
       const value = found.copy();
       if (write.target === 'absent' && keys.find(write.toBucket, write.to) !== null) return ZERO;
       keys.put(write.toBucket, write.to, value, found.expiresAtMs);
@@ -99,6 +109,10 @@ export function writePoint(keys: LiveKeys, write: PointWrite): Result {
       if (document.type === 'absent') return NO_VALUE;
       return edit(keys, write, jsonAdd(document, write.path, write.by), null);
     }
+    case 'vector-add':
+    case 'vector-remove':
+    case 'vector-set-attributes':
+      return writeSet(keys, write);
     default:
       return unreachable(write);
   }
@@ -139,7 +153,8 @@ export function holds(condition: Condition, found: StoredValue | null): boolean 
 }
 
 function setIf(keys: LiveKeys, write: Of<'set-if'>): Result {
-  const found = keys.find(write.bucket, write.key);
+  const usesValue = write.answer === 'old' || write.condition.type === 'value';
+  const found = usesValue ? keys.findValue(write.bucket, write.key) : keys.find(write.bucket, write.key);
   const isMet = holds(write.condition, found);
   const old = write.answer === 'old' ? (found?.copy() ?? null) : null;
   if (isMet) {
@@ -171,7 +186,7 @@ function remove(keys: LiveKeys, write: Of<'delete'>): Result {
 }
 
 function getExpire(keys: LiveKeys, write: Of<'get-expire'>): Result {
-  const found = keys.find(write.bucket, write.key);
+  const found = keys.findValue(write.bucket, write.key);
   if (found === null) return NO_VALUE;
   const value = found.copy();
   const expiresAtMs = resolve(write.expiry, keys.state.nowMs, found);
@@ -180,7 +195,7 @@ function getExpire(keys: LiveKeys, write: Of<'get-expire'>): Result {
 }
 
 function add(keys: LiveKeys, write: Of<'add'>): Result {
-  const found = keys.find(write.bucket, write.key);
+  const found = keys.findValue(write.bucket, write.key);
   const before = found === null ? 0n : parseInteger(found.value);
   if (before === null) return errorResult('invalid', 'value is not an integer or out of range');
   const sum = before + write.by;
@@ -192,7 +207,7 @@ function add(keys: LiveKeys, write: Of<'add'>): Result {
 }
 
 function addDecimal(keys: LiveKeys, { bucket, key, by }: Of<'add-decimal'>): Result {
-  const found = keys.find(bucket, key);
+  const found = keys.findValue(bucket, key);
   const before = found === null ? 0n : parseDecimal(found.value);
   const amount = parseDecimal(by);
   if (before === null || amount === null) return errorResult('invalid', 'value is not a valid float');
@@ -203,7 +218,7 @@ function addDecimal(keys: LiveKeys, { bucket, key, by }: Of<'add-decimal'>): Res
 }
 
 function setRange(keys: LiveKeys, { bucket, key, offset, value: part }: Of<'set-range'>): Result {
-  const found = keys.find(bucket, key);
+  const found = keys.findValue(bucket, key);
   const before = found?.value ?? EMPTY;
   if (part.length === 0) return { type: 'count', count: before.length };
   const count = Math.max(before.length, offset + part.length);
@@ -224,7 +239,7 @@ function rename(keys: LiveKeys, { bucket, key, to, target }: Of<'rename'>): Resu
   if (target === 'absent' && keys.find(bucket, to) !== null) return ZERO;
   if (!equalBytes(key, to)) {
     keys.delete(bucket, key);
-    keys.put(bucket, to, value, found.expiresAtMs);
+    keys.put(bucket, to, value, found.expiresAtMs, found.vectorSet);
   }
   return target === 'absent' ? ONE : OK;
 }
@@ -243,12 +258,12 @@ function expire(keys: LiveKeys, write: Of<'expire'>): Result {
     (write.when === 'later' && expiresAtMs > before) ||
     (write.when === 'sooner' && expiresAtMs < before);
   if (!mayChange) return ZERO;
-  keys.put(write.bucket, write.key, found.copy(), expiresAtMs);
+  keys.put(write.bucket, write.key, found.copy(), expiresAtMs, found.vectorSet);
   return ONE;
 }
 
 function documentOf(keys: LiveKeys, write: Of<'json-set' | 'json-delete' | 'json-add'>): Edit {
-  const found = keys.find(write.bucket, write.key);
+  const found = keys.findValue(write.bucket, write.key);
   if (found === null) return { type: 'absent' };
   const text = strictUtf8(found.copy());
   // Malformed UTF-8 would come back changed.

@@ -5,7 +5,9 @@
  * A result is final: whatever a client chose about the form of its answer (seconds or milliseconds, the old value or a
  * status) is part of the request, so that the results of a transaction need no second look.
  */
+
 import { utf8 } from '../codec/bytes.ts';
+import type { IndexScan, IndexWrite, SetScan, VectorRead, VectorWrite } from './vectors/requests.ts';
 
 /** Bucket names are 1 to 255 bytes of UTF-8 without NUL, space and control characters. */
 export const DEFAULT_BUCKET = 'default';
@@ -72,6 +74,7 @@ export interface OfKeys {
 
 /** Writes of named keys, each of which does all or nothing. */
 export type PointWrite =
+  | VectorWrite
   | ({ readonly type: 'set'; readonly value: Uint8Array } & OfKey)
   /** Deletes keys; the result counts those that were there. */
   | ({ readonly type: 'delete' } & OfKeys)
@@ -123,6 +126,7 @@ export type PointWrite =
 
 /** Reads of named keys: cheap, and answered at once. */
 export type PointRead =
+  | VectorRead
   | ({ readonly type: 'get' } & OfKey)
   | ({ readonly type: 'json-get'; readonly path: string } & OfKey)
   /** Counts the given keys that exist; one named twice counts twice, as in Redis. */
@@ -137,7 +141,7 @@ export type PointRead =
   | ({ readonly type: 'get-range'; readonly start: number; readonly end: number } & OfKey)
   /** The encoding that Redis would choose, or the bytes of key and value; no value when there is no such key. */
   | ({ readonly type: 'describe'; readonly aspect: 'encoding' | 'bytes' } & OfKey)
-  /** What Redis calls the type of a value: there is one, `string`, or `none`. */
+  /** What Redis calls the type of a value: `string`, `vectorset` or `none`. */
   | ({ readonly type: 'kind' } & OfKey)
   /** When a key expires; -1: never, -2: there is no such key. */
   | ({ readonly type: 'expiry'; readonly from: 'now' | 'epoch'; readonly unit: 's' | 'ms' } & OfKey);
@@ -145,7 +149,10 @@ export type PointRead =
 /** Reads that may pass over many keys: done in steps. With `visible` they see only keys that match one of these patterns. */
 export type LongRead = UnrestrictedLongRead & { readonly visible?: readonly Uint8Array[] };
 
+export type VectorScan = SetScan | IndexScan;
+
 type UnrestrictedLongRead =
+  | VectorScan
   /** `buckets`: only those that match one of these patterns. */
   | { readonly type: 'list-buckets'; readonly buckets?: readonly Uint8Array[] }
   /** For each bucket a list: its name, its keys, and how many of them expire. */
@@ -176,6 +183,8 @@ type UnrestrictedLongRead =
       readonly order: 'ascending' | 'descending';
       /** Keys that do not match this pattern are left out, but count towards the limit. */
       readonly match?: Uint8Array;
+      /** So are keys of another kind. */
+      readonly kind?: 'string' | 'vectorset';
     }
   /** What has changed behind the revision `since` (null: the last one) among the keys that begin with `prefix`. */
   | {
@@ -197,7 +206,7 @@ export interface Transaction {
 }
 
 /** What a session may ask to have done once. */
-export type OnceWrite = PointWrite | Transaction | DropBucket | { readonly type: 'drop-all' };
+export type OnceWrite = PointWrite | Transaction | DropBucket | IndexWrite | { readonly type: 'drop-all' };
 
 interface DropBucket {
   readonly type: 'drop-bucket';
@@ -213,7 +222,7 @@ export interface Script extends OfKeys {
   readonly rules?: readonly string[];
 }
 
-export type Step = Point | Exclude<LongRead, { type: 'feed' }> | DropBucket | Script;
+export type Step = Point | Exclude<LongRead, { type: 'feed' } | IndexScan> | DropBucket | Script;
 
 /** The leader runs these and replicates their effects: see `evaluation.ts`. A `program` answers as a transaction does. */
 export type Evaluated =
@@ -245,6 +254,8 @@ export type Write =
     }
   /** Puts and deletes keys of any buckets, in order, whatever is there: all or none. `edits`: see `batch.ts`. */
   | { readonly type: 'batch'; readonly edits: Uint8Array }
+  /** A batch with writes of vector sets, which come first. */
+  | { readonly type: 'vector-batch'; readonly writes: readonly Point[]; readonly edits: Uint8Array }
   /** Moves the time of the state machine on and sweeps some of what has expired or was dropped. Leaders ask for it. */
   | { readonly type: 'tick' };
 
@@ -295,6 +306,10 @@ export type Result =
   | { readonly type: 'word'; readonly word: string }
   | { readonly type: 'names'; readonly names: readonly string[] }
   | { readonly type: 'list'; readonly items: readonly Result[] }
+  /** Names and values by turns. */
+  | { readonly type: 'map'; readonly items: readonly Result[] }
+  | { readonly type: 'double'; readonly value: number }
+  | { readonly type: 'flag'; readonly value: boolean }
   /** In place of a list. */
   | { readonly type: 'nothing' }
   | {
@@ -328,14 +343,15 @@ interface Traits {
   readonly is:
     | 'point-read'
     | 'long-read'
+    | 'vector-scan'
     | 'point-write'
     /** Of many keys; a session may ask for it once. */
     | 'large-write'
     | 'other-write'
     | 'evaluated'
     | 'administration';
-  /** Nodes before peer revision 4 do not know it. */
-  readonly isRecent?: true;
+  /** Nodes before this peer revision do not know it. */
+  readonly revision?: 4 | 5;
   /** The answer may be as long as a value, or longer, and there may be many in one. */
   readonly answersValues?: true;
 }
@@ -351,10 +367,10 @@ const REQUESTS: Readonly<Record<Request['type'], Traits>> = {
   length: { is: 'point-read' },
   kind: { is: 'point-read' },
   expiry: { is: 'point-read' },
-  'get-range': { is: 'point-read', answersValues: true, isRecent: true },
-  describe: { is: 'point-read', isRecent: true },
+  'get-range': { is: 'point-read', answersValues: true, revision: 4 },
+  describe: { is: 'point-read', revision: 4 },
   census: { is: 'long-read' },
-  'random-key': { is: 'long-read', isRecent: true },
+  'random-key': { is: 'long-read', revision: 4 },
   'list-buckets': { is: 'long-read' },
   count: { is: 'long-read' },
   keys: { is: 'long-read' },
@@ -373,13 +389,13 @@ const REQUESTS: Readonly<Record<Request['type'], Traits>> = {
   'json-set': { is: 'point-write' },
   'json-delete': { is: 'point-write' },
   'json-add': { is: 'point-write' },
-  'set-range': { is: 'point-write', isRecent: true },
-  'add-decimal': { is: 'point-write', isRecent: true },
-  rename: { is: 'point-write', isRecent: true },
-  copy: { is: 'point-write', isRecent: true },
-  script: { is: 'evaluated', answersValues: true, isRecent: true },
-  program: { is: 'evaluated', answersValues: true, isRecent: true },
-  'drop-all': { is: 'large-write', isRecent: true },
+  'set-range': { is: 'point-write', revision: 4 },
+  'add-decimal': { is: 'point-write', revision: 4 },
+  rename: { is: 'point-write', revision: 4 },
+  copy: { is: 'point-write', revision: 4 },
+  script: { is: 'evaluated', answersValues: true, revision: 4 },
+  program: { is: 'evaluated', answersValues: true, revision: 4 },
+  'drop-all': { is: 'large-write', revision: 4 },
   transaction: { is: 'large-write', answersValues: true },
   'drop-bucket': { is: 'large-write' },
   'session-open': { is: 'other-write' },
@@ -388,6 +404,22 @@ const REQUESTS: Readonly<Record<Request['type'], Traits>> = {
   'delete-range': { is: 'other-write' },
   batch: { is: 'other-write' },
   tick: { is: 'other-write' },
+  'vector-add': { is: 'point-write', revision: 5 },
+  'vector-remove': { is: 'point-write', revision: 5 },
+  'vector-set-attributes': { is: 'point-write', revision: 5 },
+  'vector-set': { is: 'point-read', revision: 5 },
+  'vector-element': { is: 'point-read', revision: 5, answersValues: true },
+  'vector-search': { is: 'vector-scan', revision: 5, answersValues: true },
+  'vector-info': { is: 'vector-scan', revision: 5 },
+  'vector-links': { is: 'vector-scan', revision: 5, answersValues: true },
+  'vector-random': { is: 'vector-scan', revision: 5, answersValues: true },
+  'vector-range': { is: 'vector-scan', revision: 5, answersValues: true },
+  'index-search': { is: 'vector-scan', revision: 5, answersValues: true },
+  'index-info': { is: 'vector-scan', revision: 5, answersValues: true },
+  'index-list': { is: 'vector-scan', revision: 5 },
+  'index-create': { is: 'large-write', revision: 5 },
+  'index-drop': { is: 'large-write', revision: 5 },
+  'vector-batch': { is: 'other-write', revision: 5 },
   'member-list': { is: 'administration' },
   'member-add': { is: 'administration' },
   'member-remove': { is: 'administration' },
@@ -401,8 +433,8 @@ function typesThat(has: (traits: Traits) => boolean): ReadonlySet<string> {
 }
 
 const ALL = typesThat(() => true);
-const READS = typesThat(({ is }) => is === 'point-read' || is === 'long-read');
-const LONG_READS = typesThat(({ is }) => is === 'long-read');
+const READS = typesThat(({ is }) => is === 'point-read' || is === 'long-read' || is === 'vector-scan');
+const LONG_READS = typesThat(({ is }) => is === 'long-read' || is === 'vector-scan');
 const POINTS = typesThat(({ is }) => is === 'point-read' || is === 'point-write');
 const ONCE_WRITES = typesThat(({ is }) => is === 'point-write' || is === 'large-write');
 const ADMINISTRATION = typesThat(({ is }) => is === 'administration');
@@ -429,6 +461,10 @@ export function isLongRead(request: Request): request is LongRead {
   return LONG_READS.has(request.type);
 }
 
+export function isVectorScan(request: Request): request is VectorScan {
+  return REQUESTS[request.type].is === 'vector-scan';
+}
+
 export function isPoint(request: Request): request is Point {
   return POINTS.has(request.type);
 }
@@ -453,24 +489,34 @@ export function isEvaluated(request: Request): request is Evaluated {
 }
 
 export function isStep(request: Request): request is Step {
+  // An index follows the keys when an entry ends, so it would miss the earlier steps.
+  if (isVectorScan(request)) return 'key' in request;
   if (isLongRead(request)) return request.type !== 'feed';
   return isPoint(request) || request.type === 'script' || request.type === 'drop-bucket';
 }
 
-/** Whether a node before peer revision 4 would refuse it, or miss a part of its meaning. */
-export function isRecent(request: Request): boolean {
-  if (['visible', 'buckets', 'match', 'owner'].some((field) => field in request)) return true;
+/** A node of an earlier peer revision than this would refuse the request, or miss a part of its meaning. */
+export function revisionNeeded(request: Request): number {
+  const hasLaterField = ['visible', 'buckets', 'match', 'owner'].some((field) => field in request);
+  const own = REQUESTS[request.type].revision ?? (hasLaterField ? 4 : 0);
+  const withAll = (parts: readonly Request[]): number =>
+    parts.reduce((most, part) => Math.max(most, revisionNeeded(part)), own);
   switch (request.type) {
     case 'transaction':
-      return request.success.some(isRecent) || request.failure.some(isRecent);
+      return withAll([...request.success, ...request.failure]);
+    case 'program':
+      return withAll(request.steps);
     case 'session-write':
-      return isRecent(request.write);
+      return withAll([request.write]);
+    // An earlier node ignores `kind`, and holds only strings.
+    case 'range':
+      return request.kind === 'vectorset' ? 5 : own;
     case 'expire':
-      return request.when === 'expires-and-sooner';
+      return request.when === 'expires-and-sooner' ? 4 : 0;
     case 'set-if':
-      return request.bucket === SYSTEM_BUCKET;
+      return request.bucket === SYSTEM_BUCKET ? 4 : 0;
     default:
-      return REQUESTS[request.type].isRecent === true;
+      return own;
   }
 }
 

@@ -5,7 +5,9 @@
  * One table says which fields each type has, in order, and how each is written and checked: the compiler holds it
  * against the types.
  */
+
 import { EnvelopeError } from '../base/errors.ts';
+import { METRICS, QUANTIZATIONS } from '../vector/spec.ts';
 import { checkEdits } from './batch.ts';
 import {
   type Condition,
@@ -19,6 +21,7 @@ import {
   type Request,
   type Result,
 } from './request.ts';
+import type { Element } from './vectors/requests.ts';
 
 interface Codec<T> {
   readonly encode: (value: T) => unknown;
@@ -41,10 +44,7 @@ type FieldCodecs<Variant> = {
 
 const text: Codec<string> = { encode: same, decode: decodeText };
 const bytes: Codec<Uint8Array> = { encode: same, decode: decodeBytes };
-const bytesOrNull: Codec<Uint8Array | null> = {
-  encode: same,
-  decode: (raw) => (raw === null ? null : decodeBytes(raw)),
-};
+const bytesOrNull = nullable(bytes);
 const edits: Codec<Uint8Array> = {
   encode: same,
   decode: (raw) => {
@@ -54,10 +54,12 @@ const edits: Codec<Uint8Array> = {
   },
 };
 const number: Codec<number> = { encode: same, decode: decodeNumber };
-const numberOrNull: Codec<number | null> = {
+const numberOrNull = nullable(number);
+const double: Codec<number> = {
   encode: same,
-  decode: (raw) => (raw === null ? null : decodeNumber(raw)),
+  decode: (raw) => (typeof raw === 'number' ? raw : decodeNumber(raw)),
 };
+const flag: Codec<boolean> = { encode: same, decode: (raw) => raw === true };
 /** As decimal text: MessagePack's integers of 64 bits would come back as floating point. */
 const bigInteger: Codec<bigint> = {
   encode: (value) => value.toString(),
@@ -92,6 +94,33 @@ const visible = optional(list(bytes));
 const match = optional(bytes);
 const owner = optional(text);
 const target = oneOf('any', 'absent');
+
+const element: Codec<Element> = {
+  encode: ({ name, vector, attributes }) => [name, vector, attributes],
+  decode: (raw) => {
+    const [name, vector, attributes] = decodeList(raw);
+    return {
+      name: decodeBytes(name),
+      vector: decodeBytes(vector),
+      attributes: bytesOrNull.decode(attributes),
+    };
+  },
+};
+const ofElement = { ...ofKey, name: bytes };
+const settings = {
+  metric: optional(oneOf(...METRICS)),
+  quantization: optional(oneOf(...QUANTIZATIONS)),
+  links: optional(number),
+  buildEffort: optional(number),
+};
+const search = {
+  query: bytes,
+  count: number,
+  effort: number,
+  method: oneOf('index', 'exact', 'estimate'),
+  filter: nullable(text),
+  filterEffort: number,
+};
 
 const request: UnionCodec<Request> = union<Request>(
   {
@@ -148,6 +177,7 @@ const request: UnionCodec<Request> = union<Request>(
       order: oneOf('ascending', 'descending'),
       match,
       visible,
+      kind: optional(oneOf('string', 'vectorset')),
     },
     feed: { bucket: text, since: numberOrNull, prefix: bytes, limit: number, visible },
     transaction: { guards: list(guard), success: list(point), failure: list(point) },
@@ -167,6 +197,29 @@ const request: UnionCodec<Request> = union<Request>(
     'delete-range': { bucket: text, from: bytes, to: bytesOrNull },
     batch: { edits },
     tick: {},
+    'vector-add': { ...ofKey, elements: list(element), ...settings, reduce: optional(number) },
+    'vector-remove': ofElement,
+    'vector-set-attributes': { ...ofElement, attributes: bytes },
+    'vector-batch': { writes: list(point), edits },
+    'vector-set': { ...ofKey, aspect: oneOf('size', 'dimensions') },
+    'vector-element': { ...ofElement, aspect: oneOf('exists', 'attributes', 'vector', 'raw') },
+    'vector-search': {
+      ...ofKey,
+      ...search,
+      by: oneOf('vector', 'element'),
+      epsilon: nullable(double),
+      answer: oneOf('names', 'scores', 'attributes', 'both'),
+      visible,
+    },
+    'vector-info': { ...ofKey, visible },
+    'vector-links': { ...ofElement, answer: oneOf('names', 'scores'), visible },
+    'vector-random': { ...ofKey, count: numberOrNull, seed: number, visible },
+    'vector-range': { ...ofKey, from: bytes, to: bytesOrNull, limit: number, visible },
+    'index-create': { index: text, bucket: text, prefix: bytes, path: text, dimensions: number, ...settings },
+    'index-drop': { index: text },
+    'index-search': { index: text, ...search, answer: oneOf('values', 'keys'), visible, buckets: visible },
+    'index-info': { index: text, visible, buckets: visible },
+    'index-list': { visible, buckets: visible },
     'member-list': {},
     'member-add': { address: text, identity: number },
     'member-remove': { id: number },
@@ -200,6 +253,9 @@ const result = union<Result>(
     word: { word: text },
     names: { names: list(text) },
     list: { items: list(someResult) },
+    map: { items: list(someResult) },
+    double: { value: double },
+    flag: { value: flag },
     nothing: {},
     transaction: { branch: oneOf('success', 'failure'), results: list(someResult) },
     'script-error': { message: text },
@@ -268,6 +324,13 @@ function carried<T extends Request>(isAllowed: (value: Request) => value is T, p
       if (!isAllowed(decoded)) throw malformed(`'${decoded.type}' in ${place}`);
       return decoded;
     },
+  };
+}
+
+function nullable<T>(codec: Codec<T>): Codec<T | null> {
+  return {
+    encode: (value) => (value === null ? null : codec.encode(value)),
+    decode: (raw) => (raw === null ? null : codec.decode(raw)),
   };
 }
 

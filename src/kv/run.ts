@@ -33,7 +33,8 @@ export function outcomeOfOne(request: Request, result: Result): RunOutcome {
 /** Bytes of a result as they count towards `ANSWER_BYTES_MAX`. */
 export function answerBytes(result: Result): number {
   if (result.type === 'transaction') return answerBytes({ type: 'list', items: result.results });
-  if (result.type === 'list') return result.items.reduce((sum, item) => sum + answerBytes(item), ITEM_BYTES);
+  if (result.type === 'list' || result.type === 'map')
+    return result.items.reduce((sum, item) => sum + answerBytes(item), ITEM_BYTES);
   if (result.type === 'script-error') return ITEM_BYTES + bytesOfFields(result.message);
   // Earlier versions count a word of TYPE as one item, and all replicas must abort the same transactions.
   if (result.type === 'word') return Math.max(ITEM_BYTES, bytesOfFields(result.word));
@@ -43,8 +44,9 @@ export function answerBytes(result: Result): number {
 /** Bytes of values in a result. */
 export function valueBytes(result: Result): number {
   if (result.type === 'value') return result.value?.length ?? 0;
-  if (result.type !== 'list' && result.type !== 'transaction') return 0;
+  if (result.type === 'double') return ITEM_BYTES;
+  if (result.type !== 'list' && result.type !== 'map' && result.type !== 'transaction') return 0;
   let bytes = 0;
-  for (const item of result.type === 'list' ? result.items : result.results) bytes += valueBytes(item);
+  for (const item of result.type === 'transaction' ? result.results : result.items) bytes += valueBytes(item);
   return bytes;
 }

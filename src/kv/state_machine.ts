@@ -27,6 +27,7 @@ import { writePoint } from './point_writes.ts';
 import {
   errorResult,
   isPointWrite,
+  isVectorScan,
   type LongRead,
   type OnceWrite,
   type Point,
@@ -41,6 +42,11 @@ import { DigestedStore, type StateDigest } from './state_digest.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
 import { dropBucket, loadState, storedBuckets, sweep } from './sweep.ts';
 import { bytesToChange, runTransaction } from './transaction.ts';
+import { EMPTY_CATALOGUE } from './vectors/catalogue.ts';
+import type { VectorIndexes } from './vectors/indexes.ts';
+import { Reading, SteppedReading } from './vectors/reading.ts';
+import { scanVectors } from './vectors/scans.ts';
+import { VectorUpkeep } from './vectors/upkeep.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
 const OK: Result = { type: 'ok' };
@@ -50,7 +56,10 @@ const NO_DROPS: ReadonlyMap<string, Index> = new Map();
 const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-range']);
 
 export class StateMachine {
-  readonly #store: KeyValueStore;
+  /** The store as it was handed in, and as writes reach it. */
+  readonly #base: KeyValueStore;
+  readonly #store: VectorUpkeep;
+  #indexes: VectorIndexes | null = null;
   #state: MachineState;
   #keys: LiveKeys;
   #journal: Journal;
@@ -59,6 +68,7 @@ export class StateMachine {
   /** Of the state, as before the entry that was begun last. */
   #timeBeforeMs = 0;
   #dueBeforeMs = 0;
+  #vectorsBefore = EMPTY_CATALOGUE;
   #dropsBefore: ReadonlyMap<string, Index> = NO_DROPS;
   /** Of what applying does; null: nobody compares it. */
   readonly digest: StateDigest | null;
@@ -84,11 +94,17 @@ export class StateMachine {
     known: MachineState | null = null,
   ) {
     this.digest = digest;
-    this.#store = digest === null ? store : new DigestedStore(store, digest);
+    this.#base = store;
     this.#journalLimits = journalLimits;
     const state = known ?? (unreadable === 'wait' ? loadIfReadable(store) : loadState(store));
     this.isUnreadable = state === null;
-    this.#state = state ?? { nowMs: 0, drops: new Map(), nextDueMs: Number.POSITIVE_INFINITY };
+    this.#state = state ?? {
+      nowMs: 0,
+      drops: new Map(),
+      nextDueMs: Number.POSITIVE_INFINITY,
+      vectors: EMPTY_CATALOGUE,
+    };
+    this.#store = new VectorUpkeep(digest === null ? store : new DigestedStore(store, digest), this.#state);
     this.#journal = new Journal(store.appliedIndex, journalLimits);
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
   }
@@ -96,9 +112,11 @@ export class StateMachine {
   /** The store holds something else now: all of it was replaced by a snapshot. */
   reload(): void {
     this.digest?.clear();
+    this.#indexes?.reload();
     this.#state = loadState(this.#store);
     this.#journal = new Journal(this.#store.appliedIndex, this.#journalLimits);
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
+    this.#store.state = this.#state;
     this.onSystemChange();
   }
 
@@ -108,7 +126,20 @@ export class StateMachine {
    */
   fork(): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
-    return new StateMachine(new DraftStore(this.#store), NO_JOURNAL, 'throw', null, state);
+    const fork = new StateMachine(new DraftStore(this.#store), NO_JOURNAL, 'throw', null, state);
+    fork.#indexes = this.#indexes;
+    return fork;
+  }
+
+  /** Without indexes every search of vectors is exact. */
+  useIndexes(indexes: VectorIndexes): void {
+    this.#indexes = indexes;
+    this.#store.onChange = (id) => indexes.wake(id);
+  }
+
+  /** Pins the state for a read of vectors. */
+  reading(): Reading {
+    return new Reading(this.#base, this.#state, this.#indexes);
   }
 
   /** For forks: carries out one part of the entry `index`. @throws CorruptionError, DiskError */
@@ -129,7 +160,9 @@ export class StateMachine {
 
   /** As `readLong` at the state machine's own time, but it and its steps throw the damage that they meet. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
-    return startLongRead(this.#store, this.#state, request);
+    if (!isVectorScan(request)) return startLongRead(this.#store, this.#state, request);
+    const reading = this.reading();
+    return new SteppedReading(reading, scanVectors(reading, request));
   }
 
   /** Milliseconds since the epoch; 0 as long as no entry needed it. */
@@ -147,6 +180,11 @@ export class StateMachine {
     return this.#state.drops.size > 0 || this.#state.nextDueMs <= this.#state.nowMs;
   }
 
+  /** Whether a tick would have older keys to add to a vector index. */
+  get isIndexing(): boolean {
+    return this.#store.hasBacklog;
+  }
+
   /**
    * @param result `not-wanted` spares the lookups that only the answer needs.
    * @returns null when it is not wanted.
@@ -159,7 +197,13 @@ export class StateMachine {
   }
 
   /** As `apply`, for who has both the write and its encoding: what is decoded from that must be the same. */
-  applyWrite(index: Index, { timeMs, write }: TimedWrite, result: 'wanted' | 'not-wanted'): Result | null {
+  applyWrite(index: Index, timed: TimedWrite, result: 'wanted' | 'not-wanted'): Result | null {
+    const answer = this.#applyToKeys(index, timed, result);
+    this.#store.settle();
+    return answer;
+  }
+
+  #applyToKeys(index: Index, { timeMs, write }: TimedWrite, result: 'wanted' | 'not-wanted'): Result | null {
     const store = this.#store;
     const keys = this.#keys;
     this.#rememberState();
@@ -200,6 +244,7 @@ export class StateMachine {
     const { drops } = this.#state;
     this.#state.nowMs = this.#timeBeforeMs;
     this.#state.nextDueMs = this.#dueBeforeMs;
+    this.#state.vectors = this.#vectorsBefore;
     drops.clear();
     for (const [bucket, revision] of this.#dropsBefore) drops.set(bucket, revision);
     this.#keys.revision = this.#store.appliedIndex;
@@ -258,6 +303,7 @@ export class StateMachine {
     switch (write.type) {
       case 'tick':
         sweep(this.#store, keys);
+        this.#store.catchUp();
         return OK;
       case 'delete-range': {
         const { bucket, from, to } = write;
@@ -269,6 +315,16 @@ export class StateMachine {
       case 'batch':
         applyEdits(keys, write.edits);
         return OK;
+      case 'vector-batch': {
+        const result = runTransaction(keys, {
+          type: 'transaction',
+          guards: [],
+          success: write.writes,
+          failure: [],
+        });
+        if (result.type !== 'error') applyEdits(keys, write.edits);
+        return result;
+      }
       case 'session-open':
         return openSession(keys, write.idleMs, write.owner);
       case 'session-close':
@@ -284,6 +340,9 @@ export class StateMachine {
     switch (write.type) {
       case 'transaction':
         return runTransaction(this.#keys, write);
+      case 'index-create':
+      case 'index-drop':
+        return this.#store.define(write);
       case 'drop-all':
         for (const bucket of storedBuckets(this.#store)) this.#carryOut({ type: 'drop-bucket', bucket });
         return OK;
@@ -318,6 +377,7 @@ export class StateMachine {
     const { nowMs, nextDueMs, drops } = this.#state;
     this.#timeBeforeMs = nowMs;
     this.#dueBeforeMs = nextDueMs;
+    this.#vectorsBefore = this.#state.vectors;
     this.#dropsBefore = drops.size === 0 ? NO_DROPS : new Map(drops);
   }
 
@@ -378,6 +438,10 @@ class GuardedRead implements SteppedRead {
     const result = this.#guarded(() => this.#read.step(records));
     if (result?.type === 'error') this.#read.cancel();
     return result;
+  }
+
+  waits(resume: () => void): boolean {
+    return this.#read.waits?.(resume) ?? false;
   }
 
   cancel(): void {

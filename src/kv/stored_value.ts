@@ -6,15 +6,18 @@
  * | varint | revision: index of the log entry that wrote the value        |
  * | varint | only after 2: when it expires, in milliseconds since the epoch |
  * | rest   | the value                                                    |
+ *
+ * The key of a vector set has 4 added to its first byte. Its rest is the number of the set as a varint, and its value is empty.
  */
 
 import { CorruptionError } from '../base/errors.ts';
 import { copyRange, copyWords, WORDS_BYTES_MAX } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
-import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
+import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
 
 const Form = { Lasting: 1, Expiring: 2 } as const;
+const VECTOR_SET = 4;
 const HEADER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 
 /** What most values fit into: writing one then allocates nothing. The store copies what it is given. */
@@ -34,8 +37,18 @@ export class StoredValue {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
+  /** The number of the vector set that the key holds; 0: it holds a value. */
+  readonly vectorSet: number;
 
-  constructor(bytes: Uint8Array, start: number, end: number, revision: Index, expiresAtMs: number) {
+  constructor(
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    revision: Index,
+    expiresAtMs: number,
+    vectorSet: number,
+  ) {
+    this.vectorSet = vectorSet;
     this.bytes = bytes;
     this.start = start;
     this.end = end;
@@ -92,6 +105,18 @@ export function encodeStoredRange(
   return lent;
 }
 
+/** As `encodeStored`, for the key of a vector set. */
+export function encodeStoredSet(vectorSet: number, revision: Index, expiresAtMs: number): Uint8Array {
+  const number = new Uint8Array(VARINT_BYTES_MAX);
+  const bytes = encodeStoredRange(number, 0, writeVarint(number, 0, vectorSet), revision, expiresAtMs);
+  bytes[0] |= VECTOR_SET;
+  return bytes;
+}
+
+export function holdsSet(bytes: Uint8Array): boolean {
+  return (bytes[0] & VECTOR_SET) !== 0;
+}
+
 /** False: what the bytes stand for never expires. */
 export function mayExpire(bytes: Uint8Array): boolean {
   return bytes[0] === Form.Expiring;
@@ -107,7 +132,7 @@ export function decodeStored(bytes: Uint8Array): StoredValue {
  * here.
  */
 export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): StoredValue {
-  const form = start < end ? bytes[start] : 0;
+  const form = start < end ? bytes[start] & ~VECTOR_SET : 0;
   const headerEnd = Math.min(end, start + HEADER_BYTES_MAX);
   let at = start + 1;
   let revision = 0;
@@ -133,5 +158,6 @@ export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): S
   if (!isWhole || !Number.isSafeInteger(revision) || !Number.isSafeInteger(expiresAtMs)) {
     throw new CorruptionError('a stored value', 0, 'it has no valid header');
   }
-  return new StoredValue(bytes, at, end, revision, expiresAtMs);
+  const vectorSet = form === bytes[start] ? 0 : new VarintReader(bytes, at).read();
+  return new StoredValue(bytes, vectorSet === 0 ? at : end, end, revision, expiresAtMs, vectorSet);
 }

@@ -23,9 +23,12 @@ import type { KeyValueStore } from './key_value_store.ts';
 import type { LiveKeys, MachineState } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
-import { decodeStored, encodeStored, NEVER } from './stored_value.ts';
+import { decodeStored, encodeStored, holdsSet, NEVER } from './stored_value.ts';
+import { loadCatalogue } from './vectors/catalogue.ts';
 
 const SWEPT_KEYS_MAX = 256;
+/** A vector set counts as so many keys: its records go in the same entry. */
+const SET_KEYS = 64;
 
 /** What the store knows of the state beside the keys: as after a start. */
 export function loadState(store: KeyValueStore): MachineState {
@@ -40,7 +43,7 @@ export function loadState(store: KeyValueStore): MachineState {
     iterator.close();
   }
   const nowMs = time === null ? 0 : decodeStored(time).expiresAtMs;
-  return { nowMs, drops, nextDueMs: firstExpiry(store) };
+  return { nowMs, drops, nextDueMs: firstExpiry(store), vectors: loadCatalogue(store) };
 }
 
 /** Marks a bucket as dropped: what it holds up to this entry is gone, and swept from its first key on. */
@@ -83,17 +86,20 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number): nu
   } finally {
     iterator.close();
   }
+  let left = keysMax;
   for (const entry of due) {
+    if (left <= 0) break;
+    const { key } = parseExpiryKey(entry);
+    const bytes = store.get(key);
+    left -= bytes !== null && holdsSet(bytes) ? SET_KEYS : 1;
     store.delete(entry);
-    sweepKey(store, keys, parseExpiryKey(entry).key);
+    if (bytes !== null) sweepKey(store, keys, key, bytes);
   }
   keys.state.nextDueMs = firstExpiry(store);
-  return keysMax - due.length;
+  return left;
 }
 
-function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array): void {
-  const bytes = store.get(key);
-  if (bytes === null) return;
+function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: Uint8Array): void {
   const { expiresAtMs } = decodeStored(bytes);
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
@@ -126,6 +132,7 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number): vo
       seen++;
       last = iterator.key().slice();
       if (decodeStored(iterator.value()).revision <= dropped) gone.push(last);
+      if (gone.at(-1) === last && holdsSet(iterator.value())) seen += SET_KEYS - 1;
     }
   } finally {
     iterator.close();

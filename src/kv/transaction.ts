@@ -85,7 +85,7 @@ export function bytesToChange(keys: LiveKeys, point: Point): number {
 function holds(keys: LiveKeys, guard: Guard): boolean {
   const found = keys.find(guard.bucket, guard.key);
   if (guard.type === 'value') {
-    const isEqual = found !== null && equalBytes(found.value, guard.value);
+    const isEqual = found?.vectorSet === 0 && equalBytes(found.value, guard.value);
     return guard.is === '=' ? isEqual : !isEqual;
   }
   const difference = (found?.revision ?? 0) - guard.revision;

@@ -18,6 +18,7 @@ import { Flusher, type FlusherHost } from './flusher.ts';
 import type { IteratorRange } from './iterator_range.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
+import { PinnedState } from './pinned_state.ts';
 import { type MendPlace, RangeMending } from './range_mending.ts';
 import { ReadCounters } from './read_counters.ts';
 import { ReadSnapshot, type SnapshotSource } from './read_snapshot.ts';
@@ -262,6 +263,17 @@ export class Store {
     return new ReadSnapshot(this.#snapshotSource, appliedIndex, this.#memtables.moment());
   }
 
+  /** See `PinnedState`. Between two entries; release it. */
+  pin(): PinnedState {
+    const { appliedIndex } = this.#memtables;
+    const { version } = this.#tables;
+    const memtables = this.#memtables.list();
+    const moment = this.#memtables.moment();
+    return new PinnedState(memtables, version, appliedIndex, this.#reads, (range = {}) =>
+      this.#iteratorAt(range, appliedIndex, moment, memtables, version),
+    );
+  }
+
   /** See `approximate_bytes.ts`. */
   approximateBytes(gte: Uint8Array, lt: Uint8Array): number {
     return approximateBytes(this.#tables.version, gte, lt);
@@ -424,9 +436,13 @@ export class Store {
     return findInRuns(this.#tables.version.runs, key, visible, this.#reads, place) ? place : null;
   }
 
-  #iteratorAt(range: IteratorRange, visible: Index, moment: ReadMoment): StoreIterator {
-    const memtables = this.#memtables.list();
-    const { version } = this.#tables;
+  #iteratorAt(
+    range: IteratorRange,
+    visible: Index,
+    moment: ReadMoment,
+    memtables = this.#memtables.list(),
+    version = this.#tables.version,
+  ): StoreIterator {
     const sources = iteratorSources(memtables, version, range, visible);
     version.hold();
     for (const memtable of memtables) memtable.hold();

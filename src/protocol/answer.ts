@@ -1,6 +1,8 @@
 /** How each dialect says what the state machine answered. */
+
 import { unreachable } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
+import { WRONG_TYPE } from '../kv/live_keys.ts';
 import type { ErrorCode, Result } from '../kv/request.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
@@ -47,6 +49,12 @@ function plain(dialect: Dialect, result: Result): Reply {
         : { type: 'array', items: result.names.map((name) => bulkReply(utf8(name))) };
     case 'list':
       return list(dialect, result.items);
+    case 'map':
+      return { type: 'flat-map', items: result.items.map((item) => plain(dialect, item)) };
+    case 'double':
+      return result;
+    case 'flag':
+      return { type: 'boolean', value: result.value };
     case 'nothing':
       return NO_LIST;
     case 'transaction': {
@@ -63,7 +71,7 @@ function plain(dialect: Dialect, result: Result): Reply {
 function failed(code: ErrorCode, message: string): Reply {
   switch (code) {
     case 'invalid':
-      return errorReply(message);
+      return message === WRONG_TYPE ? { type: 'error', text: message } : errorReply(message);
     case 'aborted':
       return { type: 'error', text: `EXECABORT ${message}` };
     // What may still take effect is marked so that a person can tell it from what certainly did not.

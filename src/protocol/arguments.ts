@@ -1,4 +1,6 @@
 /** Arguments of commands: their checks, and the words that say what is wrong with them. */
+import { fromUtf8 } from '../codec/bytes.ts';
+import { BUCKET_BYTES_MAX } from '../kv/request.ts';
 import type { ClientCommand, ProtocolLimits } from './command.ts';
 
 const UNKNOWN_BYTES_SHOWN = 64;
@@ -55,6 +57,19 @@ export function valueTooLong(bytes: number, limits: ProtocolLimits): Invalid {
 export function checkKeys(keys: readonly Uint8Array[], limits: ProtocolLimits): Invalid | null {
   for (const key of keys) if (key.length > limits.keyBytes) return keyTooLong(key.length, limits);
   return null;
+}
+
+export function parseName(kind: 'bucket' | 'index', name: Uint8Array): string | Invalid {
+  const text = fromUtf8(name);
+  const isValid =
+    name.length >= 1 &&
+    name.length <= BUCKET_BYTES_MAX &&
+    !name.some((byte) => byte <= 0x20 || byte === 0x7f) &&
+    !text.includes('\ufffd');
+  if (isValid) return text;
+  return invalid(
+    `invalid ${kind} name: 1 to ${BUCKET_BYTES_MAX} bytes of UTF-8 without spaces and control characters`,
+  );
 }
 
 export function tooManyWords(words: string): Invalid {

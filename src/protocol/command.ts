@@ -101,7 +101,10 @@ export interface Description {
 /** How a line of text with this command differs from plain words. */
 export type TextForm =
   /** The last argument is a value, and the rest of the line: after so many words, or after the word VALUE. */
-  { readonly valueBehind: number | 'VALUE' } | { readonly argsMax: number };
+  | { readonly valueBehind: number | 'VALUE' }
+  | { readonly argsMax: number }
+  /** See `text_phrases.ts`. */
+  | { readonly phrases: readonly (string | number)[] };
 
 export interface FoundCommand extends Omit<Description, 'subcommands'> {
   /** As rules name it: `get`, `client|list`. */
@@ -154,5 +157,7 @@ export function nameOf(command: ClientCommand): string {
   if ('name' in command) return command.name;
   if (command.verb !== 'ask' && command.verb !== 'scan-on') return command.verb;
   if ('terms' in command.request) return 'read';
+  if (command.request.type.startsWith('index-'))
+    return command.request.type === 'index-search' ? 'vsearch' : 'vindex';
   return command.verb === 'scan-on' || command.form === 'page' ? 'scan' : command.request.type;
 }

@@ -86,6 +86,7 @@ function getKeys([verb, ...args]: readonly Uint8Array[], context: CommandContext
 
 function keysIn(request: Request): Uint8Array[] {
   if (isPoint(request) || request.type === 'script') return keysOf(request).map(({ key }) => key);
+  if ('key' in request) return [request.key];
   if (request.type === 'session-write') return keysIn(request.write);
   if (request.type !== 'transaction') return [];
   return [

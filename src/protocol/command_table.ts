@@ -24,6 +24,7 @@ export class CommandTable implements Commands {
     this.all = Object.entries(descriptions).map(([word, description]) => {
       const { access, keys, args, parse, text, categories = [access], subcommands } = description;
       const verb = parent === null ? word : `${parent} ${word}`;
+      const speed = keys === 'first' || access === 'connection' ? 'fast' : 'slow';
       return {
         verb,
         name: verb.toLowerCase().replace(' ', '|'),
@@ -33,7 +34,7 @@ export class CommandTable implements Commands {
         args,
         parse,
         text,
-        categories: [...categories, keys === 'first' || access === 'connection' ? 'fast' : 'slow'],
+        categories: categories.includes('slow') ? categories : [...categories, speed],
         subcommands: subcommands === undefined ? null : new CommandTable(subcommands, word),
       };
     });

@@ -3,9 +3,7 @@
  * compile, and the test of the manual fails, until they know a new entry.
  */
 
-import { fromUtf8 } from '../codec/bytes.ts';
-import { BUCKET_BYTES_MAX } from '../kv/request.ts';
-import { integerIn, invalid, isWord, printable, syntaxError } from './arguments.ts';
+import { integerIn, invalid, isWord, parseName, printable, syntaxError } from './arguments.ts';
 import { refuseCarried } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext, type Description } from './command.ts';
 import { HELP } from './command_help.ts';
@@ -22,6 +20,8 @@ import { keys, range, scan } from './scan_commands.ts';
 import { evaluate } from './script_commands.ts';
 import { session } from './session_commands.ts';
 import { transaction } from './transaction_commands.ts';
+import { INDEX_COMMANDS } from './vectors/index_commands.ts';
+import { SET_COMMANDS } from './vectors/set_commands.ts';
 
 const ANY = Number.POSITIVE_INFINITY;
 const READS_VALUE = { access: 'read', keys: 'first', categories: ['read', 'string'] } as const;
@@ -137,6 +137,8 @@ export const COMMANDS = {
   JSET: { ...WRITES_VALUE, args: [3, 3], parse: points.jsonSet, text: { valueBehind: 2 } },
   JDEL: { ...WRITES_VALUE, args: [2, 2], parse: points.jsonDelete },
   JINCR: { ...WRITES_VALUE, args: [3, 3], parse: points.jsonAdd },
+  ...SET_COMMANDS,
+  ...INDEX_COMMANDS,
   SCAN: { ...READS_BUCKET, args: [1, ANY], parse: scan },
   KEYS: { ...READS_BUCKET, categories: ['read', 'keyspace', 'dangerous'], args: [1, 1], parse: keys },
   // The seed is drawn where the request is sent.
@@ -256,16 +258,8 @@ function errors(form: Uint8Array): ClientCommand {
 }
 
 function use(name: Uint8Array): ClientCommand {
-  const bucket = fromUtf8(name);
-  const isValid =
-    name.length >= 1 &&
-    name.length <= BUCKET_BYTES_MAX &&
-    !name.some((byte) => byte <= 0x20 || byte === 0x7f) &&
-    !bucket.includes('\ufffd');
-  if (isValid) return { verb: 'use', bucket };
-  return invalid(
-    `invalid bucket name: 1 to ${BUCKET_BYTES_MAX} bytes of UTF-8 without spaces and control characters`,
-  );
+  const bucket = parseName('bucket', name);
+  return typeof bucket === 'string' ? { verb: 'use', bucket } : bucket;
 }
 
 function group(word: Uint8Array): ClientCommand {

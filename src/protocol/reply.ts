@@ -12,6 +12,10 @@ export type Reply =
   | { readonly type: 'array'; readonly items: readonly Reply[] }
   /** Arrays in RESP2. A map has names and values by turns. */
   | { readonly type: 'map' | 'set'; readonly items: readonly Reply[] }
+  /** A map. In RESP2 a value that is an array is replaced by its items. */
+  | { readonly type: 'flat-map'; readonly items: readonly Reply[] }
+  /** 1 or 0 in RESP2. */
+  | { readonly type: 'boolean'; readonly value: boolean }
   /** Lines for people; a bulk string in RESP2. */
   | { readonly type: 'verbatim'; readonly text: string }
   /** A bulk string in RESP2. */
@@ -75,6 +79,10 @@ export function replyOf(plain: Plain): Reply {
   if (plain === null || plain instanceof Uint8Array) return bulkReply(plain);
   if (Array.isArray(plain)) return { type: 'array', items: plain.map(replyOf) };
   return { type: 'map', items: Object.entries(plain).flatMap((entry) => entry.map(replyOf)) };
+}
+
+export function itemsInResp2({ type, items }: Extract<Reply, { items: unknown }>): readonly Reply[] {
+  return type === 'flat-map' ? items.flatMap((item) => (item.type === 'array' ? item.items : item)) : items;
 }
 
 /** The answer of TIME: seconds since 1970, and microseconds. */

@@ -5,7 +5,7 @@
 
 import { utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
-import { OK, PONG, type Reply } from './reply.ts';
+import { itemsInResp2, OK, PONG, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
@@ -31,6 +31,8 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
       return utf8(`-${oneLine(reply.text)}\r\n`);
     case 'integer':
       return utf8(`:${reply.value}\r\n`);
+    case 'boolean':
+      return utf8(protocol === 2 ? `:${Number(reply.value)}\r\n` : `#${reply.value ? 't' : 'f'}\r\n`);
     case 'bulk':
       if (reply.value !== null) return writeBulk(reply.value);
       return protocol === 2 ? NONE_BYTES : NULL_BYTES;
@@ -44,11 +46,13 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     }
     case 'array':
     case 'map':
+    case 'flat-map':
     case 'set': {
-      const { type, items } = reply;
+      const { type } = reply;
+      const items = protocol === 2 ? itemsInResp2(reply) : reply.items;
       let header = `*${items.length}`;
       if (protocol === 3 && type !== 'array')
-        header = type === 'map' ? `%${items.length / 2}` : `~${items.length}`;
+        header = type === 'set' ? `~${items.length}` : `%${items.length / 2}`;
       return joinInSlab([utf8(header), CRLF, ...items.map((item) => writeReply(item, protocol))]);
     }
   }

@@ -21,6 +21,7 @@ import {
 } from './arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
 
+const KINDS = ['string', 'vectorset'] as const;
 const SCAN_COUNT = 10;
 const RANGE_LIMIT = 100;
 const PAGE_KEYS_MAX = 10_000;
@@ -43,6 +44,7 @@ export function scan(args: readonly Uint8Array[], context: CommandContext): Clie
   if (cursor === null) return invalid(`invalid cursor '${printable(args[0])}'`);
   let pattern: Pattern = { prefix: EMPTY };
   let to: Uint8Array | null = null;
+  let kind: (typeof KINDS)[number] | undefined;
   let limit = SCAN_COUNT;
   for (let at = 1; at < args.length; at += 2) {
     const argument = args[at + 1];
@@ -52,8 +54,9 @@ export function scan(args: readonly Uint8Array[], context: CommandContext): Clie
       if (isInvalid(parsed)) return parsed;
       pattern = parsed;
     } else if (isWord(args[at], 'TYPE')) {
-      // All values are strings: for another type the range is empty.
-      to = isWord(argument, 'STRING') ? null : EMPTY;
+      kind = KINDS.find((known) => isWord(argument, known.toUpperCase()));
+      // No key has another type.
+      to = kind === undefined ? EMPTY : null;
     } else if (isWord(args[at], 'COUNT')) {
       const count = integerIn(argument, 1, Number.MAX_SAFE_INTEGER);
       if (count === null) return invalid(`COUNT '${printable(argument)}' is not a whole number from 1 on`);
@@ -69,6 +72,7 @@ export function scan(args: readonly Uint8Array[], context: CommandContext): Clie
     from,
     to,
     ...pattern,
+    ...(kind && { kind }),
     limit,
     answer: 'keys',
     order: 'ascending',

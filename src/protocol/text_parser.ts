@@ -15,10 +15,13 @@ import { refuseForeign } from './foreign_text.ts';
 import { joinSmallPieces } from './pieces.ts';
 import { takesArgument } from './point_commands.ts';
 import { once } from './session_commands.ts';
+import { cutPhrases } from './text_phrases.ts';
 
 const LF = 0x0a;
 const CR = 0x0d;
 const SPACE = 0x20;
+/** `STALE MAXAGE ms MINREV revision REV` and a verb. */
+const READ_WORDS_MAX = 7;
 const NO_ARGUMENTS: readonly Uint8Array[] = [];
 
 export class TextParser {
@@ -130,7 +133,7 @@ export class TextParser {
       const command = this.#parseOnce(line, verbEnd + 1);
       if (command !== null) return command;
     }
-    const { text } = found;
+    const text = found.verb === 'READ' ? this.#phrasesOfRead(line, verbEnd + 1) : found.text;
     const args = argumentsOf(line, verbEnd + 1, text);
     if (args.length >= WORDS_MAX) {
       const refusal = tooManyWords(`more than ${WORDS_MAX}`);
@@ -138,6 +141,15 @@ export class TextParser {
     }
     if (text !== undefined && 'argsMax' in text && args.length > text.argsMax) return wrongCount(found.verb);
     return understand(found, args, this.#context);
+  }
+
+  /** The command after the terms of READ keeps its phrases. */
+  #phrasesOfRead(line: Uint8Array, start: number): TextForm | undefined {
+    for (const word of cut(line, start, READ_WORDS_MAX)) {
+      const found = this.#context.commands.find(word);
+      if (found !== null) return found.text !== undefined && 'phrases' in found.text ? found.text : undefined;
+    }
+    return undefined;
   }
 
   /** `SESSION DO id number` and a command, which may end in a value; null when it is something else. */
@@ -150,6 +162,7 @@ export class TextParser {
 }
 
 function argumentsOf(line: Uint8Array, start: number, text: TextForm | undefined): Uint8Array[] {
+  if (text !== undefined && 'phrases' in text) return cutPhrases(line, start, text.phrases);
   if (text === undefined || !('valueBehind' in text)) return cut(line, start, WORDS_MAX);
   const { valueBehind } = text;
   return valueBehind === 'VALUE' ? cutBehindValueWord(line, start) : cut(line, start, valueBehind);

@@ -19,15 +19,18 @@ import type { Done } from './replica_options.ts';
 
 export interface GroupTimeOptions {
   readonly id: NodeId;
-  readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'after'>;
   readonly logger: Logger;
   /** See `SteadyTimeOptions`. */
   readonly settlingMs?: number | undefined;
-  readonly stateMachine: Pick<StateMachine, 'nowMs' | 'hasBacklog' | 'isTickDue'>;
+  readonly stateMachine: Pick<StateMachine, 'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing'>;
   readonly leads: () => boolean;
   /** The log could be shortened if this group had an entry at its end. */
   readonly isInTheWay: () => boolean;
   readonly propose: (write: Write, done: Done) => void;
+  readonly planTurn: () => void;
+  /** See `VectorTuning`. */
+  readonly backfillPauseMs?: number | undefined;
 }
 
 /** Entries come with the time as well: whoever can elect a leader that has them knows it. */
@@ -48,6 +51,8 @@ export class GroupTime {
   #nextSweepMs = Number.NEGATIVE_INFINITY;
   /** Who waits for the tick under way; null: there is none. */
   #tickWaiters: Done[] | null = null;
+
+  #isIndexingPaused = false;
 
   constructor(options: GroupTimeOptions) {
     this.#options = options;
@@ -107,10 +112,26 @@ export class GroupTime {
       this.tick(() => {});
       return;
     }
+    if (stateMachine.isIndexing && !this.#isIndexingPaused) {
+      this.#tickForIndex();
+      return;
+    }
     if (!stateMachine.hasBacklog) {
       if (nowMs < this.#nextSweepMs || !stateMachine.isTickDue(this.nowMs())) return;
       this.#nextSweepMs = nowMs + SWEEP_PAUSE_MS;
     }
     this.tick(() => {});
+  }
+
+  #tickForIndex(): void {
+    const { clock, planTurn, backfillPauseMs = 0 } = this.#options;
+    const resume = (): void => {
+      this.#isIndexingPaused = false;
+      planTurn();
+    };
+    this.#isIndexingPaused = backfillPauseMs > 0;
+    this.tick(() => {
+      if (this.#isIndexingPaused) clock.after(backfillPauseMs, resume);
+    });
   }
 }

@@ -4,9 +4,19 @@
  *
  * A run ends early when what it has read is long: whoever asked comes back for the rest.
  */
+
 import { Queue } from '../base/queue.ts';
 import type { Clock } from '../io/clock.ts';
-import { answersValues, errorResult, isLongRead, type Read, type Result } from '../kv/request.ts';
+import { TurnShare } from '../io/turn_share.ts';
+import type { SteppedRead } from '../kv/long_reads.ts';
+import {
+  answersValues,
+  errorResult,
+  isLongRead,
+  isVectorScan,
+  type Read,
+  type Result,
+} from '../kv/request.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { GroupTime } from './group_time.ts';
@@ -14,7 +24,7 @@ import { NOT_LEADER } from './proposals.ts';
 
 export interface ReadRunsOptions {
   readonly stateMachine: Pick<StateMachine, 'read' | 'readLong'>;
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
   readonly time: Pick<GroupTime, 'tick' | 'nowMs'>;
   /** Why nothing of the store may be shown to anybody; null: it may. */
   readonly refusal: () => Result | null;
@@ -49,11 +59,14 @@ export class ReadRuns {
   /** Runs whose next read waits for one of those to end. */
   readonly #queued = new Queue<ReadRun>();
   readonly #options: ReadRunsOptions;
+  /** For searches of vectors, of which many may arrive in one turn. */
+  readonly #share: TurnShare;
   /** Those that wait for something. */
   readonly #waiting = new Set<ReadRun>();
 
   constructor(options: ReadRunsOptions) {
     this.#options = options;
+    this.#share = new TurnShare(options.clock);
   }
 
   get isIdle(): boolean {
@@ -75,7 +88,8 @@ export class ReadRuns {
     }
   }
 
-  #goOn(run: ReadRun): void {
+  /** @param admitted The place of a read that has been given its share of the turn. */
+  #goOn(run: ReadRun, admitted = -1): void {
     const { stateMachine, refusal } = this.#options;
     const { reads, results } = run;
     while (results.length < reads.length && run.bytes < RUN_BYTES) {
@@ -85,6 +99,11 @@ export class ReadRuns {
         return;
       }
       const read = reads[results.length];
+      if (isLongRead(read) && isVectorScan(read) && results.length !== admitted) {
+        this.#waiting.add(run);
+        this.#share.run(() => this.#waiting.delete(run) && this.#goOn(run, results.length));
+        return;
+      }
       if (this.#gathering >= GATHERING_MAX && gathers(read)) {
         if (this.#queued.size >= QUEUED_MAX) {
           results.push(TOO_MANY);
@@ -110,7 +129,7 @@ export class ReadRuns {
     run.done({ results, refusal: null });
   }
 
-  #step(run: ReadRun, read: { step(records: number): Result | null; cancel(): void }): void {
+  #step(run: ReadRun, read: SteppedRead): void {
     const { clock, refusal } = this.#options;
     const places = gathers(run.reads[run.results.length]) ? 1 : 0;
     this.#gathering += places;
@@ -122,7 +141,7 @@ export class ReadRuns {
       const refused = refusal();
       const result = refused === null ? read.step(READ_RECORDS_PER_TURN) : null;
       if (refused === null && result === null) {
-        clock.after(0, step);
+        if (read.waits?.(resume) !== true) clock.after(0, resume);
         return;
       }
       this.#waiting.delete(run);
@@ -136,6 +155,7 @@ export class ReadRuns {
       read.cancel();
       run.done({ results: run.results, refusal: refused });
     };
+    const resume = isVectorScan(run.reads[run.results.length]) ? () => this.#share.run(step) : step;
     step();
   }
 
@@ -180,5 +200,6 @@ export class ReadRuns {
 }
 
 function gathers(read: Read): boolean {
-  return read.type === 'keys' || (read.type === 'range' && read.limit > READ_RECORDS_PER_TURN);
+  if (read.type === 'range' || read.type === 'vector-range') return read.limit > READ_RECORDS_PER_TURN;
+  return read.type === 'keys' || ('count' in read && Math.abs(read.count ?? 0) > READ_RECORDS_PER_TURN);
 }

@@ -138,6 +138,8 @@ export class Replica {
       leads: () => this.isLeader,
       isInTheWay: () => this.#care.retention.isInTheWay,
       propose: (write, done) => this.propose(write, done),
+      planTurn,
+      backfillPauseMs: options.vectors?.backfillPauseMs,
     });
     this.#reads = new ReplicaReads({
       raft,
@@ -204,6 +206,10 @@ export class Replica {
   /** What is done when that finds this replica to be the odd one out. */
   get repair(): DivergenceRepair {
     return this.#care.repair;
+  }
+
+  get vectors(): StateCare['vectors'] {
+    return this.#care.vectors;
   }
 
   get leader(): NodeId | null {

@@ -5,8 +5,9 @@ import type { Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import type { Random } from '../io/random.ts';
 import type { Interpreter } from '../kv/evaluation.ts';
-import type { Result } from '../kv/request.ts';
+import type { Result, Write } from '../kv/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
+import type { VectorTuning } from '../kv/vectors/indexes.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Store } from '../lsm/store.ts';
 import type { Addresses, Configuration } from '../raft/configuration.ts';
@@ -37,6 +38,9 @@ export interface ReplicaOptions {
   readonly hardState: HardStateFile;
   readonly store: Store;
   readonly stateMachine: StateMachine;
+  /** Not null: a member runs a version that could not apply this. */
+  readonly upgradeRefusal?: (write: Write) => Result | null;
+  readonly vectors?: VectorTuning | undefined;
   readonly interpret: Interpreter;
   readonly clock: Clock;
   /** See `SteadyTimeOptions`. */

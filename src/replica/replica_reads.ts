@@ -4,7 +4,6 @@
  * (`stale_reads.ts`) and end in the same place.
  */
 import { sometimes } from '../base/rare.ts';
-import type { Clock } from '../io/clock.ts';
 import { errorResult, type Read, type Result, type StaleTerms } from '../kv/request.ts';
 import type { RunDone } from '../kv/run.ts';
 import type { Index } from '../log/entry.ts';
@@ -21,7 +20,6 @@ import { StaleReads } from './stale_reads.ts';
 export interface ReplicaReadsOptions extends ReadRunsOptions {
   readonly raft: Pick<Raft, 'readIndex' | 'commitIndex' | 'leader'>;
   readonly store: Pick<Store, 'appliedIndex'>;
-  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly time: GroupTime;
   readonly answerTimeoutMs: number;
   /** How long a stale read waits for its proof. */

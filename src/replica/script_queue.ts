@@ -85,14 +85,15 @@ export class ScriptQueue {
 
   /** Proposes a prefix of the run. The entries are consecutive: when one is lost, so are those after it. */
   #carryOut({ run, done }: Waiting, isTimeUp: () => boolean): void {
-    const { refusal, term, propose } = this.#options;
+    const { refusal, term, propose, upgradeRefusal } = this.#options;
     const outcomes = new OutcomesInOrder(done);
     let count = 0;
     let bytes = 0;
     do {
       const at = count++;
       const timeMs = entryTimeOf(this.#options.timeMs());
-      const effects = refusal() ?? this.#forecast.evaluate(run[at], term(), timeMs);
+      const evaluated = refusal() ?? this.#forecast.evaluate(run[at], term(), timeMs);
+      const effects = 'type' in evaluated ? evaluated : (upgradeRefusal?.(evaluated.write) ?? evaluated);
       if ('type' in effects) outcomes.set(at, outcomeOfOne(run[at], effects));
       else {
         bytes += answerBytes(effects.result);

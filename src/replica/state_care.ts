@@ -2,9 +2,11 @@
  * What keeps a replica's state whole and within bounds, beside applying: snapshots both ways, ranges for those who mend
  * their tables, the mending of its own, the comparing with others, and how much of the log is kept.
  */
+
 import { CorruptionError, toError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
 import type { Result } from '../kv/request.ts';
+import { VectorIndexes } from '../kv/vectors/indexes.ts';
 import type { Index, Term } from '../log/entry.ts';
 import type { Configuration } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -50,6 +52,7 @@ export class StateCare {
   /** What is done when that finds this replica to be the odd one out. */
   readonly repair: DivergenceRepair;
   readonly retention: LogRetention;
+  readonly vectors: VectorIndexes;
   readonly #ranges: RangeSource;
   readonly #damageReport: DamageReport;
   /** The index of the snapshot that was offered last. */
@@ -82,6 +85,7 @@ export class StateCare {
     this.repair.resume(options.isAlone());
     this.retention = new LogRetention({ log, store, limits, heldIndex: () => this.#ranges.heldIndex });
     this.#damageReport = new DamageReport(id, logger);
+    this.vectors = this.#makeVectors();
   }
 
   /** Takes in what a peer says. @throws EnvelopeError `FORMAT`; DiskError. */
@@ -149,6 +153,7 @@ export class StateCare {
     this.comparison?.review(nowMs);
     this.mender.review(nowMs);
     this.retention.review();
+    this.vectors.review();
     this.#handOverForSpace(nowMs);
   }
 
@@ -176,6 +181,30 @@ export class StateCare {
     this.snapshots.stop();
     this.mender.stop();
     this.#ranges.stop();
+    this.vectors.stop();
+  }
+
+  #makeVectors(): VectorIndexes {
+    const { store, log, stateMachine, disk, directory, clock, logger, vectors } = this.#options.replica;
+    // Until the log is replayed, a checkpoint may be ahead of the store, and would be taken for one of another history.
+    let replayedIndex = log.lastIndex;
+    const isReady = (): boolean => {
+      replayedIndex = Math.min(replayedIndex, log.lastIndex);
+      return store.appliedIndex >= replayedIndex && !this.snapshots.isInstalling && !this.mender.mustRebuild;
+    };
+    const onDamage = (error: CorruptionError): void => stateMachine.onDamage(error);
+    const indexes = new VectorIndexes({
+      ...vectors,
+      store,
+      disk,
+      directory,
+      clock,
+      logger,
+      isReady,
+      onDamage,
+    });
+    stateMachine.useIndexes(indexes);
+    return indexes;
   }
 
   #makeSnapshots(): Snapshots {

@@ -1,7 +1,7 @@
 /** Between replies and Lua's values, by the rules that Redis has for RESP2. */
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/request.ts';
-import type { Reply } from '../protocol/reply.ts';
+import { itemsInResp2, type Reply } from '../protocol/reply.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
 
 /** Nodes forward answers in MessagePack, which nests 100 deep, two for each list. */
@@ -17,8 +17,10 @@ export function valueOfReply(reply: Reply): Value {
     case 'error':
       return tagged(reply.type === 'error' ? 'err' : 'ok', textOf(utf8(reply.text)));
     case 'integer':
-    case 'double':
+    case 'boolean':
       return Number(reply.value);
+    case 'double':
+      return String(reply.value);
     case 'bulk':
       return reply.value === null ? false : textOf(reply.value);
     case 'verbatim':
@@ -26,7 +28,7 @@ export function valueOfReply(reply: Reply): Value {
     case 'no-array':
       return false;
     default:
-      return listOf(reply.items.map(valueOfReply));
+      return listOf(itemsInResp2(reply).map(valueOfReply));
   }
 }
 

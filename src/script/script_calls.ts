@@ -53,10 +53,12 @@ export class ScriptCalls {
     }
     if (command.verb !== 'ask') return NOT_ALLOWED;
     let { request } = command;
+    if (request.type.startsWith('index-'))
+      return errorReply('VSEARCH and VINDEX are not allowed from script');
     if (!isStep(request) || request.type === 'script' || 'terms' in request) return NOT_ALLOWED;
     if (this.#mode === 'read' && isWrite(request))
       return errorReply('Write commands are not allowed from read-only scripts.');
-    if (request.type === 'random-key') request = { ...request, seed: this.random() * 2 ** 32 };
+    if ('seed' in request) request = { ...request, seed: this.random() * 2 ** 32 };
     try {
       return answer('resp', command.form, this.#store.call(this.#rights?.restrict(request) ?? request), null);
     } catch (error) {

@@ -2,14 +2,19 @@
 import {
   bytesOfFields,
   isPoint,
+  isVectorScan,
   isWrite,
   type Request,
   answersValues as requestAnswersValues,
+  type VectorScan,
 } from '../kv/request.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 
 /** `local`: it is answered at once and only keeps its place among the answers; `alone`: nothing travels with it. */
 export type Kind = 'read' | 'write' | 'script' | 'alone' | 'local';
+
+/** A run is cut by the bytes of its values, not by their number: a scan that may return more items goes alone. */
+const SCAN_ITEMS_MAX = 1000;
 
 export function kindOf(command: ClientCommand): Kind {
   switch (command.verb) {
@@ -33,7 +38,13 @@ export function kindOf(command: ClientCommand): Kind {
 function kindOfRequest(request: Request): Kind {
   if (request.type === 'session-write') return kindOfRequest(request.write);
   if (isPoint(request)) return isWrite(request) ? 'write' : 'read';
+  if (isVectorScan(request)) return itemsAsked(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
   return request.type === 'transaction' ? 'write' : 'alone';
+}
+
+function itemsAsked(scan: VectorScan): number {
+  if ('limit' in scan) return scan.limit;
+  return 'count' in scan ? Math.abs(scan.count ?? 1) : 1;
 }
 
 /** Whether the answer may be as long as a value, or longer. */

@@ -52,7 +52,7 @@ import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from './peer_p
 import { Peers } from './peers.ts';
 import { RefusedClient } from './refused_client.ts';
 import { Router } from './router.ts';
-import { RUNS_REVISION } from './run_frames.ts';
+import { RUNS_REVISION, upgradeRefusal } from './run_frames.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from './security.ts';
 import { Session } from './session.ts';
 import { Shutdown } from './shutdown.ts';
@@ -177,6 +177,8 @@ export class Node {
       hardState,
       store,
       stateMachine,
+      vectors: options.vectors,
+      upgradeRefusal: (request) => upgradeRefusal(request, this.#peers.earliestMember()),
       interpret: luaInterpreter({ commands: options.commands ?? COMMAND_TABLE, limits: this.#limits }, () =>
         random.below(2 ** 32),
       ),
@@ -215,7 +217,7 @@ export class Node {
       waitingMax: WAITING_MAX,
       send: (to, frame) => this.#peers.send(to, frame),
       revisionOf: (peer) => this.#peers.revisionOf(peer),
-      earlierMember: () => this.#peers.earlierMember(),
+      earliestMember: () => this.#peers.earliestMember(),
       doubt: (peer) => this.#peers.doubt(peer),
     });
     replica.onLeaderChange = () => {

@@ -7,6 +7,7 @@ import type { Address, Network } from '../io/network.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import type { Random } from '../io/random.ts';
 import type { Secrets } from '../io/secrets.ts';
+import type { VectorTuning } from '../kv/vectors/indexes.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { LogOptions } from '../log/log.ts';
 import type { StoreOptions } from '../lsm/store_options.ts';
@@ -83,6 +84,7 @@ export interface NodeOptions {
   readonly timeouts?: RouterTimeouts;
   readonly log?: Tuning<LogOptions>;
   readonly store?: Tuning<StoreOptions>;
+  readonly vectors?: VectorTuning | undefined;
   /** Connections at a time, those of other nodes counted; a further client is told so and its connection closed. */
   readonly connectionsMax?: number;
   /** The node met what it cannot go on with. It has stopped. */

@@ -20,7 +20,7 @@ import { clusterChecksum } from './peer_address.ts';
 import { PeerLink } from './peer_link.ts';
 import { frameBytesMax, type Hello, isFormatError, PEER_REVISION, type PeerFrame } from './peer_protocol.ts';
 import { PeerWatch } from './peer_watch.ts';
-import { RECENT_REVISION, type Response } from './run_frames.ts';
+import type { EarlierMember, Response } from './run_frames.ts';
 import { SecretExchange } from './security.ts';
 
 export class Peers {
@@ -88,10 +88,11 @@ export class Peers {
   }
 
   /** See `RouterOptions`. */
-  earlierMember(): NodeId | null {
-    for (const [peer, link] of this.#links)
-      if ((link.lastRevision ?? RECENT_REVISION) < RECENT_REVISION) return peer;
-    return null;
+  earliestMember(): EarlierMember | null {
+    let earliest = null as EarlierMember | null;
+    for (const [id, { lastRevision: revision }] of this.#links)
+      if (revision !== null && revision < (earliest?.revision ?? PEER_REVISION)) earliest = { id, revision };
+    return earliest;
   }
 
   /**

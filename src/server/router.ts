@@ -18,24 +18,25 @@ import { assert } from '../base/assert.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Random } from '../io/random.ts';
-import { errorResult, isRecent, isWrite, type Request, type Result } from '../kv/request.ts';
+import { errorResult, isWrite, type Request, type Result, revisionNeeded } from '../kv/request.ts';
 import { isDamage, type Run, type RunOutcome } from '../kv/run.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { NodeId } from '../raft/message.ts';
 import { LEADER_REBUILDS, MENDING } from '../replica/proposals.ts';
 import { BEING_REBUILT, LEADER_OUT_OF_SPACE, ODD_ONE_OUT } from '../replica/refusal.ts';
 import type { Replica } from '../replica/replica.ts';
-import type { PeerFrame } from './peer_protocol.ts';
+import { PEER_REVISION, type PeerFrame } from './peer_protocol.ts';
 import {
+  type EarlierMember,
   outcomeOf,
   type Question,
-  RECENT_REVISION,
   type Response,
   RUNS_REVISION,
   requestFrame,
   responsesTo,
   runFrame,
   runOf,
+  upgradeRefusal,
 } from './run_frames.ts';
 
 /** What a router needs of the replica of its group on this node. */
@@ -55,8 +56,8 @@ export interface RouterOptions {
   readonly send: (to: NodeId, frame: PeerFrame) => boolean;
   /** The revision of the protocol that the peer has said it knows, by the present connection; 0 until then. */
   readonly revisionOf: (peer: NodeId) => number;
-  /** A member that was of a revision before `RECENT_REVISION` when it was heard last; null: none. */
-  readonly earlierMember: () => NodeId | null;
+  /** The member of the earliest revision when it was heard last; null: none is earlier than this node. */
+  readonly earliestMember: () => EarlierMember | null;
   /** A peer that led and leads no more may not answer: if it says nothing soon, `onPeerDown` is to be called. */
   readonly doubt: (peer: NodeId) => void;
 }
@@ -246,11 +247,11 @@ export class Router {
 
   /** An entry that a member cannot apply would stop that member. */
   #execute(run: Run, done: (outcome: RunOutcome) => void): void {
-    const { replica, earlierMember } = this.#options;
-    const earlier = isWrite(run[0]) ? earlierMember() : null;
-    const known = earlier === null ? run : untilRecent(run);
-    if (earlier !== null && known.length === 0) done({ results: [needsUpgrade(earlier)], refusal: null });
-    else replica.execute(known, done);
+    const { replica, earliestMember } = this.#options;
+    const earliest = isWrite(run[0]) ? earliestMember() : null;
+    const refused = upgradeRefusal(run[0], earliest);
+    if (refused !== null) done({ results: [refused], refusal: null });
+    else replica.execute(knownAt(earliest?.revision ?? PEER_REVISION, run), done);
   }
 
   /** @throws EnvelopeError `FORMAT` */
@@ -331,13 +332,13 @@ export class Router {
 
   /** False: it was certainly not sent, and is still to be answered. */
   #forward(job: Job, leader: NodeId): boolean {
-    const { send, revisionOf, earlierMember, group } = this.#options;
+    const { send, revisionOf, earliestMember, group } = this.#options;
     const revision = revisionOf(leader);
-    const run = revision >= RECENT_REVISION ? job.run : untilRecent(job.run);
+    const run = knownAt(revision, job.run);
     if (run.length === 0) {
-      const earlier = earlierMember();
-      if (earlier !== null) this.#finish(job, [needsUpgrade(earlier)]);
-      return earlier !== null;
+      const refused = upgradeRefusal(job.run[0], earliestMember());
+      if (refused !== null) this.#finish(job, [refused]);
+      return refused !== null;
     }
     const id = this.#nextId++;
     const isWhole = revision >= RUNS_REVISION;
@@ -456,17 +457,10 @@ export class Router {
   };
 }
 
-/** The requests in front that a node of an earlier revision knows. */
-function untilRecent(run: Run): Run {
-  const at = run.findIndex(isRecent);
+/** The requests in front that a node of this revision knows. */
+function knownAt(revision: number, run: Run): Run {
+  const at = revision >= PEER_REVISION ? -1 : run.findIndex((request) => revisionNeeded(request) > revision);
   return at < 0 ? run : run.slice(0, at);
-}
-
-function needsUpgrade(member: NodeId): Result {
-  return errorResult(
-    'invalid',
-    `node ${member} runs an earlier version that lacks this command: upgrade all nodes first`,
-  );
 }
 
 function isWriting({ run }: Job): boolean {

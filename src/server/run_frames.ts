@@ -3,7 +3,7 @@
  * first one of a run, and asked for the next when that is answered.
  */
 import { EnvelopeError } from '../base/errors.ts';
-import type { Result } from '../kv/request.ts';
+import { errorResult, type Request, type Result, revisionNeeded } from '../kv/request.ts';
 import { decodeRequest, decodeResult, encodeRequest, encodeResult } from '../kv/request_codec.ts';
 import { outcomeOfOne, type Run, type RunOutcome, valueBytes } from '../kv/run.ts';
 import type { GroupId } from '../log/entry.ts';
@@ -11,8 +11,20 @@ import type { PeerFrame } from './peer_protocol.ts';
 
 /** From which revision on a node knows runs. */
 export const RUNS_REVISION = 3;
-/** From which revision on it knows the requests that `isRecent` tells. */
-export const RECENT_REVISION = 4;
+
+export interface EarlierMember {
+  readonly id: number;
+  readonly revision: number;
+}
+
+/** Null: the member knows the request. */
+export function upgradeRefusal(request: Request, member: EarlierMember | null): Result | null {
+  if (member === null || revisionNeeded(request) <= member.revision) return null;
+  return errorResult(
+    'invalid',
+    `node ${member.id} runs an earlier version that lacks this command: upgrade all nodes first`,
+  );
+}
 
 /** Of values, behind which an outcome goes on in another frame. */
 const PART_BYTES = 1024 * 1024;

@@ -17,6 +17,7 @@ import type { Connection, ConnectionHandler } from '../io/network.ts';
 import {
   bytesOfFields,
   errorResult,
+  isLongRead,
   isWrite,
   type ReadTerms,
   type Request,
@@ -45,6 +46,8 @@ const MIB = 1024 * 1024;
 /** Commands of a run, and bytes of them: one alone may have more. */
 const RUN_COMMANDS_MAX = 1024;
 const RUN_BYTES_MAX = MIB;
+/** Vector scans of a run: the first step of each may fall into the same turn. */
+const RUN_SCANS_MAX = 16;
 /** Of answers that a client may leave unread before its next commands are looked at. */
 const UNREAD_BYTES_MAX = 16 * MIB;
 /** Of commands that come while a run is under way: more are not read from the connection. */
@@ -100,6 +103,7 @@ export class Session implements ConnectionHandler, Holder {
   #valueWrites = 0;
   /** What is expected of the answer to one of those. */
   #answerBytes = FIRST_ANSWER_BYTES;
+  #scans = 0;
   /** The run is under way. */
   #isAsking = false;
   #isProceeding = false;
@@ -320,6 +324,8 @@ export class Session implements ConnectionHandler, Holder {
   #mayJoin(command: ClientCommand, kind: Kind): boolean {
     if (this.#requests.length === 0) return this.#confirmation !== null || this.#trustsUsers(command);
     if (kind !== this.#kind || this.#bytes + bytesOfCommand(command) > RUN_BYTES_MAX) return false;
+    // A run tells one revision, and a read after a scan of several turns may see a later one.
+    if (this.#scans >= (tellsRevision(this.#terms) ? 1 : RUN_SCANS_MAX)) return false;
     if (kind === 'read') return sameTerms(this.#termsOf(command), this.#terms);
     return !answersValues(command) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;
   }
@@ -380,6 +386,7 @@ export class Session implements ConnectionHandler, Holder {
     if (kind !== 'local') this.#kind = kind;
     if (isRequest(request)) {
       if (kind === 'write' && answersValues(command)) this.#valueWrites++;
+      if (kind === 'read' && isLongRead(request)) this.#scans++;
       this.#bytes += bytesOfRequest(request);
       this.#terms = this.#termsOf(command);
       this.#rights = rights;
@@ -487,6 +494,7 @@ export class Session implements ConnectionHandler, Holder {
       this.#kind = 'local';
       this.#bytes = 0;
       this.#valueWrites = 0;
+      this.#scans = 0;
     }
     if (this.#hasClosed) return;
     this.#connection.write(joinInSlab(answers));
@@ -534,6 +542,10 @@ export class Session implements ConnectionHandler, Holder {
     this.#ending = 'closed';
     this.#connection.close();
   }
+}
+
+function tellsRevision(terms: ReadTerms | undefined): boolean {
+  return terms?.consistency === 'stale' && terms.answer === 'with-revision';
 }
 
 function isStaleOrFeed(request: Request): boolean {

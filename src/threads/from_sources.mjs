@@ -1,5 +1,5 @@
-// Runs the thread that writes runs from the sources: Node 20 does not hand a loader down to worker threads.
+// Runs a thread from the sources: Node 20 does not hand a loader down to worker threads.
 import { register } from 'tsx/esm/api';
 
 register();
-await import('./run_writer_thread.ts');
+await import(`./${process.argv[2]}.ts`);

@@ -2,8 +2,8 @@
  * Has runs written by a thread of their own (see `run_writer_thread.ts`), which is started with the first order, or when one
  * is announced, and keeps the process from ending only while it works.
  */
-import { existsSync } from 'node:fs';
-import { Worker } from 'node:worker_threads';
+
+import type { Worker } from 'node:worker_threads';
 import { assert } from '../base/assert.ts';
 import { DiskError, EnvelopeError, type Outcome } from '../base/errors.ts';
 import type { Reads } from '../io/node/read_file.ts';
@@ -18,11 +18,13 @@ import {
   STEPS_WORD,
   type WriterSettings,
 } from './messages.ts';
+import { startThread, threadEntry } from './thread_entry.ts';
 
 type Done = (outcome: Outcome<readonly number[]>) => void;
 
 /** How long a stop waits for the thread before it says that something is wrong: a sync of a slow disk may take seconds. */
 const STOP_MS = 60_000;
+const THREAD = 'run_writer_thread';
 
 export class ThreadRunBuilder implements RunBuilder {
   readonly #settings: WriterSettings;
@@ -35,7 +37,7 @@ export class ThreadRunBuilder implements RunBuilder {
    * @throws EnvelopeError `UNSUPPORTED` when the file that the thread runs is not there.
    */
   constructor(reads: Reads) {
-    entry();
+    threadEntry(THREAD);
     this.#settings = { reads };
   }
 
@@ -81,7 +83,7 @@ export class ThreadRunBuilder implements RunBuilder {
   }
 
   #start(): Worker {
-    const worker = new Worker(entry(), { workerData: this.#settings });
+    const worker = startThread(THREAD, this.#settings);
     worker.on('message', (reply: BuildReply) => {
       const done = this.#waiting.get(reply.id);
       this.#waiting.delete(reply.id);
@@ -111,7 +113,7 @@ export class ThreadRunBuilder implements RunBuilder {
     const error =
       lacking === undefined
         ? new EnvelopeError('INTERNAL', what)
-        : new DiskError('open', entry().pathname, lacking, what);
+        : new DiskError('open', threadEntry(THREAD).pathname, lacking, what);
     for (const done of waiting) done({ ok: false, error });
   }
 }
@@ -123,20 +125,4 @@ function stop(phase: Int32Array): void {
   const outcome =
     Atomics.load(phase, 0) === Phase.Ended ? 'not-equal' : Atomics.wait(phase, 0, Phase.Stopping, STOP_MS);
   assert(outcome !== 'timed-out', 'a thread that writes tables ends a build when it is told to');
-}
-
-/**
- * Sources are loaded through the loader that the project's scripts use; Node hands none down to its threads. A bundler takes
- * the file for none of those that are needed, and one that makes CommonJS takes away where this one is: the store would fail
- * only when its first memtable fills.
- */
-function entry(): URL {
-  const here: string | undefined = import.meta.url;
-  const name = here?.endsWith('.ts') === true ? 'from_sources.mjs' : 'run_writer_thread.js';
-  const file = here === undefined ? null : new URL(name, here);
-  if (file !== null && existsSync(file)) return file;
-  throw new EnvelopeError(
-    'UNSUPPORTED',
-    `${name} is missing, which the thread that writes tables runs: tell the bundler that envelopedb is external, or open with background: 'steps'`,
-  );
 }

@@ -14,10 +14,11 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   log: ['base', 'io', 'codec'],
   raft: ['base', 'io', 'codec', 'log'],
   lsm: ['base', 'io', 'codec', 'log'],
-  kv: ['base', 'io', 'codec', 'log', 'lsm'],
-  protocol: ['base', 'codec', 'kv'],
+  vector: ['base', 'io', 'codec'],
+  kv: ['vector', 'base', 'io', 'codec', 'log', 'lsm'],
+  protocol: ['vector', 'base', 'codec', 'kv'],
   replica: ['base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
-  threads: ['base', 'io', 'io/node', 'lsm', 'kv'],
+  threads: ['vector', 'base', 'io', 'io/node', 'lsm', 'kv'],
   access: ['base', 'io', 'codec', 'kv', 'protocol'],
   script: ['base', 'codec', 'kv', 'protocol', 'access'],
   server: [
@@ -36,7 +37,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   ],
   client: ['base', 'io', 'io/node', 'codec'],
   backup: ['base', 'io', 'io/node', 'codec', 'log', 'lsm'],
-  embedded: ['base', 'io', 'io/node', 'codec', 'log', 'lsm', 'kv', 'threads', 'backup'],
+  embedded: ['vector', 'base', 'io', 'io/node', 'codec', 'log', 'lsm', 'kv', 'threads', 'backup'],
   level: ['base', 'codec', 'embedded'],
   inspect: ['base', 'io', 'io/node', 'codec', 'log', 'lsm', 'kv', 'replica', 'backup'],
   console: ['base', 'codec', 'protocol', 'client'],
@@ -44,6 +45,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   live_backup: ['base', 'io', 'codec', 'log', 'lsm', 'kv', 'raft', 'replica', 'client', 'backup', 'inspect'],
   admin: ['access', 'protocol', 'base', 'io', 'io/node', 'codec', 'lsm', 'server'],
   cli: [
+    'vector',
     'admin',
     'live_backup',
     'log',
@@ -67,7 +69,19 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-const CORE = ['base', 'codec', 'log', 'lsm', 'raft', 'replica', 'kv', 'protocol', 'access', 'live_backup'];
+const CORE = [
+  'vector',
+  'base',
+  'codec',
+  'log',
+  'lsm',
+  'raft',
+  'replica',
+  'kv',
+  'protocol',
+  'access',
+  'live_backup',
+];
 
 interface SourceFile {
   readonly path: string;
@@ -147,8 +161,9 @@ describe('the core', () => {
   });
 
   it('has no promise, clock, timer or randomness of its own', () => {
+    // The square root is allowed: IEEE 754 fixes its rounding, unlike that of the functions here.
     const forbidden =
-      /\basync\b|\bawait\b|\bPromise\b|\bMath\.(random|sin|cos|tan|exp|log\w*|pow|sqrt)\b|\bDate\b|\bset(Timeout|Interval|Immediate)\b|\bqueueMicrotask\b|\bperformance\b|\bprocess\./;
+      /\basync\b|\bawait\b|\bPromise\b|\bMath\.(random|sin|cos|tan|exp|log\w*|pow)\b|\bDate\b|\bset(Timeout|Interval|Immediate)\b|\bqueueMicrotask\b|\bperformance\b|\bprocess\./;
     const found: string[] = [];
     for (const { path, text } of core) {
       const code = text.replace(/\/\*[\s\S]*?\*\//g, '').replace(/\/\/.*$/gm, '');

@@ -82,6 +82,25 @@ it('exports a key that keeps changing from a transaction', async () => {
   const changed = ['*2\r\n:1\r\n$1\r\na', ':-1', '*2\r\n:2\r\n$1\r\nb'];
   const transaction = ['+OK', '+QUEUED', '+QUEUED', '*2\r\n$1\r\nc\r\n:99'];
   const { link } = await scripted([page, ...Array(4).fill(changed).flat(), ...transaction]);
-  const { value } = await readBucket(link, Buffer.alloc(0)).next();
+  const { value } = await readBucket(link, Buffer.alloc(0), expect.fail).next();
   expect(value).toEqual([{ key: Buffer.from('k'), value: Buffer.from('c'), expiresAtMs: 99 }]);
+});
+
+it('stops an export when another vector set takes the key', async () => {
+  const info = (id: number) =>
+    `*6\r\n+vector-dim\r\n:1\r\n+projection-input-dim\r\n:0\r\n+vset-uid\r\n:${id}`;
+  const page = '*2\r\n$-1\r\n*2\r\n$1\r\nk\r\n$-1';
+  const { link } = await scripted([
+    page,
+    '-WRONGTYPE x',
+    ':-1',
+    '-WRONGTYPE x',
+    info(1),
+    ':-1',
+    '*0',
+    info(2),
+  ]);
+  await expect(Readable.from(readBucket(link, Buffer.alloc(0), expect.fail)).toArray()).rejects.toThrow(
+    'was replaced',
+  );
 });

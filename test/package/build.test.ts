@@ -155,6 +155,27 @@ describe('the package as it is installed', () => {
     consumer.check(sources);
   }, 60_000);
 
+  it('runs the examples of docs/vectors.md, with a count of words in place of the model', () => {
+    const [first, typed] = [
+      ...readFileSync(join(ROOT, 'docs/vectors.md'), 'utf8').matchAll(/```[jt]s\n(.*?)```/gs),
+    ].map(([, text]) => text);
+    expect(first.trim().split('\n').length).toBeLessThanOrEqual(20);
+    const model = `import { crc32 } from 'node:zlib';
+      process.argv.push(${JSON.stringify(join(ROOT, 'docs/formats'))}, readFileSync(${JSON.stringify(join(ROOT, 'docs/formats/log.md'))}, 'utf8').split('\\n\\n')[1]);
+      const pipeline = () => (text) => {
+        const data = new Float32Array(384);
+        for (const word of text.split(' ')) data[crc32(word) % 384]++;
+        return { data };
+      };`;
+    expect(consumer.run('search.mjs', first.replace(/import { pipeline.*/, model))).toMatch(
+      /^1.00 log.md#1 /,
+    );
+    expect(consumer.run('films.mjs', transformSync(typed, { loader: 'ts' }).code)).toBe('alien 5\n');
+    consumer.check({
+      'films.ts': `${typed}// @ts-expect-error\nawait films.add({ id: 'x', vector: [1, 0] });`,
+    });
+  }, 60_000);
+
   it('has types that need no others, those of Node included', () => {
     consumer.check(
       {

@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { BucketLink } from '../../src/exchange/bucket_link.ts';
 import { formatRedis } from '../../src/exchange/redis_format.ts';
 import { exportBucket, importBucket } from '../../src/exchange/transfer.ts';
 import { runCli, startCli } from '../cli/run_cli.ts';
@@ -57,6 +58,49 @@ it('keeps bytes and expiry through both formats, up to the limits', async () => 
   await load('second', await dump('first'));
   expect((await dump('second', 'redis')).equals(original)).toBe(true);
 }, 120_000);
+
+it('keeps vector sets through both formats, and replaces the key', async () => {
+  const element = (name: string, rest: string) =>
+    `{"key":"s","vector_set":"element",${name},${rest},"quantization":"f32","metric":"l2","m":8,"ef":20}`;
+  const original = [
+    '{"key":"a","value":"1"}',
+    '{"key":"s","vector_set":"begin"}',
+    element('"name":""', '"vector":[0.333333343,1e-30]'),
+    ...Array.from({ length: 200 }, (_none, at) => element(`"name":"${100 + at}"`, `"vector":[${at},0.1]`)),
+    element('"name_base64":"/w=="', '"vector":[0,-1],"attributes":"{\\"n\\": 1}"'),
+    '{"key":"s","vector_set":"expire","expires_at_ms":9000000000000}',
+    '{"key":"z","value":"2"}\n',
+  ].join('\n');
+  await load('sets', original);
+  await load('copied', 'VADD s VALUES 1 1 old');
+  await load('copied', await dump('sets', 'redis'));
+  expect(String(await dump('copied'))).toBe(original);
+});
+
+it.each([
+  ['"other"', 'must be "begin"'],
+  ['"begin","value":1', 'would be lost'],
+  ['"expire"', 'needs "expires_at_ms"'],
+  ['"element","name":"a","vector":[null]', 'array of numbers'],
+  ['"element","name":"a","vector":[1],"quantization":"x"', 'must be one of'],
+])('refuses the vector record %s', async (fields, why) => {
+  await expect(load('sets', `{"key":"k","vector_set":${fields}}`)).rejects.toThrow(why);
+});
+
+it('warns that indexes and projections are not exported', async () => {
+  const create = 'VINDEX CREATE i ON warned PREFIX doc: PATH e DIM 2 Q8 METRIC ip M 16 EF 200';
+  const link = new BucketLink(optionsFor('warned'));
+  await link.ask([create, 'VADD s REDUCE 1 VALUES 2 1 2 a'].map((line) => line.split(' ')));
+  link.close();
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  await dump('warned');
+  await dump('another');
+  expect(write.mock.calls.flat()).toEqual([
+    expect.stringContaining("REDUCE of vector set 's'"),
+    expect.stringContaining(create),
+  ]);
+});
 
 it('exports only the keys with a prefix', async () => {
   await load('prefix', 'MSET + 1 -a 2 b 3');

@@ -73,7 +73,7 @@ class Bench {
       waitingMax: 100,
       send: (to, frame) => this.#send(to, frame),
       revisionOf: (peer) => (this.earlier.has(peer) ? 2 : 4),
-      earlierMember: () => [...this.earlier][0] ?? null,
+      earliestMember: () => [...this.earlier].map((id) => ({ id, revision: 2 }))[0] ?? null,
       doubt: (peer) => this.doubted.push(peer),
     });
   }

@@ -93,10 +93,15 @@ export class FeedScreen implements Screen {
 
 function rowOf(change: ClientReply): Row {
   const [revision, kind, key, value] = itemsOf(change);
+  const isVectorSet = textOf(kind) === 'set' && value?.type === 'bulk' && value.value === null;
+  const [keyText, valueText] = [key, value].map((part) =>
+    escapeBytes(bytesOf(part).subarray(0, SHOWN_BYTES)),
+  );
   return [
     formatTime(Date.now()),
     String(numberOf(revision)),
     span(textOf(kind), textOf(kind) === 'set' ? 'good' : 'bad'),
-    ...[key, value].map((part) => escapeBytes(bytesOf(part).subarray(0, SHOWN_BYTES))),
+    keyText,
+    isVectorSet ? span('vector set', 'accent') : valueText,
   ];
 }

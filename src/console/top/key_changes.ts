@@ -26,6 +26,7 @@ function nameOf({ key, bucket }: Target): string {
 
 export async function editKey(target: Target, ui: Ui): Promise<void> {
   const { ask, key, value } = target;
+  refuseVectorSet(target);
   if (value.sizeBytes > SHOWN_BYTES_MAX) {
     throw new EnvelopeError(
       'LIMIT',
@@ -50,6 +51,7 @@ export async function editKey(target: Target, ui: Ui): Promise<void> {
 
 export async function deleteKey(target: Target, ui: Ui, onDeleted: () => void): Promise<void> {
   const { ask, key, value } = target;
+  refuseVectorSet(target);
   await ui.confirm(`Delete ${nameOf(target)}?`, async () => {
     const [branch] = itemsOf(
       await ask('TXN', 'IF', 'REV', key, '=', String(value.revision), 'THEN', '2', 'DEL', key),
@@ -58,6 +60,12 @@ export async function deleteKey(target: Target, ui: Ui, onDeleted: () => void): 
     onDeleted();
     return 'Deleted';
   });
+}
+
+/** Without a revision, a change could overwrite somebody else's. */
+function refuseVectorSet({ value }: Target): void {
+  if (value.isVectorSet)
+    throw new EnvelopeError('INVALID', 'A vector set cannot be edited or deleted here; use envelopedb cli');
 }
 
 async function inputHex(bytes: Uint8Array, ui: Ui): Promise<Uint8Array | null> {

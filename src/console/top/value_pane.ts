@@ -1,8 +1,9 @@
 /** Shows one key: its size, revision and expiry, and the start of its value as JSON, text or hex. */
-import { equalBytes, strictUtf8 } from '../../codec/bytes.ts';
+import { toError } from '../../base/errors.ts';
+import { equalBytes, strictUtf8, utf8 } from '../../codec/bytes.ts';
 import { escapeBytes, fromLatin1, hexOf, toLatin1 } from '../escape.ts';
 import { prettyJson } from '../json.ts';
-import { bytesOf, itemsOf, numberOf } from '../replies.ts';
+import { bytesOf, itemsOf, numberOf, textOf } from '../replies.ts';
 import { formatBytes, formatMs } from './figures.ts';
 import { type Line, paragraph, type Size, span, wrap } from './layout.ts';
 import type { Ask } from './link.ts';
@@ -18,6 +19,8 @@ export interface Value {
   readonly revision: number | null;
   /** Negative if the key does not expire. */
   readonly ttlMs: number;
+  /** `head` holds the fields of VINFO, and no read returns the revision. */
+  readonly isVectorSet?: true;
 }
 
 /** Returns null if there is no such key. */
@@ -27,6 +30,25 @@ export async function readValue(
   extent: 'preview' | 'whole',
 ): Promise<Value | null> {
   const ttlMs = numberOf(await ask('PTTL', key));
+  try {
+    return await readString(ask, key, extent, ttlMs);
+  } catch (error) {
+    if (!toError(error).message.startsWith('WRONGTYPE ')) throw error;
+  }
+  const fields = itemsOf(await ask('VINFO', key));
+  if (fields.length === 0) return null;
+  const head = utf8(
+    fields.map((field, at) => `${textOf(field) || numberOf(field)}${at % 2 === 0 ? ': ' : '\n'}`).join(''),
+  );
+  return { head, sizeBytes: head.length, revision: null, ttlMs, isVectorSet: true };
+}
+
+async function readString(
+  ask: Ask,
+  key: Uint8Array,
+  extent: 'preview' | 'whole',
+  ttlMs: number,
+): Promise<Value | null> {
   const sizeBytes = extent === 'preview' ? numberOf(await ask('STRLEN', key)) : 0;
   if (sizeBytes > SHOWN_BYTES_MAX) {
     const head = bytesOf(await ask('GETRANGE', key, '0', String(SHOWN_BYTES_MAX - 1)));
@@ -93,8 +115,11 @@ export class ValuePane {
     if (typeof value === 'string') return [...lines, [span(value)]];
     const format = this.#formats[this.#formatIndex % this.#formats.length];
     const expiry = value.ttlMs < 0 ? 'no expiry' : `expires in ${formatMs(value.ttlMs)}`;
+    const summary = value.isVectorSet
+      ? 'vector set'
+      : `${formatBytes(value.sizeBytes)}, revision ${value.revision ?? '-'}`;
     lines.push(
-      [span(`${formatBytes(value.sizeBytes)}, revision ${value.revision ?? '-'}, ${expiry}`)],
+      [span(`${summary}, ${expiry}`)],
       [
         span(
           `── ${format}${this.isTruncated ? `, first ${formatBytes(SHOWN_BYTES_MAX)}` : ''} `.padEnd(

@@ -182,9 +182,7 @@ export class Conversation {
         return command.request;
       default: {
         const { request } = command;
-        return request.type === 'random-key'
-          ? { ...request, seed: node.options.random.below(2 ** 32) }
-          : request;
+        return 'seed' in request ? { ...request, seed: node.options.random.below(2 ** 32) } : request;
       }
     }
   }

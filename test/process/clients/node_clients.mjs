@@ -53,6 +53,28 @@ function plainJob(client, key) {
   };
 }
 
+function vectorJob(client, key) {
+  return async () => {
+    await client.del(key);
+    assert.equal(await client.vAdd(key, [1, 0], 'a', { SETATTR: { n: 1 }, CAS: true, M: 8 }), true);
+    assert.equal(await client.vAdd(key, [0, 2], 'b'), true);
+    assert.equal(await client.vSetAttr(key, 'b', { n: 2 }), true);
+    assert.deepEqual(await client.vGetAttr(key, 'b'), { n: 2 });
+    assert.deepEqual(await client.vSim(key, [1, 0], { FILTER: '.n > 1' }), ['b']);
+    assert.deepEqual({ ...(await client.vSimWithScores(key, 'a')) }, { a: 1, b: 0.5 });
+    assert.deepEqual(await client.vEmb(key, 'b'), [0, 2]);
+    assert.equal((await client.vEmbRaw(key, 'b')).l2Norm, 2);
+    assert.equal((await client.vLinksWithScores(key, 'a')).at(-1).b, 0.5);
+    assert.equal((await client.vInfo(key))['hnsw-m'], 8);
+    assert.equal(await client.vRem(key, 'a'), true);
+    assert.deepEqual(
+      [await client.vCard(key), await client.vDim(key), await client.vRandMember(key)],
+      [1, 2, 'b'],
+    );
+    return await client.incr(`${key}:count`);
+  };
+}
+
 function keyv(target, namespace) {
   const store = new KeyvRedis(nodeOptions(target, { host, port: target.port }));
   target.onEnd(() => store.disconnect(true));
@@ -80,6 +102,8 @@ export const NODE_CLIENTS = {
   'node-redis 4': async (target) => plainJob(await nodeRedis(target, redis4), 'redis4'),
   'node-redis 5': async (target) => plainJob(await nodeRedis(target, redis5), 'redis5'),
   'node-redis 6': async (target) => plainJob(await nodeRedis(target), 'redis6'),
+  'node-redis 5 vector sets': async (target) => vectorJob(await nodeRedis(target, redis5), 'vectors5'),
+  'node-redis 6 vector sets': async (target) => vectorJob(await nodeRedis(target), 'vectors6'),
   'ioredis cluster': (target) => {
     const client = new Cluster(
       target.ports.map((port) => ({ host, port })),

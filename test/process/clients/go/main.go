@@ -13,6 +13,30 @@ import (
 
 var count = redis.NewScript("return redis.call('INCR', KEYS[1])")
 
+func useVectors(ctx context.Context, client *redis.Client) error {
+	const key = "go:vectors"
+	east := &redis.VectorValues{Val: []float64{1, 0}}
+	client.Del(ctx, key)
+	got := fmt.Sprintln(
+		client.VAdd(ctx, key, "a", east).Val(),
+		client.VAdd(ctx, key, "b", &redis.VectorValues{Val: []float64{0, 2}}).Val(),
+		client.VSetAttr(ctx, key, "b", `{"n":2}`).Val(),
+		client.VSimWithScores(ctx, key, &redis.VectorRef{Name: "a"}).Val(),
+		client.VSimWithArgs(ctx, key, east, &redis.VSimArgs{Filter: ".n > 1"}).Val(),
+		len(client.VSimWithArgsWithScoresWithAttribs(ctx, key, east, &redis.VSimArgs{}).Val()),
+		client.VEmb(ctx, key, "b", false).Val(),
+		client.VLinksWithScores(ctx, key, "a").Err(),
+		client.VInfo(ctx, key).Val()["size"],
+		client.VRem(ctx, key, "a").Val(),
+		client.VIsMember(ctx, key, "b").Val(),
+		client.VRange(ctx, key, "-", "+", 10).Val(),
+	)
+	if got != "true true true [{a 1} {b 0.5}] [b] 2 [0 2] <nil> 2 true true [b]\n" {
+		return fmt.Errorf("a vector set gives %q", got)
+	}
+	return nil
+}
+
 func job(ctx context.Context, client *redis.Client) (int, error) {
 	if err := client.Get(ctx, "go:none").Err(); err != redis.Nil {
 		return 0, fmt.Errorf("a missing key gives %v", err)
@@ -21,6 +45,9 @@ func job(ctx context.Context, client *redis.Client) (int, error) {
 		return 0, err
 	}
 	if err := client.Command(ctx).Err(); err != nil {
+		return 0, err
+	}
+	if err := useVectors(ctx, client); err != nil {
 		return 0, err
 	}
 	transaction := client.TxPipeline()

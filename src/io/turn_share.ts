@@ -1,0 +1,34 @@
+/** Gives short steps of work a bounded share of each turn of the event loop. Those that find it used up wait, in order. */
+import { Queue } from '../base/queue.ts';
+import type { Clock } from './clock.ts';
+
+const SHARE_MS = 0.75;
+
+export class TurnShare {
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'later'>;
+  readonly #waiting = new Queue<() => void>();
+  /** Null: no step has run in this turn. */
+  #endsMs: number | null = null;
+
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'later'>) {
+    this.#clock = clock;
+  }
+
+  /** Calls `step` now, or in a later turn. */
+  run(step: () => void): void {
+    if (this.#hasTime() && this.#waiting.size === 0) step();
+    else this.#waiting.push(step);
+  }
+
+  #hasTime(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#endsMs === null) this.#clock.later(this.#renew);
+    this.#endsMs ??= nowMs + SHARE_MS;
+    return nowMs < this.#endsMs;
+  }
+
+  readonly #renew = (): void => {
+    this.#endsMs = null;
+    while (this.#waiting.size > 0 && this.#hasTime()) this.#waiting.shift()?.();
+  };
+}

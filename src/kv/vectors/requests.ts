@@ -1,0 +1,104 @@
+/** The requests about vectors; `../request.ts` joins them to the others. Vectors travel as little-endian 32-bit floats. */
+import type { Metric, Quantization } from '../../vector/spec.ts';
+
+export const SET_SIZE_MAX = 20_000_000;
+export const INDEXES_MAX = 256;
+
+export interface OfSet {
+  readonly bucket: string;
+  readonly key: Uint8Array;
+}
+
+export interface OfElement extends OfSet {
+  readonly name: Uint8Array;
+}
+
+/** A new collection takes the default for a missing one. An existing set must agree with those given, except `buildEffort`. */
+export interface Settings {
+  readonly metric?: Metric | undefined;
+  readonly quantization?: Quantization | undefined;
+  readonly links?: number | undefined;
+  readonly buildEffort?: number | undefined;
+}
+
+export interface Element {
+  readonly name: Uint8Array;
+  readonly vector: Uint8Array;
+  /** JSON; empty: none; null: an existing element keeps its own. */
+  readonly attributes: Uint8Array | null;
+}
+
+export type VectorWrite =
+  /** Adds or replaces all elements, or none. Answers whether one was new. */
+  | ({
+      readonly type: 'vector-add';
+      readonly elements: readonly Element[];
+      readonly reduce?: number | undefined;
+    } & OfSet &
+      Settings)
+  | ({ readonly type: 'vector-remove' } & OfElement)
+  | ({ readonly type: 'vector-set-attributes'; readonly attributes: Uint8Array } & OfElement);
+
+export type VectorRead =
+  | ({ readonly type: 'vector-set'; readonly aspect: 'size' | 'dimensions' } & OfSet)
+  | ({
+      readonly type: 'vector-element';
+      readonly aspect: 'exists' | 'attributes' | 'vector' | 'raw';
+    } & OfElement);
+
+export interface SearchTerms {
+  readonly count: number;
+  /** HNSW's ef: the candidates asked of the index. */
+  readonly effort: number;
+  /** `estimate` skips the exact re-ranking where it can; hits then have no attributes. */
+  readonly method: 'index' | 'exact' | 'estimate';
+  readonly filter: string | null;
+  /** A search gives up when the filter has refused so many candidates; 0: never. */
+  readonly filterEffort: number;
+}
+
+export type SetScan =
+  | ({
+      readonly type: 'vector-search';
+      /** `query` is a vector, or the name of an element. */
+      readonly by: 'vector' | 'element';
+      readonly query: Uint8Array;
+      /** Results further away than this are left out: 1 minus the score, or for `l2` the score. */
+      readonly epsilon: number | null;
+      readonly answer: 'names' | 'scores' | 'attributes' | 'both';
+    } & OfSet &
+      SearchTerms)
+  | ({ readonly type: 'vector-info' } & OfSet)
+  | ({ readonly type: 'vector-links'; readonly answer: 'names' | 'scores' } & OfElement)
+  /** `count` null: one name, not in a list; negative: names may repeat. */
+  | ({ readonly type: 'vector-random'; readonly count: number | null; readonly seed: number } & OfSet)
+  /** The names from `from` on and below `to`. */
+  | ({
+      readonly type: 'vector-range';
+      readonly from: Uint8Array;
+      readonly to: Uint8Array | null;
+      readonly limit: number;
+    } & OfSet);
+
+export type IndexWrite =
+  | ({
+      readonly type: 'index-create';
+      readonly index: string;
+      readonly bucket: string;
+      readonly prefix: Uint8Array;
+      readonly path: string;
+      readonly dimensions: number;
+    } & Settings)
+  | { readonly type: 'index-drop'; readonly index: string };
+
+/** With `buckets`, only indexes on buckets that match one of these patterns exist. */
+export type IndexScan = (
+  | ({
+      readonly type: 'index-search';
+      readonly index: string;
+      readonly query: Uint8Array;
+      readonly answer: 'values' | 'keys';
+    } & SearchTerms)
+  | { readonly type: 'index-info'; readonly index: string }
+  | { readonly type: 'index-list' }
+) & { readonly buckets?: readonly Uint8Array[] };

@@ -1,0 +1,227 @@
+/**
+ * Finds the nearest live elements of a collection. The index proposes candidates, and each is read from the pinned store, which
+ * decides whether it is there, whether it matches and how far it is. So a result may miss a neighbour, but is never wrong, and
+ * never shorter than it could be.
+ *
+ * If many candidates are refused, by a filter for one, the index is asked again for more. Once that would cost as much as reading
+ * all vectors, they are read, once.
+ */
+import { EnvelopeError } from '../../base/errors.ts';
+import { compareBytes } from '../../codec/bytes.ts';
+import { clamped, distance, lendFloats } from '../../vector/floats.ts';
+import { STEP_WORK } from '../../vector/lane.ts';
+import { CANDIDATES_MAX } from '../../vector/spec.ts';
+import type { Numbers, Steps, Structure } from '../../vector/structure.ts';
+import { perform, type Task } from '../../vector/tasks.ts';
+import type { Collection } from './collection.ts';
+import type { Generation } from './generation.ts';
+import type { VectorIndexes } from './indexes.ts';
+import type { Reading } from './reading.ts';
+import { lastNumberOf, liveRange, StoredChange } from './records.ts';
+import type { SearchTerms } from './requests.ts';
+
+export interface Hit {
+  readonly name: Uint8Array;
+  readonly attributes: Uint8Array;
+  readonly distance: number;
+}
+
+export type Candidate = Pick<StoredChange, 'name' | 'attributes' | 'vector'> & { readonly bytes?: number };
+/** Null: all. */
+export type Accepts = ((candidate: Candidate) => boolean) | null;
+
+/** Nanoseconds to find a record by its key. */
+export const LOOKUP_WORK = 2500;
+/** A candidate of the index costs about as much as so many vectors of a scan. */
+const SCAN_RATIO = 4;
+/** So many estimates, and this part of all, are checked before their error is trusted. */
+const CHECKED_MIN = 8;
+const CHECKED_PART = 1 / 6;
+const HELD_BYTES_MAX = 128 * 1024 * 1024;
+const NO_ATTRIBUTES = new Uint8Array(0);
+
+export class Search {
+  readonly #reading: Reading;
+  readonly #collection: Collection;
+  readonly #query: Float32Array;
+  readonly #terms: SearchTerms;
+  readonly #accepts: Accepts;
+  /** Nearest first, and by name among equals. */
+  readonly hits: Hit[] = [];
+  /** Sequence numbers that have been read. */
+  readonly #seen = new Set<number>();
+  readonly #keepsAttributes: boolean;
+  #heldBytes = 0;
+  #refused = 0;
+  #gone = 0;
+  /** The largest gap so far between an estimate and the exact distance. */
+  #error = 0;
+
+  constructor(
+    reading: Reading,
+    collection: Collection,
+    query: Float32Array,
+    terms: SearchTerms & { readonly answer?: string },
+    accepts: Accepts,
+  ) {
+    this.#reading = reading;
+    this.#collection = collection;
+    this.#query = query;
+    this.#terms = terms;
+    this.#keepsAttributes = terms.answer === 'attributes' || terms.answer === 'both';
+    this.#accepts = accepts;
+  }
+
+  /** Must begin in the turn in which the store was pinned. */
+  *run(): Steps<readonly Hit[]> {
+    const { indexes } = this.#reading;
+    const { id, sequence } = this.#collection;
+    const generation = this.#terms.method === 'exact' ? null : indexes?.best(this.#collection);
+    const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation) : 0;
+    if (covered >= sequence) return this.hits;
+    yield* this.#reading.each(liveRange(id, covered), (at) => {
+      if (!this.#seen.has(lastNumberOf(at.key()))) this.offer(new StoredChange(at.value()));
+      return 'more';
+    });
+    return this.hits;
+  }
+
+  /** Returns its distance. */
+  offer(candidate: Candidate): number {
+    const { hits } = this;
+    const { count } = this.#terms;
+    const measured = distance(this.#collection.spec.metric, this.#query, lendFloats(candidate.vector));
+    this.#reading.spend(4 * this.#query.length + (candidate.bytes ?? 0) / 2);
+    if (hits.length === count && measured > hits[count - 1].distance) return measured;
+    const { name } = candidate;
+    let place = 0;
+    for (let end = hits.length; place < end; ) {
+      const middle = (place + end) >> 1;
+      if ((hits[middle].distance - measured || compareBytes(hits[middle].name, name)) < 0) place = middle + 1;
+      else end = middle;
+    }
+    if (place === count) return measured;
+    if (this.#accepts?.(candidate) === false) {
+      this.#refused++;
+      return measured;
+    }
+    const hit = {
+      name: new Uint8Array(name),
+      attributes: this.#keepsAttributes ? new Uint8Array(candidate.attributes) : NO_ATTRIBUTES,
+      distance: measured,
+    };
+    if (place === hits.length) hits.push(hit);
+    else hits.splice(place, 0, hit);
+    this.#heldBytes += bytesOf(hit) - (hits.length > count ? bytesOf(hits.pop()) : 0);
+    if (this.#heldBytes > HELD_BYTES_MAX)
+      throw new EnvelopeError(
+        'INVALID',
+        `the hits have more than ${HELD_BYTES_MAX} bytes (max search bytes)`,
+      );
+    this.#reading.spend(500 + hit.attributes.length + hits.length - place);
+    return measured;
+  }
+
+  /** Returns the sequence number up to which no scan is needed. */
+  *#searchIndex(indexes: VectorIndexes, generation: Generation): Steps<number> {
+    const { sequence, size } = this.#collection;
+    const { count, filterEffort } = this.#terms;
+    generation.hold(sequence);
+    try {
+      while ((generation.structure?.loaded ?? 0) < sequence && indexes.load(generation))
+        if (this.#reading.spend(STEP_WORK)) yield;
+      const { structure } = generation;
+      let effort = Math.max(count, this.#terms.effort);
+      const mayEstimate =
+        this.#terms.method === 'estimate' && this.#accepts === null && effort <= CANDIDATES_MAX;
+      if (
+        mayEstimate &&
+        structure?.loaded === sequence &&
+        (yield* this.#estimate(indexes, structure, effort))
+      )
+        return sequence;
+      while (structure !== null && effort <= CANDIDATES_MAX) {
+        const { loaded } = structure;
+        const candidates = yield* this.#propose(
+          indexes,
+          structure,
+          structure.search(this.#query, effort),
+          effort,
+        );
+        if (candidates === null) break;
+        yield* this.#confirm(candidates);
+        // The far end of a walk has gaps, so results must come from its near half.
+        if (this.hits.length === count && 2 * (this.#refused + this.#gone) <= effort) return loaded;
+        if (filterEffort > 0 && this.#refused >= filterEffort) return loaded;
+        const needed = Math.ceil((3 * count * this.#seen.size) / (this.hits.length + 1));
+        effort = Math.max(2 * effort, Math.min(needed, filterEffort || needed));
+        if (effort * SCAN_RATIO > size) break;
+      }
+      return 0;
+    } finally {
+      generation.release(sequence);
+    }
+  }
+
+  /** Takes the hits from a structure that holds exactly the pinned state. False: it cannot give them all. */
+  *#estimate(indexes: VectorIndexes, structure: Structure<Task>, effort: number): Steps<boolean> {
+    const { count } = this.#terms;
+    const { metric } = this.#collection.spec;
+    const task = structure.searchPlaces?.(this.#query, effort, count);
+    const found = (task && (yield* this.#propose(indexes, structure, task, effort))) ?? [];
+    for (let at = 0; at < found.length; at += 2) {
+      const name = structure.nameAt?.(found[at]);
+      if (name) this.hits.push({ name, attributes: NO_ATTRIBUTES, distance: clamped(metric, found[at + 1]) });
+    }
+    if (this.hits.length < count) this.hits.length = 0;
+    return this.hits.length > 0;
+  }
+
+  /** Null: the worker has failed. */
+  *#propose(
+    indexes: VectorIndexes,
+    structure: Structure<Task>,
+    task: Task,
+    effort: number,
+  ): Steps<Numbers | null> {
+    const reading = this.#reading;
+    const { arena } = structure;
+    if (reading.mayWait && !indexes.runsInline(structure.searchWork(effort))) {
+      const outcome = yield* reading.wait<Numbers>((done) =>
+        indexes.workersFor(arena).run(arena, task, done),
+      );
+      return outcome.ok ? outcome.value : null;
+    }
+    const steps = perform(arena, indexes.lane, task);
+    for (;;) {
+      const next = steps.next();
+      const mustPause = reading.spend(next.done === true ? indexes.lane.work : STEP_WORK);
+      if (next.done === true) return next.value;
+      // All searches share this lane: only a pause that stays within the turn is safe.
+      if (mustPause && !reading.mayWait) yield;
+    }
+  }
+
+  /** Reads candidates until their estimates, less the error seen so far, rule the rest out. */
+  *#confirm(candidates: Numbers): Steps<void> {
+    const { hits } = this;
+    const { count } = this.#terms;
+    const checkedMin = Math.max(CHECKED_MIN, (CHECKED_PART * candidates.length) / 2);
+    for (let at = 0; at < candidates.length; at += 2) {
+      const sequence = candidates[at];
+      const estimate = candidates[at + 1];
+      const isSettled = hits.length === count && this.#seen.size - this.#gone >= checkedMin;
+      if (isSettled && estimate - this.#error > hits[count - 1].distance) return;
+      if (this.#seen.has(sequence)) continue;
+      this.#seen.add(sequence);
+      const live = this.#collection.liveAt(this.#reading.view, sequence);
+      if (live === null) this.#gone++;
+      else this.#error = Math.max(this.#error, Math.abs(estimate - this.offer(live)));
+      if (this.#reading.spend(LOOKUP_WORK)) yield;
+    }
+  }
+}
+
+function bytesOf(hit: Hit | undefined): number {
+  return hit === undefined ? 0 : hit.name.length + hit.attributes.length;
+}

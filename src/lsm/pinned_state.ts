@@ -1,0 +1,55 @@
+/**
+ * Reads as of one moment, by holding the memtables and tables of that moment, as an iterator does. Unlike a snapshot it asks
+ * nothing of compaction, so it outlasts a raft snapshot or a repair. For reads that take some turns, not hours.
+ */
+import type { Index } from '../log/entry.ts';
+import type { IteratorRange } from './iterator_range.ts';
+import type { Memtable } from './memtable.ts';
+import type { ReadCounters } from './read_counters.ts';
+import type { StoreIterator } from './store_iterator.ts';
+import { findInMemtable, findInRuns } from './store_reads.ts';
+import { ValuePlace } from './value_place.ts';
+import type { Version } from './version.ts';
+
+export class PinnedState {
+  readonly iterator: (range?: IteratorRange) => StoreIterator;
+  readonly #memtables: readonly Memtable[];
+  readonly #version: Version;
+  readonly #visible: Index;
+  readonly #counters: ReadCounters;
+  readonly #place = new ValuePlace();
+  #isHeld = true;
+
+  constructor(
+    memtables: readonly Memtable[],
+    version: Version,
+    visible: Index,
+    counters: ReadCounters,
+    iterator: PinnedState['iterator'],
+  ) {
+    this.#memtables = memtables;
+    this.#version = version.hold();
+    this.#visible = visible;
+    this.#counters = counters;
+    this.iterator = iterator;
+    for (const memtable of memtables) memtable.hold();
+  }
+
+  /** As `Store.get`. */
+  get(key: Uint8Array): Uint8Array | null {
+    const place = this.#place;
+    for (const memtable of this.#memtables) {
+      const said = findInMemtable(memtable, key, this.#visible, place);
+      if (said !== 'nothing') return said === 'value' ? place.view : null;
+    }
+    return findInRuns(this.#version.runs, key, this.#visible, this.#counters, place) ? place.view : null;
+  }
+
+  /** Idempotent. */
+  release(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    for (const memtable of this.#memtables) memtable.release();
+    this.#version.release();
+  }
+}

@@ -1,0 +1,26 @@
+/** Finds and starts the files that threads run. */
+import { existsSync } from 'node:fs';
+import { Worker } from 'node:worker_threads';
+import { EnvelopeError } from '../base/errors.ts';
+
+const JOBS = { run_writer_thread: 'writes tables', vector_thread: 'builds vector indexes' } as const;
+
+export function startThread(thread: keyof typeof JOBS, workerData: object): Worker {
+  return new Worker(threadEntry(thread), { workerData, argv: [thread] });
+}
+
+/**
+ * Node hands no loader down to threads, so sources are run through `from_sources.mjs`. Bundlers leave these files out, and those
+ * that make CommonJS also drop `import.meta.url`.
+ * @throws EnvelopeError `UNSUPPORTED` when the file is not there.
+ */
+export function threadEntry(thread: keyof typeof JOBS): URL {
+  const here: string | undefined = import.meta.url;
+  const name = here?.endsWith('.ts') === true ? 'from_sources.mjs' : `${thread}.js`;
+  const file = here === undefined ? null : new URL(name, here);
+  if (file !== null && existsSync(file)) return file;
+  throw new EnvelopeError(
+    'UNSUPPORTED',
+    `${name} is missing, which the thread that ${JOBS[thread]} runs: tell the bundler that envelopedb is external, or open with background: 'steps'`,
+  );
+}

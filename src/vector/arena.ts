@@ -1,0 +1,116 @@
+/**
+ * The memory of one index: a shared WebAssembly memory that only grows, addressed in 32-bit words. It begins with scratch space
+ * for each lane (see `lane.ts`); the index owns the rest. Where WebAssembly SIMD or the address space for it is missing, the
+ * arena is a plain buffer with the scalar kernel, and no other thread can use it.
+ */
+import { PAGE_BYTES, PAGES_MAX } from './assembler.ts';
+import { CODE, type Kernel, type Shape, scalarKernel } from './kernel.ts';
+import { LANES_MAX } from './lane.ts';
+import { simdKernel } from './simd_kernel.ts';
+import { LINKS_MAX, type VectorSpec } from './spec.ts';
+
+export interface SharedMemory {
+  readonly buffer: SharedArrayBuffer;
+  grow(pages: number): number;
+}
+
+const { WebAssembly: wasm } = globalThis as unknown as {
+  readonly WebAssembly: {
+    Memory: new (limits: { initial: number; maximum: number; shared: true }) => SharedMemory;
+    Module: new (bytes: Uint8Array) => object;
+    Instance: new (module: object, imports: object) => { readonly exports: Kernel };
+  };
+};
+
+const PAGE_WORDS = PAGE_BYTES / 4;
+export const ARENA_WORDS_MAX = (PAGES_MAX - 1) * PAGE_WORDS;
+/** Points that a lane can list for one call of the kernel. */
+export const LIST_WORDS = 2 * LINKS_MAX + 16;
+/** Up to here floats take little more room than bytes, and 8 bits would be coarser than the gaps between neighbours. */
+const UNQUANTIZED_DIMENSIONS = 16;
+
+const modules = new Map<string, object>();
+
+export function shapeOf({ dimensions, metric, quantization }: VectorSpec): Shape {
+  const wordsFor = (bits: number): number => 4 * Math.ceil((dimensions * bits) / 128);
+  if (quantization === 'pq') return { kind: 'squares', codeWords: wordsFor(32) };
+  if (quantization === 'none' || dimensions <= UNQUANTIZED_DIMENSIONS)
+    return { kind: metric === 'ip' ? 'products' : 'squares', codeWords: wordsFor(32) };
+  return quantization === 'binary'
+    ? { kind: 'bits', codeWords: wordsFor(1) }
+    : { kind: 'int8', codeWords: wordsFor(8) };
+}
+
+/** Null: this process cannot have one. */
+export function sharedMemoryFor(spec: VectorSpec): SharedMemory | null {
+  try {
+    moduleFor(shapeOf(spec));
+    return new wasm.Memory({ initial: 0, maximum: PAGES_MAX, shared: true });
+  } catch {
+    return null;
+  }
+}
+
+function moduleFor(shape: Shape): object {
+  const name = `${shape.kind} ${shape.codeWords}`;
+  const module = modules.get(name) ?? new wasm.Module(simdKernel(shape));
+  modules.set(name, module);
+  return module;
+}
+
+export class Arena {
+  readonly spec: VectorSpec;
+  readonly shape: Shape;
+  readonly memory: SharedMemory | null;
+  readonly kernel: Kernel;
+  readonly pointWords: number;
+  /** The first word that the index owns. */
+  readonly start: number;
+  /** `reserve` replaces the views: do not keep one across it, or across a pause. */
+  words: Int32Array = new Int32Array(0);
+  floats: Float32Array = new Float32Array(0);
+  int8: Int8Array = new Int8Array(0);
+
+  constructor(spec: VectorSpec, memory: SharedMemory | null) {
+    this.spec = spec;
+    this.shape = shapeOf(spec);
+    this.memory = memory;
+    this.pointWords = CODE + this.shape.codeWords;
+    this.start = this.listOf(LANES_MAX);
+    const { rank, measure, anyNearer } =
+      memory === null
+        ? scalarKernel(this.shape, this)
+        : new wasm.Instance(moduleFor(this.shape), { env: { memory } }).exports;
+    this.kernel = { rank, measure, anyNearer };
+    this.reserve(this.start);
+  }
+
+  /** The scratch space of a lane: a list of points, their ranks `LIST_WORDS` further on, then one point. */
+  listOf(lane: number): number {
+    return lane * (2 * LIST_WORDS + this.pointWords + 16);
+  }
+
+  pointOf(lane: number): number {
+    return this.listOf(lane) + 2 * LIST_WORDS;
+  }
+
+  /** Makes the views reach to `end`; new words are 0. @throws RangeError when there is no memory for it. */
+  reserve(end: number): void {
+    if (end <= this.words.length) return;
+    if (end > ARENA_WORDS_MAX) throw new RangeError('an index has 4 GiB at most');
+    const { memory } = this;
+    const pages = Math.ceil(Math.min(ARENA_WORDS_MAX, end * 1.5) / PAGE_WORDS);
+    const buffer = memory === null ? new ArrayBuffer(pages * PAGE_BYTES) : grown(memory, end, pages);
+    if (memory === null) new Int32Array(buffer).set(this.words);
+    this.words = new Int32Array(buffer);
+    this.floats = new Float32Array(buffer);
+    this.int8 = new Int8Array(buffer);
+  }
+}
+
+function grown(memory: SharedMemory, end: number, pages: number): SharedArrayBuffer {
+  // Growing by nothing shows this thread what another one has added.
+  const present = memory.grow(0);
+  if (present * PAGE_WORDS < end) memory.grow(pages - present);
+  return memory.buffer;
+}

@@ -1,0 +1,98 @@
+/**
+ * The values of FILTER expressions and the operators on them, with the coercions of Redis 8.
+ * There are no booleans: true is 1 and false is 0. No operator fails: a value that is not numeric counts as 0.
+ */
+export type Scalar = number | string | null;
+/** An array comes from the attributes, a `Tuple` from the expression. */
+export type Value = Scalar | Tuple | readonly unknown[];
+
+export interface BinaryOperator {
+  /** Higher binds tighter. */
+  readonly precedence: number;
+  readonly apply: (left: Value, right: Value) => number;
+}
+
+const OR = predicate(1, (a, b) => isTrue(a) || isTrue(b));
+const AND = predicate(2, (a, b) => isTrue(a) && isTrue(b));
+
+export const BINARY_OPERATORS: ReadonlyMap<string, BinaryOperator> = new Map([
+  ['or', OR],
+  ['||', OR],
+  ['and', AND],
+  ['&&', AND],
+  ['==', predicate(3, equals)],
+  ['!=', predicate(3, (a, b) => !equals(a, b))],
+  ['in', predicate(3, isIn)],
+  ['<', numeric(3, (a, b) => a < b)],
+  ['<=', numeric(3, (a, b) => a <= b)],
+  ['>', numeric(3, (a, b) => a > b)],
+  ['>=', numeric(3, (a, b) => a >= b)],
+  ['+', numeric(4, (a, b) => a + b)],
+  ['-', numeric(4, (a, b) => a - b)],
+  ['*', numeric(5, (a, b) => a * b)],
+  ['/', numeric(5, (a, b) => a / b)],
+  ['%', numeric(5, (a, b) => a % b)],
+  ['**', numeric(6, power)],
+]);
+
+/** A list of literals. `has` tells in constant time whether one of them `equals` a value. */
+export class Tuple {
+  readonly #items: ReadonlySet<Scalar>;
+  readonly #stringsAsNumbers: ReadonlySet<number>;
+
+  constructor(items: readonly Scalar[]) {
+    this.#items = new Set(items);
+    this.#stringsAsNumbers = new Set(items.filter((item) => typeof item === 'string').map(toNumber));
+  }
+
+  has(value: Value): boolean {
+    if (value === null) return this.#items.has(null);
+    if (typeof value === 'string') return this.#items.has(value) || this.#items.has(toNumber(value));
+    const number = toNumber(value);
+    return !Number.isNaN(number) && (this.#items.has(number) || this.#stringsAsNumbers.has(number));
+  }
+}
+
+/** Unlike in JavaScript, NaN is true. */
+export function isTrue(value: Value): boolean {
+  return value !== 0 && value !== '' && value !== null;
+}
+
+function predicate(precedence: number, test: (a: Value, b: Value) => boolean): BinaryOperator {
+  return { precedence, apply: (a, b) => Number(test(a, b)) };
+}
+
+function numeric(precedence: number, compute: (a: number, b: number) => number | boolean): BinaryOperator {
+  return { precedence, apply: (a, b) => Number(compute(toNumber(a), toNumber(b))) };
+}
+
+function equals(a: unknown, b: unknown): boolean {
+  if (a === null || b === null || (typeof a === 'string' && typeof b === 'string')) return a === b;
+  return toNumber(a) === toNumber(b);
+}
+
+function isIn(part: Value, whole: Value): boolean {
+  if (whole instanceof Tuple) return whole.has(part);
+  if (typeof whole === 'string') return typeof part === 'string' && whole.includes(part);
+  return Array.isArray(whole) && whole.some((item) => equals(part, item));
+}
+
+/** C's `pow`, which gives 1 in two cases where JavaScript gives NaN. */
+function power(base: number, exponent: number): number {
+  return base === 1 || (base === -1 && Math.abs(exponent) === Infinity) ? 1 : base ** exponent;
+}
+
+/** The strings that C's `strtod` reads to their end, except hexadecimal fractions and `nan(...)`. */
+const NUMERIC =
+  /^[ \t-\r]*([+-]?)(?:(inf|infinity)|((?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|0x[\da-f]+|nan))$/i;
+const NUMERIC_LENGTH_MAX = 255;
+
+function toNumber(value: unknown): number {
+  if (typeof value === 'number') return value;
+  if (typeof value !== 'string') return value === true ? 1 : 0;
+  const match = value.length > NUMERIC_LENGTH_MAX ? null : NUMERIC.exec(value);
+  if (match === null) return 0;
+  const [, sign, infinity, digits] = match;
+  const magnitude = infinity === undefined ? Number(digits) : Infinity;
+  return sign === '-' ? -magnitude : magnitude;
+}

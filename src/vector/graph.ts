@@ -1,0 +1,272 @@
+/**
+ * An HNSW graph as an index structure. A change is first loaded: it gets its record, and searches compare it directly. Later it
+ * is built into the graph with its batch. The borders of batches depend on the count of changes alone.
+ */
+import { assert } from '../base/assert.ts';
+import { crc32 } from '../codec/crc32.ts';
+import type { Arena } from './arena.ts';
+import { bytesOf, scramble } from './floats.ts';
+import type { GraphLinkBack, GraphPick, GraphSettle } from './graph_build.ts';
+import {
+  distanceWork,
+  encode,
+  Flag,
+  firstRecord,
+  has,
+  levelOf,
+  linksAt,
+  NAME_WORDS_MAX,
+  nameOf,
+  neighboursOf,
+  nextRecord,
+  OTHER,
+  REMOVAL_WORDS,
+  State,
+  sequenceOf,
+  unitFactor,
+  writeHead,
+  writeName,
+} from './graph_layout.ts';
+import type { GraphSearch } from './graph_walk.ts';
+import { SCALE } from './kernel.ts';
+import { STEP_WORK } from './lane.ts';
+import type { Build, Change, History, Structure } from './structure.ts';
+
+export type GraphTask = GraphSearch | GraphPick | GraphLinkBack | GraphSettle;
+
+const BATCH_MIN = 4;
+const BATCH_MAX = 64;
+/** A batch is this part of the graph, within those bounds. */
+const BATCH_SHIFT = 6;
+/** The centre is the median of so many first changes. */
+const CENTRE_CHANGES = 15;
+/** In one step; attributes may be long. */
+const LOADED_BYTES_MAX = 256 * 1024;
+const ANCHOR_EVERY = 32;
+const COUNTED_AT_ONCE = 4096;
+
+export class Graph implements Structure<GraphTask> {
+  readonly arena: Arena;
+  readonly #history: History;
+  loaded: number;
+  /** After the last record. */
+  #end: number;
+  /** Every `ANCHOR_EVERY`th record before `#countedEnd`, to find one by its sequence number. */
+  readonly #anchors: number[] = [];
+  #countedEnd: number;
+  #records = 0;
+  #nodes = 0;
+
+  /** @param arena New, or filled from a checkpoint. */
+  constructor(arena: Arena, history: History) {
+    this.arena = arena;
+    this.#history = history;
+    this.#countedEnd = firstRecord(arena);
+    arena.reserve(this.#countedEnd);
+    this.#end = this.builtEnd;
+    this.loaded = this.built;
+  }
+
+  get built(): number {
+    return this.builtChanges === 0 ? 0 : sequenceOf(this.arena, this.#state(State.Last));
+  }
+
+  get builtChanges(): number {
+    return this.#state(State.Changes);
+  }
+
+  get builtEnd(): number {
+    return this.builtChanges === 0
+      ? firstRecord(this.arena)
+      : nextRecord(this.arena, this.#state(State.Last));
+  }
+
+  get digest(): number {
+    return this.#state(State.Digest) >>> 0;
+  }
+
+  get slack(): number {
+    return (this.loaded === 0 ? CENTRE_CHANGES : this.#batchSize) - 1;
+  }
+
+  get levels(): number {
+    const entry = this.#state(State.Entry);
+    return entry === 0 ? 0 : levelOf(this.arena, entry) + 1;
+  }
+
+  get memoryBytes(): number {
+    return 4 * (this.#end - this.arena.start) + 8 * this.#anchors.length;
+  }
+
+  get codeBytes(): number {
+    return 4 * this.#nodes * (this.arena.pointWords - SCALE);
+  }
+
+  load(): boolean {
+    if (this.#countedEnd < this.#end) {
+      this.#count();
+      return true;
+    }
+    const before = this.loaded;
+    if (before >= this.#history.sequence || (before === 0 && !this.#findCentre())) return false;
+    this.#history.read(
+      before,
+      Math.ceil(STEP_WORK / (1000 + 6 * this.arena.spec.dimensions)),
+      this.#append,
+      LOADED_BYTES_MAX,
+    );
+    return this.loaded > before;
+  }
+
+  build(threads: number, limit: number): Build<GraphTask> | null {
+    const size = this.#batchSize;
+    if (this.#history.isSuperseded || this.#records - this.builtChanges < size) return null;
+    const batch = [this.builtEnd];
+    while (batch.length < size) batch.push(nextRecord(this.arena, batch[batch.length - 1]));
+    return sequenceOf(this.arena, batch[size - 1]) > limit ? null : this.#buildBatch(batch, threads);
+  }
+
+  search(query: Float32Array, effort: number): GraphTask {
+    return {
+      type: 'graph-search',
+      query,
+      effort,
+      count: effort,
+      answer: 'sequences',
+      from: this.builtEnd,
+      end: this.#end,
+    };
+  }
+
+  searchPlaces(query: Float32Array, effort: number, count: number): GraphTask | null {
+    if (this.#history.isSuperseded || this.arena.shape.kind === 'bits') return null;
+    return {
+      type: 'graph-search',
+      query,
+      effort,
+      count,
+      answer: 'places',
+      from: this.builtEnd,
+      end: this.#end,
+    };
+  }
+
+  nameAt(place: number): Uint8Array | null {
+    return nameOf(this.arena, place);
+  }
+
+  searchWork(effort: number): number {
+    const walked = Math.min(this.builtChanges, (effort + 16) * this.arena.spec.links);
+    return (walked + Math.max(0, this.#records - this.builtChanges)) * distanceWork(this.arena);
+  }
+
+  linksOf(sequence: number): number[][] | null {
+    const { arena } = this;
+    if (sequence > this.built || this.#countedEnd < this.#end) return null;
+    const node = this.#find(sequence);
+    if (node === 0) return null;
+    return Array.from({ length: levelOf(arena, node) + 1 }, (_none, level) =>
+      neighboursOf(arena, node, level).map((other) => sequenceOf(arena, other)),
+    ).reverse();
+  }
+
+  get #batchSize(): number {
+    return Math.max(BATCH_MIN, Math.min(BATCH_MAX, this.builtChanges >> BATCH_SHIFT));
+  }
+
+  #state(word: number): number {
+    return this.arena.words[this.arena.start + word];
+  }
+
+  *#buildBatch(batch: readonly number[], parts: number): Build<GraphTask> {
+    const { arena } = this;
+    const [from, last] = [batch[0], batch[batch.length - 1]];
+    const end = nextRecord(arena, last);
+    const nodes = batch.filter((record) => !has(arena, record, Flag.Removal));
+    const share = Math.ceil(nodes.length / parts);
+    const each = (task: (part: number) => GraphTask): GraphTask[] =>
+      Array.from({ length: parts }, (_none, part) => task(part));
+    const edges = yield each((part) => ({
+      type: 'graph-pick',
+      from,
+      end,
+      nodes: nodes.slice(part * share, (part + 1) * share),
+    }));
+    yield each((part) => ({ type: 'graph-link-back', end, edges, part, parts }));
+    yield [{ type: 'graph-settle', from, end }];
+    const { words, start } = arena;
+    words[start + State.Digest] = crc32(bytesOf(words.subarray(from, end)), this.digest);
+    words[start + State.Last] = last;
+    words[start + State.Changes] += batch.length;
+  }
+
+  /** False: too few changes yet. Inner products change with the origin, so they keep it. */
+  #findCentre(): boolean {
+    const { spec, shape, floats, start } = this.arena;
+    const vectors: Float32Array[] = [];
+    let changes = 0;
+    this.#history.read(0, CENTRE_CHANGES, (change) => {
+      changes++;
+      if (change.type === 'add') vectors.push(change.vector.slice());
+    });
+    if (changes < CENTRE_CHANGES) return false;
+    if (shape.kind !== 'int8' || spec.metric === 'ip') return true;
+    const factors = vectors.map((vector) => unitFactor(spec, vector));
+    const column = new Float32Array(vectors.length);
+    for (let at = 0; at < spec.dimensions; at++) {
+      for (let row = 0; row < vectors.length; row++) column[row] = vectors[row][at] * factors[row];
+      floats[start + State.Centre + at] = column.sort()[column.length >> 1];
+    }
+    return true;
+  }
+
+  readonly #append = (change: Change): void => {
+    const { arena } = this;
+    const record = this.#end;
+    if (change.type === 'add') {
+      const level = drawLevel(change.name, arena.spec.links);
+      arena.reserve(linksAt(arena, record, level + 1) + NAME_WORDS_MAX);
+      writeHead(arena, record, 0, level, change.sequence);
+      writeName(arena, record, change.name);
+      encode(arena, record, change.vector);
+    } else {
+      const node = this.#find(change.target);
+      assert(node !== 0, 'a removal follows its addition', { target: change.target });
+      arena.reserve(record + REMOVAL_WORDS);
+      writeHead(arena, record, Flag.Removal, 0, change.sequence);
+      arena.words[record + OTHER] = node;
+    }
+    this.#end = nextRecord(arena, record);
+    this.loaded = change.sequence;
+    this.#count();
+  };
+
+  #count(): void {
+    for (let left = COUNTED_AT_ONCE; left > 0 && this.#countedEnd < this.#end; left--) {
+      if (this.#records++ % ANCHOR_EVERY === 0) this.#anchors.push(this.#countedEnd);
+      if (!has(this.arena, this.#countedEnd, Flag.Removal)) this.#nodes++;
+      this.#countedEnd = nextRecord(this.arena, this.#countedEnd);
+    }
+  }
+
+  /** 0: there is no such record. */
+  #find(sequence: number): number {
+    const { arena } = this;
+    let [low, high] = [0, this.#anchors.length];
+    while (high - low > 1) {
+      const middle = (low + high) >> 1;
+      if (sequenceOf(arena, this.#anchors[middle]) <= sequence) low = middle;
+      else high = middle;
+    }
+    let record = this.#anchors[low];
+    while (record < this.#end && sequenceOf(arena, record) < sequence) record = nextRecord(arena, record);
+    return record < this.#end && sequenceOf(arena, record) === sequence ? record : 0;
+  }
+}
+
+/** One node in `links` reaches each next level. */
+function drawLevel(name: Uint8Array, links: number): number {
+  let level = 0;
+  for (let draw = (scramble(crc32(name, 1)) + 1) * links; draw <= 2 ** 32; draw *= links) level++;
+  return level;
+}

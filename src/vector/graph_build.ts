@@ -1,0 +1,208 @@
+/**
+ * Builds a batch of records into a graph. The result does not depend on the number of threads, since no thread reads what another
+ * one writes in the same phase (as in Manohar et al., "ParlayANN", 2024):
+ *
+ * 1. `pick`: each new node picks its neighbours, from the graph as it was before the batch and from the batch's earlier nodes;
+ * 2. `linkBack`: each picked node links back, in the order of the batch;
+ * 3. `settle`, on one thread: twins join their chains, the entry moves, and the holes of removed nodes are repaired.
+ */
+import { type Arena, LIST_WORDS } from './arena.ts';
+import { scramble } from './floats.ts';
+import {
+  distanceWork,
+  Flag,
+  has,
+  levelOf,
+  linksAt,
+  linksMax,
+  neighboursOf,
+  nextRecord,
+  OTHER,
+  State,
+} from './graph_layout.ts';
+import { Walk } from './graph_walk.ts';
+import { SCALE } from './kernel.ts';
+import type { Lane } from './lane.ts';
+import { CANDIDATES_MAX } from './spec.ts';
+import type { Numbers, Steps } from './structure.ts';
+
+export interface GraphPick {
+  readonly type: 'graph-pick';
+  /** The batch. */
+  readonly from: number;
+  readonly end: number;
+  /** This task's share of it. */
+  readonly nodes: Numbers;
+}
+
+export interface GraphLinkBack {
+  readonly type: 'graph-link-back';
+  readonly end: number;
+  /** The outcomes of `pick`, in order: triples of new node, neighbour and level. */
+  readonly edges: readonly Numbers[];
+  readonly part: number;
+  readonly parts: number;
+}
+
+export interface GraphSettle {
+  readonly type: 'graph-settle';
+  readonly from: number;
+  readonly end: number;
+}
+
+export function* pick(arena: Arena, lane: Lane, { from, nodes }: GraphPick): Steps {
+  const { links, buildEffort } = arena.spec;
+  const effort = Math.min(CANDIDATES_MAX, Math.max(links, buildEffort));
+  const edges: number[] = [];
+  for (const node of nodes) {
+    const walk = new Walk(arena, lane, node, from);
+    const top = levelOf(arena, node);
+    const before = edges.length;
+    let entry = arena.words[arena.start + State.Entry];
+    for (let level = Math.max(top, entry === 0 ? 0 : levelOf(arena, entry)); level >= 0; level--) {
+      entry = yield* walk.search(entry, level, level > top ? 1 : effort);
+      if (level > top) continue;
+      yield* walk.scan(from, node, level);
+      keepDiverse(arena, lane, node, level, links);
+      for (const neighbour of neighboursOf(arena, node, level)) edges.push(node, neighbour, level);
+    }
+    // `settle` puts it on the chain of this twin.
+    arena.words[node + OTHER] = twinOf(arena, lane, node);
+    if (arena.words[node + OTHER] !== 0) edges.length = before;
+  }
+  return edges;
+}
+
+export function* linkBack(arena: Arena, lane: Lane, { edges, part, parts }: GraphLinkBack): Steps {
+  for (const triples of edges) {
+    for (let at = 0; at < triples.length; at += 3) {
+      if (scramble(triples[at + 1]) % parts === part)
+        link(arena, lane, triples[at + 1], triples[at], triples[at + 2]);
+      if (lane.mustPause()) yield;
+    }
+  }
+  return [];
+}
+
+export function* settle(arena: Arena, lane: Lane, { from, end }: GraphSettle): Steps {
+  const { words, start } = arena;
+  for (let node = from; node < end; node = nextRecord(arena, node)) {
+    if (has(arena, node, Flag.Removal)) continue;
+    const [twin, entry] = [words[node + OTHER], words[start + State.Entry]];
+    if (twin !== 0) {
+      words[node] |= Flag.Twin;
+      words[node + OTHER] = words[twin + OTHER];
+      words[twin + OTHER] = node;
+    } else if (entry === 0 || levelOf(arena, node) > levelOf(arena, entry)) words[start + State.Entry] = node;
+  }
+  for (let record = from; record < end; record = nextRecord(arena, record)) {
+    if (has(arena, record, Flag.Removal)) yield* remove(arena, lane, arena.words[record + OTHER]);
+  }
+  return [];
+}
+
+/** Algorithm 4 of the HNSW paper: a candidate in the beam becomes a link unless it is nearer to an earlier link than to the node. */
+function keepDiverse(arena: Arena, lane: Lane, node: number, level: number, countMax: number): void {
+  const { words, kernel } = arena;
+  const { beam } = lane;
+  const links = linksAt(arena, node, level);
+  let count = 0;
+  for (let place = 0; place < beam.size && count < countMax; place++) {
+    const candidate = beam.pointAt(place);
+    if (has(arena, candidate, Flag.Unlinked)) continue;
+    if (kernel.anyNearer(candidate, links, count, beam.rankAt(place)) === 0)
+      words[links + count++] = candidate;
+  }
+  // One central node would otherwise be the only link of all around it, and could link back to few of them.
+  for (let place = 0; place < beam.size && count < arena.spec.links >> 1; place++) {
+    const candidate = beam.pointAt(place);
+    let at = 0;
+    while (at < count && words[links + at] !== candidate) at++;
+    if (at === count && !has(arena, candidate, Flag.Unlinked)) words[links + count++] = candidate;
+  }
+  // A removed neighbour still leads somewhere.
+  if (count === 0 && beam.size > 0) words[links + count++] = beam.pointAt(0);
+  lane.work += (beam.size * count * distanceWork(arena)) >> 2;
+  for (const max = linksMax(arena, level); count < max; count++) words[links + count] = 0;
+}
+
+/** The first node in the beam with the same code; 0: none. */
+function twinOf(arena: Arena, { beam }: Lane, node: number): number {
+  const { words, pointWords } = arena;
+  const own = arena.kernel.rank(node, node);
+  for (let place = 0; place < beam.size && beam.rankAt(place) <= own; place++) {
+    const other = beam.pointAt(place);
+    let at = SCALE;
+    while (at < pointWords && words[node + at] === words[other + at]) at++;
+    if (at === pointWords && !has(arena, other, Flag.Unlinked)) return other;
+  }
+  return 0;
+}
+
+/** Adds a link from `node` to `to`. A full list is thinned out. */
+function link(arena: Arena, lane: Lane, node: number, to: number, level: number): void {
+  const { words, kernel } = arena;
+  const links = linksAt(arena, node, level);
+  const max = linksMax(arena, level);
+  for (let at = links; at < links + max; at++) {
+    if (words[at] === 0) words[at] = to;
+    if (words[at] === to) return;
+  }
+  const ranks = arena.listOf(lane.number) + LIST_WORDS;
+  kernel.measure(node, links, max, ranks);
+  lane.beam.reset(max + 1);
+  for (let at = 0; at < max; at++) lane.beam.add(words[ranks + at], words[links + at]);
+  lane.beam.add(kernel.rank(node, to), to);
+  keepDiverse(arena, lane, node, level, max);
+}
+
+/**
+ * Each neighbour drops the node and links up with the nearest other neighbour that it lacks. The node keeps its own links, for
+ * walks that reach it by a one-way link.
+ */
+function* remove(arena: Arena, lane: Lane, node: number): Steps<void> {
+  arena.words[node] |= Flag.Removed;
+  if (has(arena, node, Flag.Twin) || arena.words[node + OTHER] !== 0) return;
+  arena.words[node] |= Flag.Unlinked;
+  const entry = arena.start + State.Entry;
+  for (let level = levelOf(arena, node); level >= 0; level--) {
+    const around = neighboursOf(arena, node, level).filter((other) => !has(arena, other, Flag.Unlinked));
+    if (arena.words[entry] === node && around.length > 0) arena.words[entry] = around[0];
+    // A lone neighbour may have no other way out.
+    if (around.length < 2) continue;
+    for (const neighbour of around) {
+      bridge(arena, lane, neighbour, node, around, level);
+      if (lane.mustPause()) yield;
+    }
+  }
+}
+
+function bridge(
+  arena: Arena,
+  lane: Lane,
+  node: number,
+  removed: number,
+  around: Numbers,
+  level: number,
+): void {
+  const { words, kernel } = arena;
+  const links = linksAt(arena, node, level);
+  const known = neighboursOf(arena, node, level);
+  const place = known.indexOf(removed);
+  if (place >= 0) {
+    words[links + place] = known[known.length - 1];
+    words[links + known.length - 1] = 0;
+  }
+  const { beam } = lane;
+  beam.reset(1);
+  for (const other of around) {
+    if (other === node || known.includes(other)) continue;
+    const rank = kernel.rank(node, other);
+    if (rank < beam.limit) beam.add(rank, other);
+  }
+  lane.work += around.length * distanceWork(arena);
+  if (beam.size === 0) return;
+  const nearest = beam.pointAt(0);
+  link(arena, lane, node, nearest, level);
+  link(arena, lane, nearest, node, level);
+}

@@ -1,0 +1,169 @@
+/**
+ * A graph in its arena: some words of state, the centre, then one record for each change, in their order. A node is known by the
+ * address of its record. Records never move and are never reused, so a search may read links while another thread writes them.
+ *
+ * | words | field                                                                       |
+ * | 1     | flags, level << 4, bytes of the name << 9, high bits of the sequence number << 16 |
+ * | 1     | low bits of the sequence number                                             |
+ * | 1     | the next twin; in a removal, whose record ends here, the node that it removes |
+ * | 2 + n | scale, bias and code: see `kernel.ts`                                       |
+ * | 2 M   | links on level 0, ended by 0 unless full                                    |
+ * | M     | links on each further level                                                 |
+ * | k     | the name, unless it is long                                                 |
+ */
+import { ARENA_WORDS_MAX, type Arena, shapeOf } from './arena.ts';
+import { lengthOf } from './floats.ts';
+import { BIAS, CODE, SCALE } from './kernel.ts';
+import type { VectorSpec } from './spec.ts';
+
+/** From `arena.start` on. `Last` is the last record that is built. */
+export const State = { Entry: 0, Last: 1, Changes: 2, Digest: 3, Centre: 4 } as const;
+
+export const Flag = {
+  Removal: 1,
+  /** No search returns the node. */
+  Removed: 2,
+  /** Its neighbours have dropped it, and no new node picks it. */
+  Unlinked: 4,
+  /** It has the code of an earlier node, and hangs on that one's chain: equal nodes would fill each other's links. */
+  Twin: 8,
+} as const;
+
+export const OTHER = 2;
+export const REMOVAL_WORDS = 3;
+/** Enough for a UUID with a short prefix. */
+export const NAME_WORDS_MAX = 12;
+const TWO_TO_32 = 2 ** 32;
+
+export function writeHead(
+  { words }: Arena,
+  record: number,
+  flags: number,
+  level: number,
+  sequence: number,
+): void {
+  words[record] = flags | (level << 4) | (Math.floor(sequence / TWO_TO_32) << 16);
+  words[record + 1] = sequence;
+}
+
+export function sequenceOf({ words }: Arena, record: number): number {
+  return (words[record] >>> 16) * TWO_TO_32 + (words[record + 1] >>> 0);
+}
+
+export function levelOf({ words }: Arena, node: number): number {
+  return (words[node] >> 4) & 0x1f;
+}
+
+export function writeName(arena: Arena, node: number, name: Uint8Array): void {
+  if (name.length > 4 * NAME_WORDS_MAX) return;
+  arena.words[node] |= name.length << 9;
+  arena.int8.set(name, 4 * nameAt(arena, node));
+}
+
+/** A copy; null: only the store has it. */
+export function nameOf(arena: Arena, node: number): Uint8Array | null {
+  const name = new Uint8Array(nameBytes(arena, node));
+  const start = 4 * nameAt(arena, node);
+  for (let at = 0; at < name.length; at++) name[at] = arena.int8[start + at];
+  return name.length === 0 ? null : name;
+}
+
+function nameAt(arena: Arena, node: number): number {
+  return linksAt(arena, node, levelOf(arena, node) + 1);
+}
+
+function nameBytes({ words }: Arena, node: number): number {
+  return (words[node] >> 9) & 0x7f;
+}
+
+export function has({ words }: Arena, record: number, flags: number): boolean {
+  return (words[record] & flags) !== 0;
+}
+
+export function linksAt(arena: Arena, node: number, level: number): number {
+  return node + arena.pointWords + (level === 0 ? 0 : (level + 1) * arena.spec.links);
+}
+
+export function linksMax({ spec }: Arena, level: number): number {
+  return level === 0 ? 2 * spec.links : spec.links;
+}
+
+export function neighboursOf(arena: Arena, node: number, level: number): number[] {
+  const neighbours: number[] = [];
+  const end = linksAt(arena, node, level + 1);
+  for (let at = linksAt(arena, node, level); at < end && arena.words[at] !== 0; at++)
+    neighbours.push(arena.words[at]);
+  return neighbours;
+}
+
+export function firstRecord(arena: Arena): number {
+  return arena.start + State.Centre + arena.spec.dimensions;
+}
+
+export function nextRecord(arena: Arena, record: number): number {
+  return has(arena, record, Flag.Removal)
+    ? record + REMOVAL_WORDS
+    : nameAt(arena, record) + ((nameBytes(arena, record) + 3) >> 2);
+}
+
+/** Live vectors that a graph has room for, beside half as many removed ones. Replicas must agree on it. */
+export function graphCapacity(spec: VectorSpec): number {
+  return Math.floor(
+    ARENA_WORDS_MAX /
+      1.6 /
+      (CODE + shapeOf(spec).codeWords + 2 * spec.links + NAME_WORDS_MAX + REMOVAL_WORDS),
+  );
+}
+
+/** Nanoseconds for one distance in a walk, roughly. */
+export function distanceWork({ shape, memory }: Arena): number {
+  return 32 + (memory === null ? 8 * shape.codeWords : shape.codeWords >> 1);
+}
+
+/** Cosine compares vectors at length 1. 0 for the zero vector. */
+export function unitFactor({ metric }: VectorSpec, vector: Float32Array): number {
+  const length = metric === 'cosine' ? lengthOf(vector) : 1;
+  return length === 0 ? 0 : 1 / length;
+}
+
+/** Writes scale, bias and code of a point. */
+export function encode(arena: Arena, point: number, vector: Float32Array): void {
+  const { words, floats, shape } = arena;
+  const factor = unitFactor(arena.spec, vector);
+  const code = point + CODE;
+  // Puts the zero vector at distance 1 from all unit vectors.
+  floats[point + BIAS] = factor === 0 ? 0.5 : 0;
+  if (shape.kind === 'int8') quantize(arena, point, vector, factor);
+  else if (shape.kind === 'bits') {
+    // Against 0, all vectors without negative components would have one code.
+    const mean = vector.reduce((sum, part) => sum + part) / vector.length;
+    words.fill(0, code, code + shape.codeWords);
+    for (let at = 0; at < vector.length; at++) words[code + (at >> 5)] |= Number(vector[at] > mean) << at;
+  } else for (let at = 0; at < vector.length; at++) floats[code + at] = vector[at] * factor;
+}
+
+/** The 8 bits are spent on the difference from the centre: vectors often share a large common part. */
+function quantize(
+  { floats, int8, start, spec }: Arena,
+  point: number,
+  vector: Float32Array,
+  factor: number,
+): void {
+  const centre = start + State.Centre;
+  const code = 4 * (point + CODE);
+  let largest = 0;
+  for (let at = 0; at < vector.length; at++) {
+    const size = Math.abs(vector[at] * factor - floats[centre + at]);
+    if (size > largest) largest = size;
+  }
+  const stretch = largest === 0 ? 0 : 127 / largest;
+  let squares = 0;
+  for (let at = 0; at < vector.length; at++) {
+    const byte = (((vector[at] * factor - floats[centre + at]) * stretch + 128.5) | 0) - 128;
+    int8[code + at] = byte;
+    squares += byte * byte;
+  }
+  const scale = Math.fround(largest / 127);
+  floats[point + SCALE] = scale;
+  if (spec.metric !== 'ip') floats[point + BIAS] += (Math.fround(scale * scale) * Math.fround(squares)) / 2;
+}

@@ -1,0 +1,205 @@
+/**
+ * Searches the lists whose centroids are nearest to the query. A table of 7-bit entries rules most vectors out, 16 at a time. The
+ * others get their estimate (see `ivf_encode.ts`) from the same table in floats.
+ */
+import type { Arena } from './arena.ts';
+import { distanceWork } from './graph_layout.ts';
+import { writePoint } from './ivf_encode.ts';
+import { ENTRY_MAX, ivfKernel, type SumTiles } from './ivf_kernel.ts';
+import {
+  CODEWORDS,
+  IvfLayout,
+  type IvfOrder,
+  List,
+  SLOT_WORDS,
+  Slot,
+  sequenceIn,
+  TILE_SLOTS,
+} from './ivf_layout.ts';
+import { CODE, distanceOf, rankOf } from './kernel.ts';
+import type { Lane } from './lane.ts';
+import type { Steps } from './structure.ts';
+
+export interface IvfSearch extends IvfOrder {
+  readonly type: 'ivf-search';
+  readonly query: Float32Array;
+  readonly effort: number;
+  /** Later additions are left out. */
+  readonly loaded: number;
+  readonly additions: number;
+}
+
+/** A list counts as so many average ones at most, so that one full of duplicates or removed vectors does not end the search. */
+const CHARGED_LISTS_MAX = 3;
+/** Above the number of every list. */
+const LIST_SPAN = 65_536;
+
+/** Vectors to scan. At effort 100 they are a third of 100,000, a fifth of a million and a ninth of 10 million. */
+function budgetOf(additions: number, effort: number): number {
+  return (effort * Math.sqrt(additions * Math.sqrt(additions))) / 16;
+}
+
+function slotWork({ arena, codeBytes }: IvfLayout): number {
+  return 6 + (arena.memory === null ? 3 * codeBytes : codeBytes >> 2);
+}
+
+function estimateWork({ codeBytes }: IvfLayout): number {
+  return 50 + 3 * codeBytes;
+}
+
+export function ivfSearchWork(layout: IvfLayout, additions: number, effort: number): number {
+  return (
+    100 * layout.arena.spec.dimensions +
+    layout.listCount * (100 + distanceWork(layout.arena)) +
+    Math.min(additions, budgetOf(additions, effort)) * slotWork(layout) +
+    Math.min(additions, 8 * effort) * estimateWork(layout)
+  );
+}
+
+export function* searchIvf(arena: Arena, lane: Lane, task: IvfSearch): Steps {
+  const { effort, additions, end } = task;
+  if (additions === 0) return [];
+  const layout = new IvfLayout(arena, task.baseSize);
+  const { beam } = lane;
+  const point = arena.pointOf(lane.number);
+  const zeroTerm = writePoint(arena, point, task.query);
+  const lists = yield* rankLists(layout, lane, point);
+  const scan = new Scan(layout, lane, point, task.loaded);
+  beam.reset(effort);
+  let budget = budgetOf(additions, effort);
+  for (let at = 0; at < lists.length && (budget > 0 || beam.size < effort); at++) {
+    const rank = Math.floor(lists[at] / LIST_SPAN);
+    const centroid = layout.centroidAt(lists[at] - rank * LIST_SPAN);
+    const listTerm = distanceOf(rank) + zeroTerm;
+    let left = arena.words[centroid + List.Size];
+    let block = arena.words[centroid + List.Head];
+    budget -= Math.min(left, (CHARGED_LISTS_MAX * additions) / lists.length);
+    for (; left > 0 && block !== 0 && block < end; block = arena.words[block], left -= layout.blockSlots) {
+      scan.offer(block, Math.min(left, layout.blockSlots), listTerm);
+      if (lane.mustPause()) yield;
+    }
+  }
+  const found: number[] = [];
+  for (let place = 0; place < beam.size; place++)
+    found.push(sequenceIn(arena, beam.pointAt(place)), distanceOf(beam.rankAt(place)));
+  return found;
+}
+
+/** For each list the rank of its centroid times `LIST_SPAN` plus its number, nearest first. */
+function* rankLists(layout: IvfLayout, lane: Lane, point: number): Steps<Float64Array> {
+  const { arena } = layout;
+  const isProduct = arena.spec.metric === 'ip';
+  const lists = new Float64Array(layout.listCount);
+  for (let list = 0; list < lists.length; list++) {
+    const centroid = layout.centroidAt(list);
+    const rank = isProduct ? rankOf(-productOf(arena, point, centroid)) : arena.kernel.rank(point, centroid);
+    lists[list] = rank * LIST_SPAN + list;
+    lane.work += isProduct ? 2 * arena.pointWords : distanceWork(arena);
+    if (lane.mustPause()) yield;
+  }
+  lane.work += 100 * lists.length;
+  return lists.sort();
+}
+
+function productOf({ floats, pointWords }: Arena, a: number, b: number): number {
+  let sum = 0;
+  for (let at = CODE; at < pointWords; at++) sum += floats[a + at] * floats[b + at];
+  return sum;
+}
+
+class Scan {
+  readonly #layout: IvfLayout;
+  readonly #lane: Lane;
+  readonly #loaded: number;
+  readonly #sumTiles: SumTiles;
+  /** -(q - o)·u for each codeword u of each subspace. */
+  readonly #table: Float64Array;
+  /** The address of the rounded table. A sum of its entries, times `#step`, plus `#floor` is rarely above the true sum. */
+  readonly #rounded: number;
+  readonly #step: number;
+  readonly #floor: number;
+
+  constructor(layout: IvfLayout, lane: Lane, point: number, loaded: number) {
+    const { arena, subspaces } = layout;
+    const table = tableOf(layout, point);
+    const rounded = arena.listOf(lane.number);
+    const lowest = new Float64Array(subspaces).fill(Number.POSITIVE_INFINITY);
+    for (let at = 0; at < table.length; at++) lowest[at >> 4] = Math.min(lowest[at >> 4], table[at]);
+    let span = 0;
+    for (let at = 0; at < table.length; at++) span = Math.max(span, table[at] - lowest[at >> 4]);
+    const stretch = span === 0 ? 0 : ENTRY_MAX / span;
+    for (let at = 0; at < table.length; at++)
+      arena.int8[4 * rounded + at] = (table[at] - lowest[at >> 4]) * stretch + 0.5;
+    this.#layout = layout;
+    this.#lane = lane;
+    this.#loaded = loaded;
+    this.#sumTiles = ivfKernel(layout);
+    this.#table = table;
+    this.#rounded = rounded;
+    this.#step = span / ENTRY_MAX;
+    // The margin is 3.5 standard deviations of the rounding error.
+    this.#floor = lowest.reduce((sum, entry) => sum + entry) - this.#step * Math.sqrt(subspaces);
+    lane.work += 100 * arena.spec.dimensions;
+  }
+
+  /** The hot loop: offers the beam the first `count` slots of a block. */
+  offer(block: number, count: number, listTerm: number): void {
+    const layout = this.#layout;
+    const { words, floats } = layout.arena;
+    const step = this.#step;
+    const floor = this.#floor;
+    const sums = this.#rounded + (this.#table.length >> 2);
+    this.#sumTiles(
+      this.#rounded,
+      layout.slotAt(block, layout.blockSlots),
+      Math.ceil(count / TILE_SLOTS),
+      sums,
+    );
+    let limit = this.#limit() - listTerm;
+    for (let place = 0, slot = layout.slotAt(block, 0); place < count; place++, slot += SLOT_WORDS) {
+      if (
+        floats[slot + Slot.Bias] + floats[slot + Slot.Scale] * (floor + step * words[sums + place]) >=
+        limit
+      )
+        continue;
+      this.#estimate(slot, layout.codeAt(block, place), listTerm);
+      limit = this.#limit() - listTerm;
+    }
+    this.#lane.work += count * slotWork(layout);
+  }
+
+  /** The limit of a beam that is not full reads as NaN. */
+  #limit(): number {
+    const limit = distanceOf(this.#lane.beam.limit);
+    return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : limit;
+  }
+
+  #estimate(slot: number, code: number, listTerm: number): void {
+    const { arena } = this.#layout;
+    const { floats, int8 } = arena;
+    const { beam } = this.#lane;
+    const table = this.#table;
+    const sequence = sequenceIn(arena, slot);
+    if (sequence === 0 || sequence > this.#loaded) return;
+    let sum = 0;
+    for (let row = 0, at = code; row < table.length; row += 2 * CODEWORDS, at += TILE_SLOTS)
+      sum += table[row + (int8[at] & 15)] + table[row + CODEWORDS + ((int8[at] >> 4) & 15)];
+    const rank = rankOf(listTerm + floats[slot + Slot.Bias] + floats[slot + Slot.Scale] * sum);
+    if (rank < beam.limit) beam.add(rank, slot);
+    this.#lane.work += estimateWork(this.#layout) + (beam.size >> 3);
+  }
+}
+
+function tableOf(layout: IvfLayout, point: number): Float64Array {
+  const { origin, codebook, subspaces } = layout;
+  const { floats } = layout.arena;
+  const table = new Float64Array(CODEWORDS * subspaces);
+  for (let subspace = 0, at = 0; subspace < subspaces; subspace++) {
+    for (const to = layout.borderOf(subspace + 1); at < to; at++) {
+      const part = floats[point + CODE + at] - floats[origin + at];
+      for (let word = 0; word < CODEWORDS; word++)
+        table[CODEWORDS * subspace + word] -= part * floats[codebook + CODEWORDS * at + word];
+    }
+  }
+  return table;
+}

@@ -1,0 +1,171 @@
+/**
+ * Trains centroids and codebook on the sample, by Lloyd's k-means. The centroids are grouped anew in each round, and samples find
+ * their centroid through the groups, as vectors do later. Only that search is split among threads: all sums have one order.
+ */
+import type { Arena } from './arena.ts';
+import { scramble } from './floats.ts';
+import { nearestCentroid, nearestCodeword, rankGroups, toDirection } from './ivf_encode.ts';
+import { CODEWORDS, Group, IvfLayout, type IvfOrder } from './ivf_layout.ts';
+import { CODE } from './kernel.ts';
+import type { Lane } from './lane.ts';
+import type { Steps } from './structure.ts';
+
+/** Notes the nearest centroid of a part of the samples, in the first word of each. */
+export interface IvfAssign extends IvfOrder {
+  readonly type: 'ivf-assign';
+  readonly part: number;
+  readonly parts: number;
+}
+
+/** Round 0 seeds the centroids, each further one moves them, and `LAST_ROUND` trains the codebook instead. */
+export interface IvfTrain extends IvfOrder {
+  readonly type: 'ivf-train';
+  readonly round: number;
+}
+
+export const LAST_ROUND = 8;
+const GROUP_ROUNDS = 2;
+const CODEBOOK_ROUNDS = 10;
+const CODEBOOK_SAMPLES = 2048;
+
+/** Points that follow each other in the arena. */
+interface Points {
+  readonly first: number;
+  readonly count: number;
+}
+
+export function* assignSamples(arena: Arena, lane: Lane, { baseSize, part, parts }: IvfAssign): Steps {
+  const layout = new IvfLayout(arena, baseSize);
+  const share = Math.ceil(layout.sampleCount / parts);
+  for (let sample = part * share; sample < Math.min(layout.sampleCount, (part + 1) * share); sample++) {
+    arena.words[layout.sampleAt(sample)] = nearestCentroid(layout, lane, layout.sampleAt(sample));
+    if (lane.mustPause()) yield;
+  }
+  return [];
+}
+
+export function* train(arena: Arena, lane: Lane, { baseSize, round }: IvfTrain): Steps {
+  const layout = new IvfLayout(arena, baseSize);
+  if (round === LAST_ROUND) {
+    yield* trainCodebook(layout, lane);
+    return [];
+  }
+  const samples = { first: layout.heap, count: layout.sampleCount };
+  const centroids = { first: layout.centroids, count: layout.listCount };
+  const groups = { first: layout.groups, count: layout.groupCount };
+  yield* moveMeans(arena, lane, samples, centroids, round);
+  if (round === 0) yield* moveMeans(arena, lane, centroids, groups, round);
+  for (let pass = 0; pass < GROUP_ROUNDS; pass++) {
+    for (let centroid = layout.centroids; centroid < layout.heap; centroid += arena.pointWords) {
+      rankGroups(layout, lane, centroid, 1);
+      arena.words[centroid] = lane.beam.pointAt(0);
+      if (lane.mustPause()) yield;
+    }
+    yield* moveMeans(arena, lane, centroids, groups, round);
+  }
+  listMembers(layout);
+  return [];
+}
+
+/** One of `count`, from stretch `at` of so many equal stretches. */
+function drawFrom(count: number, at: number, stretches: number, seed: number): number {
+  return Math.floor((at * count + (scramble(scramble(seed) + at) % count)) / stretches);
+}
+
+/** Moves each mean to the middle of the points that name it in their first word. One that no point names takes a point's place. */
+function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, seed: number): Steps<void> {
+  const { pointWords } = arena;
+  const { dimensions } = arena.spec;
+  const sums = new Float64Array(means.count * dimensions);
+  const sizes = new Int32Array(means.count);
+  const add = (mean: number, point: number): void => {
+    const { floats } = arena;
+    for (let at = 0; at < dimensions; at++) sums[mean * dimensions + at] += floats[point + CODE + at];
+    sizes[mean]++;
+  };
+  for (let row = 0, point = points.first; row < points.count; row++, point += pointWords) {
+    if (arena.words[point] !== 0) add((arena.words[point] - means.first) / pointWords, point);
+    lane.work += 20 + 3 * dimensions;
+    if (lane.mustPause()) yield;
+  }
+  for (let mean = 0; mean < means.count; mean++) {
+    if (sizes[mean] === 0)
+      add(mean, points.first + pointWords * drawFrom(points.count, mean, means.count, seed));
+    const code = means.first + mean * pointWords + CODE;
+    for (let at = 0; at < dimensions; at++)
+      arena.floats[code + at] = sums[mean * dimensions + at] / sizes[mean];
+    lane.work += 20 + 6 * dimensions;
+    if (lane.mustPause()) yield;
+  }
+}
+
+/** Sorts the centroids by the group in their first word, and clears that word. */
+function listMembers({ arena, groups, members, centroids, heap }: IvfLayout): void {
+  const { words, pointWords } = arena;
+  for (let group = groups; group < members; group += pointWords) words[group + Group.Size] = 0;
+  for (let centroid = centroids; centroid < heap; centroid += pointWords)
+    words[words[centroid] + Group.Size]++;
+  for (let group = groups, end = members; group < members; group += pointWords) {
+    end += words[group + Group.Size];
+    words[group + Group.FirstMember] = end;
+  }
+  for (let centroid = heap - pointWords; centroid >= centroids; centroid -= pointWords) {
+    words[--words[words[centroid] + Group.FirstMember]] = centroid;
+    words[centroid] = 0;
+  }
+}
+
+/** Also sets the origin. It overwrites the samples that it uses. */
+function* trainCodebook(layout: IvfLayout, lane: Lane): Steps<void> {
+  const { arena, sampleCount } = layout;
+  const { dimensions, metric } = arena.spec;
+  const length = Math.min(sampleCount, CODEBOOK_SAMPLES);
+  const points = Array.from({ length }, (_none, at) =>
+    layout.sampleAt(Math.floor((at * sampleCount) / length)),
+  );
+  for (const [row, point] of points.entries()) {
+    const { floats, words } = arena;
+    if (metric !== 'ip')
+      for (let at = 0; at < dimensions; at++)
+        floats[layout.origin + at] += floats[point + CODE + at] / length;
+    // A sample that equals its centroid gets a random direction, or equal samples would leave the codebook empty.
+    if (toDirection(arena, point, words[point]) === 0) {
+      for (let at = 0; at < dimensions; at++)
+        floats[point + CODE + at] =
+          (scramble(row * dimensions + at) / 0x8000_0000 - 1) / Math.sqrt(dimensions);
+    }
+    lane.work += 50 + 10 * dimensions;
+    if (lane.mustPause()) yield;
+  }
+  for (let subspace = 0; subspace < layout.subspaces; subspace++)
+    for (let round = 0; round <= CODEBOOK_ROUNDS; round++)
+      yield* moveCodewords(layout, lane, points, subspace, round);
+}
+
+/** As `moveMeans`. Round 0 assigns no point, and so seeds all codewords. */
+function* moveCodewords(
+  layout: IvfLayout,
+  lane: Lane,
+  points: readonly number[],
+  subspace: number,
+  round: number,
+): Steps<void> {
+  const { arena, codebook } = layout;
+  const [from, to] = [layout.borderOf(subspace), layout.borderOf(subspace + 1)];
+  const sums = new Float64Array(CODEWORDS * (to - from));
+  const sizes = new Int32Array(CODEWORDS);
+  const add = (word: number, point: number): void => {
+    for (let at = from; at < to; at++)
+      sums[CODEWORDS * (at - from) + word] += arena.floats[point + CODE + at];
+    sizes[word]++;
+  };
+  for (let row = 0; round > 0 && row < points.length; row++) {
+    add(nearestCodeword(layout, points[row], from, to), points[row]);
+    lane.work += 50 + 30 * (to - from);
+    if (lane.mustPause()) yield;
+  }
+  for (let word = 0; word < CODEWORDS; word++)
+    if (sizes[word] === 0) add(word, points[drawFrom(points.length, word, CODEWORDS, round + from)]);
+  for (let at = 0; at < sums.length; at++)
+    arena.floats[codebook + CODEWORDS * from + at] = sums[at] / sizes[at % CODEWORDS];
+}

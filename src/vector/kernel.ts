@@ -1,0 +1,93 @@
+/**
+ * Distances between points in an arena: the contract, and the scalar version. `simd_kernel.ts` gives the same bits.
+ *
+ * A point is a run of 32-bit words: three that the index uses, a scale, a bias, then the code, padded with zeros to 16 bytes.
+ * All addresses count words. A distance is a 32-bit float, passed as a rank: an integer of the same order, which V8 need not box.
+ */
+
+export const SCALE = 3;
+export const BIAS = 4;
+export const CODE = 5;
+/** Independent sums of four lanes each; they fix the order in which floats are added. */
+export const SUMS = 4;
+
+export interface Shape {
+  /**
+   * The distance is both biases and:
+   * - `int8`: minus both scales times the dot product of the bytes;
+   * - `squares`: half the sum of the squared differences of floats;
+   * - `products`: minus the dot product of floats;
+   * - `bits`: the number of bits that differ.
+   */
+  readonly kind: 'int8' | 'squares' | 'products' | 'bits';
+  /** A multiple of 4. */
+  readonly codeWords: number;
+}
+
+export interface Kernel {
+  rank(a: number, b: number): number;
+  /** Writes the ranks between `point` and the `count` points listed at `list` to `ranks`. */
+  measure(point: number, list: number, count: number, ranks: number): void;
+  /** 1 if the rank between `point` and one of the listed points is below `rank`, else 0. */
+  anyNearer(point: number, list: number, count: number, rank: number): number;
+}
+
+export interface Views {
+  readonly words: Int32Array;
+  readonly floats: Float32Array;
+  readonly int8: Int8Array;
+}
+
+const { fround } = Math;
+const float = new Float32Array(1);
+const bits = new Int32Array(float.buffer);
+const lanes = new Float32Array(4 * SUMS);
+
+export function rankOf(distance: number): number {
+  float[0] = distance;
+  return bits[0] ^ ((bits[0] >> 31) >>> 1);
+}
+
+export function distanceOf(rank: number): number {
+  bits[0] = rank ^ ((rank >> 31) >>> 1);
+  return float[0];
+}
+
+export function scalarKernel(shape: Shape, views: Views): Kernel {
+  const rank = (a: number, b: number): number =>
+    rankOf(fround(views.floats[a + BIAS] + views.floats[b + BIAS]) + fround(termOf(shape, views, a, b)));
+  return {
+    rank,
+    measure: (point, list, count, ranks) => {
+      for (let at = 0; at < count; at++) views.words[ranks + at] = rank(point, views.words[list + at]);
+    },
+    anyNearer: (point, list, count, limit) => {
+      for (let at = 0; at < count; at++) if (rank(point, views.words[list + at]) < limit) return 1;
+      return 0;
+    },
+  };
+}
+
+function termOf({ kind, codeWords }: Shape, { words, floats, int8 }: Views, a: number, b: number): number {
+  const end = CODE + codeWords;
+  let sum = 0;
+  if (kind === 'int8') {
+    for (let at = 4 * CODE; at < 4 * end; at++) sum += int8[4 * a + at] * int8[4 * b + at];
+    return -(fround(floats[a + SCALE] * floats[b + SCALE]) * fround(sum));
+  }
+  if (kind === 'bits') {
+    for (let at = CODE; at < end; at++)
+      for (let rest = words[a + at] ^ words[b + at]; rest !== 0; rest &= rest - 1) sum++;
+    return sum;
+  }
+  lanes.fill(0);
+  for (let at = CODE; at < end; at++) {
+    const gap = fround(floats[a + at] - floats[b + at]);
+    lanes[(at - CODE) % lanes.length] += fround(
+      kind === 'squares' ? gap * gap : floats[a + at] * floats[b + at],
+    );
+  }
+  for (let at = 4; at < lanes.length; at++) lanes[at % 4] += lanes[at];
+  for (let at = 1; at < 4; at++) lanes[0] += lanes[at];
+  return kind === 'squares' ? lanes[0] / 2 : -lanes[0];
+}

@@ -1,0 +1,35 @@
+/** The scratch state of one task at a time. Lane 0 is for tasks that end within a turn; each `TaskQueue` has two more. */
+import { Beam } from './beam.ts';
+
+export const THREADS_MAX = 16;
+export const LANES_MAX = 3 + 2 * THREADS_MAX;
+/** A task pauses after about so many nanoseconds of work. Work is estimated, never timed. */
+export const STEP_WORK = 250_000;
+
+export class Lane {
+  readonly number: number;
+  readonly beam = new Beam();
+  /** A node was visited if its byte equals `mark`. */
+  visited = new Uint8Array(0);
+  mark = 0;
+  /** Since the last pause. */
+  work = 0;
+
+  constructor(number: number) {
+    this.number = number;
+  }
+
+  /** True once for each `STEP_WORK`. */
+  mustPause(): boolean {
+    if (this.work < STEP_WORK) return false;
+    this.work = 0;
+    return true;
+  }
+
+  forgetVisits(nodes: number): void {
+    if (nodes > this.visited.length) this.visited = new Uint8Array(Math.ceil(nodes * 1.25));
+    if (++this.mark < 256) return;
+    this.visited.fill(0);
+    this.mark = 1;
+  }
+}

@@ -1,0 +1,87 @@
+/** The index structures, and the tasks that they hand to threads. A task is plain data; `end` says how much arena it reads. */
+import { Queue } from '../base/queue.ts';
+import type { Arena } from './arena.ts';
+import { Graph, type GraphTask } from './graph.ts';
+import { linkBack, pick, settle } from './graph_build.ts';
+import { searchGraph } from './graph_walk.ts';
+import { Ivf, type IvfTask } from './ivf.ts';
+import { encodeVectors } from './ivf_encode.ts';
+import { searchIvf } from './ivf_search.ts';
+import { assignSamples, train } from './ivf_train.ts';
+import { Lane } from './lane.ts';
+import type { History, Numbers, Steps, Structure } from './structure.ts';
+
+export type Task = GraphTask | IvfTask;
+
+export function structureIn(arena: Arena, history: History): Structure<Task> {
+  return arena.spec.quantization === 'pq' ? new Ivf(arena, history) : new Graph(arena, history);
+}
+
+export function perform(arena: Arena, lane: Lane, task: Task): Steps {
+  arena.reserve(task.end);
+  lane.work = 0;
+  switch (task.type) {
+    case 'graph-search':
+      return searchGraph(arena, lane, task);
+    case 'graph-pick':
+      return pick(arena, lane, task);
+    case 'graph-link-back':
+      return linkBack(arena, lane, task);
+    case 'graph-settle':
+      return settle(arena, lane, task);
+    case 'ivf-search':
+      return searchIvf(arena, lane, task);
+    case 'ivf-encode':
+      return encodeVectors(arena, lane, task);
+    case 'ivf-assign':
+      return assignSamples(arena, lane, task);
+    case 'ivf-train':
+      return train(arena, lane, task);
+  }
+}
+
+interface Job {
+  readonly arena: Arena;
+  readonly task: Task;
+  readonly done: (outcome: Numbers) => void;
+}
+
+interface Line {
+  readonly lane: Lane;
+  readonly jobs: Queue<Job>;
+  current: { readonly job: Job; readonly steps: Steps } | null;
+}
+
+/** The tasks of one thread. Searches and building take turns, so that neither waits long for the other. */
+export class TaskQueue {
+  readonly #lines: readonly Line[];
+
+  /** @param thread 0 for the thread that owns the indexes. */
+  constructor(thread: number) {
+    this.#lines = [1, 2].map((at) => ({
+      lane: new Lane(2 * thread + at),
+      jobs: new Queue<Job>(),
+      current: null,
+    }));
+  }
+
+  get isIdle(): boolean {
+    return this.#lines.every(({ jobs, current }) => current === null && jobs.size === 0);
+  }
+
+  add(arena: Arena, task: Task, done: Job['done']): void {
+    this.#lines['query' in task ? 0 : 1].jobs.push({ arena, task, done });
+  }
+
+  step(): void {
+    for (const line of this.#lines) {
+      const job = line.current?.job ?? line.jobs.shift();
+      if (job === null) continue;
+      line.current ??= { job, steps: perform(job.arena, line.lane, job.task) };
+      const next = line.current.steps.next();
+      if (next.done !== true) continue;
+      line.current = null;
+      job.done(next.value);
+    }
+  }
+}

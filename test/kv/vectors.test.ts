@@ -1,0 +1,128 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { utf8 } from '../../src/codec/bytes.ts';
+import type { Write } from '../../src/kv/request.ts';
+import { StateMachine } from '../../src/kv/state_machine.ts';
+import { loadCatalogue } from '../../src/kv/vectors/catalogue.ts';
+import { Collection, keysIn } from '../../src/kv/vectors/collection.ts';
+import { vectorIn } from '../../src/kv/vectors/document.ts';
+import { mendVectors } from '../../src/kv/vectors/mend.ts';
+import { catalogueKey, headerKey, liveRange, nameRange } from '../../src/kv/vectors/records.ts';
+import { StoredHistory } from '../../src/kv/vectors/stored_history.ts';
+import { bytesOf, floatsOf } from '../../src/vector/floats.ts';
+import { graphCapacity } from '../../src/vector/graph_layout.ts';
+import { runs } from '../long.ts';
+import { Rig, TINY } from '../lsm/rig.ts';
+
+const bucket = 'default';
+const EMPTY = new Uint8Array(0);
+
+function opened() {
+  const store = new Rig('vectors').open({ ...TINY, memtableBytes: 512 * 1024 });
+  const machine = new StateMachine(store);
+  const apply = (write: Write, timeMs = 1) =>
+    machine.applyWrite(store.appliedIndex + 1, { timeMs, write }, 'wanted');
+  const add = (key: string, name: string, x: number) =>
+    apply({
+      type: 'vector-add',
+      bucket,
+      key: utf8(key),
+      elements: [{ name: utf8(name), vector: bytesOf(Float32Array.of(x, 1)), attributes: null }],
+    });
+  const sweep = () => {
+    while (machine.hasBacklog || machine.isIndexing) apply({ type: 'tick' });
+  };
+  return {
+    store,
+    machine,
+    apply,
+    add,
+    sweep,
+    leftOver: () => keysIn(store, { gte: headerKey(1), lt: catalogueKey }),
+  };
+}
+
+describe('the vector of a document', () => {
+  it.each([
+    ['\ufeff{\r\n "v": [1, 2.0]\r\n}\r\n', 'v', [1, 2]],
+    ['{"a":[{"v":[1e0,2]}]}', '$.a[0].v', [1, 2]],
+    ['[1,2]', '$', [1, 2]],
+    ['{"__proto__":[1,2]}', '__proto__', [1, 2]],
+    ['{"v":[3,4],"v":[1,2]}', 'v', [1, 2]],
+    ['{}', 'constructor.arguments', null],
+    ['{"tool":"x"}', 'tool.search.arguments', null],
+    ['{"v":[1,"2"]}', 'v', null],
+    ['{"v":[1,1e999]}', 'v', null],
+    ['{"v":[1,2]', 'v', null],
+  ])('%j at %s is %j', (text, path, expected) => {
+    const found = vectorIn(utf8(text), path, 2);
+    expect(found && [...floatsOf(found.vector)]).toEqual(expected);
+  });
+
+  it('is found beside any JSON, however deep', () => {
+    const holds = (json: string) => vectorIn(utf8(`{"a":${json},"v":[1,2],"z":${json}}`), 'v', 2) !== null;
+    fc.assert(fc.property(fc.json(), holds), { seed: 26, numRuns: runs(200) });
+    expect(holds('['.repeat(200_000) + ']'.repeat(200_000))).toBe(true);
+  });
+});
+
+it.each(['dropped', 'expired'])('sweeps few %s sets in a tick, and all in the end', (how) => {
+  const { store, apply, add, sweep, leftOver } = opened();
+  for (let n = 0; n < 30; n++) {
+    add(`s${n}`, 'a', n);
+    if (how === 'expired')
+      apply({ type: 'expire', bucket, key: utf8(`s${n}`), expiry: { type: 'at', ms: 5 }, when: 'always' });
+  }
+  if (how === 'dropped') apply({ type: 'drop-all' });
+  apply({ type: 'tick' }, 9);
+  expect(loadCatalogue(store).sets).toBe(26);
+  sweep();
+  expect(leftOver()).toEqual([]);
+});
+
+it('goes on with pq when a set outgrows a graph', () => {
+  const { store, add } = opened();
+  add('s', 'a', 1);
+  const set = () => Collection.find(store, 1) ?? expect.fail();
+  Object.assign(set(), { size: graphCapacity(set().spec) - 1 }).save(store);
+  expect(['b', 'c'].map((name) => add('s', name, 2) && set().indexSpec.quantization)).toEqual(['int8', 'pq']);
+});
+
+it('mends collections, whichever records are lost or come back', () => {
+  const fates = fc.infiniteStream(fc.constantFrom('kept', 'kept', 'lost', 'older'));
+  fc.assert(
+    fc.property(fates, (fate) => {
+      const { store, machine, apply, add, sweep, leftOver } = opened();
+      const write = (round: number) => {
+        for (let n = 0; n < 18; n++) add(`s${n % 3}`, `e${(n + round) % 5}`, n + round);
+        apply({ type: 'set', bucket, key: utf8(`d${round}`), value: utf8('[1,2]') });
+      };
+      apply({ type: 'index-create', index: 'i', bucket, prefix: utf8('d'), path: '$', dimensions: 2 });
+      write(0);
+      const older = keysIn(store, {}).map((key) => [key, new Uint8Array(store.get(key) ?? [])]);
+      apply({ type: 'rename', bucket, key: utf8('s0'), to: utf8('s1'), target: 'any' });
+      write(1);
+      for (const key of keysIn(store, {})) if (fate.next().value === 'lost') store.delete(key);
+      for (const [key, value] of older) if (fate.next().value === 'older') store.put(key, value);
+      store.beginEntry(store.appliedIndex + 1);
+      mendVectors(store, 1);
+      machine.reload();
+      write(2);
+      sweep();
+      for (let id = 1; id < 10; id++) {
+        const set = Collection.find(store, id);
+        const counts = [liveRange(id, 0), nameRange(id, EMPTY, null)].map(
+          (range) => keysIn(store, range).length,
+        );
+        let changes = 0;
+        if (set !== null) new StoredHistory(store, set).read(0, 1000, () => changes++);
+        expect([...counts, changes]).toEqual(set === null ? [0, 0, 0] : [set.size, set.size, set.changes]);
+      }
+      apply({ type: 'index-drop', index: 'i' });
+      apply({ type: 'drop-all' });
+      sweep();
+      expect([leftOver(), loadCatalogue(store).sets]).toEqual([[], 0]);
+    }),
+    { seed: 26, numRuns: runs(100) },
+  );
+});

@@ -1,0 +1,86 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { decodeRequest, encodeRequest } from '../../src/kv/request_codec.ts';
+import { makeCommand } from '../../src/protocol/command_table.ts';
+import { cutPhrases } from '../../src/protocol/text_phrases.ts';
+import { parseComponent, parseDouble } from '../../src/protocol/vectors/components.ts';
+import { CONTEXT } from './readable.ts';
+
+const SEEDED = { seed: 26, numRuns: 3000 };
+const VALID = [
+  'VADD k REDUCE 1 VALUES 2 1 2 e SETATTR {} PQ METRIC ip M 8 EF 9 CAS',
+  'VSIM k FP32 aaaA COUNT 3 EPSILON 0.5 EF 9 FILTER .a FILTER-EF 7 WITHSCORES WITHATTRIBS TRUTH NOTHREAD',
+  'VRANGE k [a (b 3',
+  'VRANDMEMBER k -3',
+  'VEMB k e RAW',
+  'VINDEX CREATE i ON b PREFIX p PATH e DIM 2 BIN',
+  'VSEARCH i K 3 VECTOR [1,2] NOCONTENT',
+  'VSEARCH i VECTOR 1 2',
+].map((line) => line.split(' '));
+const ODD = ['', '0', '-1', '1e999', 'nan', '[', '[]', '9223372036854775807', '-9223372036854775808'];
+
+function parse([verb, ...args]: readonly string[]) {
+  return makeCommand(utf8(verb), args.map(utf8), { ...CONTEXT, used: [] });
+}
+
+it('turns a damaged command into a refusal, or a request that other nodes decode', () => {
+  for (const words of VALID) expect(parse(words).verb).toBe('ask');
+  const word = fc.oneof(fc.constantFrom(...ODD), fc.constantFrom(...VALID.flat()), fc.string());
+  fc.assert(
+    fc.property(
+      fc.constantFrom(...VALID),
+      fc.nat(),
+      fc.nat(2),
+      fc.array(word, { maxLength: 2 }),
+      (valid, at, removed, added) => {
+        const command = parse(valid.toSpliced(1 + (at % valid.length), removed, ...added));
+        if (command.verb === 'ask')
+          expect(decodeRequest(encodeRequest(command.request))).toEqual(command.request);
+        else expect(command).toMatchObject({ verb: 'invalid', fatal: false });
+      },
+    ),
+    SEEDED,
+  );
+});
+
+it('rounds components as the slow way does', () => {
+  const text = fc.oneof(
+    fc.double().map(String),
+    fc.stringMatching(/^-?\d{1,9}\.\d{0,26}$/, { size: 'medium' }),
+    fc.stringMatching(/^[-+.e019]{0,5}$/),
+    // Halfway between two floats.
+    fc.nat(2 ** 23).map((step) => String(1 + (step + 0.5) / 2 ** 23)),
+  );
+  fc.assert(
+    fc.property(text.map(utf8), (word) => Object.is(parseComponent(word), Math.fround(parseDouble(word)))),
+    SEEDED,
+  );
+});
+
+it('reads JSON and quoted text in a line as one argument', () => {
+  const cut = (phrase: string) => cutPhrases(utf8(`"k FILTER ${phrase}  [x y`), 0, ['FILTER']).map(fromUtf8);
+  fc.assert(
+    fc.property(fc.json(), fc.string(), (json, text) => {
+      expect(cut(`{"a": ${json} }`)).toEqual(['"k', 'FILTER', `{"a": ${json} }`, '[x', 'y']);
+      expect(cut(JSON.stringify(text))[2]).toBe(text);
+    }),
+    { ...SEEDED, numRuns: 300 },
+  );
+});
+
+it.each([
+  ['max key bytes', `VREM k ${'e'.repeat(65_537)}`],
+  ['from 1 to 65536', 'VADD k VALUES 65537 1 e'],
+  ['1 to 65536 components', `VSEARCH i VECTOR [${'1,'.repeat(70_000)}1]`],
+  ['fewer than 9 numbers', 'VADD k VALUES 9 1 e'],
+  ['-1e15 to 1e15', 'VADD k VALUES 1 1e16 e'],
+  ['invalid M', 'VADD k VALUES 1 1 e M 257'],
+  ['invalid K', 'VSEARCH i K 100001 VECTOR 1'],
+  ['invalid COUNT', 'VRANDMEMBER k -100001'],
+  ['invalid index name', `VINDEX DROP ${'i'.repeat(256)}`],
+  ['needs ON', 'VINDEX CREATE i PATH e DIM 1'],
+  ['needs VECTOR', 'VSEARCH i K 1'],
+])('refuses with "%s"', (message, line) => {
+  expect(parse(line.split(' '))).toMatchObject({ message: expect.stringContaining(message) });
+});

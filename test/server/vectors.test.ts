@@ -1,0 +1,154 @@
+/** The vector commands, asked of a follower. `test/redis` compares those of sets with Redis. */
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Peers } from '../../src/server/peers.ts';
+import { Router } from '../../src/server/router.ts';
+import { command } from '../redis/transcript.ts';
+import { ServerRig } from './rig.ts';
+
+type Say = (lines: string) => string;
+
+function start(): { say: Say; connect: () => Say } {
+  const rig = new ServerRig(3);
+  const follower = (rig.leader() % 3) + 1;
+  const connect = (): Say => {
+    const client = rig.connect(follower);
+    return (lines) => client.ask(`${lines}\n`, 1000).replaceAll('\r\n', ' ').trim();
+  };
+  onTestFinished(() => void vi.restoreAllMocks());
+  return { say: connect(), connect };
+}
+
+const script = (call: string): string => command(`EVAL \`return redis.call(${call})\` 0`);
+const DOCUMENTS =
+  'VINDEX CREATE i dim 2 Metric L2 PATH e ON default\nSET a {"e":[0,0],"n":1}\nSET b {"e":[3,4],"n":2}';
+
+describe('vector sets', () => {
+  it('take attributes and filters with spaces in lines, sessions and stale reads', () => {
+    const { say } = start();
+    const once = `SESSION DO ${say('SESSION OPEN').slice(1)} 1 VADD s VALUES 2 1 0 a SETATTR {"t": "x } y"} M 8`;
+    expect(say(`${once}\n${once}\nVGETATTR s a`)).toBe(':1 :1 $14 {"t": "x } y"}');
+    for (const filter of [`'.t == "x } y"'`, `".t == \\"x } y\\""`, '(.t == "x } y")'])
+      expect(say(`READ STALE MAXAGE 5000 VSIM s ELE a FILTER ${filter} COUNT 1`)).toBe('*1 $1 a');
+    expect(say('VSETATTR s a {"t": 1}\nVGETATTR s a\nVSETATTR s a ""\nVGETATTR s a')).toBe(
+      ':1 $8 {"t": 1} :1 $-1',
+    );
+  });
+
+  it('keep their settings when VADD names none', () => {
+    const { say } = start();
+    expect(say('VADD s VALUES 2 0 0 a METRIC l2 NOQUANT\nVADD s VALUES 2 3 4 b')).toBe(':1 :1');
+    expect(say('VSIM s ELE a WITHSCORES\nMEMORY USAGE s')).toBe('*4 $1 a $1 0 $1 b $1 5 :17');
+    expect(say('VADD s VALUES 2 3 4 b METRIC ip')).toContain('metric mismatch');
+  });
+
+  it('answer VEMB RAW in the format of their quantization', () => {
+    const { say } = start();
+    expect(say('VADD q VALUES 2 3 4 a\nVEMB q a RAW')).toBe(
+      ':1 *4 +int8 $2 _\x7f $1 5 $17 0.800000011920929',
+    );
+    expect(say('VADD b VALUES 2 -3 4 a BIN\nVEMB b a RAW')).toBe(`:1 *3 +bin $8 \x02${'\0'.repeat(7)} $1 5`);
+  });
+
+  it('take a query before or after REDUCE', () => {
+    const { say } = start();
+    say('VADD s REDUCE 1 VALUES 3 1 2 4 a');
+    expect(say('VSIM s VALUES 3 1 2 4\nVSIM s VALUES 1 1\nVSIM s VALUES 2 1 1')).toMatch(
+      /^(\*1 \$1 a ){2}-ERR .*mismatch/,
+    );
+  });
+
+  it('are searched in runs that are bounded in number and bytes', () => {
+    const { say } = start();
+    say(`VADD s VALUES 1 1 a SETATTR ${'x'.repeat(600_000)}`);
+    const route = vi.spyOn(Router.prototype, 'route');
+    const runsOf = (line: string, count: number): number[] => {
+      route.mockClear();
+      expect(say(`${line}\n`.repeat(count)).match(/\$1 a/g)).toHaveLength(count);
+      return route.mock.calls.filter(([run]) => run[0].type === 'vector-search').map(([run]) => run.length);
+    };
+    expect(runsOf('VSIM s ELE a', 20)).toEqual([16, 4]);
+    expect(runsOf('VSIM s ELE a WITHATTRIBS', 3)).toEqual([3, 1]);
+    expect(runsOf('VSIM s ELE a COUNT 1001', 2)).toEqual([1, 1]);
+    expect(runsOf('READ STALE REV VSIM s ELE a', 2)).toEqual([1, 1]);
+  });
+});
+
+describe('vector indexes', () => {
+  it('are created, searched and dropped', () => {
+    const { say } = start();
+    say(DOCUMENTS);
+    for (const vector of ['[0, 0]', '0 0', 'VALUES 2 0 0', `FP32 ${'\0'.repeat(8)}`])
+      expect(say(`VSEARCH i VECTOR ${vector} NOCONTENT`)).toBe('*2 *2 $1 a $1 0 *2 $1 b $1 5');
+    expect(say("READ STALE VSEARCH i K 1 VECTOR [0, 0] FILTER '.n > 1'")).toBe(
+      '*1 *3 $1 b $1 5 $17 {"e":[3,4],"n":2}',
+    );
+    const once = `SESSION DO ${say('SESSION OPEN').slice(1)} 1 VINDEX DROP i`;
+    expect(say(`VINDEX LIST\n${once}\n${once}\nVINDEX INFO i`)).toMatch(/^\+i \+OK \+OK -ERR/);
+  });
+
+  it('are refused in transactions and scripts', () => {
+    const { say } = start();
+    expect(say('MULTI\nVSEARCH i VECTOR 1\nVINDEX DROP i\nEXEC')).toMatch(
+      /'vsearch' is not allowed in a transaction .*'vindex' is not allowed .*EXECABORT/,
+    );
+    expect(say(script("'VINDEX', 'LIST'"))).toContain('VSEARCH and VINDEX are not allowed from script');
+  });
+});
+
+describe('a restricted user', () => {
+  function logIn(rules: string): Say {
+    const { say, connect } = start();
+    say(`${DOCUMENTS}\nVADD s VALUES 1 1 a`);
+    expect(say(`ACL SETUSER u on nopass ${rules}`)).toBe('+OK');
+    const user = connect();
+    expect(user('AUTH u x')).toBe('+OK');
+    return user;
+  }
+
+  it('sees no hidden key', () => {
+    const say = logIn('+@all ~b');
+    for (const read of ['VSEARCH i', 'READ STALE VSEARCH i', 'VSEARCH i TRUTH'])
+      expect(say(`${read} K 1 VECTOR 0 0 NOCONTENT`)).toBe('*1 *2 $1 b $1 5');
+    const lines =
+      'VINDEX INFO i,VINDEX DROP i,VINDEX CREATE j ON default PATH e DIM 2,VSIM s ELE a,VINFO s,VRANGE s - +,VLINKS s a,VRANDMEMBER s,VEMB s a,VREM s a';
+    for (const line of [...lines.split(','), script("'VSIM', 's', 'ELE', 'a'")])
+      expect(say(line)).toMatch(/^-NOPERM/);
+  });
+
+  it('cannot tell an index on a hidden bucket from a missing one', () => {
+    const say = logIn('+@all ~* bucket:other');
+    expect(say('VINDEX LIST')).toBe('+');
+    for (const line of [
+      'VINDEX INFO ?',
+      'VSEARCH ? VECTOR 1',
+      'VINDEX DROP ?',
+      'VINDEX CREATE ? ON other PATH e DIM 1',
+    ])
+      expect(say(line.replace('?', 'i'))).toBe(say(line.replace('?', 'j')).replace("'j'", "'i'"));
+  });
+
+  it('is held to categories', () => {
+    expect(logIn('~* +@vectorset -@write')('VCARD s\nVREM s a\nVINDEX LIST')).toMatch(
+      /^:1 -NOPERM .* -NOPERM/,
+    );
+    expect(logIn('~* +@read')('VINDEX LIST\nVINDEX DROP i')).toMatch(/^\+i -NOPERM/);
+  });
+});
+
+it('refuses vector writes while a member is of peer revision 4', () => {
+  const { say } = start();
+  const earliest = vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 4 });
+  const add = 'VADD s VALUES 1 1 a';
+  for (const lines of [
+    add,
+    `MULTI\n${add}\nEXEC`,
+    `MULTI\n${add}\nDBSIZE\nEXEC`,
+    `SESSION DO ${say('SESSION OPEN').slice(1)} 1 ${add}`,
+    'VINDEX CREATE i ON default PATH e DIM 2',
+    script("'VADD', 's', 'VALUES', 1, 1, 'a'"),
+  ])
+    expect(say(lines)).toContain('node 3 runs an earlier version');
+  expect(say(script("'EXISTS', 's'"))).toBe(':0');
+  earliest.mockRestore();
+  expect(say(add)).toBe(':1');
+});
