@@ -17,6 +17,7 @@ import type { Mutant } from './mutant.ts';
 import { RAFT_MUTANTS } from './raft.ts';
 import { REPLICA_MUTANTS } from './replica.ts';
 import { SERVER_MUTANTS } from './server.ts';
+import { VECTOR_MUTANTS } from './vectors.ts';
 
 /** Their order here is that of the scoreboard. */
 export const MUTANTS: readonly Mutant[] = [
@@ -33,4 +34,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIMIT_MUTANTS,
   ...ACCESS_MUTANTS,
   ...BACKUP_MUTANTS,
+  ...VECTOR_MUTANTS,
 ];

@@ -42,6 +42,7 @@ import { tryStaleReads } from './stale_trial.ts';
 import { tryStore } from './store_trial.ts';
 import { tryTime } from './time_trial.ts';
 import type { Mark } from './trial.ts';
+import { tryVectors } from './vector_trial.ts';
 import { tryVotes } from './vote_trial.ts';
 import { tryWritePace } from './write_pace_trial.ts';
 
@@ -94,6 +95,7 @@ const TRIALS: readonly Trial[] = [
   { name: 'door trial', run: tryDoors, permille: 400 },
   { name: 'script trial', run: tryScripts, permille: 400 },
   { name: 'backup trial', run: tryBackups, permille: 300 },
+  { name: 'vector trial', run: tryVectors, permille: 500 },
 ];
 
 /** Runs them in turn up to the first that fails; null: none did. */
