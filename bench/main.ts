@@ -12,6 +12,7 @@ import { benchReads } from './reads.ts';
 import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
+import { benchVectors } from './vectors/main.ts';
 
 const BENCHES: Readonly<
   Record<string, { readonly what: string; readonly run: (args: readonly string[]) => Promise<void> }>
@@ -25,6 +26,7 @@ const BENCHES: Readonly<
   rebuild: { what: 'a follower of 1 GB rebuilt by snapshot under load', run: benchRebuild },
   memory: { what: 'the memory budget under 10,000 clients that hold long values', run: benchMemory },
   metrics: { what: 'what counting and scraping cost', run: benchMetrics },
+  vectors: { what: 'vector search against hnswlib, faiss and usearch', run: benchVectors },
   rig: { what: 'planted bugs that the simulator finds in a processor hour', run: benchRig },
 };
 

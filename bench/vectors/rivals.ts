@@ -1,0 +1,39 @@
+/** The native libraries, through their Python packages: see rival.py. */
+
+import { spawnSync } from 'node:child_process';
+import { type Contestant, GRAPH } from './contestant.ts';
+import type { DataSet } from './data.ts';
+import { lineChild } from './line_child.ts';
+import { COUNT } from './truth.ts';
+
+const PACKAGES: Readonly<Record<string, readonly string[] | undefined>> = {
+  hnswlib: ['hnswlib'],
+  faiss: ['faiss-cpu'],
+  usearch: ['usearch'],
+  sentences: ['onnxruntime', 'tokenizers', 'huggingface_hub'],
+};
+
+/** Whether Python has what this contestant or data set needs. Prints the versions, or what to install. */
+export function isAvailable(name: string, python: string): boolean {
+  const packages = PACKAGES[name];
+  if (packages === undefined) return true;
+  const script =
+    'import sys, importlib.metadata as m; print(", ".join(f"{p} {m.version(p)}" for p in sys.argv[1:]))';
+  const { status, stdout } = spawnSync(python, ['-c', script, ...packages], { encoding: 'utf8' });
+  process.stdout.write(
+    status === 0 ? stdout : `${name} is left out; it needs: ${python} -m pip install ${packages.join(' ')}\n`,
+  );
+  return status === 0;
+}
+
+export async function startRival(name: string, data: DataSet, python: string): Promise<Contestant> {
+  const child = lineChild(python, 'rival.py', [
+    name,
+    data.directory,
+    data.dimensions,
+    GRAPH.links,
+    GRAPH.buildEffort,
+    COUNT,
+  ]);
+  return { build: await child.read(), search: child.ask, close: child.close };
+}

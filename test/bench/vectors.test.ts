@@ -1,0 +1,36 @@
+import { describe, expect, it } from 'vitest';
+import { EFFORT_MAX, lowestEffort } from '../../bench/vectors/contestant.ts';
+import { mixture } from '../../bench/vectors/mixture.ts';
+import { exactSearch, recallOf } from '../../bench/vectors/truth.ts';
+
+describe('the vector bench', () => {
+  const shape = { size: 900, dimensions: 7 };
+  const base = [...mixture(shape, 'base')];
+  const [query] = mixture(shape, 'queries', 1);
+
+  it('draws the same unit vectors every time, and other ones as queries', () => {
+    expect([...mixture(shape, 'base')]).toEqual(base);
+    expect(base).not.toContainEqual(query);
+    expect(Math.hypot(...query)).toBeCloseTo(1);
+  });
+
+  it('takes the ten nearest matching rows as the truth', () => {
+    const distance = (row: number) => Math.hypot(...base[row].map((value, i) => value - query[i]));
+    const sorted = [...base.keys()].sort((a, b) => distance(a) - distance(b));
+    const isRare = (row: number) => row % 200 === 0;
+    expect(exactSearch(base, [query])).toEqual([sorted.slice(0, 10)]);
+    expect(exactSearch(base, [query], isRare)).toEqual([sorted.filter(isRare)]);
+  });
+
+  it('gives no credit for duplicates, or for results where none match', () => {
+    expect(recallOf([[1, 1]], [[1, 2]])).toBe(0.5);
+    expect(recallOf([[1]], [[]])).toBe(0);
+    expect(recallOf([[]], [[]])).toBe(1);
+  });
+
+  it.each([10, 11, 37, 640, Infinity])('finds the lowest sufficient effort when it is %d', async (needed) => {
+    expect(await lowestEffort(async (effort) => (effort >= needed ? 0.95 : 0.949))).toBe(
+      Math.min(needed, EFFORT_MAX),
+    );
+  });
+});
