@@ -12,6 +12,7 @@ import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
 import { HELD } from '../fixtures/with_users.ts';
+import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 const FIXTURES = fileURLToPath(new URL('../fixtures', import.meta.url));
@@ -60,16 +61,19 @@ function sorted(all: ReadonlyMap<string, ReadonlyMap<string, string>>): [string,
   return [...all].map(([bucket, pairs]) => [bucket, [...pairs].sort(([a], [b]) => (a < b ? -1 : 1))]);
 }
 
-it('opens the users, sessions and entries of peer revision 4 that commit edf57ac has stored', async () => {
+it.each([
+  ['with-users', 'edf57ac', [['PING', '!NOAUTH'], ['AUTH ann hers', 'OK'], ...HELD]],
+  ['with-vectors', '5dfb6a2', VECTORS],
+] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   const running = await ProcessCluster.prepare([], 1);
   cluster = running;
   const [port] = running.ports;
-  copyOf('edf57ac', 'with-users', join(running.directory, `node-${port}`));
+  copyOf(commit, store, join(running.directory, `node-${port}`));
   running.start(port);
   const client = await eventually('a node that listens', 20_000, () =>
     running.connect(port).catch(() => null),
   );
-  for (const [line, answer] of [['PING', '!NOAUTH'], ['AUTH ann hers', 'OK'], ...HELD] as const)
+  for (const [line, answer] of held)
     expect([line, answerOfReply(await client.command(...line.split(' ')))]).toEqual([line, answer]);
   client.close();
 });
