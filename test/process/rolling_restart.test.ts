@@ -170,10 +170,10 @@ describe('a rolling restart', () => {
         // An earlier version could not apply this.
         const isMixed = before !== ProcessCluster.program && port !== running.ports[2];
         const prober = await running.connect(port);
-        const reply = await prober.command('INCRBYFLOAT', 'recent', '0.5');
+        const reply = await prober.command('VADD', 'recent', 'VALUES', '1', '0.5', 'a');
         prober.close();
         expect(reply).toMatchObject(
-          isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'bulk' },
+          isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'integer' },
         );
       }
       for (const writer of writers) writer.stop();

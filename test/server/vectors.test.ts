@@ -152,3 +152,17 @@ it('refuses vector writes while a member is of peer revision 4', () => {
   earliest.mockRestore();
   expect(say(add)).toBe(':1');
 });
+
+it.each([
+  [0, 'ready'],
+  [5000, 'building'],
+])('answers in full with a backfill pause of %i ms, while the index is %s', (backfillPauseMs, state) => {
+  const rig = new ServerRig(1, { vectors: { backfillPauseMs } });
+  const client = rig.connect(rig.leader());
+  client.ask(Array.from({ length: 100 }, (_none, n) => `SET k${n} [${n}]\n`).join(''), 1000);
+  client.ask('VINDEX CREATE i ON default PATH $ DIM 1 METRIC l2\n', 1000);
+  expect(client.ask('VINDEX INFO i\nVSEARCH i K 1 VECTOR 99\n', 30_000)).toMatch(
+    new RegExp(`${state}.*k99`, 's'),
+  );
+  expect(client.ask('VINDEX INFO i\n', 1000)).toContain('ready');
+});

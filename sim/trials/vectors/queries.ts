@@ -64,8 +64,13 @@ export class Queries {
     const name = this.#random.chance(150) ? this.#writes.name() : null;
     const by = name === null ? valuesOf(terms.query) : ['ELE', name];
     if (name === null && terms.count === 5 && terms.below === null) {
-      return setQuery(['VSIM', key, ...by, 'NORERANK', ...this.#options(terms)], (set, answer) =>
-        areMembers(set, answer) && new Set(answer).size === answer.length && answer.length === Math.min(10, set.elements.size));
+      return setQuery(
+        ['VSIM', key, ...by, 'NORERANK', ...this.#options(terms)],
+        (set, answer) =>
+          areMembers(set, answer) &&
+          new Set(answer).size === answer.length &&
+          answer.length === Math.min(10, set.elements.size),
+      );
     }
     const options = ['WITHSCORES', 'WITHATTRIBS', 'COUNT', `${terms.count}`, ...this.#options(terms)];
     return setQuery(['VSIM', key, ...by, ...options], (set, answer) => {
