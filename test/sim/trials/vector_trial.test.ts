@@ -33,9 +33,9 @@ describe('nodes with vectors', { timeout: limitMs(120_000) }, () => {
   });
 
   it.each([
-    ['rebuild an index unasked after a worker has failed', 'x43'],
-    ['open their indexes after a start that could not read a table', 'x10'],
-    ['remove the checkpoint of a collection that shrank while its index was closed', 'x4'],
+    ['rebuild an index unasked after a worker has failed', 'x39'],
+    ['open their indexes after a start that could not read a table', 'x11'],
+    ['remove the checkpoint of a collection that shrank while its index was closed', 'x81'],
     ['release the arena of an index that was closed during a search', 'x21'],
   ])('%s', (_what, seed) => {
     expect(tryVectors(new SimRandom(seed))).toBeNull();
