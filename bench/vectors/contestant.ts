@@ -1,4 +1,4 @@
-/** What every contestant offers once its index is built, and the search for the effort (HNSW's ef) to compare it at. */
+/** The interface of a contestant whose index is built, and the search for the effort (HNSW's ef) to compare it at. */
 
 import { type Answers, COUNT } from './truth.ts';
 

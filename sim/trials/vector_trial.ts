@@ -27,7 +27,7 @@ const SWEPT_AT_ONCE = 256;
 const MISSED_SHARE = 0.25;
 const MISSED_SPARE = 15;
 
-/** What went wrong, or null. */
+/** Returns the failure, or null. */
 export function tryVectors(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, MAYBES, () => new VectorTrial(random).run());
 }

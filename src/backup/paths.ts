@@ -9,7 +9,7 @@ export const LIST = 'BACKUP';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|identity-\d+|(identity|founder)\.json|BACKUP)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
-/** What a crash leaves of files that were being made, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
+/** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
 const PASSING = /^(LOCK.*|spare\.tmp|user-change|vectors-\d+|.*\.new)$/;
 
 export interface StoreFiles {

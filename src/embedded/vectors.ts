@@ -239,7 +239,7 @@ export class Vectors<A = unknown> {
       options.signal?.throwIfAborted();
       const status = this.#status();
       if (status?.failure) throw status.failure;
-      const isDone = status === null || (status.pending === 0 && !status.isSaving);
+      const isDone = status === null || (status.pending === 0 && !status.isBusy);
       if (isDone || polls % POLLS_PER_PROGRESS === 0) options.onProgress?.(this.stats());
       if (isDone) return;
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));

@@ -141,7 +141,7 @@ export type PointRead =
   | ({ readonly type: 'get-range'; readonly start: number; readonly end: number } & OfKey)
   /** The encoding that Redis would choose, or the bytes of key and value; no value when there is no such key. */
   | ({ readonly type: 'describe'; readonly aspect: 'encoding' | 'bytes' } & OfKey)
-  /** What Redis calls the type of a value: `string`, `vectorset` or `none`. */
+  /** The answer of TYPE: `string`, `vectorset` or `none`. */
   | ({ readonly type: 'kind' } & OfKey)
   /** When a key expires; -1: never, -2: there is no such key. */
   | ({ readonly type: 'expiry'; readonly from: 'now' | 'epoch'; readonly unit: 's' | 'ms' } & OfKey);

@@ -19,6 +19,7 @@ import {
 } from '../kv/request.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
+import { itemsAsked } from '../kv/vectors/requests.ts';
 import type { GroupTime } from './group_time.ts';
 import { NOT_LEADER } from './proposals.ts';
 
@@ -200,6 +201,6 @@ export class ReadRuns {
 }
 
 function gathers(read: Read): boolean {
-  if (read.type === 'range' || read.type === 'vector-range') return read.limit > READ_RECORDS_PER_TURN;
-  return read.type === 'keys' || ('count' in read && Math.abs(read.count ?? 0) > READ_RECORDS_PER_TURN);
+  if (isVectorScan(read)) return itemsAsked(read) > READ_RECORDS_PER_TURN;
+  return read.type === 'keys' || (read.type === 'range' && read.limit > READ_RECORDS_PER_TURN);
 }

@@ -1,4 +1,5 @@
 /** What commands of one connection may travel together, and what they weigh. */
+
 import {
   bytesOfFields,
   isPoint,
@@ -6,8 +7,8 @@ import {
   isWrite,
   type Request,
   answersValues as requestAnswersValues,
-  type VectorScan,
 } from '../kv/request.ts';
+import { itemsAsked } from '../kv/vectors/requests.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 
 /** `local`: it is answered at once and only keeps its place among the answers; `alone`: nothing travels with it. */
@@ -40,11 +41,6 @@ function kindOfRequest(request: Request): Kind {
   if (isPoint(request)) return isWrite(request) ? 'write' : 'read';
   if (isVectorScan(request)) return itemsAsked(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
   return request.type === 'transaction' ? 'write' : 'alone';
-}
-
-function itemsAsked(scan: VectorScan): number {
-  if ('limit' in scan) return scan.limit;
-  return 'count' in scan ? Math.abs(scan.count ?? 1) : 1;
 }
 
 /** Whether the answer may be as long as a value, or longer. */

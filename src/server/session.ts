@@ -46,7 +46,7 @@ const MIB = 1024 * 1024;
 /** Commands of a run, and bytes of them: one alone may have more. */
 const RUN_COMMANDS_MAX = 1024;
 const RUN_BYTES_MAX = MIB;
-/** Vector scans of a run: the first step of each may fall into the same turn. */
+/** Vector scans of a run: they run one after another, and no answer leaves before the last. */
 const RUN_SCANS_MAX = 16;
 /** Of answers that a client may leave unread before its next commands are looked at. */
 const UNREAD_BYTES_MAX = 16 * MIB;

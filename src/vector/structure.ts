@@ -1,6 +1,6 @@
 /**
  * The contract of an index structure. A structure follows the history of one collection, and is a function of that history
- * alone: timing, threads and restarts change no byte of what it has built. It proposes candidates, and the store confirms each.
+ * alone: timing, threads and restarts change no byte of what it has built. It proposes candidates for `Search`.
  */
 import type { Arena } from './arena.ts';
 

@@ -1,4 +1,4 @@
-/** What the nodes of the vector trial must reach by themselves once faults and clients have stopped. */
+/** The state that the nodes of the vector trial must reach by themselves once faults and clients have stopped. */
 import { assert } from '../../../src/base/assert.ts';
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { sometimes } from '../../../src/base/rare.ts';
@@ -106,9 +106,9 @@ function indexProblem(node: Node, { disk }: GroupMachine): string | null {
   const needed = new Set<string>();
   let unusedBytes = node.replica.vectors.totals.memoryBytes;
   for (const collection of collectionsOf(node)) {
-    const { pending, isSaving, failure, memoryBytes } = node.replica.vectors.statusOf(collection);
+    const { pending, isBusy, failure, memoryBytes } = node.replica.vectors.statusOf(collection);
     if (failure !== null) return `index ${collection.id} has not recovered from: ${failure.message}`;
-    if (pending > 0 || isSaving) return `index ${collection.id} is ${pending} changes behind`;
+    if (pending > 0 || isBusy) return `index ${collection.id} is ${pending} changes behind`;
     if (memoryBytes > 0) needed.add(`vectors-${collection.id}`);
     unusedBytes -= memoryBytes;
   }

@@ -28,7 +28,7 @@ const AMBUSH_MS = 150;
 
 export class Cluster {
   readonly group: NodeGroup;
-  /** Of each machine's current process. */
+  /** One for each machine; a restart replaces it. */
   readonly workers = new Map<GroupMachine, SimWorkers>();
   /** The machine that is cut off or has a full disk. */
   impaired: GroupMachine | null = null;

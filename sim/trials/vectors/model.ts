@@ -27,7 +27,7 @@ export interface State {
   readonly indexes: Map<string, { readonly metric: Metric; readonly prefix: string }>;
 }
 
-/** Of the true nearest neighbours that searches of an index were asked for, how many they found. */
+/** Counts the true nearest neighbours that approximate searches should find, and those they found. */
 export interface Recall {
   wanted: number;
   found: number;

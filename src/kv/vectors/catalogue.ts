@@ -5,7 +5,7 @@ import { catalogueKey } from './records.ts';
 
 export interface IndexDefinition {
   readonly name: string;
-  /** Of its collection. */
+  /** The number of its collection. */
   readonly id: number;
   readonly bucket: string;
   readonly prefix: Uint8Array;

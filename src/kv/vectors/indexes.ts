@@ -43,7 +43,8 @@ export interface VectorIndexesOptions extends VectorTuning {
 export interface IndexStatus {
   /** Changes that wait to be built. Searches see them all the same. */
   readonly pending: number;
-  readonly isSaving: boolean;
+  /** A checkpoint is being written, or the next step may begin one. */
+  readonly isBusy: boolean;
   readonly failure: Error | null;
   readonly memoryBytes: number;
   readonly codeBytes: number;
@@ -104,7 +105,7 @@ export class VectorIndexes {
     };
   }
 
-  /** Of all indexes. */
+  /** Sums over all indexes, for metrics. */
   get totals(): { readonly memoryBytes: number; readonly pending: number } {
     const totals = { memoryBytes: 0, pending: 0 };
     for (const [{ history }] of this.#generations.values()) {
@@ -186,7 +187,7 @@ export class VectorIndexes {
       pending:
         current?.pendingOf(collection) ??
         (collection.changes < this.#options.indexedFrom ? 0 : collection.changes),
-      isSaving: current !== undefined && (current.isSaving || this.#due.has(collection.id)),
+      isBusy: current !== undefined && (current.isSaving || this.#due.has(collection.id)),
       failure: this.#failures.get(collection.id)?.error ?? null,
       memoryBytes: sum('memoryBytes'),
       codeBytes: sum('codeBytes'),

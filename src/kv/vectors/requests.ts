@@ -102,3 +102,9 @@ export type IndexScan = (
   | { readonly type: 'index-info'; readonly index: string }
   | { readonly type: 'index-list' }
 ) & { readonly buckets?: readonly Uint8Array[] };
+
+/** The most items that the answer may list. */
+export function itemsAsked(scan: SetScan | IndexScan): number {
+  if ('limit' in scan) return scan.limit;
+  return 'count' in scan ? Math.abs(scan.count ?? 1) : 1;
+}

@@ -1,7 +1,7 @@
 /**
  * Finds the nearest live elements of a collection. The index proposes candidates, and each is read from the pinned store, which
  * decides whether it is there, whether it matches and how far it is. So a result may miss a neighbour, but is never wrong, and
- * never shorter than it could be.
+ * only `filterEffort` makes it shorter than it could be. The method `estimate` reads no candidates: see `#estimate`.
  *
  * If many candidates are refused, by a filter for one, the index is asked again for more. Once that would cost as much as reading
  * all vectors, they are read, once.

@@ -64,7 +64,7 @@ export function readSet(keys: LiveKeys, read: VectorRead): Result {
   return { type: 'list', items: rawItems(vector, set.spec.quantization) };
 }
 
-/** Of the stored vectors of a set, without names, attributes and index. */
+/** For MEMORY USAGE: counts the stored vectors only, not names, attributes or the index. */
 export function vectorBytes(keys: LiveKeys, key: OfKey): number {
   const set = findSet(keys, key);
   return set === null ? 0 : set.size * set.spec.dimensions * FLOAT_BYTES;
