@@ -29,6 +29,8 @@ export interface GroupTimeOptions {
   readonly isInTheWay: () => boolean;
   readonly propose: (write: Write, done: Done) => void;
   readonly planTurn: () => void;
+  /** See `ReplicaOptions`. */
+  readonly commonRevision?: (() => number) | undefined;
   /** See `VectorTuning`. */
   readonly backfillPauseMs?: number | undefined;
 }

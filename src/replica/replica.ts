@@ -139,6 +139,7 @@ export class Replica {
       isInTheWay: () => this.#care.retention.isInTheWay,
       propose: (write, done) => this.propose(write, done),
       planTurn,
+      commonRevision: options.commonRevision,
       backfillPauseMs: options.vectors?.backfillPauseMs,
     });
     this.#reads = new ReplicaReads({

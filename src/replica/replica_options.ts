@@ -57,6 +57,8 @@ export interface ReplicaOptions {
   readonly sendSnapshot: (to: NodeId, message: SnapshotMessage) => void;
   /** The peer is not known to speak revision 3 of the protocol. */
   readonly isEarlier: (peer: NodeId) => boolean;
+  /** The revision of the protocol that every member is known to understand; absent: this node's own. */
+  readonly commonRevision?: () => number;
   /** Sends the gathered messages, writes the log's pending records and starts their sync. */
   readonly flush: () => void;
   /** The replica met damage or a failed disk and must not go on. */

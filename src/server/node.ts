@@ -201,6 +201,7 @@ export class Node {
         this.#peers.send(to, { kind: 'snapshot', group, message: fields });
       },
       isEarlier: (peer) => this.#peers.revisionOf(peer) < RUNS_REVISION,
+      commonRevision: () => this.#peers.commonRevision(),
       flush: () => {
         // Messages first: the followers work while this node writes.
         this.#peers.flush();

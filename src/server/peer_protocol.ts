@@ -24,10 +24,10 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
 /**
  * What a node understands beyond what every node of this version does. 0: nothing; the field is missing then. 1: answers to
  * its requests on the way back. 2: why it is turned away for now. 3: runs of requests. 4: the
- * cluster secret, and more requests (see `revisionNeeded`). 5: vectors. The sender of a hello says it there, and
- * who has let it in says it with each pong.
+ * cluster secret, and more requests (see `revisionNeeded`). 5: vectors. 6: see docs/formats.md. The dialling node states
+ * its revision in the hello, and the accepting node in each pong.
  */
-export const PEER_REVISION = 5;
+export const PEER_REVISION = 6;
 
 export const FrameKind = {
   Hello: 0,

@@ -87,6 +87,13 @@ export class Peers {
     return this.#links.get(peer)?.isAnswering === true;
   }
 
+  /** The revision that every member is known to understand. A member that has not stated its own counts as 0. */
+  commonRevision(): number {
+    let common = PEER_REVISION;
+    for (const { lastRevision } of this.#links.values()) common = Math.min(common, lastRevision ?? 0);
+    return common;
+  }
+
   /** See `RouterOptions`. */
   earliestMember(): EarlierMember | null {
     let earliest = null as EarlierMember | null;
