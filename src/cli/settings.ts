@@ -15,6 +15,7 @@ import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
 import { DEFAULT_SLOW_LOG, SLOW_ENTRIES_MAX } from '../server/front/slow_log.ts';
 import { MEMORY_BYTES, memoryPlan } from '../server/memory_plan.ts';
 import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS, type NodeOptions } from '../server/node_options.ts';
+import { ThreadLuaRunner } from '../threads/thread_lua_runner.ts';
 import { DEFAULT_VECTOR_THREADS, VectorThreads } from '../threads/vector_threads.ts';
 import { THREADS_MAX } from '../vector/lane.ts';
 import { defaultsOf, type OptionSpec, UsageError, type Values } from './args.ts';
@@ -229,6 +230,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
       workers: new VectorThreads(number('vector-threads')),
       backfillPauseMs: number('vector-backfill-pause-ms'),
     },
+    luaRunner: new ThreadLuaRunner(),
     // The page cache belongs to the disk, which the node does not look into.
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
     slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },

@@ -4,7 +4,7 @@ import type { Cells } from './key_value_store.ts';
 /** For one call of a function. */
 const ARGUMENTS_MAX = 4096;
 
-export interface Change {
+interface Change {
   readonly key: Uint8Array;
   /** Null: deleted. */
   readonly value: Uint8Array | null;
@@ -16,10 +16,6 @@ export class Draft implements Cells {
 
   constructor(under: Cells) {
     this.#under = under;
-  }
-
-  protected get changes(): Iterable<Change> {
-    return this.#changes.values();
   }
 
   get(key: Uint8Array): Uint8Array | null {

@@ -2,16 +2,31 @@
 
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import { type Change, Draft } from './draft.ts';
+import { type ChangeTree, findIn, itemAbove, itemBelow, withItem } from './change_tree.ts';
 import { isUserKey } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
-export class DraftStore extends Draft implements KeyValueStore {
+interface Change {
+  readonly key: Uint8Array;
+  /** Null: deleted. */
+  readonly value: Uint8Array | null;
+  /** How many ranges had been deleted before it. Only later ones hide it. */
+  readonly rangesBefore: number;
+}
+
+type Ranges = readonly Required<KeyRange>[];
+type IteratorRange = KeyRange & { readonly reverse?: boolean };
+
+const FIRST_KEY = new Uint8Array(0);
+
+export class DraftStore implements KeyValueStore {
   appliedIndex: Index;
   readonly #under: KeyValueStore;
+  /** A write replaces these two and never changes them, so iterators keep their moment. */
+  #changes: ChangeTree<Change> = null;
+  #deleted: Ranges = [];
 
   constructor(under: KeyValueStore) {
-    super(under);
     this.#under = under;
     this.appliedIndex = under.appliedIndex;
   }
@@ -20,50 +35,77 @@ export class DraftStore extends Draft implements KeyValueStore {
     this.appliedIndex = index;
   }
 
+  get(key: Uint8Array): Uint8Array | null {
+    const change = findIn(this.#changes, key);
+    if (rangeOver(key, this.#deleted, change?.rangesBefore ?? 0) !== null) return null;
+    return change === null ? this.#under.get(key) : change.value;
+  }
+
   has(key: Uint8Array): boolean {
     return this.get(key) !== null;
   }
 
-  deleteRange(gte: Uint8Array, lt: Uint8Array): void {
-    // Other ranges hold vectors that nothing refers to any more, and may be millions.
-    if (!isUserKey(gte)) return;
-    const iterator = this.iterator({ gte, lt });
-    try {
-      while (iterator.next()) this.delete(iterator.key());
-    } finally {
-      iterator.close();
-    }
+  put(key: Uint8Array, value: Uint8Array): void {
+    this.#write(key, value.slice());
   }
 
-  iterator(range: KeyRange & { readonly reverse?: boolean } = {}): KeyValueIterator {
-    const { gte, lt } = range;
-    const changes = [...this.changes].filter(
-      ({ key }) =>
-        (gte === undefined || compareBytes(key, gte) >= 0) && (lt === undefined || compareBytes(key, lt) < 0),
-    );
-    return new MergedIterator(this.#under.iterator(range), changes, range.reverse === true ? -1 : 1);
+  delete(key: Uint8Array): void {
+    this.#write(key, null);
   }
+
+  deleteRange(gte: Uint8Array, lt: Uint8Array): void {
+    // Other ranges hold vectors that nothing refers to any more.
+    if (isUserKey(gte)) this.#deleted = [...this.#deleted, { gte: gte.slice(), lt: lt.slice() }];
+  }
+
+  iterator(range: IteratorRange = {}): KeyValueIterator {
+    return new MergedIterator(this.#under.iterator(range), range, this.#changes, this.#deleted);
+  }
+
+  #write(key: Uint8Array, value: Uint8Array | null): void {
+    this.#changes = withItem(this.#changes, { key: key.slice(), value, rangesBefore: this.#deleted.length });
+  }
+}
+
+/** A range from position `first` on that holds the key. */
+function rangeOver(key: Uint8Array, ranges: Ranges, first: number): Required<KeyRange> | null {
+  for (let at = first; at < ranges.length; at++) {
+    const range = ranges[at];
+    if (compareBytes(key, range.gte) >= 0 && compareBytes(key, range.lt) < 0) return range;
+  }
+  return null;
 }
 
 class MergedIterator implements KeyValueIterator {
   readonly #under: KeyValueIterator;
-  readonly #changes: readonly Change[];
+  readonly #gte: Uint8Array;
+  readonly #lt: Uint8Array | undefined;
   readonly #direction: 1 | -1;
-  /** The next change. */
-  #at = 0;
+  readonly #changes: ChangeTree<Change>;
+  readonly #deleted: Ranges;
+  /** Null: no more changes lie in the range. */
+  #nextChange: Change | null;
+  #changesPassed = 0;
   /** `key`: the iterator underneath stands on a key that was not handed out yet. */
   #underState: 'key' | 'end' | 'more' = 'more';
   /** The current entry; null: it is that of the iterator underneath. */
   #change: Change | null = null;
 
-  constructor(under: KeyValueIterator, changes: Change[], direction: 1 | -1) {
+  constructor(under: KeyValueIterator, range: IteratorRange, changes: ChangeTree<Change>, deleted: Ranges) {
     this.#under = under;
-    this.#changes = changes.sort((a, b) => direction * compareBytes(a.key, b.key));
-    this.#direction = direction;
+    // The caller may reuse its bytes.
+    this.#gte = range.gte?.slice() ?? FIRST_KEY;
+    this.#lt = range.lt?.slice();
+    this.#direction = range.reverse === true ? -1 : 1;
+    this.#changes = changes;
+    this.#deleted = deleted;
+    this.#nextChange = this.#ifInRange(
+      range.reverse === true ? itemBelow(changes, this.#lt) : itemAbove(changes, this.#gte, 'inclusive'),
+    );
   }
 
   get records(): number {
-    return this.#under.records + this.#at;
+    return this.#under.records + this.#changesPassed;
   }
 
   next(): boolean {
@@ -75,14 +117,13 @@ class MergedIterator implements KeyValueIterator {
   nextWithin(records: number): 'key' | 'end' | 'more' {
     if (this.#underState === 'more') this.#underState = this.#under.nextWithin(records);
     if (this.#underState === 'more') return 'more';
-    const change = this.#changes[this.#at];
-    if (change === undefined && this.#underState === 'end') return 'end';
-    let order = change === undefined ? 1 : -1;
-    if (change !== undefined && this.#underState === 'key')
-      order = this.#direction * compareBytes(change.key, this.#under.key());
-    if (order >= 0) this.#underState = 'more';
-    this.#change = order <= 0 ? this.#changes[this.#at++] : null;
-    return this.#change?.value === null ? 'more' : 'key';
+    const change = this.#nextChange;
+    if (change === null) return this.#underState === 'end' ? 'end' : this.#takeUnder();
+    const order =
+      this.#underState === 'end' ? -1 : this.#direction * compareBytes(change.key, this.#under.key());
+    if (order > 0) return this.#takeUnder();
+    if (order === 0) this.#underState = 'more';
+    return this.#takeChange(change);
   }
 
   key(): Uint8Array {
@@ -97,10 +138,35 @@ class MergedIterator implements KeyValueIterator {
   seek(key: Uint8Array): void {
     this.#under.seek(key);
     this.#underState = 'more';
-    while (this.#at < this.#changes.length && compareBytes(this.#changes[this.#at].key, key) < 0) this.#at++;
+    if (this.#nextChange !== null && compareBytes(this.#nextChange.key, key) < 0)
+      this.#nextChange = this.#ifInRange(itemAbove(this.#changes, key, 'inclusive'));
   }
 
   close(): void {
     this.#under.close();
+  }
+
+  #takeUnder(): 'key' | 'more' {
+    this.#underState = 'more';
+    this.#change = null;
+    const hiding = this.#deleted.length === 0 ? null : rangeOver(this.#under.key(), this.#deleted, 0);
+    if (hiding === null) return 'key';
+    if (this.#direction === 1) this.#under.seek(hiding.lt);
+    return 'more';
+  }
+
+  #takeChange(change: Change): 'key' | 'more' {
+    const { key, value, rangesBefore } = change;
+    this.#change = change;
+    this.#changesPassed++;
+    this.#nextChange = this.#ifInRange(
+      this.#direction === 1 ? itemAbove(this.#changes, key, 'exclusive') : itemBelow(this.#changes, key),
+    );
+    return value === null || rangeOver(key, this.#deleted, rangesBefore) !== null ? 'more' : 'key';
+  }
+
+  #ifInRange(change: Change | null): Change | null {
+    if (change === null || compareBytes(change.key, this.#gte) < 0) return null;
+    return this.#lt === undefined || compareBytes(change.key, this.#lt) < 0 ? change : null;
   }
 }

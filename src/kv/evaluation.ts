@@ -4,10 +4,15 @@
  * need no interpreter, and end in the same state whatever version they run.
  *
  * An evaluation that writes nothing, or fails, still has its entry: once that commits, the answer is known to be linearizable.
+ *
+ * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one turns out to be
+ * long, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a fork.
  */
 import { assert } from '../base/assert.ts';
+import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import { nameOf } from './draft.ts';
+import { keyByKey } from './key_by_key.ts';
 import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
@@ -30,22 +35,42 @@ import {
 import { answerBytes } from './run.ts';
 import type { StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
+import type { Work } from './work.ts';
 
 /** The store as a script reaches it. */
 export interface ScriptStore {
   /** The time of the script's entry. */
   readonly nowMs: number;
+  /** Only to tell how long the script has run. */
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   /** @throws what must end the script: it is to be passed on. */
-  call(step: Exclude<Step, Script>): Result;
+  call(step: Exclude<Step, Script>): Work<Result>;
   /** Tells what the script has cost. */
   spend(steps: number): void;
 }
 
 /** `failed`: nothing that the script has written counts. */
-export type Interpreter = (
-  script: Script,
-  store: ScriptStore,
-) => { readonly end: 'returned' | 'failed'; readonly result: Result };
+export interface ScriptEnding {
+  readonly end: 'returned' | 'failed';
+  readonly result: Result;
+}
+
+/** Where a script runs: `in-place` within one turn, on a `thread` for as long as the limits allow. */
+export type Place = 'in-place' | 'thread';
+
+/** @throws TooLongInPlace, and what the store has thrown. */
+export type Interpreter = (script: Script, store: ScriptStore, place: Place) => Work<ScriptEnding>;
+
+/** The script needs more than one turn may give. */
+export class TooLongInPlace {}
+
+export interface EvaluationOptions {
+  /** Of the entry that will hold the effects. */
+  readonly index: Index;
+  readonly timeMs: number;
+  readonly interpret: Interpreter;
+  readonly clock: ScriptStore['clock'];
+}
 
 export interface Effects {
   readonly write: Transaction;
@@ -56,13 +81,16 @@ export interface Effects {
 /** For a script, or those of a transaction together. A step is an instruction, or about as much work in a library function. */
 export const STEPS_MAX = 1_000_000;
 const MIB = 1024 * 1024;
-/** An evaluation runs in one turn, and its effects are one entry. */
+/** Writes wait for an evaluation, and its effects are one entry. */
 const SCANNED_RECORDS_MAX = 200_000;
 const EFFECT_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
 const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
-const STEP_RECORDS = 32;
-/** A scan merges the writes so far: so many cost as much as a record. */
-const WRITES_PER_RECORD = 16;
+/** A scan counts records in lots of this many, and yields after a few, since each may hold a large value. */
+const LOT_RECORDS = 32;
+const STEP_RECORDS = 4;
+/** What a command costs on the fork, in steps: for each key, and one for so many bytes that it reads or writes. */
+const KEY_STEPS = 10;
+const BYTES_PER_STEP = 512;
 /** A record counts once more for so many bytes of pattern. */
 const PATTERN_BYTES = 64;
 const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
@@ -75,24 +103,26 @@ const CONFLICT = errorResult(
  * @param machine Holds all entries before `index`; it is not changed.
  * @throws CorruptionError, DiskError
  */
-export function evaluate(
+export function* evaluate(
   machine: StateMachine,
   request: Evaluated,
-  index: Index,
-  timeMs: number,
-  interpret: Interpreter,
-): Effects {
-  const evaluation = new Evaluation(machine.fork(), index, timeMs);
-  try {
-    return request.type === 'script'
-      ? evaluation.runScript(request, interpret)
-      : evaluation.runProgram(request, interpret);
-  } catch (error) {
-    if (!(error instanceof TooLarge)) throw error;
-    return {
-      write: NO_EFFECTS,
-      result: errorResult(request.type === 'script' ? 'invalid' : 'aborted', error.message),
-    };
+  options: EvaluationOptions,
+): Work<Effects> {
+  for (let place: Place = 'in-place'; ; place = 'thread') {
+    const evaluation = new Evaluation(machine.fork(), options, place);
+    try {
+      return yield* request.type === 'script'
+        ? evaluation.runScript(request)
+        : evaluation.runProgram(request);
+    } catch (error) {
+      if (error instanceof TooLarge) {
+        const result = errorResult(request.type === 'script' ? 'invalid' : 'aborted', error.message);
+        return { write: NO_EFFECTS, result };
+      }
+      if (!(error instanceof TooLongInPlace)) throw error;
+      assert(place === 'in-place', 'a thread runs a script to its end');
+    }
+    yield 'wait';
   }
 }
 
@@ -105,9 +135,12 @@ export function resultOfEffects(evaluated: Result, applied: Result): Result {
 class TooLarge extends Error {}
 
 class Evaluation implements ScriptStore {
+  readonly clock: ScriptStore['clock'];
   readonly #machine: StateMachine;
   readonly #index: Index;
   readonly #timeMs: number;
+  readonly #interpret: Interpreter;
+  readonly #place: Place;
   /** By bucket and key. */
   readonly #guards = new Map<string, Guard>();
   readonly #writes: Point[] = [];
@@ -117,12 +150,15 @@ class Evaluation implements ScriptStore {
   #records = 0;
   #steps = 0;
 
-  constructor(machine: StateMachine, index: Index, timeMs: number) {
+  constructor(machine: StateMachine, { index, timeMs, interpret, clock }: EvaluationOptions, place: Place) {
+    this.clock = clock;
     this.#machine = machine;
     this.#index = index;
     this.#timeMs = timeMs;
+    this.#interpret = interpret;
+    this.#place = place;
     // Moves the time on, as the entry will.
-    this.#apply(NO_EFFECTS);
+    machine.attempt(index, timeMs, NO_EFFECTS);
   }
 
   get nowMs(): number {
@@ -133,21 +169,27 @@ class Evaluation implements ScriptStore {
     this.#steps += steps;
   }
 
-  runScript(script: Script, interpret: Interpreter): Effects {
-    const { end, result } = interpret(script, this);
+  *runScript(script: Script): Work<Effects> {
+    const { end, result } = yield* this.#interpret(script, this, this.#place);
     return this.#effects(end === 'returned' ? this.#writes : [], result);
   }
 
-  runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>, interpret: Interpreter): Effects {
-    for (const { bucket, key } of guards) this.#guard(bucket, key);
-    const compared = this.#apply({ ...NO_EFFECTS, guards });
-    if (compared.type !== 'transaction' || compared.branch === 'failure') return this.#effects([], compared);
+  *runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>): Work<Effects> {
+    for (const { bucket, key } of guards) yield this.#guard(bucket, key);
+    for (const guard of guards) {
+      const compared = yield* this.#apply({ ...NO_EFFECTS, guards: [guard] });
+      if (compared.type !== 'transaction' || compared.branch === 'failure')
+        return this.#effects([], compared);
+    }
     const results: Result[] = [];
     let bytes = 0;
     for (const [at, step] of steps.entries()) {
       if (this.#steps > STEPS_MAX)
         throw new TooLarge(`the scripts take more than ${STEPS_MAX} steps (max script steps)`);
-      const result = step.type === 'script' ? interpret(step, this).result : this.call(step);
+      const result =
+        step.type === 'script'
+          ? (yield* this.#interpret(step, this, this.#place)).result
+          : yield* this.call(step);
       if (result.type === 'error' || result.type === 'script-error')
         return this.#effects([], aborted(at, result.message));
       bytes += answerBytes(result);
@@ -158,13 +200,13 @@ class Evaluation implements ScriptStore {
     return this.#effects(this.#writes, { type: 'transaction', branch: 'success', results });
   }
 
-  call(step: Exclude<Step, Script>): Result {
-    if (step.type === 'drop-bucket') return this.#empty(step.bucket);
-    if (isLongRead(step)) return this.#scan(step);
-    for (const { bucket, key } of keysOf(step)) this.#guard(bucket, key);
+  *call(step: Exclude<Step, Script>): Work<Result> {
+    if (step.type === 'drop-bucket') return yield* this.#empty(step.bucket);
+    if (isLongRead(step)) return yield* this.#scan(step);
+    for (const { bucket, key } of keysOf(step)) yield this.#guard(bucket, key);
     this.#changedBytes += this.#machine.bytesToChange(step);
     if (this.#changedBytes > TRANSACTION_VALUE_BYTES_MAX) throw new TooLarge(TOO_MUCH);
-    const result = this.#apply(step);
+    const result = yield* keyByKey(step, (point) => this.#apply(point));
     if (isPointWrite(step) && result.type !== 'error') this.#writes.push(this.#counted(step));
     return result;
   }
@@ -173,7 +215,14 @@ class Evaluation implements ScriptStore {
     return { write: { ...NO_EFFECTS, guards: [...this.#guards.values()], success }, result };
   }
 
-  #apply(request: Point | Transaction): Result {
+  *#apply(request: Point | Transaction): Work<Result> {
+    const result = this.#attempt(request);
+    const keys = 'keys' in request ? request.keys.length : 1;
+    yield keys * KEY_STEPS + (this.#machine.touchedBytes + bytesOfFields(request)) / BYTES_PER_STEP;
+    return result;
+  }
+
+  #attempt(request: Point | Transaction): Result {
     const result = this.#machine.attempt(this.#index, this.#timeMs, request);
     this.#touchedBytes += this.#machine.touchedBytes;
     if (this.#touchedBytes <= TOUCHED_BYTES_MAX) return result;
@@ -182,16 +231,17 @@ class Evaluation implements ScriptStore {
     );
   }
 
-  /** Notes the revision of a key before its first use. */
-  #guard(bucket: string, key: Uint8Array): void {
+  /** Notes the revision of a key before its first use. Returns what that has cost. */
+  #guard(bucket: string, key: Uint8Array): number {
     const name = `${bucket}\0${nameOf(key)}`;
-    if (this.#guards.has(name)) return;
-    const found = this.#apply({ type: 'revisions', bucket, keys: [key] });
+    if (this.#guards.has(name)) return 1 + key.length / BYTES_PER_STEP;
+    const found = this.#attempt({ type: 'revisions', bucket, keys: [key] });
     assert(found.type === 'list' && found.items[0].type === 'count', 'a key has a revision');
     this.#guards.set(
       name,
       this.#counted<Guard>({ type: 'revision', bucket, key, is: '=', revision: found.items[0].count }),
     );
+    return KEY_STEPS + (key.length + this.#machine.touchedBytes) / BYTES_PER_STEP;
   }
 
   #counted<Part>(part: Part): Part {
@@ -202,14 +252,17 @@ class Evaluation implements ScriptStore {
     );
   }
 
-  #scan(read: Exclude<LongRead, { type: 'feed' }>): Result {
+  *#scan(read: Exclude<LongRead, { type: 'feed' }>): Work<Result> {
     const walk = this.#machine.walk(read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
-      for (this.#records += this.#guards.size / WRITES_PER_RECORD; this.#records < SCANNED_RECORDS_MAX; ) {
-        this.#records += STEP_RECORDS * weight;
-        const result = walk.step(STEP_RECORDS);
-        if (result !== null) return result;
+      while (this.#records < SCANNED_RECORDS_MAX) {
+        this.#records += LOT_RECORDS * weight;
+        for (let passed = 0; passed < LOT_RECORDS; passed += STEP_RECORDS) {
+          const result = walk.step(STEP_RECORDS);
+          yield STEP_RECORDS * weight;
+          if (result !== null) return result;
+        }
       }
     } finally {
       walk.cancel();
@@ -220,13 +273,13 @@ class Evaluation implements ScriptStore {
   }
 
   /** Key by key: a drop would also take the later writes of the same entry. */
-  #empty(bucket: string): Result {
-    const listed = this.#scan({ type: 'keys', bucket, prefix: new Uint8Array(0) });
+  *#empty(bucket: string): Work<Result> {
+    const listed = yield* this.#scan({ type: 'keys', bucket, prefix: new Uint8Array(0) });
     if (listed.type !== 'list') return listed;
     const keys = listed.items.flatMap((item) =>
       item.type === 'value' && item.value !== null ? [item.value] : [],
     );
-    this.call({ type: 'delete', bucket, keys });
+    yield* this.call({ type: 'delete', bucket, keys });
     return { type: 'ok' };
   }
 }

@@ -106,6 +106,13 @@ const element: Codec<Element> = {
     };
   },
 };
+const cursor: Codec<{ readonly cursor: number; readonly key: Uint8Array }> = {
+  encode: ({ cursor, key }) => [cursor, key],
+  decode: (raw) => {
+    const [cursor, key] = decodeList(raw);
+    return { cursor: decodeNumber(cursor), key: decodeBytes(key) };
+  },
+};
 const ofElement = { ...ofKey, name: bytes };
 const settings = {
   metric: optional(oneOf(...METRICS)),
@@ -189,6 +196,8 @@ const request: UnionCodec<Request> = union<Request>(
       args: list(bytes),
       mode: oneOf('read', 'write'),
       rules: optional(list(text)),
+      user: optional(text),
+      cursors: optional(list(cursor)),
     },
     program: { guards: list(guard), steps: list(carried(isStep, 'a program')) },
     'session-open': { idleMs: number, owner },

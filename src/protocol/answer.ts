@@ -6,7 +6,7 @@ import { WRONG_TYPE } from '../kv/live_keys.ts';
 import type { ErrorCode, Result } from '../kv/request.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
-import { formatCursor } from './scan_commands.ts';
+import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_commands.ts';
 
 export type Dialect = 'text' | 'resp';
 
@@ -19,10 +19,19 @@ export function answer(dialect: Dialect, form: AnswerForm, result: Result, remem
       // A person who deletes a key wants to hear that it is gone; a Redis client wants the number.
       return result.type === 'count' && dialect === 'text' ? OK : plain(dialect, result);
     case 'page':
-      return result.type === 'list' ? page(dialect, result.items, remember) : plain(dialect, result);
+      return result.type === 'list'
+        ? page(dialect, result.items, remember, RESP_KEY_BYTES)
+        : plain(dialect, result);
     case 'plain':
       return plain(dialect, result);
   }
+}
+
+/** What SCAN answers in a script. */
+export function pageForScript(result: Result, remember: Remember): Reply {
+  return result.type === 'list'
+    ? page('resp', result.items, remember, SCRIPT_KEY_BYTES)
+    : plainAnswer(result);
 }
 
 export function plainAnswer(result: Result): Reply {
@@ -87,8 +96,13 @@ function list(dialect: Dialect, items: readonly Result[]): Reply {
 }
 
 /** What SCAN answers: the cursor, and the keys. */
-function page(dialect: Dialect, [next, ...rest]: readonly Result[], remember: Remember): Reply {
+function page(
+  dialect: Dialect,
+  [next, ...rest]: readonly Result[],
+  remember: Remember,
+  keyBytesMax: number,
+): Reply {
   const narrow = dialect === 'resp' ? remember : null;
-  const cursor = next?.type === 'value' ? formatCursor(next.value, narrow) : '0';
+  const cursor = next?.type === 'value' ? formatCursor(next.value, narrow, keyBytesMax) : '0';
   return { type: 'array', items: [bulkReply(utf8(cursor)), ...rest.map((item) => plain(dialect, item))] };
 }

@@ -70,6 +70,7 @@ export type NodeCommandName =
   | `acl|${'log' | 'whoami' | 'cat' | 'genpass'}`;
 
 export type TaskName =
+  | 'script|load'
   | 'hello'
   | 'auth'
   | 'merge'

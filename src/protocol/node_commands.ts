@@ -74,7 +74,7 @@ export const NODE_COMMANDS = {
     MYID: atOnce('cluster|myid', OWN),
   }),
   SCRIPT: family('connection', {
-    LOAD: atOnce('script|load', SCRIPTING, 1),
+    LOAD: task('script|load', SCRIPTING, 1),
     EXISTS: atOnce('script|exists', SCRIPTING, 1, ANY),
     FLUSH: atOnce('script|flush', SCRIPTING, 0, 1),
   }),

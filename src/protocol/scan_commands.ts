@@ -27,9 +27,13 @@ const RANGE_LIMIT = 100;
 const PAGE_KEYS_MAX = 10_000;
 const CURSOR_MARK = '01';
 /** Keys up to this length make cursors below 2^53. */
-const SHORT_KEY_BYTES = 6;
+export const RESP_KEY_BYTES = 6;
+/** Keys up to this length make cursors of at most 14 digits, which is as many as Lua prints. */
+export const SCRIPT_KEY_BYTES = 5;
 /** Numbers from here on, to twice as much, stand for keys that a node remembers: no key makes such a cursor. */
 export const REMEMBERED_CURSORS = 2n ** 52n;
+/** The same for scripts; they have 14 digits. */
+export const SCRIPT_CURSORS = 2n ** 45n;
 /** The same at nodes of earlier versions. */
 const EARLIER_CURSORS = 2n ** 62n;
 /** Decimal digits that a byte takes, rounded up. */
@@ -144,16 +148,21 @@ function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Inv
   return checkKeys([prefix], context) ?? (matchesAnything(rest) ? { prefix } : { prefix, match });
 }
 
+export function unknownCursor(cursor: bigint): string {
+  return `cursor ${cursor} is not known here: begin the scan again`;
+}
+
 /**
  * `0` stands for the beginning and the end.
- * @param remember Gives a number to a key that is too long; null: any length will do.
+ * @param remember Gives a number to a key of more than `keyBytesMax`; null: any length will do.
  */
 export function formatCursor(
   next: Uint8Array | null,
   remember: ((key: Uint8Array) => bigint) | null,
+  keyBytesMax = RESP_KEY_BYTES,
 ): string {
   if (next === null) return '0';
-  if (remember !== null && next.length > SHORT_KEY_BYTES) return remember(next).toString();
+  if (remember !== null && next.length > keyBytesMax) return remember(next).toString();
   let hex = CURSOR_MARK;
   for (const byte of next) hex += byte.toString(16).padStart(2, '0');
   return BigInt(`0x${hex}`).toString();
@@ -170,7 +179,8 @@ function parseCursor(text: Uint8Array, context: CommandContext): Uint8Array | bi
   }
   if (digits === '0') return EMPTY;
   const number = BigInt(digits);
-  if (number / REMEMBERED_CURSORS === 1n || number / EARLIER_CURSORS === 1n) return number;
+  if ([REMEMBERED_CURSORS, SCRIPT_CURSORS, EARLIER_CURSORS].some((first) => number / first === 1n))
+    return number;
   const hex = number.toString(16);
   if (hex.length % 2 === 0 || hex[0] !== '1') return null;
   return Uint8Array.from({ length: (hex.length - 1) / 2 }, (_none, at) =>

@@ -2,7 +2,6 @@
 import { checkKeys, type Invalid, integerIn, invalid, NOT_AN_INTEGER } from './arguments.ts';
 import type { ClientCommand, CommandContext } from './command.ts';
 
-/** A script is compiled in one turn. */
 const SCRIPT_BYTES_MAX = 256 * 1024;
 
 export function evaluate(

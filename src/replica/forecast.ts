@@ -2,22 +2,35 @@
  * The state that the leader will have once its whole log is applied: a fork of the state machine, with the pending entries
  * applied to it. Scripts run on that. An entry commits only after the very entries that precede it in this log, so a script's
  * guards hold when its turn comes: scripts on one key neither wait for each other nor run twice.
+ *
+ * The fork reads through to the store, which goes on applying entries while an evaluation pauses. That changes nothing that the
+ * fork sees, as long as the store applies only entries that the fork has: `script_queue.ts` ends an evaluation otherwise.
  */
 import { CorruptionError, DiskError } from '../base/errors.ts';
-import { sometimes } from '../base/rare.ts';
+import { maybe, sometimes } from '../base/rare.ts';
 import { type Effects, evaluate } from '../kv/evaluation.ts';
-import { type Evaluated, errorResult, type Result } from '../kv/request.ts';
+import { type Evaluated, errorResult, type Result, type Write } from '../kv/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
-import { EntryKind, type Index, type Term } from '../log/entry.ts';
+import type { Work } from '../kv/work.ts';
+import { decodeWrite } from '../kv/write_codec.ts';
+import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
 import { MENDING } from './proposals.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
-/** Pending entries that one call applies to the fork. */
-const CATCH_UP_ENTRIES_MAX = 32_768;
 /** Entries and the values that they meet: a fork holds about so much. Beyond it scripts wait for the store. */
 const FORK_BYTES_MAX = 32 * 1024 * 1024;
-const READ_BYTES = 1024 * 1024;
+/** A fork applies an entry in one piece. For a larger one, scripts wait until the store has applied it. */
+const ENTRY_BYTES_MAX = 256 * 1024;
+const ENTRY_KEYS_MAX = 1024;
+/** Read from the log at a time. */
+const READ_ENTRIES = 128;
+const READ_BYTES = 256 * 1024;
+/** What applying an entry costs, in the steps of `Work`. */
+const KEY_STEPS = 10;
+const BYTES_PER_STEP = 512;
 const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with its log');
+
+type ForecastOptions = Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'interpret' | 'clock'>;
 
 interface Fork {
   readonly machine: StateMachine;
@@ -29,27 +42,23 @@ interface Fork {
 }
 
 export class Forecast {
-  readonly #options: Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'interpret'>;
+  readonly #options: ForecastOptions;
   #fork: Fork | null = null;
 
-  constructor(options: Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'interpret'>) {
+  constructor(options: ForecastOptions) {
     this.#options = options;
   }
 
-  /** The effects of a request as the next entry of the log, or why it cannot be evaluated. */
-  evaluate(request: Evaluated, term: Term, timeMs: number): Effects | Result {
-    const { log, store, stateMachine, interpret } = this.#options;
-    this.dropIfStale(term);
-    this.#fork ??= {
-      machine: stateMachine.fork(),
-      term,
-      keptUntil: log.lastIndex + 1,
-      index: store.appliedIndex,
-      bytes: 0,
-    };
-    const fork = this.#fork;
+  /**
+   * The effects of a request as the next entry of the log, or why it cannot be evaluated. The log must not change meanwhile.
+   * @param deadlineMs It waits for the store until then.
+   */
+  *evaluate(request: Evaluated, term: Term, timeMs: number, deadlineMs: number): Work<Effects | Result> {
+    const { store, interpret, clock } = this.#options;
     try {
-      return this.#catchUp(fork) ?? evaluate(fork.machine, request, fork.index + 1, timeMs, interpret);
+      const fork = yield* this.#catchUp(term, deadlineMs);
+      if ('type' in fork) return fork;
+      return yield* evaluate(fork.machine, request, { index: fork.index + 1, timeMs, interpret, clock });
     } catch (error) {
       this.#fork = null;
       if (error instanceof DiskError) return errorResult('internal', error.message);
@@ -67,20 +76,67 @@ export class Forecast {
     if (fork.term !== term || appliedIndex > fork.index || appliedIndex >= fork.keptUntil) this.#fork = null;
   }
 
-  #catchUp(fork: Fork): Result | null {
-    const { log } = this.#options;
-    const until = Math.min(log.lastIndex, fork.index + CATCH_UP_ENTRIES_MAX);
-    while (fork.index < until) {
+  /** Returns a fork that holds the whole log. */
+  *#catchUp(term: Term, deadlineMs: number): Work<Fork | Result> {
+    const { log, store, clock } = this.#options;
+    for (;;) {
+      const fork = this.#currentFork(term);
+      if (fork.index === log.lastIndex) return fork;
       sometimes('a script runs ahead of the applied entries');
+      const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES);
       const entries = log.entries(fork.index + 1, until + 1, READ_BYTES);
       if (entries.length === 0) return MENDING;
-      for (const { kind, index, payload } of entries) {
-        if (fork.bytes > FORK_BYTES_MAX) return CATCHING_UP;
-        if (kind === EntryKind.Command) fork.machine.apply(index, payload, 'not-wanted');
-        fork.index = index;
-        fork.bytes += payload.length + fork.machine.touchedBytes;
+      // No entry is kept across a yield: its bytes belong to the log.
+      const steps = applyShare(fork, entries);
+      if (steps > 0) yield steps;
+      else {
+        while (store.appliedIndex <= fork.index) {
+          if (clock.monotonicMs() > deadlineMs) return CATCHING_UP;
+          yield 'wait';
+        }
       }
     }
-    return until < log.lastIndex ? CATCHING_UP : null;
   }
+
+  #currentFork(term: Term): Fork {
+    const { log, store, stateMachine } = this.#options;
+    this.dropIfStale(term);
+    this.#fork ??= {
+      machine: stateMachine.fork(),
+      term,
+      keptUntil: log.lastIndex + 1,
+      index: store.appliedIndex,
+      bytes: 0,
+    };
+    return this.#fork;
+  }
+}
+
+/** Applies the first few of the entries, and returns what that has cost. 0: the next entry is left to the store. */
+function applyShare(fork: Fork, entries: readonly Entry[]): number {
+  let steps = 0;
+  for (const { kind, index, payload } of entries) {
+    if (fork.bytes > FORK_BYTES_MAX || payload.length > ENTRY_BYTES_MAX) break;
+    const timed = kind === EntryKind.Command ? decodeWrite(payload) : null;
+    const keys = timed === null ? 1 : keyCount(timed.write);
+    if (keys > ENTRY_KEYS_MAX) break;
+    if (timed !== null) fork.machine.applyWrite(index, timed, 'not-wanted');
+    const bytes = payload.length + fork.machine.touchedBytes;
+    fork.index = index;
+    fork.bytes += bytes;
+    steps += keys * KEY_STEPS + bytes / BYTES_PER_STEP;
+    if (steps > ENTRY_KEYS_MAX * KEY_STEPS || maybe('slow-script')) break;
+  }
+  return steps;
+}
+
+/** About how many keys a write goes through; at least 1. */
+function keyCount(write: Write): number {
+  if (write.type === 'session-write') return keyCount(write.write);
+  if (write.type === 'tick') return ENTRY_KEYS_MAX / 4;
+  if (write.type !== 'transaction') return 'keys' in write ? 1 + write.keys.length : 1;
+  return [...write.success, ...write.failure].reduce(
+    (sum, point) => sum + ('keys' in point ? point.keys.length : 1),
+    1 + write.guards.length,
+  );
 }

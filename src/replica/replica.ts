@@ -286,6 +286,10 @@ export class Replica {
 
   /** Appends an entry for each write, up to the first one that is refused. */
   #proposeRun(writes: readonly Write[], done: RunDone, atMs?: number): void {
+    if (this.#scripts.isRunning) {
+      this.#scripts.hold(() => this.#proposeRun(writes, done, atMs));
+      return;
+    }
     let refusal = this.#refusalToWrite();
     if (refusal !== null) {
       done({ results: [], refusal });

@@ -1,185 +1,68 @@
 /**
- * Runs the Lua scripts of EVAL, with the libraries that Redis gives them. A script runs to its end within one call, so one sandbox
- * serves the process; it is loaded when the first script comes.
+ * Runs the script of an evaluation. Most scripts are short, and run in place: a thread would cost them more than they take. One that
+ * uses up its share of the turn is given up there, and its evaluation begins again with `lua_runner.ts`.
  */
-
-import { createHash } from 'node:crypto';
-import { assert } from '../base/assert.ts';
-import { toError } from '../base/errors.ts';
-import { fractions } from '../base/fractions.ts';
-import type { Interpreter } from '../kv/evaluation.ts';
-import { answerTooLong } from '../kv/point_reads.ts';
-import { ANSWER_BYTES_MAX, errorResult, type Result } from '../kv/request.ts';
-import { answerBytes } from '../kv/run.ts';
-import { BIT } from './bit.ts';
-import { Budget, OverBudget } from './budget.ts';
-import { cjsonLibrary } from './cjson.ts';
-import { resultOfValue, tagged, valueOfReply } from './conversion.ts';
-import { type Fengari, loadFengari } from './fengari.ts';
-import { format } from './format.ts';
-import { Sandbox } from './sandbox.ts';
+import { maybe } from '../base/rare.ts';
+import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation.ts';
+import { finish, type Work } from '../kv/work.ts';
+import type { Share } from './budget.ts';
+import { type LuaEnding, type LuaJob, loadLua, runLua } from './lua.ts';
+import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
 import { ScriptCalls, type ScriptSetting } from './script_calls.ts';
-import { bytesOf, type Library, LuaError, listOf, numberIn, stringIn, textOf, type Value } from './values.ts';
+import { textOf } from './values.ts';
 
-const CALL_STEPS = 40;
-const ARGUMENT_STEPS = 10;
-const WORD_BYTES_MAX = 256 * 1024;
-const WORD_BYTES_PER_STEP = 16;
-const ERROR_CHARACTERS_MAX = 4096;
-const SHEBANG = /^#!lua\b.*/;
-
-const budget = new Budget();
-let fengari: Fengari | null = null;
-let sandbox: Sandbox | null = null;
-let running: ScriptCalls | null = null;
-
-/** The name of a script for EVALSHA. */
-export function digestOf(source: Uint8Array): string {
-  return createHash('sha1').update(source).digest('hex');
+export interface InterpreterOptions extends ScriptSetting {
+  readonly runner?: LuaRunner | undefined;
+  /** For `math.random`; below 2^32. */
+  readonly drawSeed: () => number;
 }
 
-/** Why a script does not compile; null: it does. */
-export function compileError(source: Uint8Array): Result | null {
-  try {
-    enter().compile(textOf(source).replace(SHEBANG, ''));
-    return null;
-  } catch (error) {
-    return failureOf(error);
-  }
-}
+/** Compiling this much takes a few milliseconds. */
+export const IN_PLACE_SOURCE_BYTES = 8 * 1024;
+/** Some 130 calls of `redis.call`. Its commands may cost as many steps again. */
+const IN_PLACE: Share = { steps: 10_000, bytes: 4 * 1024 * 1024 };
+/** Steps do not show a slow disk, or code that has not been optimized yet. */
+const IN_PLACE_MS = 25;
+/** Copying a word of KEYS or ARGV counts as this many bytes more. */
+const WORD_BYTES = 1024;
+const READ_ONLY = /^#!lua\b.*no-writes/;
 
-/** @param drawSeed For `math.random`; below 2^32. */
-export function luaInterpreter(setting: ScriptSetting, drawSeed: () => number): Interpreter {
-  return (script, store) => {
-    const source = textOf(script.source);
-    const mode = SHEBANG.exec(source)?.[0].includes('no-writes') === true ? 'read' : script.mode;
-    running = new ScriptCalls({ ...script, mode }, store, setting, drawSeed());
-    try {
-      const compiled = enter().compile(source.replace(SHEBANG, ''));
-      const [keys, args] = [script.keys, script.args].map((words) => listOf(words.map(textOf)));
-      const result = resultOfValue(enter().run(compiled, keys, args));
-      return answerBytes(result) > ANSWER_BYTES_MAX
-        ? { end: 'failed', result: answerTooLong() }
-        : { end: 'returned', result };
-    } catch (error) {
-      const result = failureOf(error);
-      if (error === running.storeError) throw error;
-      return { end: 'failed', result };
-    } finally {
-      running = null;
-      store.spend(budget.steps + source.length / 8);
+export function luaInterpreter(options: InterpreterOptions): Interpreter {
+  const { runner = SAME_THREAD, drawSeed } = options;
+  let isLoaded = false;
+  return function* interpret(script, store, place) {
+    const { source, keys, args } = script;
+    const job: LuaJob = { action: 'run', source, keys, args, seed: drawSeed() };
+    const mode = source[0] === 0x23 && READ_ONLY.test(textOf(source)) ? 'read' : script.mode;
+    const calls = new ScriptCalls({ ...script, mode }, store, options, job.seed);
+    let ending: LuaEnding;
+    if (place === 'thread') ending = yield* runner.run(job, (words) => calls.call(words));
+    else {
+      if (!fitsInPlace(job) || maybe('slow-script')) throw new TooLongInPlace();
+      if (!isLoaded) yield* loadLua();
+      isLoaded = true;
+      ending = yield* runInPlace(job, calls, store);
     }
+    store.spend(ending.steps + source.length / 8);
+    return { end: ending.end, result: calls.cursors.attachTo(ending.result) };
   };
 }
 
-/** The sandbox, with a full budget. */
-function enter(): Sandbox {
-  budget.renew();
-  fengari ??= loadFengari(budget);
-  sandbox ??= new Sandbox(fengari, budget, {
-    redis: REDIS,
-    cjson: cjsonLibrary(budget),
-    bit: BIT,
-    host: HOST,
-  });
-  return sandbox;
+function fitsInPlace({ source, keys, args }: LuaJob): boolean {
+  let bytes = (keys.length + args.length) * WORD_BYTES;
+  for (const words of [keys, args]) for (const word of words) bytes += word.length;
+  return source.length <= IN_PLACE_SOURCE_BYTES && bytes <= IN_PLACE.bytes;
 }
 
-/** A defect of the interpreter fails the script, not the node: a client would take it from one leader to the next. */
-function failureOf(error: unknown): Result {
-  if (error instanceof LuaError) {
-    const { value } = error;
-    const text = value instanceof Map ? value.get('err') : `ERR ${String(value)}`;
-    return resultOfValue(
-      tagged(
-        'err',
-        typeof text === 'string' ? text.slice(0, ERROR_CHARACTERS_MAX) : 'ERR the script has failed',
-      ),
-    );
-  }
-  // The interpreter was interrupted at an arbitrary point.
-  sandbox = null;
-  if (error instanceof OverBudget) return errorResult('invalid', error.message);
-  return errorResult('internal', `the interpreter has failed: ${toError(error).message}`);
+/** @throws TooLongInPlace */
+function* runInPlace(job: LuaJob, calls: ScriptCalls, { clock }: ScriptStore): Work<LuaEnding> {
+  const untilMs = clock.monotonicMs() + IN_PLACE_MS;
+  let commandSteps = 0;
+  const onCost = (steps: number): void => {
+    commandSteps += steps;
+    if (commandSteps > IN_PLACE.steps || clock.monotonicMs() > untilMs) throw new TooLongInPlace();
+  };
+  const ending = runLua(job, (words) => finish(calls.call(words), onCost), IN_PLACE);
+  yield ending.steps + commandSteps;
+  return ending;
 }
-
-function calls(): ScriptCalls {
-  assert(running !== null, 'libraries are called by a running script');
-  return running;
-}
-
-function protectedCall(...words: Value[]): Value {
-  budget.spend(CALL_STEPS);
-  // Keys, patterns and cursors cost by their length; longer words are values, which are only copied.
-  for (const word of words)
-    budget.spend(ARGUMENT_STEPS + Math.min(String(word).length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
-  if (words.length === 0 || words.some((word) => typeof word !== 'string' && typeof word !== 'number'))
-    return tagged('err', 'ERR Lua redis lib command arguments must be strings or integers');
-  return valueOfReply(
-    calls().call(words.map((word) => bytesOf(Number.isFinite(word) ? String(word) : stringIn(word)))),
-  );
-}
-
-const REDIS: Library = {
-  pcall: protectedCall,
-  call: (...words) => {
-    const value = protectedCall(...words);
-    if (value instanceof Map && value.has('err')) throw new LuaError(value);
-    return value;
-  },
-  // A single word would pass for a code.
-  error_reply: (text) =>
-    tagged(
-      'err',
-      stringIn(text)
-        .replace(/^-/, '')
-        .replace(/^[^ ]*$/, 'ERR $&'),
-    ),
-  status_reply: (text) => tagged('ok', stringIn(text)),
-  sha1hex: (text) => {
-    budget.spend(CALL_STEPS);
-    return digestOf(bytesOf(stringIn(text)));
-  },
-  setresp: (version) => {
-    if (version !== 2) throw new LuaError('scripts see the types of RESP2 only');
-    return null;
-  },
-  // Effects are what is replicated anyway, and clients do not write to the node's log.
-  replicate_commands: () => true,
-  log: () => null,
-  LOG_DEBUG: 0,
-  LOG_VERBOSE: 1,
-  LOG_NOTICE: 2,
-  LOG_WARNING: 3,
-};
-
-/** Parts of the standard library that the sandbox replaces. */
-const HOST: Library = {
-  format: (template, ...values) => {
-    for (const value of [template, ...values])
-      budget.spend(ARGUMENT_STEPS + (typeof value === 'string' ? value.length / 4 : 0));
-    return format(stringIn(template), values);
-  },
-  random: (...bounds) => {
-    if (bounds.length === 0) return calls().random();
-    const [low, high] = (bounds.length === 1 ? [1, ...bounds] : bounds).map(numberIn).map(Math.trunc);
-    if (low > high) throw new LuaError("bad argument to 'random' (interval is empty)");
-    return low + Math.floor(calls().random() * (high - low + 1));
-  },
-  min: (first, ...others) => Math.min(numberIn(first), ...others.map(numberIn)),
-  max: (first, ...others) => Math.max(numberIn(first), ...others.map(numberIn)),
-  log10: (value) => Math.log10(numberIn(value)),
-  randomseed: (seed) => {
-    calls().random = fractions(numberIn(seed));
-    return null;
-  },
-  parse: (value, base) => {
-    const radix = numberIn(base);
-    const text = stringIn(value)
-      .trim()
-      .replace(radix === 16 ? /^0x/i : /^/, '');
-    budget.spend(text.length);
-    const isNumber = text !== '' && [...text].every((digit) => Number.parseInt(digit, radix) >= 0);
-    return isNumber ? Number.parseInt(text, radix) : null;
-  },
-};

@@ -107,23 +107,26 @@ export class Sandbox {
     return this.#compiled.size;
   }
 
-  /** @throws LuaError when the script fails. After any other error the sandbox is of no use. */
+  /**
+   * @throws LuaError when the script fails, and what the budget throws. Neither leaves anything for the next script, which can
+   * reach nothing that this one has changed.
+   */
   run(script: number, keys: Table, args: Table): Value {
     const [lua, state] = [this.#lua, this.#state];
-    for (const [name, value] of [
-      ['KEYS', keys],
-      ['ARGV', args],
-    ] as const) {
-      this.#push(value);
-      lua.lua_setfield(state, GLOBALS, name);
-    }
-    lua.lua_rawgeti(state, COMPILED, script);
-    // Each time: a script can assign to `_ENV`.
-    lua.lua_pushvalue(state, ENVIRONMENT);
-    lua.lua_setupvalue(state, -2, 1);
-    const status = lua.lua_pcall(state, 0, 1, 0);
-    this.#budget.spend(0);
     try {
+      for (const [name, value] of [
+        ['KEYS', keys],
+        ['ARGV', args],
+      ] as const) {
+        this.#push(value);
+        lua.lua_setfield(state, GLOBALS, name);
+      }
+      lua.lua_rawgeti(state, COMPILED, script);
+      // Each time: a script can assign to `_ENV`.
+      lua.lua_pushvalue(state, ENVIRONMENT);
+      lua.lua_setupvalue(state, -2, 1);
+      const status = lua.lua_pcall(state, 0, 1, 0);
+      this.#budget.spend(0);
       // A negative status: fengari has thrown an exception of JavaScript.
       const value =
         status < 0

@@ -1,6 +1,6 @@
 /** The scripts that one node has been sent, by digest. As with Redis, a client that hears NOSCRIPT sends the source again. */
 import { printable } from '../protocol/arguments.ts';
-import { digestOf } from './interpreter.ts';
+import { digestOf } from './lua.ts';
 
 export const SCRIPT_CACHE_BYTES = 32 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;

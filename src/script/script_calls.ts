@@ -5,32 +5,38 @@ import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
 import type { ScriptStore } from '../kv/evaluation.ts';
 import { isStep, isWrite, type Script } from '../kv/request.ts';
-import { answer } from '../protocol/answer.ts';
+import type { Work } from '../kv/work.ts';
+import { answer, pageForScript } from '../protocol/answer.ts';
 import { inRedisWords } from '../protocol/arguments.ts';
 import type { Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
 import { makeCommand } from '../protocol/command_table.ts';
 import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/reply.ts';
+import { unknownCursor } from '../protocol/scan_commands.ts';
+import { type CursorMemory, ScriptCursors } from './script_cursors.ts';
 
 export interface ScriptSetting {
   readonly commands: Commands;
   readonly limits: ProtocolLimits;
+  readonly cursors: () => CursorMemory;
 }
 
 const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
 
 export class ScriptCalls {
-  /** `math.randomseed` replaces it. */
-  random: () => number;
-  /** What the store has thrown, such as damage: not the script's doing. */
-  storeError: unknown = null;
+  readonly cursors: ScriptCursors;
+  /** For commands such as RANDOMKEY. */
+  readonly #random: () => number;
   readonly #setting: ScriptSetting;
   readonly #store: ScriptStore;
   readonly #mode: Script['mode'];
   readonly #rights: Rights | null;
   #bucket: string;
 
-  constructor({ bucket, mode, rules }: Script, store: ScriptStore, setting: ScriptSetting, seed: number) {
-    this.random = fractions(seed);
+  constructor(script: Script, store: ScriptStore, setting: ScriptSetting, seed: number) {
+    const { bucket, mode, rules } = script;
+    this.cursors = new ScriptCursors(script, setting.cursors);
+    // Not the sequence of `math.random`.
+    this.#random = fractions(~seed);
     this.#setting = setting;
     this.#store = store;
     this.#mode = mode;
@@ -38,7 +44,7 @@ export class ScriptCalls {
     this.#bucket = bucket;
   }
 
-  call([verb, ...args]: readonly Uint8Array[]): Reply {
+  *call([verb, ...args]: readonly Uint8Array[]): Work<Reply> {
     const { commands, limits } = this.#setting;
     const used: FoundCommand[] = [];
     const command = makeCommand(verb, args, { commands, bucket: this.#bucket, used, ...limits });
@@ -51,19 +57,22 @@ export class ScriptCalls {
       this.#bucket = command.bucket;
       return OK;
     }
-    if (command.verb !== 'ask') return NOT_ALLOWED;
+    if (command.verb !== 'ask' && command.verb !== 'scan-on') return NOT_ALLOWED;
     let { request } = command;
+    if (command.verb === 'scan-on') {
+      const from = this.cursors.find(command.cursor);
+      if (from === null) return errorReply(unknownCursor(command.cursor));
+      request = { ...command.request, from };
+    }
     if (request.type.startsWith('index-'))
       return errorReply('VSEARCH and VINDEX are not allowed from script');
     if (!isStep(request) || request.type === 'script' || 'terms' in request) return NOT_ALLOWED;
     if (this.#mode === 'read' && isWrite(request))
       return errorReply('Write commands are not allowed from read-only scripts.');
-    if ('seed' in request) request = { ...request, seed: this.random() * 2 ** 32 };
-    try {
-      return answer('resp', command.form, this.#store.call(this.#rights?.restrict(request) ?? request), null);
-    } catch (error) {
-      this.storeError = error;
-      throw error;
-    }
+    if ('seed' in request) request = { ...request, seed: this.#random() * 2 ** 32 };
+    const result = yield* this.#store.call(this.#rights?.restrict(request) ?? request);
+    return command.verb === 'scan-on' || command.form === 'page'
+      ? pageForScript(result, this.cursors.remember)
+      : answer('resp', command.form, result, null);
   }
 }

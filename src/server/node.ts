@@ -179,9 +179,13 @@ export class Node {
       stateMachine,
       vectors: options.vectors,
       upgradeRefusal: (request) => upgradeRefusal(request, this.#peers.earliestMember()),
-      interpret: luaInterpreter({ commands: options.commands ?? COMMAND_TABLE, limits: this.#limits }, () =>
-        random.below(2 ** 32),
-      ),
+      interpret: luaInterpreter({
+        commands: options.commands ?? COMMAND_TABLE,
+        limits: this.#limits,
+        runner: options.luaRunner,
+        cursors: () => this.#door.cursors,
+        drawSeed: () => random.below(2 ** 32),
+      }),
       clock,
       random,
       logger,

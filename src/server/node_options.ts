@@ -17,6 +17,7 @@ import type { RaftTiming } from '../raft/core.ts';
 import type { FlowLimits } from '../raft/flow.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { SnapshotLimits } from '../replica/transfer/snapshots.ts';
+import type { LuaRunner } from '../script/lua_runner.ts';
 import type { SlowLogLimits } from './front/slow_log.ts';
 import type { RouterTimeouts } from './router.ts';
 import type { SecurityOptions } from './security.ts';
@@ -85,6 +86,8 @@ export interface NodeOptions {
   readonly log?: Tuning<LogOptions>;
   readonly store?: Tuning<StoreOptions>;
   readonly vectors?: VectorTuning | undefined;
+  /** Runs long scripts. Left out: they run on this thread, as in the simulator. */
+  readonly luaRunner?: LuaRunner;
   /** Connections at a time, those of other nodes counted; a further client is told so and its connection closed. */
   readonly connectionsMax?: number;
   /** The node met what it cannot go on with. It has stopped. */

@@ -3,7 +3,11 @@ import { existsSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 import { EnvelopeError } from '../base/errors.ts';
 
-const JOBS = { run_writer_thread: 'writes tables', vector_thread: 'builds vector indexes' } as const;
+const JOBS = {
+  run_writer_thread: 'writes tables',
+  vector_thread: 'builds vector indexes',
+  lua_thread: 'runs long scripts',
+} as const;
 
 export function startThread(thread: keyof typeof JOBS, workerData: object): Worker {
   return new Worker(threadEntry(thread), { workerData, argv: [thread] });

@@ -18,7 +18,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   kv: ['vector', 'base', 'io', 'codec', 'log', 'lsm'],
   protocol: ['vector', 'base', 'codec', 'kv'],
   replica: ['base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
-  threads: ['vector', 'base', 'io', 'io/node', 'lsm', 'kv'],
+  threads: ['vector', 'script', 'base', 'io', 'io/node', 'lsm', 'kv'],
   access: ['base', 'io', 'codec', 'kv', 'protocol'],
   script: ['base', 'codec', 'kv', 'protocol', 'access'],
   server: [

@@ -24,6 +24,7 @@ import {
   type Reply,
   replyOf,
 } from '../../protocol/reply.ts';
+import { takeCursors, withCursors } from '../../script/script_cursors.ts';
 import type { ClientState } from './client_state.ts';
 import type { FrontDoor } from './front_door.ts';
 import { HANDLERS } from './handlers.ts';
@@ -105,8 +106,9 @@ export class Conversation {
     return keepTo(client.terms, request);
   }
 
-  replyTo(dialect: Dialect, command: ClientCommand, request: Request, result: Result): Reply {
-    const { counts } = this.#door;
+  replyTo(dialect: Dialect, command: ClientCommand, request: Request, answered: Result): Reply {
+    const { counts, cursors } = this.#door;
+    const result = takeCursors(request, answered, cursors);
     if (command.verb === 'exec') return this.#onExecuted(dialect, result);
     if (command.verb === 'watch') {
       if (result.type === 'list')
@@ -175,11 +177,12 @@ export class Conversation {
       }
       case 'evalsha': {
         const source = scripts.find(command.request.source);
-        return source === null ? NO_SCRIPT : { ...command.request, source };
+        if (source === null) return NO_SCRIPT;
+        return withCursors({ ...command.request, source }, this.#client.userName, cursors);
       }
       case 'eval':
         scripts.add(command.request.source);
-        return command.request;
+        return withCursors(command.request, this.#client.userName, cursors);
       default: {
         const { request } = command;
         return 'seed' in request ? { ...request, seed: node.options.random.below(2 ** 32) } : request;
@@ -196,6 +199,8 @@ export class Conversation {
     const queue = this.#queue();
     // The commands that follow are parsed for that bucket.
     if (command.verb === 'use') this.#client.parser.bucket = command.bucket;
+    if (command.verb === 'task' && command.name === 'script|load')
+      return queue.add({ verb: 'node', name: command.name, args: command.args }, used);
     if (['say', 'use', 'unwatch', 'node'].includes(command.verb)) return queue.add(command, used);
     const request =
       'request' in command && command.verb !== 'watch' && !('terms' in command.request)

@@ -21,6 +21,7 @@ import { ClientMemory, type Holder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
 import { CommandStatistics } from './command_statistics.ts';
 import { KeyCounts } from './key_counts.ts';
+import { ScriptChecks } from './script_checks.ts';
 import { DEFAULT_SLOW_LOG, SlowLog } from './slow_log.ts';
 import { Users } from './users.ts';
 
@@ -64,6 +65,7 @@ export class FrontDoor {
   readonly memory: ClientMemory;
   readonly backups: BackupSource;
   readonly scripts = new ScriptCache();
+  readonly scriptChecks: ScriptChecks;
   /** With their sessions; `end` closes one after the answers that are under way. */
   readonly clients = new Map<ClientState, Holder & { end(): void }>();
   readonly startedAtMs: number;
@@ -96,6 +98,7 @@ export class FrontDoor {
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(memoryPlan(options).clients, () => this.clients.values(), options);
     this.backups = new BackupSource(options);
+    this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });
     this.startedAtMs = clock.monotonicMs();
   }
 

@@ -4,7 +4,6 @@ import { integerIn, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
 import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol/reply.ts';
 import { checkScript } from '../../protocol/script_commands.ts';
-import { compileError } from '../../script/interpreter.ts';
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
 import { CLUSTER_HANDLERS } from './cluster_commands.ts';
 import { configGet, configSet } from './config_commands.ts';
@@ -37,10 +36,11 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
       return errorReply(NOT_AN_INTEGER.message);
     return replyOf(Math.floor(group.replica.raft.configuration.voters.length / 2));
   },
-  'script|load': ([source], _client, { scripts }) => {
+  // In a transaction. Elsewhere it is a task.
+  'script|load': ([source], _client, { scripts, scriptChecks }) => {
     const refusal = checkScript(source);
     if (refusal !== null) return errorReply(refusal.message);
-    const error = compileError(source);
+    const error = scriptChecks.checkAtOnce(source);
     return error === null ? replyOf(scripts.add(source)) : plainAnswer(error);
   },
   'script|exists': (digests, _client, { scripts }) =>
@@ -59,6 +59,14 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   'backup|open': (_none, client, { backups }, done) => backups.open(client, done),
   'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
   'backup|digest': (args, client, { backups }, done) => done(backups.read(client, args, 'digest')),
+  'script|load': ([word], _client, { scripts, scriptChecks }, done) => {
+    const refusal = checkScript(word);
+    if (refusal !== null) return done(errorReply(refusal.message));
+    const source = word.slice();
+    scriptChecks.check(source, (error) =>
+      done(error === null ? replyOf(scripts.add(source)) : plainAnswer(error)),
+    );
+  },
   merge: maintenance('merge'),
   flush: maintenance('flush'),
 };

@@ -1,0 +1,220 @@
+/**
+ * Lua, with the libraries that Redis gives to scripts. A script runs to its end within one call, so one sandbox serves each thread;
+ * it is loaded when the first script comes. It knows commands only as words and replies.
+ */
+
+import { createHash } from 'node:crypto';
+import { assert } from '../base/assert.ts';
+import { toError } from '../base/errors.ts';
+import { fractions } from '../base/fractions.ts';
+import { type ScriptEnding, TooLongInPlace } from '../kv/evaluation.ts';
+import { answerTooLong } from '../kv/point_reads.ts';
+import { ANSWER_BYTES_MAX, errorResult, type Result } from '../kv/request.ts';
+import { answerBytes } from '../kv/run.ts';
+import type { Work } from '../kv/work.ts';
+import type { Reply } from '../protocol/reply.ts';
+import { BIT } from './bit.ts';
+import { Budget, OverBudget, type Share, WHOLE } from './budget.ts';
+import { cjsonLibrary } from './cjson.ts';
+import { resultOfValue, tagged, valueOfReply } from './conversion.ts';
+import { type Fengari, loadFengari } from './fengari.ts';
+import { format } from './format.ts';
+import { Sandbox } from './sandbox.ts';
+import { bytesOf, type Library, LuaError, listOf, numberIn, stringIn, textOf, type Value } from './values.ts';
+
+export interface LuaJob {
+  /** `compile` only tells whether the source is valid. */
+  readonly action: 'run' | 'compile';
+  readonly source: Uint8Array;
+  readonly keys: readonly Uint8Array[];
+  readonly args: readonly Uint8Array[];
+  /** For `math.random`. */
+  readonly seed: number;
+}
+
+export interface LuaEnding extends ScriptEnding {
+  /** Of running, not of compiling: they do not depend on what was compiled before. */
+  readonly steps: number;
+}
+
+type Call = (words: readonly Uint8Array[]) => Reply;
+
+interface Running {
+  readonly call: Call;
+  /** `math.randomseed` replaces it. */
+  random: () => number;
+  /** What `call` has thrown, such as damage: not the script's doing. */
+  callError: unknown;
+}
+
+const CALL_STEPS = 40;
+const ARGUMENT_STEPS = 10;
+const WORD_BYTES_MAX = 256 * 1024;
+const WORD_BYTES_PER_STEP = 16;
+const ERROR_CHARACTERS_MAX = 4096;
+const SHEBANG = /^#!lua\b.*/;
+const INEXACT_CURSOR = 'ERR the cursor is too large for a number of Lua: pass it as a string';
+
+const budget = new Budget();
+let fengari: Fengari | null = null;
+let sandbox: Sandbox | null = null;
+let running: Running | null = null;
+
+/** The name of a script for EVALSHA. */
+export function digestOf(source: Uint8Array): string {
+  return createHash('sha1').update(source).digest('hex');
+}
+
+/** Loads the interpreter in two turns, which take some tens of milliseconds each. It yields the same if that was done before. */
+export function* loadLua(): Work<void> {
+  fengari ??= loadFengari(budget);
+  yield 'wait';
+  enter();
+  yield 'wait';
+}
+
+/** @throws TooLongInPlace when the share is used up, and what `call` has thrown. */
+export function runLua(job: LuaJob, call: Call, share: Share = WHOLE): LuaEnding {
+  const script: Running = { call, random: fractions(job.seed), callError: null };
+  let hasBegun = false;
+  running = script;
+  try {
+    const entered = enter();
+    const compiled = entered.compile(textOf(job.source).replace(SHEBANG, ''));
+    if (job.action === 'compile') return { end: 'returned', result: { type: 'ok' }, steps: 0 };
+    budget.renew(share);
+    hasBegun = true;
+    const [keys, args] = [job.keys, job.args].map((words) => listOf(words.map(textOf)));
+    const result = resultOfValue(entered.run(compiled, keys, args));
+    return answerBytes(result) > ANSWER_BYTES_MAX
+      ? { end: 'failed', result: answerTooLong(), steps: budget.steps }
+      : { end: 'returned', result, steps: budget.steps };
+  } catch (error) {
+    if (error instanceof TooLongInPlace) throw error;
+    const result = failureOf(error);
+    if (error === script.callError) throw error;
+    return { end: 'failed', result, steps: hasBegun ? budget.steps : 0 };
+  } finally {
+    running = null;
+  }
+}
+
+/** The sandbox, with a full budget. */
+function enter(): Sandbox {
+  budget.renew();
+  fengari ??= loadFengari(budget);
+  sandbox ??= new Sandbox(fengari, budget, {
+    redis: REDIS,
+    cjson: cjsonLibrary(budget),
+    bit: BIT,
+    host: HOST,
+  });
+  return sandbox;
+}
+
+/** A defect of the interpreter fails the script, not the node: a client would take it from one leader to the next. */
+function failureOf(error: unknown): Result {
+  if (error instanceof LuaError) {
+    const { value } = error;
+    const text = value instanceof Map ? value.get('err') : `ERR ${String(value)}`;
+    return resultOfValue(
+      tagged(
+        'err',
+        typeof text === 'string' ? text.slice(0, ERROR_CHARACTERS_MAX) : 'ERR the script has failed',
+      ),
+    );
+  }
+  // The interpreter was interrupted at an arbitrary point.
+  sandbox = null;
+  if (error instanceof OverBudget) return errorResult('invalid', error.message);
+  return errorResult('internal', `the interpreter has failed: ${toError(error).message}`);
+}
+
+function current(): Running {
+  assert(running !== null, 'libraries are called by a running script');
+  return running;
+}
+
+function protectedCall(...words: Value[]): Value {
+  budget.spend(CALL_STEPS);
+  // Keys, patterns and cursors cost by their length; longer words are values, which are only copied.
+  for (const word of words)
+    budget.spend(ARGUMENT_STEPS + Math.min(String(word).length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
+  if (words.length === 0 || words.some((word) => typeof word !== 'string' && typeof word !== 'number'))
+    return tagged('err', 'ERR Lua redis lib command arguments must be strings or integers');
+  // Such a number has lost digits, and would name another key.
+  if (typeof words[1] === 'number' && words[1] > Number.MAX_SAFE_INTEGER && /^scan$/i.test(String(words[0])))
+    return tagged('err', INEXACT_CURSOR);
+  const script = current();
+  const bytes = words.map((word) => bytesOf(Number.isFinite(word) ? String(word) : stringIn(word)));
+  try {
+    return valueOfReply(script.call(bytes));
+  } catch (error) {
+    script.callError = error;
+    throw error;
+  }
+}
+
+const REDIS: Library = {
+  pcall: protectedCall,
+  call: (...words) => {
+    const value = protectedCall(...words);
+    if (value instanceof Map && value.has('err')) throw new LuaError(value);
+    return value;
+  },
+  // A single word would pass for a code.
+  error_reply: (text) =>
+    tagged(
+      'err',
+      stringIn(text)
+        .replace(/^-/, '')
+        .replace(/^[^ ]*$/, 'ERR $&'),
+    ),
+  status_reply: (text) => tagged('ok', stringIn(text)),
+  sha1hex: (text) => {
+    budget.spend(CALL_STEPS);
+    return digestOf(bytesOf(stringIn(text)));
+  },
+  setresp: (version) => {
+    if (version !== 2) throw new LuaError('scripts see the types of RESP2 only');
+    return null;
+  },
+  // Effects are what is replicated anyway, and clients do not write to the node's log.
+  replicate_commands: () => true,
+  log: () => null,
+  LOG_DEBUG: 0,
+  LOG_VERBOSE: 1,
+  LOG_NOTICE: 2,
+  LOG_WARNING: 3,
+};
+
+/** Parts of the standard library that the sandbox replaces. */
+const HOST: Library = {
+  format: (template, ...values) => {
+    for (const value of [template, ...values])
+      budget.spend(ARGUMENT_STEPS + (typeof value === 'string' ? value.length / 4 : 0));
+    return format(stringIn(template), values);
+  },
+  random: (...bounds) => {
+    if (bounds.length === 0) return current().random();
+    const [low, high] = (bounds.length === 1 ? [1, ...bounds] : bounds).map(numberIn).map(Math.trunc);
+    if (low > high) throw new LuaError("bad argument to 'random' (interval is empty)");
+    return low + Math.floor(current().random() * (high - low + 1));
+  },
+  min: (first, ...others) => Math.min(numberIn(first), ...others.map(numberIn)),
+  max: (first, ...others) => Math.max(numberIn(first), ...others.map(numberIn)),
+  log10: (value) => Math.log10(numberIn(value)),
+  randomseed: (seed) => {
+    current().random = fractions(numberIn(seed));
+    return null;
+  },
+  parse: (value, base) => {
+    const radix = numberIn(base);
+    const text = stringIn(value)
+      .trim()
+      .replace(radix === 16 ? /^0x/i : /^/, '');
+    budget.spend(text.length);
+    const isNumber = text !== '' && [...text].every((digit) => Number.parseInt(digit, radix) >= 0);
+    return isNumber ? Number.parseInt(text, radix) : null;
+  },
+};

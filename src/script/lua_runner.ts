@@ -1,0 +1,20 @@
+/** The seam through which scripts run that are too long for one turn. The real one is `threads/thread_lua_runner.ts`. */
+import { finish, type Work } from '../kv/work.ts';
+import type { Reply } from '../protocol/reply.ts';
+import { type LuaEnding, type LuaJob, runLua } from './lua.ts';
+
+export interface LuaRunner {
+  /** @param call Answers `redis.call`. What it throws ends the script and is passed on. */
+  run(job: LuaJob, call: (words: readonly Uint8Array[]) => Work<Reply>): Work<LuaEnding>;
+}
+
+const STEPS_PER_WAIT = 1000;
+
+/** Runs the script at once, and then waits for about as long as a thread would have taken. It is deterministic. */
+export const SAME_THREAD: LuaRunner = {
+  *run(job, call) {
+    const ending = runLua(job, (words) => finish(call(words)));
+    for (let steps = 0; steps <= ending.steps; steps += STEPS_PER_WAIT) yield 'wait';
+    return ending;
+  },
+};

@@ -1,0 +1,95 @@
+/** Compiles the scripts of SCRIPT LOAD, in order of arrival: a few short ones in each turn, and long ones on the thread. */
+import { toError } from '../../base/errors.ts';
+import { Queue } from '../../base/queue.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Result } from '../../kv/request.ts';
+import type { Work } from '../../kv/work.ts';
+import { IN_PLACE_SOURCE_BYTES } from '../../script/interpreter.ts';
+import { type LuaEnding, type LuaJob, loadLua, runLua } from '../../script/lua.ts';
+import { type LuaRunner, SAME_THREAD } from '../../script/lua_runner.ts';
+
+export interface ScriptChecksOptions {
+  readonly clock: Clock;
+  readonly runner?: LuaRunner | undefined;
+  readonly onFailure: (error: Error) => void;
+}
+
+/** Of sources that one turn compiles. Each counts as some more. */
+const TURN_BYTES = 2 * IN_PLACE_SOURCE_BYTES;
+const OVERHEAD_BYTES = 128;
+const WAIT_MS = 1;
+
+export class ScriptChecks {
+  readonly #options: ScriptChecksOptions;
+  readonly #waiting = new Queue<Work<void>>();
+  #turnBytes = 0;
+  #isLoaded = false;
+
+  constructor(options: ScriptChecksOptions) {
+    this.#options = options;
+  }
+
+  /** `done` is called once, later, with why the script does not compile; null: it does. */
+  check(source: Uint8Array, done: (error: Result | null) => void): void {
+    this.#waiting.push(this.#check(source, done));
+    if (this.#waiting.size === 1) this.#options.clock.later(this.#proceed);
+  }
+
+  /** For a transaction, which cannot wait. What does not fit into this turn passes unchecked, and fails when it is run. */
+  checkAtOnce(source: Uint8Array): Result | null {
+    if (source.length > IN_PLACE_SOURCE_BYTES || !this.#takeShare(source)) return null;
+    return errorOf(runLua(jobOf(source), noCall));
+  }
+
+  *#check(source: Uint8Array, done: (error: Result | null) => void): Work<void> {
+    const { runner = SAME_THREAD } = this.#options;
+    if (source.length > IN_PLACE_SOURCE_BYTES) {
+      done(errorOf(yield* runner.run(jobOf(source), noCall)));
+      return;
+    }
+    if (!this.#isLoaded) yield* loadLua();
+    this.#isLoaded = true;
+    while (!this.#takeShare(source)) yield 'wait';
+    done(errorOf(runLua(jobOf(source), noCall)));
+  }
+
+  /** False: this turn has compiled enough. */
+  #takeShare(source: Uint8Array): boolean {
+    if (this.#turnBytes >= TURN_BYTES) return false;
+    if (this.#turnBytes === 0) this.#options.clock.later(this.#renewShare);
+    this.#turnBytes += source.length + OVERHEAD_BYTES;
+    return true;
+  }
+
+  readonly #renewShare = (): void => {
+    this.#turnBytes = 0;
+  };
+
+  readonly #proceed = (): void => {
+    const { clock, onFailure } = this.#options;
+    try {
+      for (let work = this.#waiting.first; work !== null; work = this.#waiting.first) {
+        const next = work.next();
+        if (next.done === true) this.#waiting.shift();
+        else if (next.value === 'wait') {
+          clock.after(WAIT_MS, this.#proceed);
+          return;
+        }
+      }
+    } catch (error) {
+      onFailure(toError(error));
+    }
+  };
+}
+
+function jobOf(source: Uint8Array): LuaJob {
+  return { action: 'compile', source, keys: [], args: [], seed: 0 };
+}
+
+function errorOf({ end, result }: LuaEnding): Result | null {
+  return end === 'failed' ? result : null;
+}
+
+function noCall(): never {
+  throw new TypeError('compiling calls no command');
+}

@@ -1,0 +1,52 @@
+/**
+ * One end of the channel between the main thread and the Lua thread. Both ends receive without the event loop: the thread because
+ * `redis.call` must return its answer, the main thread because a turn of its loop for each call would take far longer than the call.
+ */
+import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
+import type { Result } from '../kv/request.ts';
+import type { LuaEnding, LuaJob } from '../script/lua.ts';
+import type { Piece } from './pieces.ts';
+
+export interface Word {
+  readonly type: 'word';
+  readonly value: Uint8Array;
+}
+
+/** Its items are the source, the keys and the arguments. Each call is then answered by a `Reply`. */
+export interface JobMessage extends Pick<LuaJob, 'action' | 'seed'> {
+  readonly type: 'job';
+  readonly keyCount: number;
+  readonly items: readonly Word[];
+}
+
+export type ThreadMessage =
+  | { readonly type: 'call'; readonly items: readonly Word[] }
+  | ({ readonly type: 'end'; readonly items: readonly [Result] } & Omit<LuaEnding, 'result'>);
+
+export interface ChannelEnd {
+  readonly port: MessagePort;
+  /** In shared memory: how many pieces have been sent to this end, and to the other. */
+  readonly sentHere: Int32Array;
+  readonly sentThere: Int32Array;
+}
+
+export function wordOf(value: Uint8Array): Word {
+  return { type: 'word', value };
+}
+
+export function send({ port, sentThere }: ChannelEnd, { nodes, buffers }: Piece): void {
+  port.postMessage(nodes, buffers);
+  Atomics.add(sentThere, 0, 1);
+  Atomics.notify(sentThere, 0);
+}
+
+/** Blocks for up to `timeoutMs`. Null: nothing has come. */
+export function receive({ port, sentHere }: ChannelEnd, timeoutMs: number): Piece['nodes'] | null {
+  for (;;) {
+    // Read before the port, so that a piece which comes in between ends the wait.
+    const sent = Atomics.load(sentHere, 0);
+    const received = receiveMessageOnPort(port);
+    if (received !== undefined) return received.message;
+    if (Atomics.wait(sentHere, 0, sent, timeoutMs) === 'timed-out') return null;
+  }
+}

@@ -1,0 +1,43 @@
+/** The thread that runs long scripts; see `thread_lua_runner.ts`. */
+import { parentPort } from 'node:worker_threads';
+import { assert } from '../base/assert.ts';
+import { runLua } from '../script/lua.ts';
+import {
+  type ChannelEnd,
+  type JobMessage,
+  receive,
+  send,
+  type ThreadMessage,
+  wordOf,
+} from './lua_channel.ts';
+import { PieceJoiner, piecesOf, type Tree } from './pieces.ts';
+
+assert(parentPort !== null, 'this file runs as a thread');
+const parent = parentPort;
+
+// The first message brings the channel, and each further one announces a job. Between jobs the thread rests in its event loop,
+// where garbage is collected.
+parent.once('message', (channel: ChannelEnd) => parent.on('message', () => runJob(channel)));
+
+function runJob(channel: ChannelEnd): void {
+  const { action, seed, keyCount, items } = hear<JobMessage>(channel);
+  const [source, ...words] = items.map(({ value }) => value);
+  const job = { action, seed, source, keys: words.slice(0, keyCount), args: words.slice(keyCount) };
+  const { end, steps, result } = runLua(job, (call) => {
+    tell(channel, { type: 'call', items: call.map(wordOf) });
+    return hear(channel);
+  });
+  tell(channel, { type: 'end', end, steps, items: [result] });
+}
+
+function hear<Message extends Tree>(channel: ChannelEnd): Message {
+  const joiner = new PieceJoiner();
+  for (;;) {
+    const tree = joiner.add(receive(channel, Number.POSITIVE_INFINITY) ?? []);
+    if (tree !== null) return tree as Message;
+  }
+}
+
+function tell(channel: ChannelEnd, message: ThreadMessage): void {
+  for (const piece of piecesOf(message)) send(channel, piece);
+}

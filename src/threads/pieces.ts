@@ -1,0 +1,89 @@
+/**
+ * Passes a tree, such as a reply or a result, to another thread in pieces. A list may have hundreds of thousands of items, and
+ * `postMessage` would copy them in one go, each with the whole buffer that its bytes are a view of.
+ */
+import { bytesOf, textOf } from '../script/values.ts';
+
+export interface Tree {
+  readonly type: string;
+  readonly items?: readonly Tree[];
+  readonly value?: unknown;
+}
+
+/** A node without its items. Short bytes travel as `latin1`, which is cheaper than a buffer of their own. */
+type Flat = Omit<Tree, 'items'> & { readonly itemCount?: number; readonly latin1?: string };
+
+export interface Piece {
+  /** In preorder. */
+  readonly nodes: Flat[];
+  /** To be transferred. */
+  readonly buffers: ArrayBuffer[];
+}
+
+const PIECE_NODES = 1024;
+const PIECE_BYTES = 1024 * 1024;
+const SHORT_BYTES = 1024;
+
+export function* piecesOf(tree: Tree): Generator<Piece, void, void> {
+  let piece: Piece = { nodes: [], buffers: [] };
+  let bytes = 0;
+  const open = [{ items: [tree] as readonly Tree[], at: 0 }];
+  for (let list = open.at(-1); list !== undefined; list = open.at(-1)) {
+    if (list.at === list.items.length) {
+      open.pop();
+      continue;
+    }
+    if (piece.nodes.length >= PIECE_NODES || bytes >= PIECE_BYTES) {
+      yield piece;
+      piece = { nodes: [], buffers: [] };
+      bytes = 0;
+    }
+    const node = list.items[list.at++];
+    piece.nodes.push(flatten(node, piece.buffers));
+    if (node.items !== undefined) open.push({ items: node.items, at: 0 });
+    if (node.value instanceof Uint8Array) bytes += node.value.length;
+  }
+  yield piece;
+}
+
+function flatten(node: Tree, buffers: ArrayBuffer[]): Flat {
+  const { type, value } = node;
+  if (node.items !== undefined) {
+    const { items, ...fields } = node;
+    return { ...fields, itemCount: items.length };
+  }
+  if (!(value instanceof Uint8Array)) return node;
+  if (value.length <= SHORT_BYTES) return { type, latin1: textOf(value) };
+  const copy = new Uint8Array(value);
+  buffers.push(copy.buffer);
+  return { type, value: copy };
+}
+
+/** Puts one tree together again. */
+export class PieceJoiner {
+  /** The lists that still lack items, the innermost last. */
+  readonly #open: { readonly items: Tree[]; readonly itemCount: number }[] = [];
+  #root: Tree | null = null;
+
+  /** Returns the tree with its last piece, and null before. */
+  add(nodes: readonly Flat[]): Tree | null {
+    const open = this.#open;
+    for (const flat of nodes) {
+      const parent = open.at(-1);
+      const node = this.#restore(flat);
+      if (parent === undefined) this.#root = node;
+      else parent.items.push(node);
+      while (open.length > 0 && open.at(-1)?.items.length === open.at(-1)?.itemCount) open.pop();
+    }
+    return open.length === 0 ? this.#root : null;
+  }
+
+  #restore(flat: Flat): Tree {
+    if (flat.latin1 !== undefined) return { type: flat.type, value: bytesOf(flat.latin1) };
+    if (flat.itemCount === undefined) return flat;
+    const { itemCount, ...fields } = flat;
+    const items: Tree[] = [];
+    this.#open.push({ items, itemCount });
+    return { ...fields, items };
+  }
+}

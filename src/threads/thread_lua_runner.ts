@@ -1,0 +1,131 @@
+/**
+ * Runs long scripts on a thread, one at a time. The thread has only the interpreter. It sends each `redis.call` here and blocks until
+ * the answer comes, so the interpreter never has to yield. The thread starts with the first long script, and does not keep the
+ * process alive. A script that is given up takes the thread with it.
+ */
+import { MessageChannel, type Worker } from 'node:worker_threads';
+import { toError } from '../base/errors.ts';
+import { errorResult } from '../kv/request.ts';
+import type { Work } from '../kv/work.ts';
+import type { LuaEnding, LuaJob } from '../script/lua.ts';
+import type { LuaRunner } from '../script/lua_runner.ts';
+import {
+  type ChannelEnd,
+  type JobMessage,
+  receive,
+  send,
+  type ThreadMessage,
+  wordOf,
+} from './lua_channel.ts';
+import { PieceJoiner, piecesOf, type Tree } from './pieces.ts';
+import { startThread } from './thread_entry.ts';
+
+type Call = Parameters<LuaRunner['run']>[1];
+
+interface Thread {
+  readonly worker: Worker;
+  readonly channel: ChannelEnd;
+  /** Why it has ended; null: it runs. */
+  failure: Error | null;
+}
+
+/** How long the main thread blocks for the next call before it turns to other work. */
+const BLOCK_MS = 2;
+/** What passing a node of a message costs, in the steps of `Work`. */
+const NODE_STEPS = 2;
+
+export class ThreadLuaRunner implements LuaRunner {
+  #thread: Thread | null = null;
+  /** In order of arrival; the first one has the thread. */
+  readonly #jobs: LuaJob[] = [];
+
+  *run(job: LuaJob, call: Call): Work<LuaEnding> {
+    this.#jobs.push(job);
+    try {
+      while (this.#jobs[0] !== job) yield 'wait';
+      return yield* this.#runAlone(job, call);
+    } finally {
+      this.#jobs.splice(this.#jobs.indexOf(job), 1);
+    }
+  }
+
+  /** Ends the thread. A script that runs fails, and the next one starts another thread. */
+  close(): void {
+    const thread = this.#thread;
+    if (thread === null) return;
+    this.#thread = null;
+    thread.failure ??= new Error('its thread was ended');
+    thread.channel.port.close();
+    void thread.worker.terminate();
+  }
+
+  *#runAlone(job: LuaJob, call: Call): Work<LuaEnding> {
+    if (this.#thread?.failure !== null) this.close();
+    try {
+      this.#thread ??= start();
+    } catch (error) {
+      return failed(toError(error));
+    }
+    const thread = this.#thread;
+    let hasEnded = false;
+    try {
+      thread.worker.postMessage(null);
+      yield* tell(thread, messageOf(job));
+      for (;;) {
+        const message = yield* hear(thread);
+        if (message instanceof Error) return failed(message);
+        hasEnded = message.type === 'end';
+        if (message.type === 'end')
+          return { end: message.end, steps: message.steps, result: message.items[0] };
+        yield* tell(thread, yield* call(message.items.map(({ value }) => value)));
+      }
+    } finally {
+      if (!hasEnded) this.close();
+    }
+  }
+}
+
+function start(): Thread {
+  const { port1, port2 } = new MessageChannel();
+  const [toMain, toThread] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(4)));
+  const far: ChannelEnd = { port: port2, sentHere: toThread, sentThere: toMain };
+  const worker = startThread('lua_thread', {});
+  worker.postMessage(far, [port2]);
+  const channel = { port: port1, sentHere: toMain, sentThere: toThread };
+  const thread: Thread = { worker, channel, failure: null };
+  worker.on('error', (error) => {
+    thread.failure ??= error;
+  });
+  worker.unref();
+  return thread;
+}
+
+function messageOf({ action, seed, source, keys, args }: LuaJob): JobMessage {
+  return { type: 'job', action, seed, keyCount: keys.length, items: [source].concat(keys, args).map(wordOf) };
+}
+
+function* tell({ channel }: Thread, message: Tree): Work<void> {
+  for (const piece of piecesOf(message)) {
+    send(channel, piece);
+    yield piece.nodes.length * NODE_STEPS;
+  }
+}
+
+function* hear(thread: Thread): Work<ThreadMessage | Error> {
+  const joiner = new PieceJoiner();
+  while (thread.failure === null) {
+    const nodes = receive(thread.channel, BLOCK_MS);
+    const tree = nodes === null ? null : joiner.add(nodes);
+    if (tree !== null) return tree as ThreadMessage;
+    yield nodes === null ? 'wait' : nodes.length * NODE_STEPS;
+  }
+  return thread.failure;
+}
+
+function failed({ message }: Error): LuaEnding {
+  return {
+    end: 'failed',
+    steps: 0,
+    result: errorResult('internal', `the interpreter has failed: ${message}`),
+  };
+}
