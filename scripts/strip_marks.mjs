@@ -1,4 +1,4 @@
-// Takes the simulator's marks out of the built server code: `sometimes('...')` and `rarely('...')`
+// Takes the simulator's marks out of the built server code: `sometimes('...')`, `rarely('...')` and `touches(...)`
 // statements go, `maybe('...')` is false.
 // The simulator's own part of the package keeps them.
 import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
@@ -14,6 +14,7 @@ for (const path of readdirSync(built, { recursive: true, encoding: 'utf8' })) {
   // The line stays, empty: source maps go on meaning the same.
   const stripped = source
     .replaceAll(/\b(?:sometimes|rarely)\('[^']*'\);/g, () => count(';'))
+    .replaceAll(/\btouches\([^;\n]*\);/g, () => count(';'))
     .replaceAll(/\bmaybe\('[^']*'\)/g, () => count('false'))
     .replaceAll(/^import \{[^}]*\} from '[./]*base\/rare\.js';$/gm, '');
   if (stripped !== source) writeFileSync(file, stripped);

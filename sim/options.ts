@@ -499,6 +499,7 @@ function drawDiskFaults(random: SimRandom): Partial<FaultMix> {
 function drawMaybes(random: SimRandom): Record<string, number> {
   const maybes: Record<string, number> = {};
   for (const name of MAYBES) if (random.chance(500)) maybes[name] = random.between(50, 950);
+  if (random.fork('slices').chance(500)) maybes['short-slice'] = random.fork('slice').between(50, 950);
   // Everybody has to ask again then: more of it leaves little else to see.
   if (random.chance(300)) maybes['spurious-refusal'] = random.between(10, 200);
   // Each one keeps writers waiting for an election.

@@ -50,6 +50,8 @@ export class SimProcess {
   #taskUs = 0;
   /** Until then the process is busy with the callback before. */
   #busyUntilUs = 0;
+  /** By the running task: see `spend`. */
+  #spentUs = 0;
   /** A callback has run since this was last set to false: something may have changed. */
   hasRun = false;
   #crashListeners: (() => void)[] = [];
@@ -99,6 +101,11 @@ export class SimProcess {
   /** From now on each callback keeps the process busy for so long, in microseconds; 0: for no time. */
   setTaskUs(taskUs: number): void {
     this.#taskUs = taskUs;
+  }
+
+  /** The running task takes so much longer, in microseconds of virtual time: later tasks wait for it. */
+  spend(us: number): void {
+    this.#spentUs += us;
   }
 
   /** The task as a callback of the present generation. */
@@ -160,8 +167,15 @@ export class SimProcess {
       this.#onThrown(generation, error);
     } finally {
       this.#depth--;
+      if (this.#spentUs > 0) this.#chargeSpent(generation);
       if (this.#dying && this.#depth === 0) this.#onTaskCrashed();
     }
+  }
+
+  #chargeSpent(generation: number): void {
+    if (generation === this.#generation)
+      this.#busyUntilUs = Math.max(this.#busyUntilUs, this.#scheduler.nowUs) + Math.ceil(this.#spentUs);
+    this.#spentUs = 0;
   }
 
   #onThrown(generation: number, error: unknown): void {

@@ -6,16 +6,16 @@ export const DIVERGENCE_MUTANTS: readonly Mutant[] = [
     name: 'deleted-only-where-asked',
     what: 'a delete is left out on replicas of which nobody wants the answer',
     file: 'src/kv/state_machine.ts',
-    find: '      for (const key of write.keys) keys.delete(write.bucket, key);\n',
-    replace: '      for (const key of counted === null ? [] : write.keys) keys.delete(write.bucket, key);\n',
+    find: '      keys.delete(bucket, key);\n',
+    replace: "      if (result === 'wanted') keys.delete(bucket, key);\n",
   },
   {
     name: 'counted-only-where-asked',
     what: 'a counter goes on by one less on replicas of which nobody wants the answer',
     file: 'src/kv/state_machine.ts',
-    find: '    const answer = this.#write(write);\n',
+    find: 'answer = yield* this.#write(write);\n',
     replace:
-      "    const answer = this.#write(result !== 'wanted' && write.type === 'add' ? { ...write, by: write.by - 1n } : write);\n",
+      "answer = yield* this.#write(result !== 'wanted' && write.type === 'add' ? { ...write, by: write.by - 1n } : write);\n",
   },
   {
     name: 'another-window-compared',

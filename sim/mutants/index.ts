@@ -17,6 +17,7 @@ import type { Mutant } from './mutant.ts';
 import { RAFT_MUTANTS } from './raft.ts';
 import { REPLICA_MUTANTS } from './replica.ts';
 import { SERVER_MUTANTS } from './server.ts';
+import { SLICE_MUTANTS } from './slices.ts';
 import { VECTOR_MUTANTS } from './vectors.ts';
 
 /** Their order here is that of the scoreboard. */
@@ -32,6 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MEMBER_MUTANTS,
   ...AVAILABILITY_MUTANTS,
   ...LIMIT_MUTANTS,
+  ...SLICE_MUTANTS,
   ...ACCESS_MUTANTS,
   ...BACKUP_MUTANTS,
   ...VECTOR_MUTANTS,

@@ -177,7 +177,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'failed-entry-skipped',
     what: 'an entry that depends on damaged keys is passed over',
     file: 'src/replica/applier.ts',
-    find: '      store.abandonEntry();\n      stateMachine.abandonEntry();\n      mender.block();\n      return false;\n',
+    find: '      this.#takeBack();\n      mender.block();\n      return false;\n',
     replace: '      return true;\n',
   },
 ];

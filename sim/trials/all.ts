@@ -44,6 +44,7 @@ import { tryTime } from './time_trial.ts';
 import type { Mark } from './trial.ts';
 import { tryVectors } from './vector_trial.ts';
 import { tryVotes } from './vote_trial.ts';
+import { tryLongWork } from './work_trial.ts';
 import { tryWritePace } from './write_pace_trial.ts';
 
 interface Trial {
@@ -77,6 +78,7 @@ const TRIALS: readonly Trial[] = [
   { name: 'copy trial', run: tryCopy, permille: 1000 },
   { name: 'embedded trial', run: tryEmbedded, permille: 1000 },
   { name: 'bucket trial', run: tryBuckets, permille: 400 },
+  { name: 'work trial', run: tryLongWork, permille: 250 },
   { name: 'write pace trial', run: tryWritePace, permille: 500 },
   { name: 'ending trial', run: tryEndings, permille: 1000 },
   { name: 'command trial', run: tryCommands, permille: 1000 },

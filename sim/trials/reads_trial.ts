@@ -134,7 +134,8 @@ class ReadsTrial {
         },
       },
       stateMachine: {
-        read: (read) =>
+        touchedBytes: 0,
+        readInSlices: (read) =>
           read === EXPIRING && this.#random.chance(500) ? 'due' : { type: 'count', count: this.#applied },
         readLong: () => 'due',
       },

@@ -13,6 +13,7 @@ const OFTEN_PERMILLE = 500;
 /**
  * Runs one trial during which some of `maybes`, see `src/base/rare.ts`, are taken now and then.
  * @param often Every other time they can be, these are.
+ * @param touches Is called for each record that a store reads or writes.
  */
 export function runTrial(
   random: SimRandom,
@@ -20,6 +21,7 @@ export function runTrial(
   maybes: readonly string[],
   trial: () => void,
   often: readonly string[] = [],
+  touches: (bytes: number) => void = () => {},
 ): string | null {
   const draws = random.fork('maybes');
   const taken = new Set(maybes.filter(() => draws.chance(TAKEN_PERMILLE)));
@@ -27,7 +29,7 @@ export function runTrial(
     if (often.includes(name)) return OFTEN_PERMILLE;
     return taken.has(name) ? EACH_PERMILLE : 0;
   };
-  setRareProbe({ sometimes: mark, maybe: (name) => draws.chance(permilleOf(name)) });
+  setRareProbe({ sometimes: mark, maybe: (name) => draws.chance(permilleOf(name)), touches });
   try {
     trial();
     return null;

@@ -6,11 +6,14 @@
  * ways that are both right; a run may widen a race by taking it often. (The idea is FoundationDB's BUGGIFY and TEST;
  * Zhou et al., SIGMOD 2021, section 4.)
  *
- * Without a simulator both do nothing, and `npm run build` removes each statement that starts with one of them.
+ * `touches(bytes)` says: a record of this size is read or written here. A run may charge virtual time for it.
+ *
+ * Without a simulator they do nothing, and `npm run build` removes each statement that starts with one of them.
  */
 export interface RareProbe {
   sometimes(name: string): void;
   maybe(name: string): boolean;
+  touches?(bytes: number): void;
 }
 
 let probe: RareProbe | null = null;
@@ -32,4 +35,8 @@ export function rarely(name: string): void {
 /** False without a simulator. */
 export function maybe(name: string): boolean {
   return probe?.maybe(name) ?? false;
+}
+
+export function touches(bytes: number): void {
+  probe?.touches?.(bytes);
 }

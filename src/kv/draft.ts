@@ -1,5 +1,7 @@
 /** Writes that are not done yet, over cells that they would change: a transaction reads its own, and keeps or drops all. */
 import type { Cells } from './key_value_store.ts';
+import { recordCost } from './slices.ts';
+import type { Work } from './work.ts';
 
 /** For one call of a function. */
 const ARGUMENTS_MAX = 4096;
@@ -32,10 +34,11 @@ export class Draft implements Cells {
   }
 
   /** Does all of them, in the order in which the keys were first written. */
-  commit(): void {
+  *commit(): Work<void> {
     for (const { key, value } of this.#changes.values()) {
       if (value === null) this.#under.delete(key);
       else this.#under.put(key, value);
+      yield recordCost(key.length, value?.length ?? 0);
     }
     this.#changes.clear();
   }

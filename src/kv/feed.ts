@@ -45,7 +45,8 @@ export function readFeed(
 ): Result {
   const { bucket, prefix, limit } = read;
   const since = read.since ?? appliedIndex;
-  if (since < journal.start) {
+  // A suspended entry may have moved the start past the last applied one.
+  if (since < Math.min(journal.start, appliedIndex)) {
     return errorResult(
       'invalid',
       `changes behind revision ${since} are not kept any more, only those behind ${journal.start}: read the keys anew and feed from there`,
@@ -54,6 +55,7 @@ export function readFeed(
   if (since > appliedIndex) {
     return errorResult('invalid', `revision ${since} is in the future: the last is ${appliedIndex}`);
   }
+  if (since === appliedIndex) return answer(keys, bucket, [], since);
   const visibility = new Visibility(read.visible);
   const start = bucketPrefix(bucket);
   /** By key, in the order of their last changes. */
@@ -61,6 +63,7 @@ export function readFeed(
   let through = appliedIndex;
   let last = since;
   journal.since(since, (change) => {
+    if (change.revision > appliedIndex) return 'end';
     if (change.revision > last && changes.size >= limit) {
       leaveToLater(keys, bucket, changes);
       if (changes.size >= limit) {

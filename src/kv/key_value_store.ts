@@ -38,6 +38,8 @@ export interface KeyValueIterator {
   nextWithin(records: number): 'key' | 'end' | 'more';
   /** All that it has looked at so far. */
   readonly records: number;
+  /** Bytes of the long records among them. */
+  readonly bytes?: number;
   key(): Uint8Array;
   value(): Uint8Array;
   /** The next `next` goes to the first key that is not below. */

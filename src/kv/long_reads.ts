@@ -29,6 +29,8 @@ export interface SteppedRead {
    * @throws CorruptionError, DiskError
    */
   step(records: number): Result | null;
+  /** After an unfinished step: how many of its records it has not looked at, because they were long. */
+  readonly unspent?: number;
   /** After an unfinished step. True: it waits for a worker, and calls `resume` when the next step is of use. */
   waits?(resume: () => void): boolean;
   /** Idempotent; a finished read needs none. */
@@ -37,6 +39,10 @@ export interface SteppedRead {
 
 /** Bytes of keys and values after which a page ends, whatever its limit: at least one entry is in it. */
 const PAGE_BYTES = 1024 * 1024;
+/** A step ends early when it has met so many bytes for each record that it may look at. */
+const BYTES_PER_RECORD = 4096;
+/** A byte of a key may be matched against the longest pattern. */
+const KEY_WEIGHT = 64;
 
 export function startLongRead(
   store: KeyValueStore,
@@ -87,6 +93,9 @@ function inTurn<Part>(
       }
       return next.value;
     },
+    get unspent() {
+      return current?.unspent ?? 0;
+    },
     cancel: () => current?.cancel(),
   };
 }
@@ -101,6 +110,7 @@ interface Gatherer {
 }
 
 class Walk implements SteppedRead {
+  unspent = 0;
   readonly #iterator: KeyValueIterator;
   readonly #live: LiveKeys;
   readonly #visibility: Visibility;
@@ -117,15 +127,18 @@ class Walk implements SteppedRead {
     const iterator = this.#iterator;
     const gatherer = this.#gatherer;
     const end = iterator.records + records;
-    while (iterator.records < end) {
+    let bytesMax = (iterator.bytes ?? 0) + records * BYTES_PER_RECORD;
+    while (iterator.records < end && (iterator.bytes ?? 0) < bytesMax) {
       const next = iterator.nextWithin(end - iterator.records);
       if (next === 'end') return this.#finish();
-      if (next === 'more') return null;
+      if (next === 'more') break;
       const key = iterator.key();
+      bytesMax -= KEY_WEIGHT * key.length;
       if (!this.#visibility.isAll && !this.#visibility.shows(userKeyOf(key).key)) continue;
       const found = this.#live.live(gatherer.bucketAt(key), iterator.value());
       if (found !== null && gatherer.take(key, found, iterator) === 'end') return this.#finish();
     }
+    this.unspent = end - iterator.records;
     return null;
   }
 

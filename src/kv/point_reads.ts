@@ -13,8 +13,10 @@ import {
   type PointRead,
   type Result,
 } from './request.ts';
+import { eachKey, type ResultOrWork } from './slices.ts';
 import { NEVER } from './stored_value.ts';
 import { readSet, vectorBytes } from './vectors/set_points.ts';
+import type { Work } from './work.ts';
 
 const NO_VALUE: Result = { type: 'value', value: null };
 const NOTHING: Result = { type: 'nothing' };
@@ -26,7 +28,7 @@ const EMBEDDED_BYTES_MAX = 44;
 const MS_PER_SECOND = 1000;
 
 /** @throws CorruptionError, DiskError when it cannot be told. */
-export function readPoint(keys: LiveKeys, read: PointRead): Result {
+export function readPoint(keys: LiveKeys, read: PointRead): ResultOrWork {
   try {
     return carryOut(keys, read);
   } catch (error) {
@@ -34,7 +36,7 @@ export function readPoint(keys: LiveKeys, read: PointRead): Result {
   }
 }
 
-function carryOut(keys: LiveKeys, read: PointRead): Result {
+function carryOut(keys: LiveKeys, read: PointRead): ResultOrWork {
   const { bucket } = read;
   switch (read.type) {
     case 'get': {
@@ -47,15 +49,8 @@ function carryOut(keys: LiveKeys, read: PointRead): Result {
       const document = strictUtf8(found.copy());
       return document === null ? NOT_UTF8 : jsonGet(document, read.path);
     }
-    case 'exists': {
-      const before = keys.touchedBytes;
-      let count = 0;
-      for (const key of read.keys) {
-        if (keys.find(bucket, key) !== null) count++;
-        if (keys.touchedBytes - before > MET_BYTES_MAX) return tooMuchMet();
-      }
-      return { type: 'count', count };
-    }
+    case 'exists':
+      return countExisting(keys, bucket, read.keys);
     case 'get-many':
       return getMany(keys, bucket, read.keys);
     case 'get-revision': {
@@ -69,15 +64,8 @@ function carryOut(keys: LiveKeys, read: PointRead): Result {
         ],
       };
     }
-    case 'revisions': {
-      const before = keys.touchedBytes;
-      const items: Result[] = [];
-      for (const key of read.keys) {
-        items.push({ type: 'count', count: keys.find(bucket, key)?.revision ?? 0 });
-        if (keys.touchedBytes - before > MET_BYTES_MAX) return tooMuchMet();
-      }
-      return { type: 'list', items };
-    }
+    case 'revisions':
+      return revisionsOf(keys, bucket, read.keys);
     case 'length':
       return { type: 'count', count: keys.findValue(bucket, read.key)?.length ?? 0 };
     case 'get-range':
@@ -115,16 +103,37 @@ function partOf(value: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(value.subarray(first, last + 1));
 }
 
-function getMany(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Result {
+function* countExisting(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Work<Result> {
+  const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
+  let count = 0;
+  const refusal = yield* eachKey(keys, names, (key) => {
+    if (keys.find(bucket, key) !== null) count++;
+    return keys.touchedBytes > bytesMax ? tooMuchMet() : null;
+  });
+  return refusal ?? { type: 'count', count };
+}
+
+function* revisionsOf(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Work<Result> {
+  const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
+  const items: Result[] = [];
+  const refusal = yield* eachKey(keys, names, (key) => {
+    items.push({ type: 'count', count: keys.find(bucket, key)?.revision ?? 0 });
+    return keys.touchedBytes > bytesMax ? tooMuchMet() : null;
+  });
+  return refusal ?? { type: 'list', items };
+}
+
+function* getMany(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Work<Result> {
   const items: Result[] = [];
   let bytes = 0;
-  for (const key of names) {
+  const refusal = yield* eachKey(keys, names, (key) => {
     const found = keys.find(bucket, key);
     bytes += ITEM_BYTES + (found?.length ?? 0);
     if (bytes > ANSWER_BYTES_MAX) return answerTooLong();
     items.push(found?.vectorSet !== 0 ? NO_VALUE : { type: 'value', value: found.copy() });
-  }
-  return { type: 'list', items };
+    return null;
+  });
+  return refusal ?? { type: 'list', items };
 }
 
 export function answerTooLong(): Result {

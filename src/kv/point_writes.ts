@@ -18,8 +18,10 @@ import {
   TIME_MS_MAX,
   VALUE_BYTES_MAX,
 } from './request.ts';
+import { eachKey, type ResultOrWork } from './slices.ts';
 import { NEVER, type StoredValue } from './stored_value.ts';
 import { writeSet } from './vectors/set_points.ts';
+import type { Work } from './work.ts';
 
 const OK: Result = { type: 'ok' };
 const NO_VALUE: Result = { type: 'value', value: null };
@@ -30,7 +32,7 @@ const EMPTY = new Uint8Array(0);
 type Of<Type extends PointWrite['type']> = Extract<PointWrite, { readonly type: Type }>;
 
 /** @throws CorruptionError, DiskError when it meets damage: a replica that cannot tell must not go on. */
-export function writePoint(keys: LiveKeys, write: PointWrite): Result {
+export function writePoint(keys: LiveKeys, write: PointWrite): ResultOrWork {
   try {
     return carryOut(keys, write);
   } catch (error) {
@@ -38,7 +40,7 @@ export function writePoint(keys: LiveKeys, write: PointWrite): Result {
   }
 }
 
-function carryOut(keys: LiveKeys, write: PointWrite): Result {
+function carryOut(keys: LiveKeys, write: PointWrite): ResultOrWork {
   switch (write.type) {
     case 'set':
       keys.put(write.bucket, write.key, write.value, NEVER);
@@ -65,14 +67,8 @@ function carryOut(keys: LiveKeys, write: PointWrite): Result {
       keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
       return { type: 'count', count: value.length };
     }
-    case 'set-many': {
-      const { bucket } = write;
-      if (write.condition === 'all-absent') {
-        for (const key of write.keys) if (keys.find(bucket, key) !== null) return ZERO;
-      }
-      for (const [at, key] of write.keys.entries()) keys.put(bucket, key, write.values[at], NEVER);
-      return write.condition === 'all-absent' ? ONE : OK;
-    }
+    case 'set-many':
+      return setMany(keys, write);
     case 'expire':
       return expire(keys, write);
     case 'persist': {
@@ -101,8 +97,7 @@ function carryOut(keys: LiveKeys, write: PointWrite): Result {
     case 'json-delete': {
       const document = documentOf(keys, write);
       if (document.type === 'absent') return ZERO;
-      const done = jsonDelete(document, write.path);
-      return done === null ? ZERO : edit(keys, write, done, ONE);
+      return edit(keys, write, jsonDelete(document, write.path), ONE);
     }
     case 'json-add': {
       const document = documentOf(keys, write);
@@ -176,13 +171,26 @@ function setIf(keys: LiveKeys, write: Of<'set-if'>): Result {
  * Counts what was there; a key named twice is there once. Deletes the others too: whoever does not want the count
  * (`StateMachine.apply`) must leave the same bytes.
  */
-function remove(keys: LiveKeys, write: Of<'delete'>): Result {
+function* remove(keys: LiveKeys, write: Of<'delete'>): Work<Result> {
   let count = 0;
-  for (const key of write.keys) {
+  yield* eachKey(keys, write.keys, (key) => {
     if (keys.find(write.bucket, key) !== null) count++;
     keys.delete(write.bucket, key);
-  }
+    return null;
+  });
   return { type: 'count', count };
+}
+
+function* setMany(keys: LiveKeys, { bucket, keys: names, values, condition }: Of<'set-many'>): Work<Result> {
+  if (condition === 'all-absent') {
+    const refusal = yield* eachKey(keys, names, (key) => (keys.find(bucket, key) === null ? null : ZERO));
+    if (refusal !== null) return refusal;
+  }
+  yield* eachKey(keys, names, (key, at) => {
+    keys.put(bucket, key, values[at], NEVER);
+    return null;
+  });
+  return condition === 'all-absent' ? ONE : OK;
 }
 
 function getExpire(keys: LiveKeys, write: Of<'get-expire'>): Result {
@@ -271,12 +279,14 @@ function documentOf(keys: LiveKeys, write: Of<'json-set' | 'json-delete' | 'json
 }
 
 /** @param answer Null: the value that the edit names. */
-function edit(
+function* edit(
   keys: LiveKeys,
   write: Of<'json-set' | 'json-delete' | 'json-add'>,
-  done: Edit,
+  editing: Work<Edit | null>,
   answer: Result | null,
-): Result {
+): Work<Result> {
+  const done = yield* editing;
+  if (done === null) return ZERO;
   if (done.type === 'error') return errorResult('invalid', done.message);
   if (done.type === 'absent') return NO_VALUE;
   const value = utf8(done.text);

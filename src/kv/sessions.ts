@@ -18,6 +18,7 @@ import type { LiveKeys } from './live_keys.ts';
 import { errorResult, type OnceWrite, type Result, TIME_MS_MAX, type Write } from './request.ts';
 import { decodeResult, encodeResult } from './request_codec.ts';
 import { decodeStored, encodeStored } from './stored_value.ts';
+import type { Work } from './work.ts';
 
 /** Writes of one session that may be under way at a time. */
 export const WINDOW = 64;
@@ -47,11 +48,11 @@ export function closeSession(keys: LiveKeys, session: number, owner = ''): Resul
 }
 
 /** @param carryOut Is called at most once, before anything of the session is written. */
-export function writeOnce(
+export function* writeOnce(
   keys: LiveKeys,
   { session, number, write, owner = '' }: Extract<Write, { type: 'session-write' }>,
-  carryOut: (write: OnceWrite) => Result,
-): Result {
+  carryOut: (write: OnceWrite) => Work<Result>,
+): Work<Result> {
   const record = load(keys, session);
   if (record === null || record.owner !== owner) {
     return errorResult('invalid', `session ${session} is not open: it was closed, or has expired`);
@@ -69,7 +70,7 @@ export function writeOnce(
       `number ${number} of session ${session} is too old: answers are kept of the last ${WINDOW} (max session window)`,
     );
   }
-  const result = carryOut(write);
+  const result = yield* carryOut(write);
   const last = Math.max(record.last, number);
   forgetAnswers(keys.cells, session, record.last - WINDOW + 1, Math.min(record.last, last - WINDOW));
   keys.cells.put(answerKey(session, number), encoder.encode(encodeResult(result)));

@@ -43,6 +43,8 @@ export class StateDigest {
   /** Of the latest windows that were applied whole, ascending. */
   #windows: WindowDigest[] = [];
   #isActive = true;
+  /** The entry that was begun last is unfinished. */
+  #isSuspended = false;
   /** The window at hand has been applied whole up to `#lastIndex`. */
   #isWhole = false;
   #lastIndex: Index = 0;
@@ -90,10 +92,18 @@ export class StateDigest {
 
   /** The entry that was begun last is applied: if its window ends with it, that has a digest from now on. */
   settle(): void {
-    if (!this.#isWhole || this.#lastIndex !== this.#endIndex) return;
+    if (!this.#isWhole || this.#isSuspended || this.#lastIndex !== this.#endIndex) return;
     this.#isWhole = false;
     this.#windows.push({ index: this.#endIndex, digest: this.#digest });
     if (this.#windows.length > DIGEST_WINDOWS_MAX) this.#windows.shift();
+  }
+
+  suspend(): void {
+    this.#isSuspended = true;
+  }
+
+  resume(): void {
+    this.#isSuspended = false;
   }
 
   /** The entry that was begun last has been taken back. */

@@ -13,7 +13,6 @@ import { CorruptionError, DiskError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
 import { expires } from './batch.ts';
 import { applyEdits } from './batch_apply.ts';
-import { nameOf } from './draft.ts';
 import { DraftStore } from './draft_store.ts';
 import { readFeed } from './feed.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
@@ -38,7 +37,9 @@ import {
   type Write,
 } from './request.ts';
 import { closeSession, openSession, writeOnce } from './sessions.ts';
+import { eachKey, finished, isWork, Slices } from './slices.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
+import { type Guard, GuardedRead, PinnedRead } from './stepped_reads.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
 import { dropBucket, loadState, storedBuckets, sweep } from './sweep.ts';
 import { bytesToChange, runTransaction } from './transaction.ts';
@@ -47,6 +48,7 @@ import type { VectorIndexes } from './vectors/indexes.ts';
 import { Reading, SteppedReading } from './vectors/reading.ts';
 import { scanVectors } from './vectors/scans.ts';
 import { VectorUpkeep } from './vectors/upkeep.ts';
+import { cancel, finish, type Work } from './work.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
 const OK: Result = { type: 'ok' };
@@ -54,6 +56,9 @@ const EMPTY = new Uint8Array(0);
 const NO_DROPS: ReadonlyMap<string, Index> = new Map();
 /** They do the same at any time. */
 const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-range']);
+
+/** `not-wanted` spares the lookups that only the answer needs. */
+type Wanted = 'wanted' | 'not-wanted';
 
 export class StateMachine {
   /** The store as it was handed in, and as writes reach it. */
@@ -70,6 +75,8 @@ export class StateMachine {
   #dueBeforeMs = 0;
   #vectorsBefore = EMPTY_CATALOGUE;
   #dropsBefore: ReadonlyMap<string, Index> = NO_DROPS;
+  /** The state and keys of the suspended entry. Meanwhile `#state` and `#keys` show the state before it. */
+  #suspended: LiveKeys | null = null;
   /** Of what applying does; null: nobody compares it. */
   readonly digest: StateDigest | null;
   /** A read has met this, and answers with it. */
@@ -149,8 +156,8 @@ export class StateMachine {
     keys.touchedBytes = 0;
     this.#state.nowMs = Math.max(this.#state.nowMs, timeMs);
     return request.type === 'transaction' || isPointWrite(request)
-      ? this.#carryOut(request)
-      : readPoint(keys, request);
+      ? finish(this.#carryOut(request))
+      : finished(readPoint(keys, request));
   }
 
   /** See `TRANSACTION_VALUE_BYTES_MAX`. @throws CorruptionError, DiskError */
@@ -186,24 +193,23 @@ export class StateMachine {
   }
 
   /**
-   * @param result `not-wanted` spares the lookups that only the answer needs.
    * @returns null when it is not wanted.
    * @throws EnvelopeError `FORMAT` when the payload is not a write: the log holds what was never proposed.
    * @throws CorruptionError, DiskError when what the write depends on cannot be read: the other replicas go on with
    * what this one cannot know, so it must not.
    */
-  apply(index: Index, payload: Uint8Array, result: 'wanted' | 'not-wanted'): Result | null {
+  apply(index: Index, payload: Uint8Array, result: Wanted): Result | null {
     return this.applyWrite(index, decodeWrite(payload), result);
   }
 
   /** As `apply`, for who has both the write and its encoding: what is decoded from that must be the same. */
-  applyWrite(index: Index, timed: TimedWrite, result: 'wanted' | 'not-wanted'): Result | null {
-    const answer = this.#applyToKeys(index, timed, result);
-    this.#store.settle();
-    return answer;
+  applyWrite(index: Index, timed: TimedWrite, result: Wanted): Result | null {
+    const started = this.begin(index, timed, result);
+    return isWork(started) ? finish(started) : started;
   }
 
-  #applyToKeys(index: Index, { timeMs, write }: TimedWrite, result: 'wanted' | 'not-wanted'): Result | null {
+  /** As `applyWrite`, but may return the rest as work. To spread that over turns, call `suspend` and `resume` between them. */
+  begin(index: Index, { timeMs, write }: TimedWrite, result: Wanted): Result | null | Work<Result | null> {
     const store = this.#store;
     const keys = this.#keys;
     this.#rememberState();
@@ -216,28 +222,49 @@ export class StateMachine {
       const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
       store.put(key, encodeStored(write.value, index, NEVER));
       this.#journal.add(index, ChangeKind.Key, key);
-      return result === 'wanted' ? OK : null;
+      if (!store.hasNotes) return result === 'wanted' ? OK : null;
     }
-    if (write.type === 'delete') {
-      // What is damaged cannot be counted, but it is deleted all the same: every replica must do the same.
-      const counted =
-        result === 'wanted' ? this.#guarded(() => this.#countLive(write.bucket, write.keys)) : null;
-      for (const key of write.keys) keys.delete(write.bucket, key);
-      return counted?.type === 'error' ? deletedUncounted(counted) : counted;
-    }
-    const answer = this.#write(write);
+    return this.#finishEntry(write, result);
+  }
+
+  *#finishEntry(write: Write, result: Wanted): Work<Result | null> {
+    let answer = OK;
+    if (write.type === 'delete') answer = yield* this.#delete(write, result);
+    else if (write.type !== 'set') answer = yield* this.#write(write);
+    if (this.#store.hasNotes) yield* this.#store.settle();
     if (write.type === 'set-if' && write.bucket === SYSTEM_BUCKET) this.onSystemChange();
     return result === 'wanted' ? answer : null;
   }
 
-  /** Bytes of the values that the entry applied last has met: it may be short and change long ones. */
+  /** Shows readers the state before the unfinished entry. The store must be suspended too. */
+  suspend(): void {
+    this.#suspended = this.#keys;
+    this.#state = {
+      nowMs: this.#timeBeforeMs,
+      nextDueMs: this.#dueBeforeMs,
+      vectors: this.#vectorsBefore,
+      drops: new Map(this.#dropsBefore),
+    };
+    this.#keys = new LiveKeys(this.#keys.cells, this.#state);
+    this.digest?.suspend();
+  }
+
+  resume(): void {
+    assert(this.#suspended !== null, 'only a suspended entry is resumed');
+    this.#keys = this.#suspended;
+    this.#state = this.#keys.state;
+    this.#suspended = null;
+    this.digest?.resume();
+  }
+
+  /** Bytes of the values that the last entry, or the last read of `readInSlices`, has met. A short one may meet long values. */
   get touchedBytes(): number {
     return this.#keys.touchedBytes;
   }
 
   /**
    * The entry that was applied last has failed, and the store has taken it back (`abandonEntry`): nothing else is left of
-   * it either. In the same turn. Whoever follows a feed is told to read anew.
+   * it either. Feeds must start again.
    */
   abandonEntry(): void {
     this.digest?.abandonEntry();
@@ -273,17 +300,40 @@ export class StateMachine {
    * @returns `due` when a key was met that should have expired by `groupMs` and has not: ask again behind a tick.
    */
   read(request: PointRead, groupMs: number): Result | 'due' {
+    return this.#readPoint(request, groupMs, finish);
+  }
+
+  /** As `read`. A read that needs more than one slice starts again on a pinned state, and goes in steps. */
+  readInSlices(request: PointRead, groupMs: number): SteppedRead | Result | 'due' {
+    const result = this.#readPoint(request, groupMs, firstSlice);
+    if (result !== null) return result;
+    if (this.#mayMeetDue(groupMs)) return 'due';
+    return new GuardedRead(new PinnedRead(this.reading(), request), this.#guarded);
+  }
+
+  #readPoint<T extends Result | null>(
+    request: PointRead,
+    groupMs: number,
+    run: (work: Work<Result>) => T,
+  ): T | Result | 'due' {
     const keys = this.#keys;
     keys.asOfMs = groupMs;
     keys.metDue = false;
-    const result = this.#guarded(() => readPoint(keys, request));
+    keys.touchedBytes = 0;
+    const result = this.#guarded(() => {
+      const started = readPoint(keys, request);
+      return isWork(started) ? run(started) : started;
+    });
     return keys.metDue ? 'due' : result;
+  }
+
+  #mayMeetDue(groupMs: number): boolean {
+    return this.#state.nowMs < Math.floor(groupMs) && this.#state.nextDueMs <= groupMs;
   }
 
   /** As `read`. */
   readLong(request: LongRead, groupMs: number): SteppedRead | Result | 'due' {
-    const { nowMs, nextDueMs } = this.#state;
-    if (nowMs < Math.floor(groupMs) && nextDueMs <= groupMs) return 'due';
+    if (this.#mayMeetDue(groupMs)) return 'due';
     if (request.type === 'feed') {
       this.#keys.asOfMs = 0;
       return this.#guarded(() => readFeed(this.#keys, this.#journal, this.#store.appliedIndex, request));
@@ -298,12 +348,12 @@ export class StateMachine {
     return new GuardedRead(read, this.#guarded);
   }
 
-  #write(write: Exclude<Write, { type: 'set' | 'delete' }>): Result {
+  *#write(write: Exclude<Write, { type: 'set' | 'delete' }>): Work<Result> {
     const keys = this.#keys;
     switch (write.type) {
       case 'tick':
         sweep(this.#store, keys);
-        this.#store.catchUp();
+        yield* this.#store.catchUp();
         return OK;
       case 'delete-range': {
         const { bucket, from, to } = write;
@@ -316,7 +366,7 @@ export class StateMachine {
         applyEdits(keys, write.edits);
         return OK;
       case 'vector-batch': {
-        const result = runTransaction(keys, {
+        const result = yield* runTransaction(keys, {
           type: 'transaction',
           guards: [],
           success: write.writes,
@@ -330,30 +380,33 @@ export class StateMachine {
       case 'session-close':
         return closeSession(keys, write.session, write.owner);
       case 'session-write':
-        return writeOnce(keys, write, this.#carryOut);
+        return yield* writeOnce(keys, write, (once) => this.#carryOut(once));
       default:
-        return this.#carryOut(write);
+        return yield* this.#carryOut(write);
     }
   }
 
-  readonly #carryOut = (write: OnceWrite): Result => {
+  *#carryOut(write: OnceWrite): Work<Result> {
     switch (write.type) {
       case 'transaction':
-        return runTransaction(this.#keys, write);
+        return yield* runTransaction(this.#keys, write);
       case 'index-create':
       case 'index-drop':
         return this.#store.define(write);
       case 'drop-all':
-        for (const bucket of storedBuckets(this.#store)) this.#carryOut({ type: 'drop-bucket', bucket });
+        for (const bucket of storedBuckets(this.#store))
+          yield* this.#carryOut({ type: 'drop-bucket', bucket });
         return OK;
       case 'drop-bucket':
         dropBucket(this.#keys, write.bucket);
         this.#journal.add(this.#keys.revision, ChangeKind.Drop, bucketPrefix(write.bucket));
         return OK;
-      default:
-        return writePoint(this.#keys, write);
+      default: {
+        const started = writePoint(this.#keys, write);
+        return isWork(started) ? yield* started : started;
+      }
     }
-  };
+  }
 
   /** A feed cannot name the keys of a range: whoever follows one is told to read them anew. */
   #forgetChanges(): void {
@@ -395,17 +448,31 @@ export class StateMachine {
     }
   };
 
-  #countLive(bucket: string, keys: readonly Uint8Array[]): Result {
-    const seen = new Set<string>();
+  /** Damaged keys cannot be counted, but they are deleted all the same: every replica must write the same. */
+  *#delete({ bucket, keys: names }: Extract<Write, { type: 'delete' }>, result: Wanted): Work<Result> {
+    const keys = this.#keys;
     let count = 0;
-    for (const key of keys) {
-      // A key named twice is there only once.
-      const name = nameOf(key);
-      if (!seen.has(name) && this.#keys.find(bucket, key) !== null) count++;
-      seen.add(name);
-    }
-    return { type: 'count', count };
+    let failure: Result | null = null;
+    yield* eachKey(keys, names, (key) => {
+      if (result === 'wanted') {
+        failure ??= this.#guarded(() => {
+          if (keys.find(bucket, key) !== null) count++;
+          return null;
+        });
+      }
+      keys.delete(bucket, key);
+      return null;
+    });
+    return failure === null ? { type: 'count', count } : deletedUncounted(failure);
   }
+}
+
+/** Null: the work needs more, and was given up. */
+function firstSlice(work: Work<Result>): Result | null {
+  const result = new Slices(work).next();
+  if (result !== 'unfinished') return result;
+  cancel(work);
+  return null;
 }
 
 /** Other errors say that nothing has changed. */
@@ -419,32 +486,5 @@ function loadIfReadable(store: KeyValueStore): MachineState | null {
   } catch (error) {
     if (error instanceof CorruptionError) return null;
     throw error;
-  }
-}
-
-type Guard = <T extends Result | null>(task: () => T) => T | Result;
-
-/** Damage that is met on the way is the answer. */
-class GuardedRead implements SteppedRead {
-  readonly #read: SteppedRead;
-  readonly #guarded: Guard;
-
-  constructor(read: SteppedRead, guarded: Guard) {
-    this.#read = read;
-    this.#guarded = guarded;
-  }
-
-  step(records: number): Result | null {
-    const result = this.#guarded(() => this.#read.step(records));
-    if (result?.type === 'error') this.#read.cancel();
-    return result;
-  }
-
-  waits(resume: () => void): boolean {
-    return this.#read.waits?.(resume) ?? false;
-  }
-
-  cancel(): void {
-    this.#read.cancel();
   }
 }

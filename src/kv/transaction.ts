@@ -17,40 +17,48 @@ import {
   type Transaction,
 } from './request.ts';
 import { answerBytes } from './run.ts';
+import { isWork, recordCost } from './slices.ts';
+import type { Work } from './work.ts';
 
 /** @throws CorruptionError, DiskError as writes do. */
-export function runTransaction(keys: LiveKeys, transaction: Transaction): Result {
+export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<Result> {
   let branch: 'success' | 'failure' = 'success';
   for (const guard of transaction.guards) {
+    const before = keys.touchedBytes;
     if (!holds(keys, guard)) branch = 'failure';
     if (keys.touchedBytes > MET_BYTES_MAX) return tooMuchMet();
     if (branch === 'failure') break;
+    yield recordCost(guard.key.length, keys.touchedBytes - before);
   }
   const draft = new Draft(keys.cells);
   const drafted = new LiveKeys(draft, keys.state);
   drafted.revision = keys.revision;
-  const outcome = carryOut(drafted, transaction[branch]);
+  const outcome = yield* carryOut(drafted, transaction[branch]);
   // One that is refused has cost what it met until then.
   keys.touchedBytes += drafted.touchedBytes;
   if (!Array.isArray(outcome)) return outcome;
-  draft.commit();
+  yield* draft.commit();
   return { type: 'transaction', branch, results: outcome };
 }
 
 /** The answers; the error that undoes all, if one fails. */
-function carryOut(keys: LiveKeys, points: readonly Point[]): Result[] | Result {
+function* carryOut(keys: LiveKeys, points: readonly Point[]): Work<Result[] | Result> {
   const results: Result[] = [];
   let bytes = 0;
   let changedBytes = 0;
   for (const [at, point] of points.entries()) {
+    const before = keys.touchedBytes;
     changedBytes += bytesToChange(keys, point);
     if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return aborted(at, TOO_MUCH);
-    let result = isPointWrite(point) ? writePoint(keys, point) : readPoint(keys, point);
+    const started = isPointWrite(point) ? writePoint(keys, point) : readPoint(keys, point);
+    let result = isWork(started) ? yield* started : started;
     bytes += answerBytes(result);
     if (bytes > ANSWER_BYTES_MAX) result = answerTooLong();
     else if (keys.touchedBytes > MET_BYTES_MAX) result = tooMuchMet();
     if (result.type === 'error') return aborted(at, result.message);
     results.push(result);
+    // The draft copies what is written.
+    yield 2 * recordCost('key' in point ? point.key.length : 0, keys.touchedBytes - before);
   }
   return results;
 }

@@ -5,13 +5,13 @@
  * left the active memtable, or is seen by a snapshot, is closed: nothing may be added to it.
  */
 import { assert } from '../base/assert.ts';
-import { rarely, sometimes } from '../base/rare.ts';
+import { rarely, sometimes, touches } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { EmptyRanges } from './empty_ranges.ts';
 import type { ReadValues } from './iterator_range.ts';
 import { Memtable } from './memtable.ts';
-import { RecordKind } from './record.ts';
+import { ALL_VISIBLE, RecordKind } from './record.ts';
 import { findInMemtable, type Said } from './store_reads.ts';
 import type { ValuePlace } from './value_place.ts';
 
@@ -70,6 +70,12 @@ export class Memtables {
   /** As counted by `#writes`: since then the active memtable holds all that was written. */
   #activeSince = 0;
 
+  /** `#writes` and the end of the active memtable when the last entry began. */
+  #writesBeforeEntry = 0;
+  #endBeforeEntry = 0;
+  /** See `Store.suspendEntry`. */
+  #isSuspended = false;
+
   /** @param flushedIndex What tables cover. */
   constructor(memtableBytes: number, flushedIndex: Index) {
     this.#memtableBytes = memtableBytes;
@@ -112,14 +118,33 @@ export class Memtables {
 
   /** What follows belongs to this entry. @returns whether the active one was full, and now waits for its flush. */
   begin(index: Index): boolean {
-    if (index <= this.#appliedIndex) {
+    if (index <= this.#appliedIndex || this.#isSuspended) {
       assert(false, 'entries are applied in order, each once', { index, applied: this.#appliedIndex });
     }
     const isFull = this.filled >= 1 && !this.#active.isEmpty;
     if (isFull) this.rotate();
     this.#appliedIndex = index;
     this.#isAtRest = false;
+    this.#writesBeforeEntry = this.#writes;
+    this.#endBeforeEntry = this.#active.end;
     return isFull;
+  }
+
+  /** The highest sequence number that readers see. */
+  get visible(): Index {
+    return this.#isSuspended ? this.#appliedIndex : ALL_VISIBLE;
+  }
+
+  suspend(): void {
+    assert(!this.#isSuspended && this.#appliedIndex > this.#closedIndex, 'only an open entry is suspended');
+    this.#isSuspended = true;
+    this.#appliedIndex--;
+  }
+
+  resume(): void {
+    assert(this.#isSuspended, 'only a suspended entry is resumed');
+    this.#isSuspended = false;
+    this.#appliedIndex++;
   }
 
   /** Takes back the entry that was begun last. */
@@ -133,6 +158,7 @@ export class Memtables {
 
   /** Of a reader that begins now. */
   moment(): ReadMoment {
+    if (this.#isSuspended) return { writes: this.#writesBeforeEntry, end: this.#endBeforeEntry };
     return { writes: this.#writes, end: this.#active.end };
   }
 
@@ -164,6 +190,7 @@ export class Memtables {
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.#assertEntryIsOpen();
+    touches(key.length + value.length);
     this.writtenBytes += key.length + value.length;
     this.#writes++;
     if (!this.#withoutValues.isEmpty) this.#withoutValues.cutAt(key);
@@ -173,6 +200,7 @@ export class Memtables {
 
   delete(key: Uint8Array): void {
     this.#assertEntryIsOpen();
+    touches(key.length);
     this.writtenBytes += key.length;
     this.#writes++;
     this.#active.add(key, this.#appliedIndex, RecordKind.Tombstone, EMPTY);
@@ -205,6 +233,7 @@ export class Memtables {
 
   /** The active one waits for its flush from now on, and another takes its place. */
   rotate(): void {
+    assert(!this.#isSuspended, 'a flush covers whole entries');
     this.close();
     this.#immutables.push({ memtable: this.#active, coveredIndex: this.#appliedIndex });
     if (this.#spare !== null) sometimes('a memtable is used again');
@@ -244,7 +273,7 @@ export class Memtables {
 
   /** A write that came after its entry was given to a flush would be lost by a crash: replaying starts behind the entry. */
   #assertEntryIsOpen(): void {
-    if (this.#appliedIndex <= this.#closedIndex) {
+    if (this.#appliedIndex <= this.#closedIndex || this.#isSuspended) {
       assert(false, 'an entry is written before it is flushed', { index: this.#appliedIndex });
     }
   }

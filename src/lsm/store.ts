@@ -9,7 +9,7 @@
 
 import { assert } from '../base/assert.ts';
 import { type CorruptionError, EnvelopeError, type Outcome, toError } from '../base/errors.ts';
-import { rarely } from '../base/rare.ts';
+import { rarely, sometimes } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
 import { approximateBytes } from './approximate_bytes.ts';
 import { Compactor, type CompactorHost } from './compactor.ts';
@@ -22,7 +22,7 @@ import { PinnedState } from './pinned_state.ts';
 import { type MendPlace, RangeMending } from './range_mending.ts';
 import { ReadCounters } from './read_counters.ts';
 import { ReadSnapshot, type SnapshotSource } from './read_snapshot.ts';
-import { ALL_VISIBLE, type Cursor } from './record.ts';
+import type { Cursor } from './record.ts';
 import { Scrubber } from './scrubber.ts';
 import { type OpenedFiles, readState, renewManifest } from './store_files.ts';
 import { StoreIterator } from './store_iterator.ts';
@@ -89,6 +89,8 @@ export class Store {
   };
   /** Without quarantine each read of what is damaged meets it again: the log is told once. */
   readonly #damagedTold = new WeakSet<Table>();
+  /** See `suspendEntry`; null: no entry is suspended. */
+  #suspension: { readonly abandon: () => void; readonly flushes: Done[] } | null = null;
   #failure: Error | null = null;
   #closed = false;
   #compactionPressure: WritePressure = 'none';
@@ -200,9 +202,26 @@ export class Store {
   }
 
   /**
-   * Takes back the log entry that was begun last, with all that it has written. Within the turn in which it was begun;
-   * nothing may have been flushed since, nor a snapshot taken.
+   * Lets an entry span several turns. Until `resumeEntry` the store looks as it did before the entry, `appliedIndex` included,
+   * and flushes wait.
+   * @param abandon Must resume and abandon the entry. Called before a repair or a raft snapshot changes what the entry has read.
    */
+  suspendEntry(abandon: () => void): void {
+    this.#memtables.suspend();
+    this.#suspension = { abandon, flushes: [] };
+  }
+
+  resumeEntry(): void {
+    this.#memtables.resume();
+    this.#retryFlushes();
+  }
+
+  #retryFlushes(): void {
+    for (const done of this.#suspension?.flushes ?? []) this.#options.clock.later(() => this.flush(done));
+    this.#suspension = null;
+  }
+
+  /** Takes back the open entry with all that it has written. It must not have been flushed, or seen by a snapshot. */
   abandonEntry(): void {
     this.#memtables.abandon();
   }
@@ -230,16 +249,16 @@ export class Store {
    * @throws CorruptionError, DiskError when it cannot be told.
    */
   get(key: Uint8Array): Uint8Array | null {
-    return this.#findAt(key, ALL_VISIBLE)?.view ?? null;
+    return this.#findAt(key, this.#memtables.visible)?.view ?? null;
   }
 
   /** As `get`, without a view: the place, which is of use until the next lookup, of a snapshot too. */
   find(key: Uint8Array): ValuePlace | null {
-    return this.#findAt(key, ALL_VISIBLE);
+    return this.#findAt(key, this.#memtables.visible);
   }
 
   has(key: Uint8Array): boolean {
-    return this.#findAt(key, ALL_VISIBLE) !== null;
+    return this.#findAt(key, this.#memtables.visible) !== null;
   }
 
   /** As `get`, of many keys: their values in the order of the keys. */
@@ -252,7 +271,7 @@ export class Store {
    * it: it holds files.
    */
   iterator(range: IteratorRange = {}): StoreIterator {
-    return this.#iteratorAt(range, ALL_VISIBLE, this.#memtables.moment());
+    return this.#iteratorAt(range, this.#memtables.visible, this.#memtables.moment());
   }
 
   /** Reads as of now, whatever is written later; the log entry at hand is complete with it. Release it. */
@@ -290,6 +309,11 @@ export class Store {
    */
   flush(done: Done): void {
     if (!this.#isUsable(done)) return;
+    if (this.#suspension !== null) {
+      sometimes('a flush waits for a suspended entry');
+      this.#suspension.flushes.push(done);
+      return;
+    }
     this.#closeApplied();
     if (this.#memtables.waiting === 0) this.#options.clock.later(() => done(null));
     else this.#flusher.awaitFlush(done);
@@ -331,6 +355,7 @@ export class Store {
    */
   install(index: Index, records: Cursor, done: Done): void {
     if (!this.#isUsable(done)) return;
+    this.#suspension?.abandon();
     const applied = this.appliedIndex;
     assert(this.#snapshots.length === 0, 'nobody reads what a raft snapshot replaces', { index });
     assert(index >= applied, 'a snapshot does not go back', { index, applied });
@@ -360,6 +385,7 @@ export class Store {
       if (error !== null) done({ ok: false, error });
     };
     if (!this.#isUsable(failed)) return;
+    this.#suspension?.abandon();
     this.#compactor.pause();
     this.#mending.begin(this.appliedIndex, done);
   }
@@ -420,6 +446,7 @@ export class Store {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#retryFlushes();
     this.#flusher.stop();
     this.#mending.stop();
     this.#scrubber?.stop();

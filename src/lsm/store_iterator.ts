@@ -10,7 +10,7 @@ import type { Index } from '../log/entry.ts';
 import type { DeadRun } from './dead_run.ts';
 import { boundsOf, higher, type IteratorRange, lower } from './iterator_range.ts';
 import { MergeCursor } from './merge_cursor.ts';
-import { RecordKind } from './record.ts';
+import { RecordKind, type TwoWayCursor } from './record.ts';
 import type { IteratorSources } from './store_reads.ts';
 import { behindKey } from './table_format.ts';
 import { ValuePlace } from './value_place.ts';
@@ -29,6 +29,8 @@ const EMPTY = new Uint8Array(0);
 const VERSIONS_PASSED_MAX = 8;
 /** Up to this many bytes a loop copies faster than a call. */
 const LOOP_BYTES_MAX = 24;
+/** In `nextWithin` a long record counts once more for so many bytes, since all of it is read and checked. */
+const BYTES_PER_RECORD = 4096;
 
 export class StoreIterator {
   readonly #sources: IteratorSources;
@@ -41,6 +43,9 @@ export class StoreIterator {
   readonly #dead: DeadRun | null;
   /** So many it has looked at, of keys with a value and of others. */
   records = 0;
+  /** Of the long ones among them. */
+  bytes = 0;
+  readonly #weighed = new ValuePlace();
   #left: number;
   #state: State = 'before';
   /** False while not even the first record has been looked for. */
@@ -81,8 +86,8 @@ export class StoreIterator {
   }
 
   /**
-   * As `next`, for who must not be held up: looks at `records` at most, of which there may be any number without a value
-   * before the next key. `more`: call it again.
+   * As `next`, in bounded time: any number of dead records may lie before the next key. Looks at `records` at most, and at
+   * fewer if they are long. `more`: call it again.
    * @throws CorruptionError, DiskError
    */
   nextWithin(records: number): 'key' | 'end' | 'more' {
@@ -189,13 +194,14 @@ export class StoreIterator {
       this.#leave();
       cursor.next();
     }
-    const recordsMax = this.records + records;
+    const effortMax = this.#effort + records;
     let versions = 0;
     while (cursor.isValid) {
       const { key } = cursor;
       if (end !== null && compareBytes(key, end) >= 0) break;
-      if (this.records >= recordsMax) return 'more';
+      if (this.#effort >= effortMax) return 'more';
       this.records++;
+      this.#weigh(cursor, key);
       if (cursor.sequence > visible) cursor.next();
       else if (this.#isAt(key)) {
         if (++versions < VERSIONS_PASSED_MAX) cursor.next();
@@ -216,11 +222,11 @@ export class StoreIterator {
       this.#isPlaced = true;
       this.#placeBelow(this.#end);
     } else if (this.#state === 'on') this.#leave();
-    const recordsMax = this.records + records;
+    const effortMax = this.#effort + records;
     for (;;) {
       const highest = this.#highest();
       if (highest === null || (this.#low !== null && compareBytes(highest, this.#low) < 0)) break;
-      if (this.records >= recordsMax) return 'more';
+      if (this.#effort >= effortMax) return 'more';
       this.records++;
       this.#remember(highest);
       if (this.#decide(this.key())) return 'key';
@@ -253,6 +259,7 @@ export class StoreIterator {
     let isLive = false;
     for (const cursor of cursors) {
       if (!cursor.isValid || compareBytes(cursor.key, key) !== 0) continue;
+      this.#weigh(cursor, key);
       while (!decided && cursor.isValid && compareBytes(cursor.key, key) === 0) {
         if (cursor.sequence <= visible) {
           decided = true;
@@ -264,6 +271,16 @@ export class StoreIterator {
       cursor.seekBelow(key);
     }
     return isLive;
+  }
+
+  get #effort(): number {
+    return this.records + Math.floor(this.bytes / BYTES_PER_RECORD);
+  }
+
+  #weigh(cursor: Pick<TwoWayCursor, 'placeValue'>, key: Uint8Array): void {
+    cursor.placeValue(this.#weighed);
+    const bytes = key.length + this.#weighed.end - this.#weighed.start;
+    if (bytes > BYTES_PER_RECORD) this.bytes += bytes;
   }
 
   #highest(): Uint8Array | null {

@@ -1,10 +1,13 @@
 /** Where a value lies: a lookup that makes no view of it leaves the making, or the copying, to who needs one. */
+import { touches } from '../base/rare.ts';
+
 export class ValuePlace {
   bytes: Uint8Array = new Uint8Array(0);
   start = 0;
   end = 0;
 
   set(bytes: Uint8Array, start: number, end: number): void {
+    touches(end - start);
     this.bytes = bytes;
     this.start = start;
     this.end = end;

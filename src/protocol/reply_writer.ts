@@ -3,7 +3,7 @@
  * Line breaks inside a simple or error text would break the framing: they become spaces.
  */
 
-import { utf8 } from '../codec/bytes.ts';
+import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
 import { itemsInResp2, OK, PONG, type Reply } from './reply.ts';
 
@@ -53,29 +53,59 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
       let header = `*${items.length}`;
       if (protocol === 3 && type !== 'array')
         header = type === 'set' ? `~${items.length}` : `%${items.length / 2}`;
-      return joinInSlab([utf8(header), CRLF, ...items.map((item) => writeReply(item, protocol))]);
+      return writeItems(utf8(`${header}\r\n`), items, protocol);
     }
   }
 }
 
+/** Bulks are written in place: KEYS may answer a million, and a view for each would take half a second. */
+function writeItems(header: Uint8Array, items: readonly Reply[], protocol: Protocol): Uint8Array {
+  const others: Uint8Array[] = [];
+  let length = header.length;
+  for (const item of items) {
+    if (item.type === 'bulk' && item.value !== null) length += bulkBytes(item.value.length);
+    else length += others[others.push(writeReply(item, protocol)) - 1].length;
+  }
+  const bytes = slabBytes(length);
+  let at = copyRange(bytes, 0, header, 0, header.length);
+  let next = 0;
+  for (const item of items) {
+    if (item.type === 'bulk' && item.value !== null) at = putBulk(bytes, at, item.value);
+    else at = copyRange(bytes, at, others[next], 0, others[next++].length);
+  }
+  return bytes;
+}
+
 /** One copy of the value: the most frequent large reply. */
 function writeBulk(value: Uint8Array): Uint8Array {
+  const bytes = slabBytes(bulkBytes(value.length));
+  putBulk(bytes, 0, value);
+  return bytes;
+}
+
+function bulkBytes(length: number): number {
+  return 1 + digitsOf(length) + 2 + length + 2;
+}
+
+/** Returns the place after it. */
+function putBulk(bytes: Uint8Array, start: number, value: Uint8Array): number {
   const { length } = value;
+  const digitsEnd = start + 1 + digitsOf(length);
+  bytes[start] = DOLLAR;
+  for (let at = digitsEnd - 1, rest = length; at > start; at--, rest = Math.floor(rest / 10))
+    bytes[at] = ZERO + (rest % 10);
+  bytes[digitsEnd] = CR;
+  bytes[digitsEnd + 1] = LF;
+  const end = copyRange(bytes, digitsEnd + 2, value, 0, length);
+  bytes[end] = CR;
+  bytes[end + 1] = LF;
+  return end + 2;
+}
+
+function digitsOf(length: number): number {
   let digits = 1;
   for (let rest = length; rest >= 10; rest = Math.floor(rest / 10)) digits++;
-  const bytes = slabBytes(1 + digits + 2 + length + 2);
-  bytes[0] = DOLLAR;
-  let rest = length;
-  for (let at = digits; at >= 1; at--) {
-    bytes[at] = ZERO + (rest % 10);
-    rest = Math.floor(rest / 10);
-  }
-  bytes[1 + digits] = CR;
-  bytes[2 + digits] = LF;
-  bytes.set(value, 3 + digits);
-  bytes[3 + digits + length] = CR;
-  bytes[4 + digits + length] = LF;
-  return bytes;
+  return digits;
 }
 
 function oneLine(text: string): string {

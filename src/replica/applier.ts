@@ -1,10 +1,16 @@
 /**
  * Applies what is committed to the state machine, in order, a share in each turn. An entry is applied only when it is
  * committed and durable here, so tables never cover more than the log does.
+ *
+ * A long entry is applied in slices. Between them it is suspended: store and state machine show the state before it, so readers
+ * need not wait and never see a part of it.
  */
 import { CorruptionError } from '../base/errors.ts';
-import { sometimes } from '../base/rare.ts';
+import { rarely, sometimes } from '../base/rare.ts';
 import type { Result } from '../kv/request.ts';
+import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
+import { cancel } from '../kv/work.ts';
+import { decodeWrite } from '../kv/write_codec.ts';
 import { type Entry, EntryKind } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Outbox } from './outbox.ts';
@@ -33,8 +39,17 @@ const APPLY_BYTES_MAX = 1024 * 1024;
 /** Entries read from the log at a time: what the store does not take any more has to be read again. */
 const APPLY_READ_MAX = 128;
 
+interface Unfinished {
+  readonly entry: Entry;
+  readonly slices: Slices<Result | null>;
+}
+
 export class Applier {
   readonly #options: ApplierOptions;
+  #suspended: Unfinished | null = null;
+  /** Spent in this turn. */
+  #bytes = 0;
+  #cost = 0;
 
   constructor(options: ApplierOptions) {
     this.#options = options;
@@ -42,14 +57,17 @@ export class Applier {
 
   /** @throws CorruptionError when an entry depends on what is damaged and nobody has another copy. */
   apply(): void {
-    const { store, log, raft, mender, outbox, snapshots, stateMachine, planTurn } = this.#options;
+    const { store, log, raft, mender, outbox, snapshots, planTurn } = this.#options;
+    const target = Math.min(raft.commitIndex, log.durableIndex, mender.applyLimit);
+    if (snapshots.isInstalling || store.appliedIndex >= target) this.abandon();
     // In a group of one nobody else vouches for the hard state: nothing is decided before it is durable.
     if (outbox.isHoldingBack || snapshots.isInstalling) return;
-    const target = Math.min(raft.commitIndex, log.durableIndex, mender.applyLimit);
+    this.#bytes = 0;
+    this.#cost = 0;
+    if (this.#suspended !== null && !this.#applyIfReadable(this.#suspended.entry)) return;
     let applied = 0;
-    let bytes = 0;
     // Asked before the entries are read: while the store holds writers up, turns must not read them over and over.
-    while (store.writable && store.appliedIndex < target && applied < APPLY_ENTRIES_MAX) {
+    while (store.writable && store.appliedIndex < target && applied < APPLY_ENTRIES_MAX && this.#hasTime) {
       const from = store.appliedIndex + 1;
       const until = Math.min(target, from + APPLY_READ_MAX - 1);
       const entries = log.entries(from, until + 1, APPLY_BYTES_MAX);
@@ -62,13 +80,24 @@ export class Applier {
         }
         if (!this.#applyIfReadable(entry)) return;
         applied++;
-        bytes += entry.payload.length + (entry.kind === EntryKind.Command ? stateMachine.touchedBytes : 0);
-        if (bytes >= APPLY_BYTES_MAX) break;
+        if (!this.#hasTime) break;
       }
-      if (bytes >= APPLY_BYTES_MAX) break;
     }
     // Otherwise `onWritable` plans the next turn.
-    if (store.writable && store.appliedIndex < target) planTurn();
+    if (this.#suspended !== null || (store.writable && store.appliedIndex < target)) planTurn();
+  }
+
+  /** Takes back the suspended entry, if there is one. It is applied again later, unless a raft snapshot covers it. */
+  readonly abandon = (): void => {
+    const unfinished = this.#resume();
+    if (unfinished === null) return;
+    rarely('a suspended entry is abandoned');
+    cancel(unfinished.slices.work);
+    this.#takeBack();
+  };
+
+  get #hasTime(): boolean {
+    return this.#suspended === null && this.#bytes < APPLY_BYTES_MAX && this.#cost < SLICE_COST;
   }
 
   /**
@@ -77,14 +106,13 @@ export class Applier {
    * @throws CorruptionError when nobody has another copy.
    */
   #applyIfReadable(entry: Entry): boolean {
-    const { store, stateMachine, mender, isAlone } = this.#options;
+    const { store, mender, isAlone } = this.#options;
     try {
       this.#applyEntry(entry);
       return true;
     } catch (error) {
       if (!(error instanceof CorruptionError) || isAlone() || !store.noteDamage(error)) throw error;
-      store.abandonEntry();
-      stateMachine.abandonEntry();
+      this.#takeBack();
       mender.block();
       return false;
     }
@@ -92,14 +120,48 @@ export class Applier {
 
   #applyEntry(entry: Entry): void {
     const { stateMachine, proposals, onConfiguration } = this.#options;
-    let result: Result | null = null;
-    if (entry.kind === EntryKind.Command) {
-      const isWanted = proposals.holds(entry);
-      result = stateMachine.apply(entry.index, entry.payload, isWanted ? 'wanted' : 'not-wanted');
-    } else if (entry.kind === EntryKind.Configuration) {
+    let result: Result | null | 'unfinished' = null;
+    if (entry.kind === EntryKind.Command) result = this.#applyCommand(entry);
+    else if (entry.kind === EntryKind.Configuration) {
       stateMachine.applyConfiguration(entry.index, entry.payload);
       onConfiguration(entry);
     } else stateMachine.applyNothing(entry.index);
-    proposals.onApplied(entry, result);
+    if (result !== 'unfinished') proposals.onApplied(entry, result);
+  }
+
+  /** Begins the entry, or resumes it. */
+  #applyCommand(entry: Entry): Result | null | 'unfinished' {
+    const { store, stateMachine, proposals } = this.#options;
+    let slices = this.#resume()?.slices;
+    if (slices === undefined) {
+      const wanted = proposals.holds(entry) ? 'wanted' : 'not-wanted';
+      const started = stateMachine.begin(entry.index, decodeWrite(entry.payload), wanted);
+      this.#bytes += entry.payload.length;
+      if (!isWork(started)) return started;
+      slices = new Slices(started);
+    }
+    const result = slices.next();
+    this.#cost += slices.cost;
+    this.#bytes += stateMachine.touchedBytes;
+    if (result !== 'unfinished') return result;
+    sometimes('an entry is suspended');
+    this.#suspended = { entry, slices };
+    stateMachine.suspend();
+    store.suspendEntry(this.abandon);
+    return result;
+  }
+
+  #resume(): Unfinished | null {
+    const unfinished = this.#suspended;
+    if (unfinished === null) return null;
+    this.#suspended = null;
+    this.#options.store.resumeEntry();
+    this.#options.stateMachine.resume();
+    return unfinished;
+  }
+
+  #takeBack(): void {
+    this.#options.store.abandonEntry();
+    this.#options.stateMachine.abandonEntry();
   }
 }

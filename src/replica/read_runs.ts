@@ -2,7 +2,7 @@
  * Carries out runs of reads whose moment has come, each in its order: a read that has to wait, for the group to learn that a
  * key has expired, say, holds up those behind it, so none sees less than one before it.
  *
- * A run ends early when what it has read is long: whoever asked comes back for the rest.
+ * A run ends early when its answers are long or it has used up a slice of work: the caller comes back for the rest.
  */
 
 import { Queue } from '../base/queue.ts';
@@ -14,17 +14,19 @@ import {
   errorResult,
   isLongRead,
   isVectorScan,
+  type PointRead,
   type Read,
   type Result,
 } from '../kv/request.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
+import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import { itemsAsked } from '../kv/vectors/requests.ts';
 import type { GroupTime } from './group_time.ts';
 import { NOT_LEADER } from './proposals.ts';
 
 export interface ReadRunsOptions {
-  readonly stateMachine: Pick<StateMachine, 'read' | 'readLong'>;
+  readonly stateMachine: Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'>;
   readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
   readonly time: Pick<GroupTime, 'tick' | 'nowMs'>;
   /** Why nothing of the store may be shown to anybody; null: it may. */
@@ -36,6 +38,8 @@ interface ReadRun {
   readonly results: Result[];
   /** Of values in the results. */
   bytes: number;
+  /** Of its reads of named keys: see `slices.ts`. */
+  cost: number;
   /** What has expired by then is not seen. */
   groupMs: number;
   readonly done: RunDone;
@@ -48,14 +52,17 @@ const READ_RECORDS_PER_TURN = 2048;
 /** With the longest answer of one read it still fits into what nodes send each other. */
 const RUN_BYTES = 1024 * 1024;
 
+/** Scanning JSON costs about so many times as much as copying it. */
+const JSON_WEIGHT = 16;
+
 /** Reads of keys that take several turns, at a time: each may gather a long answer. Further ones wait. */
 const GATHERING_MAX = 8;
 const QUEUED_MAX = 1024;
 const TOO_MANY = errorResult('overloaded', `overloaded: ${QUEUED_MAX} long scans wait already`);
 
 export class ReadRuns {
-  /** Bytes of values read so far. */
-  valueBytes = 0;
+  /** Of all reads so far: see `slices.ts`. */
+  cost = 0;
   #gathering = 0;
   /** Runs whose next read waits for one of those to end. */
   readonly #queued = new Queue<ReadRun>();
@@ -76,7 +83,7 @@ export class ReadRuns {
 
   /** `done` is called once, maybe before this returns. */
   run(reads: readonly Read[], groupMs: number, done: RunDone): void {
-    this.#goOn({ reads, results: [], bytes: 0, groupMs, done, cancel: null });
+    this.#goOn({ reads, results: [], bytes: 0, cost: 0, groupMs, done, cancel: null });
   }
 
   /** Answers all that wait. */
@@ -93,7 +100,7 @@ export class ReadRuns {
   #goOn(run: ReadRun, admitted = -1): void {
     const { stateMachine, refusal } = this.#options;
     const { reads, results } = run;
-    while (results.length < reads.length && run.bytes < RUN_BYTES) {
+    while (results.length < reads.length && run.bytes < RUN_BYTES && run.cost < SLICE_COST) {
       const refused = refusal();
       if (refused !== null) {
         run.done({ results, refusal: refused });
@@ -116,7 +123,8 @@ export class ReadRuns {
       }
       const result = isLongRead(read)
         ? stateMachine.readLong(read, run.groupMs)
-        : stateMachine.read(read, run.groupMs);
+        : stateMachine.readInSlices(read, run.groupMs);
+      if (!isLongRead(read)) this.#charge(run, read, result);
       if (result === 'due') {
         this.#waitForTick(run);
         return;
@@ -128,6 +136,17 @@ export class ReadRuns {
       if (!this.#take(run, result)) return;
     }
     run.done({ results, refusal: null });
+  }
+
+  /** A read that goes in steps ends its run: later reads would see a later revision than the run reports. */
+  #charge(run: ReadRun, read: PointRead, result: SteppedRead | Result | 'due'): void {
+    const bytes = this.#options.stateMachine.touchedBytes;
+    let cost = 'keys' in read ? read.keys.length * recordCost(0, 0) : 0;
+    cost += recordCost(0, read.type === 'json-get' ? JSON_WEIGHT * bytes : bytes);
+    if (result === 'due') cost = 0;
+    else if ('step' in result) cost = SLICE_COST;
+    run.cost += cost;
+    this.cost += cost;
   }
 
   #step(run: ReadRun, read: SteppedRead): void {
@@ -168,7 +187,7 @@ export class ReadRuns {
     }
     const bytes = answersValues(run.reads[run.results.length]) ? valueBytes(result) : 0;
     run.bytes += bytes;
-    this.valueBytes += bytes;
+    this.cost += recordCost(0, bytes);
     run.results.push(result);
     return true;
   }

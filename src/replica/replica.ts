@@ -451,6 +451,7 @@ export class Replica {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer?.cancel();
+    this.#applier.abandon();
     this.#outbox.stop();
     this.#care.stop();
     this.#scripts.stop();

@@ -6,6 +6,7 @@
 import { sometimes } from '../base/rare.ts';
 import { errorResult, type Read, type Result, type StaleTerms } from '../kv/request.ts';
 import type { RunDone } from '../kv/run.ts';
+import { SLICE_COST } from '../kv/slices.ts';
 import type { Index } from '../log/entry.ts';
 import type { Store } from '../lsm/store.ts';
 import type { ReadBasis } from '../raft/message.ts';
@@ -42,8 +43,8 @@ interface ReadBatch {
   readonly deadlineMs: number;
 }
 
-/** Values read in one turn: thousands of long ones would keep heartbeats waiting. */
-const TURN_BYTES = 16 * 1024 * 1024;
+/** Of the reads of one turn: thousands of long ones would keep heartbeats waiting. */
+const TURN_COST = 2 * SLICE_COST;
 
 const NOT_IN_TIME = errorResult('unavailable', 'no leader has vouched for the read in time');
 const STOPPING = errorResult('unavailable', 'the node is stopping');
@@ -204,7 +205,7 @@ export class ReplicaReads {
   #run(): void {
     if (this.#confirmed.length === 0) return;
     const { store, time } = this.#options;
-    const bytesMax = this.#runs.valueBytes + TURN_BYTES;
+    const costMax = this.#runs.cost + TURN_COST;
     const ready = this.#confirmed;
     this.#confirmed = [];
     for (const confirmed of ready) {
@@ -216,7 +217,7 @@ export class ReplicaReads {
       }
       const nowMs = time.nowMs();
       let next = 0;
-      while (next < batch.runs.length && this.#runs.valueBytes < bytesMax) {
+      while (next < batch.runs.length && this.#runs.cost < costMax) {
         const { reads, done } = batch.runs[next++];
         this.#runs.run(reads, nowMs, done);
       }

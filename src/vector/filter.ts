@@ -16,6 +16,14 @@ export function compileFilter(text: string): Filter {
   return (attributes) => attributes !== undefined && run(steps, stack, attributes);
 }
 
+/** The paths of the fields that a filter reads, each once. @throws as `compileFilter` */
+export function selectorsOf(text: string): (readonly string[])[] {
+  const paths = new FilterParser(text)
+    .parse()
+    .flatMap((step) => (step.type === 'selector' ? [step.path] : []));
+  return [...new Map(paths.map((path) => [path.join('.'), path])).values()];
+}
+
 function run(steps: readonly Step[], stack: Value[], attributes: unknown): boolean {
   let top = -1;
   for (const step of steps) {

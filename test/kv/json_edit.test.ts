@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Edit, jsonAdd, jsonDelete, jsonSet } from '../../src/kv/json_edit.ts';
+import type { Edit } from '../../src/kv/json_edit.ts';
+import * as edits from '../../src/kv/json_edit.ts';
+import { finish } from '../../src/kv/work.ts';
 import { runs } from '../long.ts';
+
+const jsonSet = (...args: Parameters<typeof edits.jsonSet>) => finish(edits.jsonSet(...args));
+const jsonDelete = (...args: Parameters<typeof edits.jsonDelete>) => finish(edits.jsonDelete(...args));
+const jsonAdd = (...args: Parameters<typeof edits.jsonAdd>) => finish(edits.jsonAdd(...args));
 
 const document = (text: string): Edit => ({ type: 'document', text });
 

@@ -2,10 +2,11 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { jsonGet, parsePath } from '../../src/kv/json_path.ts';
+import { finish } from '../../src/kv/work.ts';
 import { runs } from '../long.ts';
 
 function ask(document: string, path: string): string {
-  const result = jsonGet(document, path);
+  const result = finish(jsonGet(document, path));
   if (result.type === 'error') return `error: ${result.message}`;
   return result.type === 'value' && result.value !== null ? fromUtf8(result.value) : 'nothing';
 }
@@ -80,7 +81,7 @@ describe('JSON paths', () => {
   });
 
   it('parse into the steps that they show', () => {
-    expect(parsePath('a[0].b["c.d"][12]')).toEqual(['a', 0, 'b', 'c.d', 12]);
+    expect(finish(parsePath('a[0].b["c.d"][12]'))).toEqual(['a', 0, 'b', 'c.d', 12]);
   });
 });
 

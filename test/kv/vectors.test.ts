@@ -9,6 +9,7 @@ import { vectorIn } from '../../src/kv/vectors/document.ts';
 import { mendVectors } from '../../src/kv/vectors/mend.ts';
 import { catalogueKey, headerKey, liveRange, nameRange } from '../../src/kv/vectors/records.ts';
 import { StoredHistory } from '../../src/kv/vectors/stored_history.ts';
+import { finish } from '../../src/kv/work.ts';
 import { bytesOf, floatsOf } from '../../src/vector/floats.ts';
 import { graphCapacity } from '../../src/vector/graph_layout.ts';
 import { runs } from '../long.ts';
@@ -55,12 +56,13 @@ describe('the vector of a document', () => {
     ['{"v":[1,1e999]}', 'v', null],
     ['{"v":[1,2]', 'v', null],
   ])('%j at %s is %j', (text, path, expected) => {
-    const found = vectorIn(utf8(text), path, 2);
+    const found = finish(vectorIn(utf8(text), path, 2));
     expect(found && [...floatsOf(found.vector)]).toEqual(expected);
   });
 
   it('is found beside any JSON, however deep', () => {
-    const holds = (json: string) => vectorIn(utf8(`{"a":${json},"v":[1,2],"z":${json}}`), 'v', 2) !== null;
+    const holds = (json: string) =>
+      finish(vectorIn(utf8(`{"a":${json},"v":[1,2],"z":${json}}`), 'v', 2)) !== null;
     fc.assert(fc.property(fc.json(), holds), { seed: 26, numRuns: runs(200) });
     expect(holds('['.repeat(200_000) + ']'.repeat(200_000))).toBe(true);
   });

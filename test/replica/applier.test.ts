@@ -1,11 +1,12 @@
 /** How much is applied in one turn: heartbeats and clients wait for its end. */
 import { describe, expect, it } from 'vitest';
+import { encodeWrite } from '../../src/kv/write_codec.ts';
 import { EntryKind } from '../../src/log/entry.ts';
 import { Applier, type ApplierOptions } from '../../src/replica/applier.ts';
 
 const KIB = 1024;
 
-/** Entries of ten bytes, all committed and durable, each of which meets values of so many bytes. */
+/** Short entries, all committed and durable, each of which meets values of so many bytes. */
 function applied(entries: number, touchedBytes: number): number[] {
   let appliedIndex = 0;
   let isPlanned = false;
@@ -23,13 +24,14 @@ function applied(entries: number, touchedBytes: number): number[] {
           index: from + at,
           term: 1,
           kind: EntryKind.Command,
-          payload: new Uint8Array(10),
+          payload: encodeWrite({ type: 'tick' }, 0),
         })),
     },
     stateMachine: {
       touchedBytes,
-      apply: (index: number) => {
+      *begin(index: number) {
         appliedIndex = index;
+        yield 1;
         return null;
       },
     },

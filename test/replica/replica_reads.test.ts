@@ -17,7 +17,8 @@ it('answers and lets go of a long read that is under way when the replica stops'
     raft: { readIndex: (id) => (asked = id), commitIndex: 1, leader: 1 },
     store: { appliedIndex: 1 },
     stateMachine: {
-      read: () => ({ type: 'ok' }),
+      touchedBytes: 0,
+      readInSlices: () => ({ type: 'ok' }),
       readLong: () => ({
         step: () => {
           steps++;

@@ -34,6 +34,17 @@ describe('vector sets', () => {
     );
   });
 
+  it('filter long attributes as they do short ones', () => {
+    const { say } = start();
+    const fields = '"t":"x","n":{"m":2},"l":[1,[2]],"o":[{}]';
+    say(`VADD s VALUES 2 1 0 short SETATTR {${fields}}`);
+    say(`VADD s VALUES 2 1 1 long SETATTR {"t":"y","pad":"${'p'.repeat(300_000)}",${fields}}`);
+    for (const filter of ['.t == "x" and .n.m == 2', '1 in .l', '1 < 2'])
+      expect(say(`VSIM s ELE short FILTER '${filter}'`)).toBe('*2 $5 short $4 long');
+    for (const filter of ['.t == "y"', '.n', '.o', '.none or 1', '.t or .t.u'])
+      expect(say(`VSIM s ELE short FILTER '${filter}'`)).toBe('*0');
+  });
+
   it('keep their settings when VADD names none', () => {
     const { say } = start();
     expect(say('VADD s VALUES 2 0 0 a METRIC l2 NOQUANT\nVADD s VALUES 2 3 4 b')).toBe(':1 :1');

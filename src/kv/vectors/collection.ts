@@ -12,6 +12,8 @@ import { scramble } from '../../vector/floats.ts';
 import { graphCapacity } from '../../vector/graph_layout.ts';
 import { DEFAULT_SPEC, METRICS, QUANTIZATIONS, type VectorSpec } from '../../vector/spec.ts';
 import type { Cells, KeyRange, KeyValueStore, StoreView } from '../key_value_store.ts';
+import { recordCost } from '../slices.ts';
+import type { Work } from '../work.ts';
 import {
   collectionRange,
   headerKey,
@@ -175,13 +177,13 @@ export class Collection {
   }
 
   /** Begins a new generation if one is due, and saves that. */
-  renew(store: KeyValueStore): void {
+  *renew(store: KeyValueStore): Work<void> {
     const isOutgrown =
       this.indexSpec.quantization === 'pq'
         ? this.size >= Math.max(TRAINED_FROM, TRAINED_GROWTH * this.baseSize)
         : this.size > graphCapacity(this.spec);
     if (!isOutgrown && this.removals < this.size / 2 + SPARE_REMOVALS) return;
-    erase(store, historyRange(this.id, this.base, 0), 2 * this.removals);
+    yield* erase(store, historyRange(this.id, this.base, 0), 2 * this.removals);
     this.beginGeneration();
     this.save(store);
   }
@@ -194,14 +196,19 @@ export class Collection {
   }
 
   /** Collections with consecutive numbers share a range. */
-  static destroy(store: KeyValueStore, collections: readonly Collection[]): void {
+  static *destroy(store: KeyValueStore, collections: readonly Collection[]): Work<void> {
     const sorted = collections.toSorted((a, b) => a.id - b.id);
     let [first, records] = [0, 0];
     for (const [at, { id, sequence }] of sorted.entries()) {
       store.delete(headerKey(id));
+      yield recordCost(0, 0);
       records += 2 * sequence;
       if (sorted[at + 1]?.id === id + 1) continue;
-      erase(store, { gte: collectionRange(sorted[first].id).gte, lt: collectionRange(id).lt }, records);
+      yield* erase(
+        store,
+        { gte: collectionRange(sorted[first].id).gte, lt: collectionRange(id).lt },
+        records,
+      );
       [first, records] = [at + 1, 0];
     }
   }
@@ -229,9 +236,22 @@ export class Collection {
   }
 }
 
-export function erase(store: KeyValueStore, range: Required<KeyRange>, recordsMax: number): void {
-  if (recordsMax >= RANGE_RECORDS) store.deleteRange(range.gte, range.lt);
-  else for (const key of keysIn(store, range)) store.delete(key);
+export function* erase(store: KeyValueStore, range: Required<KeyRange>, recordsMax: number): Work<void> {
+  if (recordsMax >= RANGE_RECORDS) {
+    store.deleteRange(range.gte, range.lt);
+    return;
+  }
+  const keys: Uint8Array[] = [];
+  const iterator = store.iterator(range);
+  try {
+    while (iterator.next()) {
+      keys.push(new Uint8Array(iterator.key()));
+      yield 2 * recordCost(iterator.key().length, iterator.value().length);
+    }
+  } finally {
+    iterator.close();
+  }
+  for (const key of keys) store.delete(key);
 }
 
 /** Copies. */

@@ -20,9 +20,6 @@ import { noSuchIndex } from './upkeep.ts';
 type Read = IndexScan & { readonly visible?: readonly Uint8Array[] };
 type IndexSearch = Extract<Read, { type: 'index-search' }>;
 
-/** Nanoseconds to find the vector in a byte of JSON. */
-const PARSE_WORK = 16;
-
 export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
   const buckets = new Visibility(read.buckets);
   const known = reading.keys.state.vectors.indexes.filter(
@@ -69,14 +66,14 @@ function* search(
   yield* nearest.run();
   // Until the index has read the older keys, each search reads them itself.
   if (backlog !== null) {
-    yield* reading.each(backlog, (at) => {
+    yield* reading.each(backlog, function* (at) {
       const name = new Uint8Array(at.key().subarray(bucketPrefix(bucket).length));
       const value = decodeStored(at.value()).copy();
-      reading.spend(LOOKUP_WORK + PARSE_WORK * value.length);
-      const found =
-        collection.sequenceOf(reading.view, name) === 0 ? vectorIn(value, path, dimensions) : null;
-      if (found !== null) nearest.offer({ name, ...found });
-      return 'more';
+      reading.spend(LOOKUP_WORK + value.length);
+      if (collection.sequenceOf(reading.view, name) !== 0) return;
+      const found = yield* reading.run(vectorIn(value, path, dimensions));
+      const offered = found === null ? 0 : nearest.offer({ name, ...found });
+      if (typeof offered !== 'number') yield* offered;
     });
   }
   const rows: Result[] = [];
@@ -100,7 +97,8 @@ function acceptsOf(reading: Reading, bucket: string, { filter, visible }: IndexS
   const visibility = new Visibility(visible);
   const matches = filter === null ? () => true : matcherOf(reading, filter);
   return ({ name, attributes }) => {
-    if (!visibility.shows(name) || (attributes.length > 0 && !matches(attributes))) return false;
+    // These attributes are short, so their test ends at once.
+    if (!visibility.shows(name) || (attributes.length > 0 && matches(attributes) === false)) return false;
     const found = reading.keys.find(bucket, name);
     reading.spend(LOOKUP_WORK + (found?.length ?? 0));
     return found !== null && (attributes.length > 0 || matches(found.value));

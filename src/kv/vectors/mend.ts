@@ -7,6 +7,7 @@ import { FLOAT_BYTES } from '../../vector/floats.ts';
 import { prefixRange, userRange } from '../key_space.ts';
 import type { KeyRange, KeyValueStore } from '../key_value_store.ts';
 import { decodeStored, encodeStoredSet, holdsSet, NEVER } from '../stored_value.ts';
+import { finish } from '../work.ts';
 import { type IndexDefinition, loadCatalogue, saveCatalogue } from './catalogue.ts';
 import { Collection, erase, keysIn, RANGE_RECORDS, specOf } from './collection.ts';
 import {
@@ -128,7 +129,7 @@ function recount(store: KeyValueStore, id: number): Collection | null {
 
 /** Key by key where they are few: see `RANGE_RECORDS`. */
 function eraseIfAny(store: KeyValueStore, range: Required<KeyRange>): void {
-  erase(store, range, keysIn(store, range, RANGE_RECORDS).length);
+  finish(erase(store, range, keysIn(store, range, RANGE_RECORDS).length));
 }
 
 /** Copies. */

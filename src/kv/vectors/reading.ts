@@ -3,6 +3,7 @@ import type { Outcome } from '../../base/errors.ts';
 import type { Steps } from '../../vector/structure.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from '../key_value_store.ts';
 import { LiveKeys, type MachineState } from '../live_keys.ts';
+import type { Work } from '../work.ts';
 import type { VectorIndexes } from './indexes.ts';
 
 /** The nanoseconds that a record of a step's allowance stands for. */
@@ -55,13 +56,25 @@ export class Reading {
     return answer;
   }
 
-  *each(range: KeyRange, visit: (at: KeyValueIterator) => 'more' | 'end'): Steps<void> {
+  /** Runs work at the read's cost. */
+  *run<T>(work: Work<T>): Steps<T> {
+    for (;;) {
+      const next = work.next();
+      if (next.done === true) return next.value;
+      if (next.value === 'wait' || this.spend(1000 * next.value)) yield;
+    }
+  }
+
+  /** A visit that takes long returns its remaining steps. */
+  *each(range: KeyRange, visit: (at: KeyValueIterator) => 'more' | 'end' | Steps<unknown>): Steps<void> {
     const iterator = this.view.iterator(range);
     try {
       for (;;) {
         const before = iterator.records;
         const next = iterator.nextWithin(SKIPPED_AT_ONCE);
-        if (next === 'end' || (next === 'key' && visit(iterator) === 'end')) return;
+        const visited = next === 'key' ? visit(iterator) : next;
+        if (visited === 'end') return;
+        if (visited !== 'more') yield* visited;
         if (this.spend(RECORD_WORK * (iterator.records - before))) yield;
       }
     } finally {

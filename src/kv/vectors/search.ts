@@ -27,8 +27,8 @@ export interface Hit {
 }
 
 export type Candidate = Pick<StoredChange, 'name' | 'attributes' | 'vector'> & { readonly bytes?: number };
-/** Null: all. */
-export type Accepts = ((candidate: Candidate) => boolean) | null;
+/** Null: all. A test that takes long returns its steps. */
+export type Accepts = ((candidate: Candidate) => boolean | Steps<boolean>) | null;
 
 /** Nanoseconds to find a record by its key. */
 export const LOOKUP_WORK = 2500;
@@ -80,14 +80,14 @@ export class Search {
     const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation) : 0;
     if (covered >= sequence) return this.hits;
     yield* this.#reading.each(liveRange(id, covered), (at) => {
-      if (!this.#seen.has(lastNumberOf(at.key()))) this.offer(new StoredChange(at.value()));
-      return 'more';
+      const offered = this.#seen.has(lastNumberOf(at.key())) ? 0 : this.offer(new StoredChange(at.value()));
+      return typeof offered === 'number' ? 'more' : offered;
     });
     return this.hits;
   }
 
-  /** Returns its distance. */
-  offer(candidate: Candidate): number {
+  /** Returns its distance, or steps that do. They must run before the next offer. */
+  offer(candidate: Candidate): number | Steps<number> {
     const { hits } = this;
     const { count } = this.#terms;
     const measured = distance(this.#collection.spec.metric, this.#query, lendFloats(candidate.vector));
@@ -101,7 +101,8 @@ export class Search {
       else end = middle;
     }
     if (place === count) return measured;
-    if (this.#accepts?.(candidate) === false) {
+    const accepted = this.#accepts?.(candidate) ?? true;
+    if (accepted === false) {
       this.#refused++;
       return measured;
     }
@@ -110,6 +111,18 @@ export class Search {
       attributes: this.#keepsAttributes ? new Uint8Array(candidate.attributes) : NO_ATTRIBUTES,
       distance: measured,
     };
+    return accepted === true ? this.#keep(hit, place) : this.#keepIf(accepted, hit, place);
+  }
+
+  *#keepIf(test: Steps<boolean>, hit: Hit, place: number): Steps<number> {
+    if (yield* test) return this.#keep(hit, place);
+    this.#refused++;
+    return hit.distance;
+  }
+
+  #keep(hit: Hit, place: number): number {
+    const { hits } = this;
+    const { count } = this.#terms;
     if (place === hits.length) hits.push(hit);
     else hits.splice(place, 0, hit);
     this.#heldBytes += bytesOf(hit) - (hits.length > count ? bytesOf(hits.pop()) : 0);
@@ -119,7 +132,7 @@ export class Search {
         `the hits have more than ${HELD_BYTES_MAX} bytes (max search bytes)`,
       );
     this.#reading.spend(500 + hit.attributes.length + hits.length - place);
-    return measured;
+    return hit.distance;
   }
 
   /** Returns the sequence number up to which no scan is needed. */
@@ -216,7 +229,11 @@ export class Search {
       this.#seen.add(sequence);
       const live = this.#collection.liveAt(this.#reading.view, sequence);
       if (live === null) this.#gone++;
-      else this.#error = Math.max(this.#error, Math.abs(estimate - this.offer(live)));
+      else {
+        const offered = this.offer(live);
+        const measured = typeof offered === 'number' ? offered : yield* offered;
+        this.#error = Math.max(this.#error, Math.abs(estimate - measured));
+      }
       if (this.#reading.spend(LOOKUP_WORK)) yield;
     }
   }

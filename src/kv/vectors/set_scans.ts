@@ -1,6 +1,6 @@
 /** The reads of a vector set that may take several steps. */
 import { equalBytes } from '../../codec/bytes.ts';
-import { compileFilter } from '../../vector/filter.ts';
+import { compileFilter, selectorsOf } from '../../vector/filter.ts';
 import {
   distance,
   FLOAT_BYTES,
@@ -14,7 +14,7 @@ import { COUNT_MAX, DEFAULT_EFFORT, type Metric } from '../../vector/spec.ts';
 import type { Steps } from '../../vector/structure.ts';
 import { ANSWER_BYTES_MAX, errorResult, ITEM_BYTES, type Result } from '../request.ts';
 import { type Collection, keysIn } from './collection.ts';
-import { parseJson } from './document.ts';
+import { parseFields, parseJson } from './document.ts';
 import type { Reading } from './reading.ts';
 import { lastNumberOf, liveRange, nameIn, nameRange } from './records.ts';
 import type { SetScan } from './requests.ts';
@@ -23,6 +23,8 @@ import { attributesResult, findSet, vectorProblem } from './set_points.ts';
 
 type Of<Type extends SetScan['type']> = Extract<SetScan, { readonly type: Type }>;
 
+/** Of longer JSON, a filter parses only the fields that it selects. */
+const PARSED_WHOLE_BYTES_MAX = 256 * 1024;
 const EMPTY = new Uint8Array(0);
 const NO_VALUE: Result = { type: 'value', value: null };
 const NO_ITEMS: Result = { type: 'list', items: [] };
@@ -49,9 +51,13 @@ export function* scanSet(reading: Reading, read: SetScan): Steps<Result> {
 }
 
 /** Tests JSON against a filter, at the read's cost. */
-export function matcherOf(reading: Reading, filter: string): (json: Uint8Array) => boolean {
+export function matcherOf(reading: Reading, filter: string): (json: Uint8Array) => boolean | Steps<boolean> {
   const matches = compileFilter(filter);
+  function* matchesLong(json: Uint8Array): Steps<boolean> {
+    return matches(yield* reading.run(parseFields(json, selectorsOf(filter))));
+  }
   return (json) => {
+    if (json.length > PARSED_WHOLE_BYTES_MAX) return matchesLong(json);
     reading.spend(1000 + 8 * json.length + filter.length);
     return matches(parseJson(json));
   };

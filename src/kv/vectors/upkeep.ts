@@ -11,7 +11,9 @@ import { bucketPrefix, isUserKey, prefixRange, storeKey } from '../key_space.ts'
 import type { KeyRange, KeyValueIterator, KeyValueStore } from '../key_value_store.ts';
 import type { MachineState } from '../live_keys.ts';
 import { errorResult, type Result } from '../request.ts';
+import { recordCost } from '../slices.ts';
 import { decodeStored, holdsSet } from '../stored_value.ts';
+import type { Work } from '../work.ts';
 import { type Catalogue, type IndexDefinition, saveCatalogue } from './catalogue.ts';
 import { Collection, keysIn, specOf } from './collection.ts';
 import { stepsOf, vectorIn } from './document.ts';
@@ -21,6 +23,8 @@ import { INDEXES_MAX, type IndexWrite } from './requests.ts';
 /** A tick indexes so many older keys, or ends after so many bytes: other writes queue behind it. */
 const BACKLOG_KEYS_MAX = 32;
 const BACKLOG_BYTES = 16 * 1024;
+/** Indexing a value reads and writes about so many. */
+const RECORDS_PER_ELEMENT = 8;
 const OK: Result = { type: 'ok' };
 
 export class VectorUpkeep implements KeyValueStore {
@@ -47,7 +51,7 @@ export class VectorUpkeep implements KeyValueStore {
   }
 
   beginEntry(index: Index): void {
-    if (this.#hasNotes) {
+    if (this.hasNotes) {
       this.#keys = [];
       this.#changed.clear();
     }
@@ -86,31 +90,33 @@ export class VectorUpkeep implements KeyValueStore {
     return this.#store.iterator(range);
   }
 
-  /** Ends an entry. @throws CorruptionError, DiskError */
-  settle(): void {
-    if (!this.#hasNotes) return;
-    const owned = this.#settleOwners();
+  /** Ends an entry that `hasNotes`. @throws CorruptionError, DiskError */
+  *settle(): Work<void> {
+    const owned = yield* this.#settleOwners();
     for (const index of this.state.vectors.indexes) {
       owned.add(index.id);
       const covered = this.#keys.filter((key) => covers(index, key));
-      if (covered.length > 0) this.#index(index, covered, Number.POSITIVE_INFINITY);
+      yield this.#keys.length / 16;
+      if (covered.length > 0) yield* this.#index(index, covered, Number.POSITIVE_INFINITY);
     }
     const orphans: Collection[] = [];
     for (const id of this.#changed) {
-      if (owned.has(id)) this.#collection(id).renew(this);
+      if (owned.has(id)) yield* this.#collection(id).renew(this);
       else orphans.push(this.#collection(id));
-      this.onChange(id);
+      yield recordCost(0, 0);
     }
-    Collection.destroy(this, orphans);
+    yield* Collection.destroy(this, orphans);
+    // After the last pause: an index that woke earlier would not see the entry yet.
+    for (const id of this.#changed) this.onChange(id);
   }
 
   /** For a tick: indexes some keys that are older than an index. */
-  catchUp(): void {
+  *catchUp(): Work<void> {
     const { indexes } = this.state.vectors;
     const index = indexes.find(hasBacklog);
     if (index === undefined || index.backlog === null) return;
     const keys = keysIn(this, index.backlog, BACKLOG_KEYS_MAX);
-    const read = this.#index(index, keys, BACKLOG_BYTES);
+    const read = yield* this.#index(index, keys, BACKLOG_BYTES);
     const backlog = read === 0 ? null : { ...index.backlog, gte: keyAfter(keys[read - 1]) };
     this.#record({
       indexes: indexes.with(indexes.indexOf(index), { ...index, backlog, scanned: index.scanned + read }),
@@ -145,7 +151,8 @@ export class VectorUpkeep implements KeyValueStore {
     return OK;
   }
 
-  get #hasNotes(): boolean {
+  /** The entry has written something that `settle` must look at. */
+  get hasNotes(): boolean {
     return this.#keys.length > 0 || this.#changed.size > 0;
   }
 
@@ -156,7 +163,7 @@ export class VectorUpkeep implements KeyValueStore {
   }
 
   /** Returns the sets that the written keys hold now. Those that they held before count as changed. */
-  #settleOwners(): Set<number> {
+  *#settleOwners(): Work<Set<number>> {
     const store = this.#store;
     const owned = new Set<number>();
     let { sets } = this.state.vectors;
@@ -165,6 +172,7 @@ export class VectorUpkeep implements KeyValueStore {
       const now = bytes === null ? 0 : decodeStored(bytes).vectorSet;
       const before = sets === 0 ? 0 : numberIn(store.get(ownerKey(key)));
       owned.add(now);
+      yield 2 * recordCost(key.length, bytes?.length ?? 0);
       if (now === before) continue;
       sets += Math.sign(now) - Math.sign(before);
       if (before !== 0) this.#changed.add(before);
@@ -176,17 +184,24 @@ export class VectorUpkeep implements KeyValueStore {
   }
 
   /** Makes the collection agree with what is stored at the keys. Returns how many of them it has read. */
-  #index({ id, bucket, path }: IndexDefinition, keys: readonly Uint8Array[], bytesMax: number): number {
+  *#index(
+    { id, bucket, path }: IndexDefinition,
+    keys: readonly Uint8Array[],
+    bytesMax: number,
+  ): Work<number> {
     const collection = this.#collection(id);
     let read = 0;
     for (let bytes = 0; read < keys.length && bytes < bytesMax; read++) {
       const name = keys[read].subarray(bucketPrefix(bucket).length);
       const stored = this.get(keys[read]);
-      const found = stored && vectorIn(decodeStored(stored).copy(), path, collection.spec.dimensions);
-      bytes += stored?.length ?? 0;
+      const length = stored?.length ?? 0;
+      const found =
+        stored && (yield* vectorIn(decodeStored(stored).copy(), path, collection.spec.dimensions));
+      bytes += length;
       if (stored !== null && found === null) collection.skipped++;
       if (found === null) collection.remove(this, name);
       else collection.put(this, { name, ...found });
+      yield RECORDS_PER_ELEMENT * recordCost(name.length, length);
     }
     collection.save(this);
     return read;

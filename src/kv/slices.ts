@@ -1,0 +1,63 @@
+/**
+ * Cuts `Work` into slices of some milliseconds. Costs are estimated from sizes, in microseconds, and not read from a clock: the
+ * simulator then cuts work where a real node does.
+ */
+import { maybe } from '../base/rare.ts';
+import type { LiveKeys } from './live_keys.ts';
+import type { Result } from './request.ts';
+import { finish, type Work } from './work.ts';
+
+export const SLICE_COST = 8000;
+
+/** The cost of finding or writing one record. A key is compared many times; a value is checked or copied. */
+export function recordCost(keyBytes: number, valueBytes: number): number {
+  return 2 + keyBytes / 16 + valueBytes / 1024;
+}
+
+/** Short commands return their result at once, and spare the generator. */
+export type ResultOrWork = Result | Work<Result>;
+
+export function isWork<T>(started: Result | null | Work<T>): started is Work<T> {
+  return started !== null && 'next' in started;
+}
+
+export function finished(started: ResultOrWork): Result {
+  return isWork(started) ? finish(started) : started;
+}
+
+export class Slices<T> {
+  readonly work: Work<T>;
+  /** Of the last slice. */
+  cost = 0;
+
+  constructor(work: Work<T>) {
+    this.work = work;
+  }
+
+  /** Runs one slice. */
+  next(): T | 'unfinished' {
+    this.cost = 0;
+    for (;;) {
+      const next = this.work.next();
+      if (next.done === true) return next.value;
+      if (next.value === 'wait') return 'unfinished';
+      this.cost += next.value;
+      if (this.cost >= SLICE_COST || maybe('short-slice')) return 'unfinished';
+    }
+  }
+}
+
+/** Visits the names until `visit` returns a result. A view of the store must not outlast its visit. */
+export function* eachKey(
+  keys: LiveKeys,
+  names: readonly Uint8Array[],
+  visit: (name: Uint8Array, at: number) => Result | null,
+): Work<Result | null> {
+  for (let at = 0; at < names.length; at++) {
+    const before = keys.touchedBytes;
+    const result = visit(names[at], at);
+    if (result !== null) return result;
+    yield recordCost(names[at].length, keys.touchedBytes - before);
+  }
+  return null;
+}

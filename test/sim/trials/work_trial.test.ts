@@ -1,0 +1,10 @@
+import { expect, it } from 'vitest';
+import { SimRandom } from '../../../sim/random.ts';
+import { tryLongWork } from '../../../sim/trials/work_trial.ts';
+
+it('long commands end no term and are never seen in part', { timeout: 120_000 }, () => {
+  const reached = new Set<string>();
+  for (let seed = 0; seed < 4; seed++)
+    expect(tryLongWork(new SimRandom(`work ${seed}`), (name) => reached.add(name))).toBeNull();
+  expect(reached).toContain('an entry is suspended');
+});
