@@ -4,7 +4,7 @@
  *
  * `parseArgs` of Node cuts the words into options and positionals; what they mean, and every message, is decided here.
  * Options may stand before or behind positionals, as `--name value` or `--name=value`; of one that is given several
- * times the last counts; behind `--` everything is positional.
+ * times the last counts; after `--` everything is positional. So is everything from the first word of a command's `rest` on.
  */
 
 import { parseArgs } from 'node:util';
@@ -19,6 +19,8 @@ interface StringOption {
   readonly valueName: string;
   readonly default: string;
   readonly choices?: readonly string[];
+  /** A letter that names the option too. `-h` without a value still asks for help. */
+  readonly short?: string;
   readonly description: string;
 }
 
@@ -43,12 +45,22 @@ interface Positional {
   readonly optional?: true;
 }
 
+/** Any number of words that are passed on unparsed, even those that look like options. */
+interface Rest {
+  readonly name: string;
+  readonly description: string;
+  /** Whether the word starts the rest although an optional positional is still missing. */
+  readonly startsWith: (word: string) => boolean;
+}
+
 export interface CommandSpec {
   readonly name: string;
   readonly summary: string;
   readonly usage: string;
   /** Those that may be left out come last. */
   readonly positionals: readonly Positional[];
+  /** Its words follow the positionals in their list. */
+  readonly rest?: Rest;
   readonly options: Readonly<Record<string, OptionSpec>>;
 }
 
@@ -109,26 +121,49 @@ const HELP: readonly string[] = ['--help', '-h'];
 /** What the person at the terminal got wrong. */
 export class UsageError extends Error {}
 
-function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
-  const options: Record<string, { type: 'string' | 'boolean' }> = {};
+/** The options and positionals before the rest, and the words of the rest. */
+function tokenize(argv: readonly string[], spec: CommandSpec) {
+  const options: Record<string, { type: 'string' | 'boolean'; short?: string }> = {};
   for (const [name, option] of Object.entries(spec.options)) {
-    options[name] = { type: option.type === 'flag' ? 'boolean' : 'string' };
+    const short = shortOf(option);
+    options[name] = { type: option.type === 'flag' ? 'boolean' : 'string', ...(short && { short }) };
   }
   const { tokens } = parseArgs({ args: [...argv], options, strict: false, tokens: true });
+  const { rest, positionals } = spec;
+  const first = tokens
+    .filter((token) => token.kind === 'positional')
+    .find(({ value }, at) => rest !== undefined && (at === positionals.length || rest.startsWith(value)));
+  if (first === undefined) return { tokens, rest: [] };
+  return { tokens: tokens.slice(0, tokens.indexOf(first)), rest: argv.slice(first.index) };
+}
+
+function shortOf(option: OptionSpec): string | undefined {
+  return option.type === 'string' ? option.short : undefined;
+}
+
+/** What looks like the next option is not the value of this one, unless it is joined to it by `=`. */
+function valueIn(token: { value: string | undefined; inlineValue: boolean | undefined }): string | undefined {
+  return token.value?.startsWith('-') === true && !token.inlineValue ? undefined : token.value;
+}
+
+function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
+  const { tokens, rest } = tokenize(argv, spec);
   // Whoever asks for help gets it, whatever else is wrong.
-  if (tokens.some((token) => token.kind === 'option' && HELP.includes(token.rawName))) {
-    return { kind: 'print', text: commandHelp(spec), exitCode: 0 };
-  }
+  const asksForHelp = tokens.some(
+    (token) =>
+      token.kind === 'option' &&
+      (token.rawName === '--help' || (token.rawName === '-h' && valueIn(token) === undefined)),
+  );
+  if (asksForHelp) return { kind: 'print', text: commandHelp(spec), exitCode: 0 };
   const values: Record<string, string | number | boolean> = {};
   const positionals: string[] = [];
   for (const token of tokens) {
     if (token.kind === 'positional') positionals.push(token.value);
     if (token.kind !== 'option') continue;
     const option = Object.hasOwn(spec.options, token.name) ? spec.options[token.name] : undefined;
-    if (option === undefined || !token.rawName.startsWith('--')) throw unknownOption(token.rawName, spec);
-    // What looks like the next option is not the value of this one, unless it is joined to it by `=`.
-    const isNext = token.value?.startsWith('-') === true && !token.inlineValue;
-    values[token.name] = optionValue(token.rawName, option, isNext ? undefined : token.value);
+    if (option === undefined || ![`--${token.name}`, `-${shortOf(option)}`].includes(token.rawName))
+      throw unknownOption(token.rawName, spec);
+    values[token.name] = optionValue(token.rawName, option, valueIn(token));
   }
   const missing = spec.positionals[positionals.length];
   if (missing !== undefined && missing.optional !== true) throw new UsageError(`${missing.name} is missing`);
@@ -139,7 +174,7 @@ function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
     command: spec.name,
     values: { ...defaultsOf(spec.options), ...values },
     given: Object.keys(values),
-    positionals,
+    positionals: [...positionals, ...rest],
   };
 }
 
@@ -174,7 +209,7 @@ export function optionValue(
   const given = text?.trim();
   if (text === undefined || given === undefined || given === '') {
     throw new UsageError(
-      `${name} needs a value${name.startsWith('--') ? `: ${name} ${option.valueName}` : ''}`,
+      `${name} needs a value${name.startsWith('-') ? `: ${name} ${option.valueName}` : ''}`,
     );
   }
   if (option.type === 'integer') {
@@ -215,11 +250,15 @@ function overview(specs: readonly CommandSpec[], program: Program): string {
 }
 
 function commandHelp(spec: CommandSpec): string {
-  const positionals = spec.positionals.map(({ name, description }): [string, string] => [name, description]);
-  const options = Object.entries(spec.options).map(([name, option]): [string, string] => [
-    option.type === 'flag' ? `--${name}` : `--${name} ${option.valueName}`,
-    describe(option),
-  ]);
+  const positionals = [...spec.positionals, ...(spec.rest === undefined ? [] : [spec.rest])].map(
+    ({ name, description }): [string, string] => [name, description],
+  );
+  const options = Object.entries(spec.options).map(([name, option]): [string, string] => {
+    const short = shortOf(option);
+    const names = short === undefined ? `--${name}` : `-${short}, --${name}`;
+    return [option.type === 'flag' ? names : `${names} ${option.valueName}`, describe(option)];
+  });
+  const isShortTaken = Object.values(spec.options).some((option) => shortOf(option) === 'h');
   return [
     `Usage: ${spec.usage}`,
     '',
@@ -227,7 +266,7 @@ function commandHelp(spec: CommandSpec): string {
     ...(positionals.length > 0 ? ['', 'Arguments:', ...lineUp(positionals)] : []),
     '',
     'Options:',
-    ...lineUp([...options, ['-h, --help', 'Print this']]),
+    ...lineUp([...options, [isShortTaken ? '--help' : '-h, --help', 'Print this']]),
     '',
   ].join('\n');
 }

@@ -1,14 +1,31 @@
 /** `envelopedb top` and `envelopedb cli`. Their code is loaded only when they run. */
-import { parseAddress } from '../base/address.ts';
-import type { Subcommand } from './args.ts';
-import { given } from './given.ts';
+import { type Address, type Parsed, parseAddress, parseHost, parsePort } from '../base/address.ts';
+import { type Subcommand, UsageError, type Values } from './args.ts';
 import { accessOf, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
-const DEFAULT_NODE = '127.0.0.1:9001';
+const DEFAULT_HOST = '127.0.0.1';
+const DEFAULT_PORT = '9001';
 const NODE = {
   name: 'HOST:PORT',
-  description: `Any node of the cluster (default ${DEFAULT_NODE})`,
+  description: `Any node of the cluster (default ${DEFAULT_HOST}:${DEFAULT_PORT})`,
   optional: true,
+} as const;
+/** As in redis-cli. */
+const NODE_FLAGS = {
+  host: {
+    type: 'string',
+    short: 'h',
+    valueName: 'HOST',
+    default: '',
+    description: 'The host, in place of HOST:PORT',
+  },
+  port: {
+    type: 'string',
+    short: 'p',
+    valueName: 'PORT',
+    default: '',
+    description: 'The port, in place of HOST:PORT',
+  },
 } as const;
 
 export const CONSOLE_COMMANDS: readonly Subcommand[] = [
@@ -18,6 +35,7 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
     usage: 'envelopedb top [HOST:PORT] [options]',
     positionals: [NODE],
     options: {
+      ...NODE_FLAGS,
       'interval-ms': {
         type: 'integer',
         valueName: 'MS',
@@ -29,22 +47,70 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
       ...TLS_FLAGS,
       ...LOGIN_FLAGS,
     },
-    async run(values, [node = DEFAULT_NODE]) {
-      const address = given(NODE.name, parseAddress(node));
+    async run(values, [node]) {
+      const address = addressOf(node, values);
       const { runTop } = await import('../console/top/run_top.ts');
       await runTop(address, accessOf(values), Number(values['interval-ms']));
     },
   },
   {
     name: 'cli',
-    summary: 'Type commands at a prompt, or pipe them in',
-    usage: 'envelopedb cli [HOST:PORT] [options]',
+    summary: 'Run one command, type commands at a prompt, or pipe them in',
+    usage: 'envelopedb cli [HOST:PORT] [options] [COMMAND [ARGUMENT...]]',
     positionals: [NODE],
-    options: { ...TLS_FLAGS, ...LOGIN_FLAGS },
-    async run(values, [node = DEFAULT_NODE]) {
-      const address = given(NODE.name, parseAddress(node));
+    rest: {
+      name: 'COMMAND',
+      description: 'Run this and exit, with status 1 after an error. All words after it are its arguments',
+      startsWith: isVerb,
+    },
+    options: {
+      ...NODE_FLAGS,
+      bucket: {
+        type: 'string',
+        valueName: 'NAME',
+        default: 'default',
+        description: 'The bucket to start in',
+      },
+      ...TLS_FLAGS,
+      ...LOGIN_FLAGS,
+    },
+    async run(values, words) {
+      const hasNode = words.length > 0 && !isVerb(words[0]);
+      const address = addressOf(hasNode ? words[0] : undefined, values);
+      const command = words.slice(hasNode ? 1 : 0);
+      // Node replaces invalid bytes in arguments, so sending the word would write other bytes than were given.
+      if (command.some((word) => word.includes('\ufffd')))
+        throw new UsageError(
+          'an argument is not UTF-8, or holds U+FFFD; pipe the command in, with "\\xNN" for such bytes',
+        );
       const { runCli } = await import('../console/prompt/run_cli.ts');
-      await runCli(address, accessOf(values));
+      await runCli({ address, access: accessOf(values), bucket: String(values.bucket).trim(), command });
     },
   },
 ];
+
+/** Any other first word is taken for an address, so that one without a port is reported as such. */
+function isVerb(word: string): boolean {
+  return /^[a-z_]+(\s|$)/i.test(word) && word.toLowerCase() !== 'localhost';
+}
+
+function addressOf(node: string | undefined, values: Values): Address {
+  const [host, port] = [String(values.host), String(values.port)];
+  if (node !== undefined) {
+    const address = accepted(NODE.name, parseAddress(node));
+    if (host !== '' || port !== '')
+      throw new UsageError('name the node by HOST:PORT or by -h and -p, not both');
+    return address;
+  }
+  if (!parseHost(host).ok && parseAddress(host).ok)
+    throw new UsageError('-h takes a host alone; give the port with -p');
+  return {
+    host: accepted('-h', parseHost(host || DEFAULT_HOST)),
+    port: accepted('-p', parsePort(port || DEFAULT_PORT)),
+  };
+}
+
+function accepted<Value>(name: string, parsed: Parsed<Value>): Value {
+  if (!parsed.ok) throw new UsageError(`${name}: ${parsed.why}`);
+  return parsed.value;
+}

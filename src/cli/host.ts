@@ -96,6 +96,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
         clock: new NodeClock(),
         network,
         ...(security && { security }),
+        version: version(),
         processUsage,
         random: new NodeRandom(),
         logger,

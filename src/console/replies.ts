@@ -17,3 +17,9 @@ export function textOf(reply: ClientReply | undefined): string {
 export function numberOf(reply: ClientReply | undefined): number {
   return reply?.type === 'integer' || reply?.type === 'big-integer' ? Number(reply.value) : 0;
 }
+
+/** The names and values of a reply such as VINFO's. */
+export function fieldsOf(reply: ClientReply): Map<string, string> {
+  const texts = itemsOf(reply).map((item) => (item.type === 'integer' ? String(item.value) : textOf(item)));
+  return new Map(texts.flatMap((name, at) => (at % 2 === 0 ? [[name, texts[at + 1] ?? '']] : [])));
+}

@@ -59,6 +59,8 @@ export interface NodeOptions {
   /** Node's own cryptography unless said otherwise. */
   readonly secrets?: Secrets;
   readonly security?: SecurityOptions;
+  /** The product's version, for INFO. */
+  readonly version?: string;
   /** For INFO. */
   readonly processUsage?: () => Readonly<
     Record<'id' | 'memoryBytes' | 'userSeconds' | 'systemSeconds', number>

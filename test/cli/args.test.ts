@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type CommandSpec, type Parsed, parse } from '../../src/cli/args.ts';
+import { CONSOLE_COMMANDS } from '../../src/cli/console_commands.ts';
 import { runs } from '../long.ts';
 
 const PROGRAM = { name: 'kv', version: '1.2.3' };
@@ -211,5 +212,34 @@ describe('help', () => {
     for (const text of [printed('--help'), printed('serve', '--help'), printed('stop', '--help')]) {
       for (const line of text.split('\n')) expect(line.length).toBeLessThanOrEqual(100);
     }
+  });
+});
+
+describe('a command that passes words on', () => {
+  const cli = (line: string): Parsed => parse(['cli', ...line.split(' ')], CONSOLE_COMMANDS, PROGRAM);
+
+  it.each([
+    ['db:1 --user ann', ['db:1'], { user: 'ann' }],
+    ['db:1 --user ann INCRBY n -1', ['db:1', 'INCRBY', 'n', '-1'], { user: 'ann' }],
+    ['SET a:1 --user -h -- --help', ['SET', 'a:1', '--user', '-h', '--', '--help'], { user: 'default' }],
+    [
+      '-h db -p7 vadd k VALUES 1 -0.5 e',
+      ['vadd', 'k', 'VALUES', '1', '-0.5', 'e'],
+      { host: 'db', port: '7' },
+    ],
+    ['--port=7 -- GET -k', ['GET', '-k'], { port: '7' }],
+  ])('reads options only before them: %s', (line, positionals, values) => {
+    expect(cli(line)).toMatchObject({ kind: 'run', positionals, values });
+  });
+
+  it.each(['-h', '--help', 'db:1 -h', '-h -p 7', '-h db --help GET k'])('prints help for %s', (line) => {
+    expect(cli(line)).toMatchObject({ exitCode: 0, text: expect.stringContaining('-h, --host HOST') });
+  });
+
+  it.each([
+    ['-p', '-p needs a value: -p PORT'],
+    ['-x GET k', "unknown option '-x'"],
+  ])('refuses %s', (line, why) => {
+    expect(cli(line)).toMatchObject({ exitCode: 2, text: expect.stringContaining(why) });
   });
 });

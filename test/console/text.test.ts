@@ -7,12 +7,15 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { quote } from '../../src/console/escape.ts';
 import { prettyJson } from '../../src/console/json.ts';
+import { help, overview } from '../../src/console/prompt/help.ts';
 import { History } from '../../src/console/prompt/history.ts';
 import { pipedLines } from '../../src/console/prompt/piped_lines.ts';
 import { splitLine } from '../../src/console/prompt/split_line.ts';
 import { complete, hint } from '../../src/console/prompt/suggestions.ts';
 import { fitCells, widthOf } from '../../src/console/top/layout.ts';
 import { trafficBetween, UNKNOWN_TRAFFIC } from '../../src/console/top/traffic.ts';
+import { HELP_GROUPS } from '../../src/protocol/command_help.ts';
+import { COMMAND_TABLE } from '../../src/protocol/commands.ts';
 
 const SEEDED = { seed: 25, numRuns: 200 };
 const anyText = fc.oneof(fc.string(), fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }));
@@ -56,6 +59,35 @@ describe('the prompt', () => {
     expect(prettyJson(utf8('[12345678901234567890,{"a\\"":1.0,"b":[ ]}]'))?.join('\n')).toBe(
       '[\n  12345678901234567890,\n  {\n    "a\\"": 1.0,\n    "b": []\n  }\n]',
     );
+  });
+
+  it('fills lines with the numbers of a vector, and changes no JSON by it', () => {
+    expect(prettyJson(utf8('{"a":[1,2],"b":[1.0,-2,3e5,4,5,6],"c":[1,"x"]}'), 16)?.join('\n')).toBe(
+      '{\n  "a": [1, 2],\n  "b": [\n    1.0, -2,\n    3e5, 4, 5, 6\n  ],\n  "c": [\n    1,\n    "x"\n  ]\n}',
+    );
+    const item = fc.oneof(
+      fc.integer(),
+      fc.array(fc.integer(), { maxLength: 8 }),
+      fc.jsonValue({ maxDepth: 1 }),
+    );
+    const property = fc.property(fc.array(item, { maxLength: 8 }), fc.nat(40), (items, width) => {
+      const text = JSON.stringify(items);
+      expect(JSON.parse(prettyJson(utf8(text), width)?.join('\n') ?? '')).toEqual(JSON.parse(text));
+    });
+    fc.assert(property, SEEDED);
+  });
+
+  it('lists every command in a group, on one screen', () => {
+    const lines = overview(80);
+    expect(lines.length).toBeLessThan(23);
+    expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(80);
+    const listed = lines
+      .slice(0, -1)
+      .join(' ')
+      .match(/[A-Z_]+/g);
+    expect(listed?.sort()).toEqual(COMMAND_TABLE.all.map(({ verb }) => verb).sort());
+    for (const group of Object.keys(HELP_GROUPS)) expect(listed).not.toContain(group.toUpperCase());
+    expect(help('@JSON')?.map((line) => line.split(' ')[0])).toEqual(['JGET', 'JSET', 'JDEL', 'JINCR']);
   });
 
   it('completes and hints at the words that may still follow', () => {

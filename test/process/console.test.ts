@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { version } from '../../src/cli/version.ts';
 import type { Client } from '../../src/client/client.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { formatReply } from '../../src/console/prompt/format_reply.ts';
@@ -74,6 +75,28 @@ describe('without a terminal', PATIENT, () => {
     });
   });
 
+  it('cli runs the command in its arguments, and tells by its status how that went', () => {
+    const cli = (...words: string[]): [number | null, string] => {
+      const { status, stdout, stderr } = spawnSync(process.execPath, [...PROGRAM, 'cli', ...words], {
+        input: 'PING\n',
+        encoding: 'utf8',
+      });
+      return [status, status === 0 ? stdout : stdout + stderr];
+    };
+    const [port, unused] = cluster.ports.map(String);
+    const once = ['-h', '127.0.0.1', '-p', port, '--bucket', 'once'];
+    expect(cli(...once, 'MSET', 'a "b"', '--help', 'n', '-1', 'empty', '')).toEqual([0, 'OK\n']);
+    expect(cli(address, '--bucket', 'once', 'mget', 'a "b"', 'none', 'n')).toEqual([0, '--help\n\n-1\n']);
+    expect(cli(address, 'GET', 'n')).toEqual([0, '\n']);
+    expect(cli('-p', port)).toEqual([0, 'PONG\n']);
+    expect(cli(...once, 'INCR', 'empty')).toEqual([1, expect.stringMatching(/^ERR .*not an integer/)]);
+    expect(cli('-p', unused, 'PING')).toEqual([1, expect.stringContaining(unused)]);
+    expect(cli('-p', unused, 'HELP')).toEqual([0, expect.stringMatching(/^ACL {10}Users.*\nAPPEND /)]);
+    expect(cli(address, '-p', port, 'PING')).toEqual([2, expect.stringContaining('not both')]);
+    expect(cli('localhost', 'PING')).toEqual([2, expect.stringContaining('is not host:port')]);
+    expect(cli(...once, 'SET', 'k', '\ufffd')).toEqual([2, expect.stringContaining('not UTF-8')]);
+  });
+
   it('top says that it needs one', async () => {
     expect(await cluster.run('top', address)).toContain('top needs a terminal');
   });
@@ -83,7 +106,7 @@ describe('without a terminal', PATIENT, () => {
     const session = new Session({ host: '127.0.0.1', port: cluster.ports[0] }, {}, () => {});
     onTestFinished(() => session.disconnect());
     const send = (line: string): Promise<string> =>
-      session.send(line.split(' ').map(utf8)).then((reply) => formatReply(reply).join(), String);
+      session.send(line.split(' ').map(utf8)).then((reply) => formatReply(reply, 80).join(), String);
     for (const line of [
       'HELLO 3 AUTH ann secret',
       'MULTI',
@@ -136,6 +159,56 @@ describe.skipIf(!HAS_PTY)('in a terminal', PATIENT, () => {
     await cli.type('\x04');
     expect(await cli.exited).toBe(0);
     expect(readFileSync(history, 'utf8')).toContain('890}\ngetrev k\n');
+  });
+
+  it('cli groups its help, and prints a search and its settings compactly', async () => {
+    const embedding = JSON.stringify(Array.from({ length: 150 }, (_none, at) => at / 7));
+    for (const line of [
+      'USE vectors',
+      'VINDEX CREATE meaning ON vectors PREFIX doc: PATH v DIM 150',
+      `SET doc:1 {"v":${embedding}}`,
+      'VADD films\x1b[2J VALUES 3 1 0.1 0 alien',
+      'USE default',
+    ])
+      await client.command(...line.split(' '));
+    const cli = open(['cli', '--bucket', 'vectors'], { ENVELOPEDB_HISTORY: '' });
+    await cli.shows('[vectors]>');
+    await cli.type('HELP\r', /^strings +GET SET .*^vectors +VADD .*^server .*\]> /ms);
+    await cli.type(`VSEARCH meaning VECTOR ${embedding}\r`, '1) "doc:1"  1  {"v": [… 150 numbers]}');
+    await cli.type('VINFO "films\\x1b[2J"\r', /^quant-type {12}int8\nhnsw-m {16}16$/m);
+    await cli.type('MULTI\rVEMB "films\\x1b[2J" alien\rEXEC\r', '1) [1, 0.1, 0]');
+  });
+
+  it('top shows the process and the vector indexes, and explains its keys', async () => {
+    const top = open(['top', '--interval-ms', '100']);
+    await top.shows(
+      /CPU +MEMORY +STATE *\n1 .* \d+% +\d+MiB +ok/,
+      /up [\dm]+s, memory \d+MiB, processor \d+%/,
+    );
+    await top.type('?', '100% is one core', 'Every screen');
+    await top.type(
+      '6',
+      /^meaning +index +vectors +1 +150 +0B +ready/m,
+      /^films\\x1b\[2J +set +vectors +1 +3 /m,
+    );
+    await top.shows('prefix "doc:", path v', /^1 +1 +0 +0B +ready/m);
+    await top.type(DOWN, 'Vector set films');
+    await client.command('DROP', 'BUCKET', 'vectors');
+    await client.command('VINDEX', 'DROP', 'meaning');
+    await top.shows(/set +vectors .* deleted/);
+    await top.type('r', 'No vector indexes or sets');
+    // The key that closes the help does not reach the screen.
+    await top.type('4?', 'Remove the selected node');
+    await top.type('d', 'MEMBERSHIP');
+    expect(top.screen).not.toContain('(y/N)');
+  });
+
+  it("top shows each node's version in a wide terminal", async () => {
+    const top = open(['top']);
+    await top.shows('1/1 up');
+    top.resize(120, 40);
+    await top.shows(/UPTIME +VERSION +STATE/);
+    expect(top.screen).toContain(` ${version().padEnd(7)}  ok`);
   });
 
   it('top browses, edits and follows keys', async () => {

@@ -1,13 +1,14 @@
-/** Formats replies as redis-cli does: annotated and escaped for a terminal, raw for a pipe. */
+/** Formats replies: annotated and escaped for a terminal, much as redis-cli does, and raw for a pipe. */
 import type { ClientReply } from '../../client/reply_reader.ts';
-import { concatBytes, strictUtf8, utf8 } from '../../codec/bytes.ts';
+import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import { escapeText, quote } from '../escape.ts';
 import { prettyJson } from '../json.ts';
 
-/** These verbs answer with lines of text for people. */
-const REPORTS = ['INFO', 'MEMBER', 'CLIENT', 'CLUSTER'];
+/** Returns escaped lines. `width` is where lists of numbers wrap; other text is left to the terminal. */
+export type Formatter = (reply: ClientReply, width: number) => string[];
 
-export function formatReply(reply: ClientReply, verb = ''): string[] {
+/** Suits the reply of any command. */
+export function formatReply(reply: ClientReply, width: number): string[] {
   switch (reply.type) {
     case 'simple':
       return [escapeText(reply.text)];
@@ -16,22 +17,29 @@ export function formatReply(reply: ClientReply, verb = ''): string[] {
     case 'integer':
     case 'big-integer':
       return [`(integer) ${reply.value}`];
-    case 'bulk': {
+    case 'bulk':
       if (reply.value === null) return ['(nil)'];
-      const lines = REPORTS.includes(verb)
-        ? strictUtf8(reply.value)?.trimEnd().split(/\r?\n/)
-        : prettyJson(reply.value);
-      return lines?.map(escapeText) ?? [quote(reply.value)];
-    }
-    case 'array': {
+      return prettyJson(reply.value, width)?.map(escapeText) ?? [quote(reply.value)];
+    case 'array':
       if (reply.items === null) return ['(nil)'];
-      if (reply.items.length === 0) return ['(empty array)'];
-      const width = `${reply.items.length}) `.length;
-      return reply.items.flatMap((item, at) =>
-        formatReply(item).map((line, row) => (row === 0 ? `${at + 1}) ` : '').padStart(width) + line),
-      );
-    }
+      return reply.items.length === 0 ? ['(empty array)'] : numbered(reply.items, width, formatReply);
   }
+}
+
+export function numbered<Item>(
+  items: readonly Item[],
+  width: number,
+  format: (item: Item, width: number, at: number) => string[],
+): string[] {
+  const indent = `${items.length}) `.length;
+  return items.flatMap((item, at) =>
+    labelled(`${at + 1}) `.padStart(indent), format(item, width - indent, at)),
+  );
+}
+
+/** Puts the label before the first line, and indents the others as far. */
+export function labelled(label: string, lines: readonly string[], indent = label.length): string[] {
+  return lines.map((line, row) => (row === 0 ? label : ' '.repeat(indent)) + line);
 }
 
 /** Each value is followed by a line feed. Nil and an empty list are an empty line. */

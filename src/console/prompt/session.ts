@@ -13,7 +13,7 @@ import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { parseDatabase } from '../../protocol/key_commands.ts';
 import { escapeText } from '../escape.ts';
 
-type Words = readonly Uint8Array[];
+export type Words = readonly Uint8Array[];
 const DEFAULT = 'default';
 const KEYWORD_BYTES_MAX = 32;
 
@@ -21,7 +21,7 @@ export function keywordOf(word: Uint8Array | undefined): string {
   return word === undefined ? '' : fromUtf8(word.subarray(0, KEYWORD_BYTES_MAX)).toUpperCase();
 }
 
-function isExec(words: Words): boolean {
+export function isExec(words: Words): boolean {
   return keywordOf(words[keywordOf(words[0]) === 'SESSION' ? 4 : 0]) === 'EXEC';
 }
 
@@ -32,7 +32,7 @@ export class Session {
   #client: Client | null = null;
   /** The arguments of the last successful AUTH. */
   #login: Words;
-  #bucket = DEFAULT;
+  #bucket: string;
   /** The last successful command for each other setting. */
   readonly #settings = new Map<string, CommandParts>();
   #transaction: 'none' | 'watch' | 'multi' | 'aborted' = 'none';
@@ -43,11 +43,13 @@ export class Session {
     address: Address,
     { user = DEFAULT, password, ...transport }: AccessOptions,
     warn: (text: string) => void,
+    bucket = DEFAULT,
   ) {
     this.#address = address;
     this.#transport = transport;
     this.#login = password === undefined ? [] : [utf8(user), utf8(password)];
     this.#warn = warn;
+    this.#bucket = bucket;
   }
 
   get prompt(): string {
@@ -57,6 +59,11 @@ export class Session {
 
   get isQueueing(): boolean {
     return this.#transaction === 'multi';
+  }
+
+  /** The commands of the latest transaction, in the order of the replies of its EXEC. */
+  get queued(): readonly Words[] {
+    return this.#queued;
   }
 
   get #place(): string {

@@ -1,15 +1,16 @@
-/** Completion, hints and help, all derived from the command table. */
+/** Completion and hints, derived from the command table. */
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { HELP } from '../../protocol/command_help.ts';
+import { HELP, HELP_GROUPS } from '../../protocol/command_help.ts';
 import { COMMAND_TABLE } from '../../protocol/commands.ts';
 import { splitLine } from './split_line.ts';
 
-const ENTRIES = new Map<string, readonly [syntax: string, summary: string]>([
+export const ENTRIES = new Map<string, readonly [syntax: string, summary: string]>([
   ...Object.entries(HELP),
   ['HELP', ['[command]', 'Lists the commands, or describes one']],
   ['EXIT', ['', 'Leaves the prompt']],
 ]);
-const VERBS = [...ENTRIES.keys()].sort();
+export const VERBS = [...ENTRIES.keys()].sort();
+const TOPICS = [...VERBS, ...Object.keys(HELP_GROUPS).map((group) => group.toUpperCase())];
 
 function wordsOf(line: string): string[] | null {
   const split = splitLine(utf8(line));
@@ -38,7 +39,8 @@ function remainingSyntax([verb, ...args]: readonly string[]): string[] {
 }
 
 function candidatesAfter(words: readonly string[]): string[] {
-  if (words.length === 0 || words.join() === 'HELP') return VERBS;
+  if (words.length === 0) return VERBS;
+  if (words.join() === 'HELP') return TOPICS;
   const parts = remainingSyntax(words);
   const [next = ''] = parts;
   if (next === 'command...') return VERBS;
@@ -61,11 +63,4 @@ export function hint(line: string): string {
   const words = wordsOf(line) ?? [];
   const rest = words.length === 0 ? '' : remainingSyntax(words).join(' ');
   return rest === '' || line.endsWith(' ') ? rest : ` ${rest}`;
-}
-
-/** Returns null for an unknown command, and the list of all for an empty name. */
-export function help(name: string): string[] | null {
-  if (name === '') return VERBS.map((verb) => `${verb.padEnd(12)} ${ENTRIES.get(verb)?.[1]}`);
-  const entry = ENTRIES.get(name);
-  return entry === undefined ? null : [name + hint(name), `  ${entry[1]}`];
 }

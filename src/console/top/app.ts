@@ -5,12 +5,14 @@ import type { ClusterMonitor } from './cluster_monitor.ts';
 import type { Display, DisplayEvents } from './display.ts';
 import { FeedScreen } from './feed_screen.ts';
 import { HealthScreen } from './health_screen.ts';
+import { HelpPage } from './help_page.ts';
 import { InputField } from './input_field.ts';
 import { KeysScreen } from './keys_screen.ts';
 import { fitCells, type Line, paragraph, type Size, type Span, span } from './layout.ts';
 import { MembersScreen } from './members_screen.ts';
 import type { Screen, Ui } from './screen.ts';
 import { SlowScreen } from './slow_screen.ts';
+import { VectorsScreen } from './vectors_screen.ts';
 
 interface Question {
   readonly text: string;
@@ -22,12 +24,17 @@ const SIZE_MIN: Size = { width: 60, height: 16 };
 /** Changes within this time are drawn together. */
 const FRAME_MS = 20;
 const MESSAGE_ROWS_MAX = 4;
+/** In a narrower terminal only the open tab shows its title. */
+const TITLES_WIDTH_MIN = 80;
+const COMMON_KEYS = '  ? help  q quit';
 
 export class App implements Ui, DisplayEvents {
   readonly #cluster: ClusterMonitor;
   readonly #display: Display;
   readonly #screens: readonly Screen[];
   #screen: Screen;
+  /** Covers the screen, and takes its keys. */
+  #helpPage: HelpPage | null = null;
   #question: Question | null = null;
   #status = span('');
   #frame: NodeJS.Timeout | null = null;
@@ -42,6 +49,7 @@ export class App implements Ui, DisplayEvents {
       new FeedScreen(cluster, this),
       new MembersScreen(cluster, this),
       new SlowScreen(cluster, this),
+      new VectorsScreen(cluster),
     ];
   }
 
@@ -60,6 +68,9 @@ export class App implements Ui, DisplayEvents {
     else if (key === 'TAB') this.#open((at + 1) % length);
     else if (key === 'SHIFT_TAB') this.#open((at + length - 1) % length);
     else if (/^\d$/.test(key)) this.#open(Number(key) - 1);
+    else if (this.#helpPage !== null) {
+      if (!this.#helpPage.scroll(key)) this.#helpPage = null;
+    } else if (key === '?') this.#helpPage = new HelpPage(this.#screen);
     else void this.#follow(this.#screen.onKey(key));
     this.redraw();
   }
@@ -112,6 +123,7 @@ export class App implements Ui, DisplayEvents {
   }
 
   #open(index: number): void {
+    this.#helpPage = null;
     this.#screen = this.#screens[index] ?? this.#screen;
     void this.#follow(this.#screen.refresh?.());
   }
@@ -128,9 +140,11 @@ export class App implements Ui, DisplayEvents {
   }
 
   #tabs(): Span[] {
-    return this.#screens.map((screen, at) =>
-      span(` ${at + 1} ${screen.title} `, screen === this.#screen ? 'selected' : 'plain'),
-    );
+    const isWide = this.#display.size.width >= TITLES_WIDTH_MIN;
+    return this.#screens.map((screen, at) => {
+      if (screen === this.#screen) return span(` ${at + 1} ${screen.title} `, 'selected');
+      return span(isWide ? ` ${at + 1} ${screen.title} ` : ` ${at + 1} `);
+    });
   }
 
   #header(width: number): Line {
@@ -144,6 +158,12 @@ export class App implements Ui, DisplayEvents {
     return [...tabs, span(summary.padStart(room), up === total && leader !== undefined ? 'good' : 'bad')];
   }
 
+  #helpLine(width: number): string {
+    if (this.#question !== null) return 'Enter accept  Esc cancel  Ctrl-U clear';
+    if (this.#helpPage !== null) return '↑↓ scroll  Esc back  q quit';
+    return fitCells(this.#screen.help, width - COMMON_KEYS.length).trimEnd() + COMMON_KEYS;
+  }
+
   #render({ width, height }: Size): Line[] {
     if (width < SIZE_MIN.width || height < SIZE_MIN.height) {
       return paragraph(
@@ -154,15 +174,13 @@ export class App implements Ui, DisplayEvents {
     }
     const question = this.#question;
     const message = question === null ? this.#status : span(question.text, 'heading');
-    const help =
-      question === null ? `${this.#screen.help}  q quit` : 'Enter accept  Esc cancel  Ctrl-U clear';
     const footer = [
       ...paragraph(message.text || ' ', width, message.style).slice(0, MESSAGE_ROWS_MAX),
       ...(question === null ? [] : [question.field.render(width)]),
-      [span(fitCells(` ${help}`, width), 'selected')],
+      [span(fitCells(` ${this.#helpLine(width - 1)}`, width), 'selected')],
     ];
     const length = height - 2 - footer.length;
-    const body = this.#screen.render({ width, height: length });
+    const body = (this.#helpPage ?? this.#screen).render({ width, height: length });
     return [this.#header(width), [], ...Array.from({ length }, (_none, y) => body[y] ?? []), ...footer];
   }
 }

@@ -7,7 +7,7 @@ import type { ClusterMonitor } from './cluster_monitor.ts';
 import { formatTime } from './figures.ts';
 import { type Line, type Size, type Span, span } from './layout.ts';
 import { Poll } from './poll.ts';
-import type { Screen, Ui } from './screen.ts';
+import type { Guide, Screen, Ui } from './screen.ts';
 import { Selection } from './selection.ts';
 
 type Row = readonly (string | Span)[];
@@ -29,6 +29,13 @@ const SHOWN_BYTES = 256;
 export class FeedScreen implements Screen {
   readonly title = 'Feed';
   readonly help = '↑↓ move  Space pause  b bucket  / prefix  c clear';
+  readonly guide: Guide = [
+    ['Space', 'Pause or continue'],
+    ['b', 'Follow another bucket'],
+    ['/', 'Follow only keys with a prefix'],
+    ['c', 'Clear the list'],
+    ['gap', 'Changes were skipped here'],
+  ];
   readonly #cluster: ClusterMonitor;
   readonly #ui: Ui;
   readonly #selection = new Selection();

@@ -29,6 +29,19 @@ export function formatMs(ms: number): string {
   return `${Number((ms / size).toPrecision(3))}${unit}`;
 }
 
+export function formatPercent(share: number): string {
+  return Number.isNaN(share) ? '-' : `${Math.round(100 * share)}%`;
+}
+
+/** In its two largest units, such as `3d4h`. */
+export function formatUptime(seconds: number): string {
+  if (Number.isNaN(seconds)) return '-';
+  const [minutes, hours, days] = [60, 3600, 86_400].map((unit) => Math.floor(seconds / unit));
+  if (days > 0) return `${days}d${hours % 24}h`;
+  if (hours > 0) return `${hours}h${minutes % 60}m`;
+  return minutes > 0 ? `${minutes}m${seconds % 60}s` : `${seconds}s`;
+}
+
 export function formatTime(epochMs: number): string {
   return new Date(epochMs).toTimeString().slice(0, 8);
 }

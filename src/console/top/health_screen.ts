@@ -1,12 +1,40 @@
-/** Traffic as sparklines, a row for each node, and the disk, repairs and problems of the selected one. */
+/** Traffic as sparklines, a row for each node, and the process, disk, repairs and problems of the selected one. */
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { formatBytes, formatCount, formatMs, peakOf, sparkline } from './figures.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatMs,
+  formatPercent,
+  formatUptime,
+  peakOf,
+  sparkline,
+} from './figures.ts';
 import { fitCells, type Line, paragraph, type Size, type Span, span } from './layout.ts';
 import type { NodeMonitor } from './node_monitor.ts';
-import type { Screen } from './screen.ts';
+import type { Guide, Screen } from './screen.ts';
 import { Selection } from './selection.ts';
 
-const TITLES = ['ID', 'ADDRESS', 'ROLE', 'TERM', 'LAG', 'REQ/S', 'P99', 'FREE', 'STATE'];
+type Column = readonly [
+  title: string,
+  terminalWidthMin: number,
+  cellOf: (node: NodeMonitor, cluster: ClusterMonitor) => string | Span,
+];
+
+const COLUMNS: readonly Column[] = [
+  ['ID', 0, (node) => node.id || '-'],
+  ['ADDRESS', 0, (node) => node.address],
+  ['ROLE', 0, (node) => node.field('role')],
+  ['TERM', 100, (node) => node.field('term')],
+  ['LAG', 0, (node, cluster) => formatCount(cluster.lagOf(node))],
+  ['REQ/S', 0, (node) => formatCount(node.traffic.perSecond)],
+  ['P99', 80, (node) => formatMs(node.traffic.p99Ms)],
+  ['CPU', 72, (node) => formatPercent(node.busyCores)],
+  ['MEMORY', 72, (node) => formatBytes(node.number('used_memory_rss'))],
+  ['FREE', 100, (node) => formatBytes(node.number('disk_free_bytes'))],
+  ['UPTIME', 116, uptimeOf],
+  ['VERSION', 116, versionOf],
+  ['STATE', 0, stateOf],
+];
 const CHARTS = [
   ['requests/s', 'perSecond', formatCount],
   ['latency p50', 'p50Ms', formatMs],
@@ -24,7 +52,16 @@ const HEALTHY = {
 
 export class HealthScreen implements Screen {
   readonly title = 'Health';
-  readonly help = '↑↓ node  1-5/Tab screen';
+  readonly help = '↑↓ node  1-6/Tab screen';
+  readonly guide: Guide = [
+    ['charts', 'Requests of all nodes, and the latency of the slowest'],
+    ['LAG', 'Committed log entries that the node has not applied'],
+    ['P99', 'Upper bound of the latency of 99% of requests'],
+    ['CPU', 'Processor time since the last poll; 100% is one core'],
+    ['MEMORY', 'Resident memory of the process'],
+    ['FREE', 'Free disk space. Wider terminals show more columns'],
+    ['-', 'The node reported no such figure'],
+  ];
   readonly #cluster: ClusterMonitor;
   readonly #selection = new Selection();
 
@@ -38,21 +75,13 @@ export class HealthScreen implements Screen {
 
   render({ width, height }: Size): Line[] {
     const { nodes, members } = this.#cluster;
-    const rows = nodes.map((node) => [
-      node.id || '-',
-      node.address,
-      node.field('role'),
-      node.field('term'),
-      formatCount(this.#cluster.lagOf(node)),
-      formatCount(node.traffic.perSecond),
-      formatMs(node.traffic.p99Ms),
-      formatBytes(node.number('disk_free_bytes')),
-      stateOf(node),
-    ]);
+    const columns = COLUMNS.filter(([, widthMin]) => width >= widthMin);
+    const titles = columns.map(([title]) => title);
+    const rows = nodes.map((node) => columns.map(([, , cellOf]) => cellOf(node, this.#cluster)));
     return [
       ...this.#charts(width - CHART_LABEL_CELLS),
       [],
-      ...this.#selection.table(TITLES, rows, { width, height: Math.floor(height / 2) }),
+      ...this.#selection.table(titles, rows, { width, height: Math.floor(height / 2) }),
       [],
       ...detailsOf(nodes[this.#selection.index], width),
       ...paragraph(members.error && `Cannot list the members: ${members.error}`, width, 'bad'),
@@ -72,6 +101,14 @@ export class HealthScreen implements Screen {
       ];
     });
   }
+}
+
+function uptimeOf(node: NodeMonitor): string {
+  return formatUptime(node.number('uptime_in_seconds'));
+}
+
+function versionOf(node: NodeMonitor): string {
+  return node.field('envelopedb_version');
 }
 
 export function stateOf(node: NodeMonitor): Span {
@@ -99,8 +136,9 @@ function faultsOf(node: NodeMonitor): string[] {
 function detailsOf(node: NodeMonitor, width: number): Line[] {
   const bytes = (name: string): string => formatBytes(node.number(name));
   const facts = [
+    `process  version ${versionOf(node)}, up ${uptimeOf(node)}, memory ${bytes('used_memory_rss')}, processor ${formatPercent(node.busyCores)}`,
     `disk     tables ${bytes('table_bytes')}, log ${bytes('log_bytes')}, ${bytes('disk_free_bytes')} free of ${bytes('disk_total_bytes')}`,
-    `log      committed ${node.field('commit_index')}, applied ${node.field('applied_index')}, flushed ${node.field('flushed_index')}`,
+    `log      term ${node.field('term')}, committed ${node.field('commit_index')}, applied ${node.field('applied_index')}, flushed ${node.field('flushed_index')}`,
     `clients  ${node.field('connections')} connections, memory ${bytes('client_memory_bytes')} of ${bytes('client_memory_bytes_max')}`,
     `repair   ${node.field('mending')}, ${node.field('mended_tables')} tables repaired, ${node.field('rebuilt')} rebuilds`,
   ];

@@ -6,12 +6,21 @@ import { deleteKey, editKey } from './key_changes.ts';
 import { KeyTree, type TreeRow } from './key_tree.ts';
 import { fitCells, type Line, paragraph, type Size, span } from './layout.ts';
 import { Poll } from './poll.ts';
-import type { Screen, Ui } from './screen.ts';
+import type { Guide, Screen, Ui } from './screen.ts';
 import { Selection } from './selection.ts';
 import { readValue, ValuePane } from './value_pane.ts';
 
 export class KeysScreen implements Screen {
   readonly title = 'Keys';
+  readonly guide: Guide = [
+    ['→ Enter', 'Open a bucket or folder, or enlarge a value'],
+    ['←', 'Close it again'],
+    ['/', 'Filter keys by a prefix or a pattern'],
+    ['r', 'Reload the keys'],
+    ['v', 'View the value as JSON, text or hex'],
+    ['e', 'Edit the value, unless it changed meanwhile'],
+    ['d', 'Delete the key, unless it changed meanwhile'],
+  ];
   readonly #cluster: ClusterMonitor;
   readonly #ui: Ui;
   readonly #selection = new Selection();

@@ -6,7 +6,7 @@ import type { ClusterMonitor } from './cluster_monitor.ts';
 import { formatCount } from './figures.ts';
 import { stateOf } from './health_screen.ts';
 import { type Line, paragraph, type Size } from './layout.ts';
-import type { Screen, Ui } from './screen.ts';
+import type { Guide, Screen, Ui } from './screen.ts';
 import { Selection } from './selection.ts';
 
 const TITLES = ['ID', 'ADDRESS', 'MEMBERSHIP', 'ROLE', 'LAG', 'STATE'];
@@ -19,6 +19,13 @@ const CHANGES = [
 export class MembersScreen implements Screen {
   readonly title = 'Members';
   readonly help = '↑↓ node  a add  d remove  p promote  t transfer leadership';
+  readonly guide: Guide = [
+    ['a', 'Add a node. It is a learner until it has caught up'],
+    ['d', 'Remove the selected node from the cluster'],
+    ['p', 'Promote the selected learner to a voter'],
+    ['t', 'Transfer leadership to the selected voter'],
+    ['LAG', 'Committed log entries that the node has not applied'],
+  ];
   readonly #cluster: ClusterMonitor;
   readonly #ui: Ui;
   readonly #selection = new Selection();

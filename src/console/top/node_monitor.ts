@@ -9,6 +9,8 @@ import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';
 
 const SILENCE_MS_MAX = 2000;
 const HISTOGRAM = 'request_latency_ms';
+/** The node adds its own section. Plain INFO would also make it count its keys. */
+const SECTIONS = ['server', 'memory', 'stats', 'cpu'];
 
 export class NodeMonitor {
   /** Carries the commands that the node answers by itself. */
@@ -24,6 +26,7 @@ export class NodeMonitor {
   #info = new Map<string, string>();
   #readMs = 0;
   #traffic = UNKNOWN_TRAFFIC;
+  #busyCores = Number.NaN;
 
   constructor(address: Address, access: AccessOptions) {
     this.statusLink = new Link(address, access);
@@ -50,6 +53,11 @@ export class NodeMonitor {
     return this.failure === '' ? this.#traffic : UNKNOWN_TRAFFIC;
   }
 
+  /** Processor time over elapsed time, between the last two polls. */
+  get busyCores(): number {
+    return this.failure === '' ? this.#busyCores : Number.NaN;
+  }
+
   /** Returns a dash if the node lacks the field or does not answer. */
   field(name: string): string {
     return (this.failure === '' ? this.#info.get(name) : undefined) ?? '-';
@@ -65,7 +73,7 @@ export class NodeMonitor {
   }
 
   async #read(): Promise<void> {
-    const text = textOf(await this.statusLink.ask(['INFO', 'stats']));
+    const text = textOf(await this.statusLink.ask(['INFO', ...SECTIONS]));
     const info = new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name, value]) => [name, value]));
     const cluster = info.get('cluster') ?? '';
     this.id ||= info.get('node') ?? '';
@@ -76,7 +84,14 @@ export class NodeMonitor {
       throw new EnvelopeError('REPLY', `node ${info.get('node')} answers here`);
     const now = performance.now();
     this.#traffic = trafficBetween(this.#info.get(HISTOGRAM), info.get(HISTOGRAM), now - this.#readMs);
+    const spentSeconds = processorSeconds(info) - processorSeconds(this.#info);
+    // The counters fall when the node restarts.
+    this.#busyCores = spentSeconds >= 0 ? (1000 * spentSeconds) / (now - this.#readMs) : Number.NaN;
     this.#info = info;
     this.#readMs = now;
   }
+}
+
+function processorSeconds(info: ReadonlyMap<string, string>): number {
+  return Number(info.get('used_cpu_user')) + Number(info.get('used_cpu_sys'));
 }

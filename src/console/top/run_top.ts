@@ -11,7 +11,7 @@ export async function runTop(address: Address, access: AccessOptions, intervalMs
   if (!process.stdin.isTTY || !process.stdout.isTTY || process.env.TERM === 'dumb') {
     throw new EnvelopeError(
       'USAGE',
-      'top needs a terminal (with ssh or docker, add -t). In a script, use: echo INFO | envelopedb cli',
+      'top needs a terminal (with ssh or docker, add -t). In a script, use: envelopedb cli INFO',
     );
   }
   const cluster = new ClusterMonitor(address, access);

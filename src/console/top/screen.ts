@@ -1,10 +1,15 @@
 /** The contract between the application and its screens. */
 import type { Line, Size } from './layout.ts';
 
+/** Keys or columns, each with its meaning. */
+export type Guide = readonly (readonly [term: string, meaning: string])[];
+
 export interface Screen {
   readonly title: string;
   /** The keys for the help line. */
   readonly help: string;
+  /** What `?` explains. */
+  readonly guide: Guide;
   render(size: Size): Line[];
   /** Other keys are handled while this waits. A rejection appears in the status line. */
   onKey(key: string): void | Promise<void>;

@@ -7,7 +7,7 @@ import { formatMs, formatTime } from './figures.ts';
 import { type Line, paragraph, type Size, span } from './layout.ts';
 import type { NodeMonitor } from './node_monitor.ts';
 import { Poll } from './poll.ts';
-import type { Screen, Ui } from './screen.ts';
+import type { Guide, Screen, Ui } from './screen.ts';
 import { Selection } from './selection.ts';
 
 interface SlowCommand {
@@ -30,6 +30,11 @@ const FOOTER_ROWS = 4;
 export class SlowScreen implements Screen {
   readonly title = 'Slow';
   readonly help = '↑↓ move  s sort by time/duration  t threshold  c clear';
+  readonly guide: Guide = [
+    ['s', 'Sort by time or by duration'],
+    ['t', 'Set from which duration on every node logs a command'],
+    ['c', 'Clear the slow log of every node'],
+  ];
   readonly #cluster: ClusterMonitor;
   readonly #ui: Ui;
   readonly #selection = new Selection();

@@ -3,7 +3,7 @@ import { toError } from '../../base/errors.ts';
 import { equalBytes, strictUtf8, utf8 } from '../../codec/bytes.ts';
 import { escapeBytes, fromLatin1, hexOf, toLatin1 } from '../escape.ts';
 import { prettyJson } from '../json.ts';
-import { bytesOf, itemsOf, numberOf, textOf } from '../replies.ts';
+import { bytesOf, fieldsOf, itemsOf, numberOf } from '../replies.ts';
 import { formatBytes, formatMs } from './figures.ts';
 import { type Line, paragraph, type Size, span, wrap } from './layout.ts';
 import type { Ask } from './link.ts';
@@ -35,11 +35,9 @@ export async function readValue(
   } catch (error) {
     if (!toError(error).message.startsWith('WRONGTYPE ')) throw error;
   }
-  const fields = itemsOf(await ask('VINFO', key));
-  if (fields.length === 0) return null;
-  const head = utf8(
-    fields.map((field, at) => `${textOf(field) || numberOf(field)}${at % 2 === 0 ? ': ' : '\n'}`).join(''),
-  );
+  const fields = fieldsOf(await ask('VINFO', key));
+  if (fields.size === 0) return null;
+  const head = utf8(Array.from(fields, ([name, value]) => `${name}: ${value}\n`).join(''));
   return { head, sizeBytes: head.length, revision: null, ttlMs, isVectorSet: true };
 }
 
@@ -141,7 +139,7 @@ export class ValuePane {
 function rowsOf(bytes: Uint8Array, format: Format, width: number): string[] {
   if (format === 'hex') return hexRows(bytes, width >= 72 ? 16 : 8);
   const lines =
-    (format === 'JSON' ? prettyJson(bytes) : null) ??
+    (format === 'JSON' ? prettyJson(bytes, width) : null) ??
     toLatin1(bytes).split('\n').map(fromLatin1).map(escapeBytes);
   return lines.flatMap((line) => wrap(line, width));
 }

@@ -37,6 +37,7 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
     Server: {
       redis_version: REDIS_VERSION,
       redis_mode: 'standalone',
+      ...(node.options.version && { envelopedb_version: node.options.version }),
       ...(usage && { process_id: usage.id }),
       tcp_port: node.port(),
       uptime_in_seconds: seconds,
