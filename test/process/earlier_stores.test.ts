@@ -1,16 +1,18 @@
-/** What earlier versions have stored opens whole: see `test/fixtures/make_stores.ts` for how the stores were made. */
+/** What earlier versions have stored opens whole: see `test/fixtures/make_*.ts` for how the stores were made. */
 
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { answerOfReply } from '../../sim/reference/answer.ts';
 import type { Client } from '../../src/client/client.ts';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
+import { allowedTo } from '../fixtures/rights.ts';
+import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -61,21 +63,88 @@ function sorted(all: ReadonlyMap<string, ReadonlyMap<string, string>>): [string,
   return [...all].map(([bucket, pairs]) => [bucket, [...pairs].sort(([a], [b]) => (a < b ? -1 : 1))]);
 }
 
-it.each([
-  ['with-users', 'edf57ac', [['PING', '!NOAUTH'], ['AUTH ann hers', 'OK'], ...HELD]],
-  ['with-vectors', '5dfb6a2', VECTORS],
-] as const)('opens the store %s of commit %s', async (store, commit, held) => {
-  const running = await ProcessCluster.prepare([], 1);
-  cluster = running;
+/** Starts the only node, and connects to it. */
+async function start(running: ProcessCluster): Promise<Client> {
   const [port] = running.ports;
-  copyOf(commit, store, join(running.directory, `node-${port}`));
   running.start(port);
   const client = await eventually('a node that listens', 20_000, () =>
     running.connect(port).catch(() => null),
   );
+  onTestFinished(() => client.close());
+  return client;
+}
+
+async function prepareWith(commit: string, store: string): Promise<ProcessCluster> {
+  cluster = await ProcessCluster.prepare([], 1);
+  copyOf(commit, store, join(cluster.directory, `node-${cluster.ports[0]}`));
+  return cluster;
+}
+
+async function expectAnswers(client: Client, held: readonly (readonly [string, unknown])[]): Promise<void> {
   for (const [line, answer] of held)
     expect([line, answerOfReply(await client.command(...line.split(' ')))]).toEqual([line, answer]);
-  client.close();
+}
+
+it.each([
+  ['with-users', 'edf57ac', [['PING', '!NOAUTH'], ['AUTH ann hers', 'OK'], ...HELD]],
+  ['with-vectors', '5dfb6a2', VECTORS],
+] as const)('opens the store %s of commit %s', async (store, commit, held) => {
+  await expectAnswers(await start(await prepareWith(commit, store)), held);
+});
+
+describe('what commit 86155f7 has stored', { timeout: 120_000 }, () => {
+  /** Has this version write the users and all tables anew, and start from them. */
+  async function rewrite(running: ProcessCluster, client: Client): Promise<Client> {
+    await expectAnswers(client, [
+      ['AUTH ann hers', 'OK'],
+      ['ACL SETUSER newcomer on nopass ~* +@fast', 'OK'],
+      ['FLUSH', 'OK'],
+      ['MERGE', 'OK'],
+    ]);
+    await running.end(running.ports[0], 'SIGKILL');
+    return await start(running);
+  }
+
+  it('opens whole, and stays whole through a merge and a restart', async () => {
+    const running = await prepareWith('86155f7', 'with-everything');
+    const client = await start(running);
+    await expectAnswers(client, EVERYTHING);
+    await expectAnswers(await rewrite(running, client), EVERYTHING);
+  });
+
+  it('opens whole as an embedded store with batches, deleted ranges and vectors', async () => {
+    scratch = mkdtempSync(join(tmpdir(), 'envelopedb-earlier-'));
+    copyOf('86155f7', 'embedded-batches', scratch);
+    const db = await open(scratch);
+    try {
+      for (const name of ['flushed', 'logged']) {
+        expect(Object.fromEntries(db.bucket(name).entries())).toEqual({ d: name, e: name });
+        const set = db.vectors(name, { dimensions: 2, metric: 'l2' });
+        await set.indexed();
+        expect(set.size).toBe(300);
+        expect(await set.search([100.2, 0], { count: 2 })).toMatchObject([
+          { id: 'added', attributes: { name } },
+          { id: 'e101' },
+        ]);
+      }
+    } finally {
+      await db.close();
+    }
+  });
+
+  it('gives its users exactly the rights that they had, also after the users were written anew', async () => {
+    const had: Record<string, string[]> = JSON.parse(
+      readFileSync(join(FIXTURES, '86155f7/rights.json'), 'utf8'),
+    );
+    expect(Object.keys(had)).toEqual(Object.keys(USERS));
+    const expectRights = async (client: Client): Promise<void> => {
+      for (const user of Object.keys(had)) expect(await allowedTo(client, user), user).toEqual(had[user]);
+    };
+    const running = await prepareWith('86155f7', 'with-everything');
+    const client = await start(running);
+    await expectRights(client);
+    await expectRights(await rewrite(running, client));
+  });
 });
 
 describe.each(COMMITS)('what commit %s has stored', (commit) => {
