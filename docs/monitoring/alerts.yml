@@ -84,3 +84,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.instance }} has a wall clock that differs from the cluster' }
+      - alert: EnvelopeDBCertificateExpires
+        expr: envelopedb_tls_expires_in_seconds / 86400 < 14
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.instance }} has a certificate that expires in {{ $value | printf "%.1f" }} days' }

@@ -44,6 +44,7 @@ export const LEFT_OUT = {
   ERRORS: 'it changes how failures begin, and nothing else; test/server has it',
   QUIT: 'it ends the connection; test/server has it',
   INFO: OF_NODE,
+  ROLE: OF_NODE,
   SLOWLOG: OF_NODE,
   BACKUP: 'the backup trial has it',
   FLUSHALL: DOOR_TRIAL,

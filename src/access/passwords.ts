@@ -5,12 +5,15 @@
 import type { Outcome } from '../base/errors.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Secrets } from '../io/secrets.ts';
+import { printable } from '../protocol/arguments.ts';
 import type { Commands } from '../protocol/command.ts';
 import { problemWith } from './user.ts';
 
 const SALT_BYTES = 16;
 const REMEMBERED_MAX = 10_000;
 const RULES_MAX = 1024;
+/** Begins as a rule about rights does. Any other word may be a password that lacks its `>`. */
+const RULE_LIKE = /^([-+@~%&(]|all|bucket|no(comm|pass)|reset)/i;
 
 export class Passwords {
   readonly #secrets: Secrets;
@@ -27,8 +30,8 @@ export class Passwords {
   }
 
   /**
-   * Checks the words of `ACL SETUSER`, and puts stored hashes in the place of passwords. No error repeats a word, which may be a
-   * mistyped password.
+   * Checks the words of `ACL SETUSER`, and puts stored hashes in the place of passwords. An error names the word that is
+   * refused, or only its position if it may be a password.
    * @param hashes Those that the user has.
    */
   toRules(
@@ -38,8 +41,11 @@ export class Passwords {
     done: (rules: Outcome<string[]>) => void,
   ): void {
     const rules: string[] = [];
-    const refuse = (why: string): void =>
-      done({ ok: false, error: new Error(`Error in ACL SETUSER modifier ${rules.length + 1}: ${why}`) });
+    const refuse = (why: string): void => {
+      const word = printable(words[rules.length]);
+      const which = RULE_LIKE.test(word) ? `'${word}'` : rules.length + 1;
+      done({ ok: false, error: new Error(`Error in ACL SETUSER modifier ${which}: ${why}`) });
+    };
     const take = (rule: string): void => {
       const problem =
         rules.length < RULES_MAX ? problemWith(rule, commands) : `at most ${RULES_MAX} rules are taken`;

@@ -18,7 +18,9 @@ import {
 import { Visibility } from '../kv/visibility.ts';
 import { printable } from '../protocol/arguments.ts';
 import type { ClientCommand, FoundCommand } from '../protocol/command.ts';
-import { DEFAULT_USER, names, rightsRules, type User } from './user.ts';
+import { databaseOfBucket } from '../protocol/key_commands.ts';
+import { allows } from './command_rules.ts';
+import { DEFAULT_USER, rightsRules, type User } from './user.ts';
 
 export interface Denial {
   readonly reason: 'command' | 'key' | 'bucket';
@@ -61,7 +63,8 @@ export class Rights {
   /** Null: the user may. @param used See `CommandContext`. */
   check(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
     if (this.#mayAll || command.verb === 'invalid') return null;
-    for (const found of used) if (!this.#mayRun(found)) return { reason: 'command', object: found.name };
+    for (const found of used)
+      if (!this.#mayRun(found, namedArgument(command))) return { reason: 'command', object: found.name };
     if (command.verb === 'use') return this.#checkBucket(command.bucket);
     return 'request' in command ? this.#checkRequest(command.request) : null;
   }
@@ -82,12 +85,11 @@ export class Rights {
     };
   }
 
-  #mayRun(command: FoundCommand): boolean {
+  #mayRun(command: FoundCommand, argument: string | undefined): boolean {
+    if (argument !== undefined) return allows(this.user.commands, command, argument);
     let may = this.#decided.get(command);
     if (may === undefined) {
-      may =
-        FREE.has(command.name) ||
-        this.user.commands.findLast((rule) => names(rule.slice(1), command))?.[0] === '+';
+      may = FREE.has(command.name) || allows(this.user.commands, command);
       this.#decided.set(command, may);
     }
     return may;
@@ -156,6 +158,12 @@ export class Rights {
       ? null
       : { reason: 'bucket', object: bucket };
   }
+}
+
+/** The first argument, where a rule may name it: `+select|1`, `-command|docs`. */
+function namedArgument(command: ClientCommand): string | undefined {
+  if (command.verb === 'use') return databaseOfBucket(command.bucket)?.toString();
+  return command.verb === 'say' ? command.subcommand : undefined;
 }
 
 /** Its answer tells nothing of what was stored, not even whether there was a key. */

@@ -1,10 +1,11 @@
 /**
- * Users, and the rules of `ACL SETUSER` that change them. A user is stored as the rules that make it from nothing, one user a line,
- * as `ACL LIST` shows them. Passwords arrive here as hashes: see `passwords.ts`.
+ * Users, and the rules of `ACL SETUSER` that change them. A user is stored as the rules that make it from nothing, one user a line.
+ * `command_rules.ts` says how those differ from what `ACL LIST` shows. Passwords arrive here as hashes: see `passwords.ts`.
  */
 import { utf8 } from '../codec/bytes.ts';
 import { GLOB_REST_BYTES_MAX } from '../kv/glob.ts';
-import type { Commands, FoundCommand } from '../protocol/command.ts';
+import type { Commands } from '../protocol/command.ts';
+import { appending, isKnown, toShown, toStored } from './command_rules.ts';
 
 export const DEFAULT_USER = 'default';
 
@@ -17,17 +18,11 @@ export interface User {
   readonly keys: readonly string[];
   /** Patterns; null: all buckets. */
   readonly buckets: readonly string[] | null;
-  /** `+get`, `-@write`: the last one that names a command decides. */
+  /** `+get`, `-@write`: see `command_rules.ts`. */
   readonly commands: readonly string[];
 }
 
 export type UserTable = ReadonlyMap<string, User>;
-
-/** Redis' categories, so that its rules can be copied; those of other data types are empty here. */
-export const CATEGORIES = (
-  'keyspace read write string admin fast slow dangerous connection transaction scripting vectorset search ' +
-  'set sortedset list hash bitmap hyperloglog geo stream pubsub blocking'
-).split(' ');
 
 const STORED_HASH = /^scrypt:[0-9a-f]{32}:[0-9a-f]{64}$/;
 const ALIASES = new Map([
@@ -66,10 +61,9 @@ function changeBy(given: string, user: User): Partial<User> | null {
   if (word === 'resetbuckets') return { buckets: [] };
   if (word.startsWith('bucket:')) return { buckets: adding(user.buckets, rule.slice('bucket:'.length)) };
   if (/^[+-]@all$/.test(word)) return { commands: [word] };
-  if (/^[+-]./.test(word))
-    return { commands: [...user.commands.filter((old) => old.slice(1) !== word.slice(1)), word] };
-  // There are no channels and no payloads to restore.
-  return /^(&.*|(all|reset)channels|(skip-)?sanitize-payload)$/.test(word) ? {} : null;
+  if (/^[+-]./.test(word)) return { commands: appending(user.commands, word) };
+  // There are no channels, no selectors and no payloads to restore.
+  return /^(&.*|(all|reset)channels|clearselectors|(skip-)?sanitize-payload)$/.test(word) ? {} : null;
 }
 
 function adding(items: readonly string[] | null, item: string): string[] {
@@ -83,24 +77,23 @@ export function isOneWord(text: string): boolean {
 
 /** Why a rule is refused; null: it is not. */
 export function problemWith(rule: string, commands: Commands): string | null {
+  if (rule[0] === '(') return 'selectors are not supported: make a user for each';
   if (!isOneWord(rule)) return `a rule has 1 to ${GLOB_REST_BYTES_MAX} bytes of UTF-8, without blanks`;
   if (changeBy(rule, applyRules('', [])) === null) return 'Syntax error';
-  const name = rule.slice(1).toLowerCase();
-  const isKnown =
-    CATEGORIES.some((category) => name === `@${category}`) ||
-    leavesOf(commands).some((command) => names(name, command));
-  return isKnown || !/^[+-]/.test(rule) ? null : 'Unknown command or category name in ACL';
+  return !/^[+-]/.test(rule) || isKnown(rule.toLowerCase(), commands)
+    ? null
+    : 'Unknown command or category name in ACL';
 }
 
-/** Whether a rule, without its sign, is about this command. */
-export function names(rule: string, { name, categories }: FoundCommand): boolean {
-  if (rule[0] === '@') return rule === '@all' || categories.includes(rule.slice(1));
-  return name === rule || name.startsWith(`${rule}|`);
+/** The user with the command rules that ACL shows. */
+export function shownUser(user: User, commands: Commands): User {
+  return { ...user, commands: toShown(user.commands, commands) };
 }
 
-/** All commands, with subcommands in the place of their verb. */
-export function leavesOf(commands: Commands): FoundCommand[] {
-  return commands.all.flatMap((command) => command.subcommands?.all ?? [command]);
+/** As `applyRules`, for the rules of ACL SETUSER. */
+export function changeUser(name: string, rules: readonly string[], commands: Commands, before?: User): User {
+  const user = applyRules(name, rules, before && shownUser(before, commands));
+  return { ...user, commands: toStored(user.commands, commands) };
 }
 
 export function bucketRules({ buckets }: User): string[] {

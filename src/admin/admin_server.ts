@@ -48,7 +48,7 @@ export class AdminServer {
   });
 
   constructor(sources: MetricSources, tls: NodeTls | undefined) {
-    this.#metrics = new Metrics(sources);
+    this.#metrics = new Metrics(sources, tls);
     this.#tls = tls;
   }
 

@@ -2,6 +2,7 @@
 
 import { AggregatorRegistry, Registry } from 'prom-client';
 import type { PageCache } from '../io/node/page_cache.ts';
+import type { NodeTls } from '../io/node/tls.ts';
 import type { StoreStatistics } from '../lsm/store_options.ts';
 import type { FrontDoor } from '../server/front/front_door.ts';
 import { memoryPlan } from '../server/memory_plan.ts';
@@ -24,8 +25,10 @@ export class Metrics {
   static readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #process = new ProcessMetrics();
   readonly #sources: MetricSources;
+  readonly #tls: NodeTls | undefined;
 
-  constructor(sources: MetricSources) {
+  constructor(sources: MetricSources, tls?: NodeTls) {
+    this.#tls = tls;
     this.#sources = sources;
   }
 
@@ -38,6 +41,11 @@ export class Metrics {
     clients(out, node.internals.door);
     consensus(out, node, this.#sources);
     health(out, node, this.#sources);
+    out.gauge(
+      'tls_expires_in_seconds',
+      'Until the certificate in use, or an authority that it depends on, expires; infinite without TLS',
+      Math.floor(((this.#tls?.expiresAtMs ?? Number.POSITIVE_INFINITY) - Date.now()) / 1000),
+    );
     tables(out, node, statistics);
     memory(out, node.internals.door, statistics, this.#sources);
     return await AggregatorRegistry.aggregate([out.all, this.#process.collect()]).metrics();

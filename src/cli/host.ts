@@ -27,7 +27,7 @@ import { clearDirectory } from './clear_directory.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
 import { founderIdentity, join, joinAnew, readIdentity, writeIdentity } from './identity.ts';
-import { exposureOf, networkOf } from './node_security.ts';
+import { checkHandshake, exposureOf, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
 import { diskOptionsOf, tuningOf } from './settings.ts';
 import { serveUserChanges } from './user.ts';
@@ -72,6 +72,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
   const security = securityOf(flags);
   const network = networkOf(flags, logger);
+  await checkHandshake(flags);
   const tuning = tuningOf(flags);
   const diskOptions = diskOptionsOf(flags);
   const disk = new NodeDisk(diskOptions);

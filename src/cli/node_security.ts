@@ -1,59 +1,109 @@
 /** The network of a node with its certificates, which are read again while it runs; and the warning for a node that lies open. */
 import { X509Certificate } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
 import { isLoopback } from '../base/address.ts';
-import { EnvelopeError, toError } from '../base/errors.ts';
+import { toError } from '../base/errors.ts';
 import type { Logger } from '../io/logger.ts';
+import { Certificates, type Credentials, type Requirements } from '../io/node/certificates.ts';
 import { NodeNetwork } from '../io/node/network.ts';
-import { type Credentials, NodeTls } from '../io/node/tls.ts';
+import { NodeTls } from '../io/node/tls.ts';
+import { trialHandshake } from '../io/node/trial_handshake.ts';
 import type { Node } from '../server/node.ts';
 import type { SecurityOptions } from '../server/security.ts';
-import { credentialsOf, peerTlsStage, type SecurityFlags } from './security_flags.ts';
+import {
+  credentialsOf,
+  peerTlsStage,
+  type SecurityFlags,
+  unusableTlsFiles,
+  usingTlsFiles,
+} from './security_flags.ts';
 
 const RELOAD_MS = 1000;
 
 /** @throws EnvelopeError `USAGE` */
 export function networkOf(flags: SecurityFlags, logger: Logger): NodeNetwork {
   if (!flags['tls-cert']) return new NodeNetwork({ logger });
-  const nodeNames = String(flags['tls-peer-name'] ?? '')
-    .split(',')
-    .map((name) => name.trim())
-    .filter((name) => name !== '');
+  const credentials = credentialsOf(flags);
+  const tls = usingTlsFiles(flags, () => {
+    check(flags, credentials, requirementsOf(flags));
+    return new NodeTls(credentials, { nodeNames: nodeNamesOf(flags), logger });
+  });
+  void reloadForever(flags, tls, credentials, logger);
   const dials = peerTlsStage(flags) !== 'accept';
-  const use = <Value>(credentials: Credentials, make: () => Value): Value => {
-    try {
-      const name = String(new X509Certificate(credentials.cert).toLegacyObject().subject?.CN);
-      if (dials && nodeNames.length > 0 && !nodeNames.includes(name))
-        throw new Error(
-          `its common name is '${name}', and nodes are named ${nodeNames.join(' or ')}: see --tls-peer-name`,
-        );
-      // Node takes a list of authorities that it cannot read for an empty one.
-      if (credentials.ca !== undefined) new X509Certificate(credentials.ca);
-      return make();
-    } catch (error) {
-      throw new EnvelopeError(
-        'USAGE',
-        `--tls-cert ${flags['tls-cert']} with its key and authorities cannot be used: ${toError(error).message}`,
-      );
-    }
-  };
-  let current = credentialsOf(flags);
-  const tls = use(current, () => new NodeTls(current, { nodeNames, logger }));
+  return new NodeNetwork({ logger, tls, dialTls: dials ? () => tls.dialling : undefined });
+}
+
+/** Finds the faults of the TLS files that only a handshake shows. @throws EnvelopeError `USAGE` */
+export async function checkHandshake(
+  flags: SecurityFlags,
+  credentials = credentialsOf(flags),
+  requirements = requirementsOf(flags),
+): Promise<void> {
+  const problem = flags['tls-cert'] ? await trialHandshake(credentials, requirements) : null;
+  if (problem !== null) throw unusableTlsFiles(flags, `a handshake with them fails: ${problem}`);
+}
+
+/** Compares contents, since tools replace files, links and whole directories. Refused files are tried again: they may become valid. */
+async function reloadForever(
+  flags: SecurityFlags,
+  tls: NodeTls,
+  first: Credentials,
+  logger: Logger,
+): Promise<never> {
+  let current = first;
   let problem = '';
-  // By content: tools replace files, links and whole directories.
-  setInterval(() => {
+  for (;;) {
+    await pause(RELOAD_MS, null, { ref: false });
     try {
       const next = credentialsOf(flags);
-      if (JSON.stringify(next) === JSON.stringify(current)) return;
-      use(next, () => tls.renew(next));
-      [current, problem] = [next, ''];
-      logger.log('info', 'tls-reloaded', { valid_until: new X509Certificate(next.cert).validTo });
+      if (JSON.stringify(next) !== JSON.stringify(current)) {
+        // If the present certificate comes from --tls-ca, clients probably trust nothing else.
+        const needsAuthority = new Certificates(current).hasAuthority;
+        const requirements = { ...requirementsOf(flags), needsAuthority };
+        usingTlsFiles(flags, () => check(flags, next, requirements));
+        await checkHandshake(flags, next, requirements);
+        tls.renew(next);
+        current = next;
+        logger.log('info', 'tls-reloaded', { valid_until: new X509Certificate(next.cert).validTo });
+      }
+      problem = '';
     } catch (error) {
       const why = toError(error).message;
       if (why !== problem) logger.log('warn', 'tls-not-reloaded', { why });
       problem = why;
     }
-  }, RELOAD_MS).unref();
-  return new NodeNetwork({ logger, tls, dialTls: dials ? () => tls.dialling : undefined });
+  }
+}
+
+function nodeNamesOf(flags: SecurityFlags): string[] {
+  return String(flags['tls-peer-name'] ?? '')
+    .split(',')
+    .map((name) => name.trim())
+    .filter((name) => name !== '');
+}
+
+/** Whether this node shows its certificate to other nodes. A standalone server has no names for them. */
+function isMutual(flags: SecurityFlags): boolean {
+  return peerTlsStage(flags) !== 'accept' && nodeNamesOf(flags).length > 0;
+}
+
+/** A certificate that only clients see may come from a public authority, while --tls-ca holds that of the clients. */
+function requirementsOf(flags: SecurityFlags): Requirements {
+  return isMutual(flags)
+    ? { purposes: ['serverAuth', 'clientAuth'], needsAuthority: true }
+    : { purposes: ['serverAuth'], needsAuthority: false };
+}
+
+/** @throws Error with the cause. */
+function check(flags: SecurityFlags, credentials: Credentials, requirements: Requirements): void {
+  const certificates = new Certificates(credentials);
+  const [name, nodeNames] = [certificates.commonName, nodeNamesOf(flags)];
+  if (isMutual(flags) && !nodeNames.includes(name))
+    throw new Error(
+      `its common name is '${name}', and nodes are named ${nodeNames.join(' or ')}: see --tls-peer-name`,
+    );
+  const problem = certificates.problem(requirements);
+  if (problem !== null) throw new Error(problem);
 }
 
 /** What strangers can do to a node that listens on this host; null: nothing. */

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { decodeText } from '../codec/text_encoding.ts';
-import type { Credentials } from '../io/node/tls.ts';
+import { Certificates, type Credentials } from '../io/node/certificates.ts';
 import { type SecurityOptions, STAGES, type Stage } from '../server/security.ts';
 import type { OptionSpec } from './args.ts';
 import { givenPath } from './given.ts';
@@ -99,6 +99,22 @@ export function credentialsOf(flags: SecurityFlags): Credentials {
   };
 }
 
+export function unusableTlsFiles(flags: SecurityFlags, why: string): EnvelopeError {
+  return new EnvelopeError(
+    'USAGE',
+    `--tls-cert ${flags['tls-cert']} with its key and authorities cannot be used: ${why}`,
+  );
+}
+
+/** @throws EnvelopeError `USAGE`, with the message of whatever `use` throws. */
+export function usingTlsFiles<Value>(flags: SecurityFlags, use: () => Value): Value {
+  try {
+    return use();
+  } catch (error) {
+    throw unusableTlsFiles(flags, toError(error).message);
+  }
+}
+
 export function peerTlsStage(flags: SecurityFlags): Stage {
   return flags['tls-ca'] ? ((flags['tls-peers'] || 'require') as Stage) : 'accept';
 }
@@ -134,6 +150,17 @@ export function accessOf(flags: SecurityFlags): AccessOptions {
     throw new EnvelopeError('USAGE', '--user needs --password-file');
   return {
     ...(password && { user, password }),
-    ...(flags['tls-ca'] || flags['tls-cert'] ? { tls: credentialsOf(flags) } : {}),
+    ...(flags['tls-ca'] || flags['tls-cert'] ? { tls: clientCredentialsOf(flags) } : {}),
   };
+}
+
+/** A node closes the connection of an expired certificate without saying why, so the cause is found here. */
+function clientCredentialsOf(flags: SecurityFlags): Credentials {
+  const credentials = credentialsOf(flags);
+  if (!flags['tls-cert']) return credentials;
+  const problem = usingTlsFiles(flags, () =>
+    new Certificates(credentials).problem({ purposes: [], needsAuthority: false }),
+  );
+  if (problem !== null) throw unusableTlsFiles(flags, problem);
+  return credentials;
 }

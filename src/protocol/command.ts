@@ -42,8 +42,13 @@ export type ClientCommand =
   /** The node answers it later; the connection waits for that. */
   | { readonly verb: 'task'; readonly name: TaskName; readonly args: readonly Uint8Array[] }
   | { readonly verb: 'reset' | 'quit' }
-  /** Its answer needs nothing but itself. */
-  | { readonly verb: 'say'; readonly name: string; readonly reply: Reply }
+  /** Its answer needs nothing but itself. `subcommand`: in small letters, for access rules. */
+  | {
+      readonly verb: 'say';
+      readonly name: string;
+      readonly subcommand?: string | undefined;
+      readonly reply: Reply;
+    }
   /**
    * What could not be understood. `message` is the line of the error reply without its `-ERR `. After a `fatal` one
    * the stream has lost its framing: the session answers and closes. `unwatched`: it is a WATCH, or may be one. `isHttp`: the
@@ -60,6 +65,7 @@ export type ClientCommand =
 
 export type NodeCommandName =
   | 'info'
+  | 'role'
   | 'time'
   | 'wait'
   | `slowlog|${'get' | 'len' | 'reset'}`
@@ -93,7 +99,10 @@ export interface Description {
   readonly args: readonly [number, number];
   readonly parse: (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand;
   readonly text?: TextForm | undefined;
-  /** The categories of access rules that it belongs to; left out: the one named like `access`. */
+  /**
+   * The categories of access rules that it belongs to, as in Redis; left out: the one named like `access`. Without `fast` it is
+   * `slow`. A change alters the rights of stored users, unless `access/command_rules.ts` keeps the earlier ones.
+   */
   readonly categories?: readonly string[];
   /** By the first argument; `parse` gets the command when that is none of them. */
   readonly subcommands?: Readonly<Record<string, Description>>;

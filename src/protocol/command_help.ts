@@ -141,6 +141,7 @@ export const HELP_GROUPS = {
   },
   server: {
     INFO: ['[section...]', 'The state of this node'],
+    ROLE: ['', 'This node as a master, and the others as its replicas'],
     SLOWLOG: ['GET|LEN|RESET [count]', 'The latest slow commands of this node'],
     CONFIG: ['GET|SET argument...', 'Settings of this node'],
     ACL: ['subcommand [argument...]', 'Users and their rights'],

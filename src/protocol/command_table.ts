@@ -24,7 +24,7 @@ export class CommandTable implements Commands {
     this.all = Object.entries(descriptions).map(([word, description]) => {
       const { access, keys, args, parse, text, categories = [access], subcommands } = description;
       const verb = parent === null ? word : `${parent} ${word}`;
-      const speed = keys === 'first' || access === 'connection' ? 'fast' : 'slow';
+      const hasSpeed = categories.includes('fast') || categories.includes('slow');
       return {
         verb,
         name: verb.toLowerCase().replace(' ', '|'),
@@ -34,7 +34,7 @@ export class CommandTable implements Commands {
         args,
         parse,
         text,
-        categories: categories.includes('slow') ? categories : [...categories, speed],
+        categories: hasSpeed ? categories : [...categories, 'slow'],
         subcommands: subcommands === undefined ? null : new CommandTable(subcommands, word),
       };
     });

@@ -12,7 +12,7 @@ import { CommandTable, makeCommand } from './command_table.ts';
 import { feed } from './feed_command.ts';
 import { addDecimal, copy, getRange, parseDatabase, rename, setRange, usage } from './key_commands.ts';
 import { member } from './member_commands.ts';
-import { family, NODE_COMMANDS } from './node_commands.ts';
+import { family, fast, NODE_COMMANDS } from './node_commands.ts';
 import * as points from './point_commands.ts';
 import { consistency, read } from './read_terms.ts';
 import { bulkReply, OK, PONG, type Reply } from './reply.ts';
@@ -47,7 +47,7 @@ const DELETES = {
   text: { argsMax: 1 },
 } as const;
 const COUNTS = {
-  ...READS_KEY,
+  ...fast(READS_KEY),
   keys: 'all',
   args: [1, ANY],
   parse: points.ofKeys((all, bucket) => ask({ type: 'exists', bucket, keys: all })),
@@ -55,46 +55,54 @@ const COUNTS = {
 } as const;
 /** Clients of Redis Cluster ask for what holds here anyway. */
 const GRANTED: Description = {
-  ...CONNECTION,
+  ...fast(CONNECTION),
   args: [0, 0],
   parse: (_none, _context, verb) => say(verb.toLowerCase(), OK),
 };
 const GROUP_MAX = 2 ** 32 - 1;
 
 export const COMMANDS = {
-  GET: { ...READS_VALUE, args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'get', bucket, key })) },
+  GET: {
+    ...fast(READS_VALUE),
+    args: [1, 1],
+    parse: points.ofKey((key, bucket) => ({ type: 'get', bucket, key })),
+  },
   SET: { ...WRITES_VALUE, args: [2, ANY], parse: points.set, text: { valueBehind: 1 } },
   SETX: { ...WRITES_VALUE, args: [3, ANY], parse: points.setOptionsFirst, text: { valueBehind: 'VALUE' } },
-  SETNX: { ...WRITES_VALUE, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
-  GETSET: { ...WRITES_VALUE, args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
+  SETNX: { ...fast(WRITES_VALUE), args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
+  GETSET: { ...fast(WRITES_VALUE), args: [2, 2], parse: points.setAnswering, text: { valueBehind: 1 } },
   SETEX: { ...WRITES_VALUE, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
   PSETEX: { ...WRITES_VALUE, args: [3, 3], parse: points.setExpiring, text: { valueBehind: 2 } },
   GETDEL: {
-    ...WRITES_VALUE,
+    ...fast(WRITES_VALUE),
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'get-delete', bucket, key })),
   },
-  GETEX: { ...WRITES_VALUE, args: [1, ANY], parse: points.getExpiring },
+  GETEX: { ...fast(WRITES_VALUE), args: [1, ANY], parse: points.getExpiring },
   GETREV: {
-    ...READS_VALUE,
+    ...fast(READS_VALUE),
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'get-revision', bucket, key })),
   },
-  APPEND: { ...WRITES_VALUE, args: [2, 2], parse: points.append, text: { valueBehind: 1 } },
+  APPEND: { ...fast(WRITES_VALUE), args: [2, 2], parse: points.append, text: { valueBehind: 1 } },
   STRLEN: {
-    ...READS_VALUE,
+    ...fast(READS_VALUE),
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'length', bucket, key })),
   },
-  TYPE: { ...READS_KEY, args: [1, 1], parse: points.ofKey((key, bucket) => ({ type: 'kind', bucket, key })) },
+  TYPE: {
+    ...fast(READS_KEY),
+    args: [1, 1],
+    parse: points.ofKey((key, bucket) => ({ type: 'kind', bucket, key })),
+  },
   GETRANGE: { ...READS_VALUE, args: [3, 3], parse: getRange },
   SETRANGE: { ...WRITES_VALUE, args: [3, 3], parse: setRange, text: { valueBehind: 2 } },
   DEL: DELETES,
-  UNLINK: DELETES,
+  UNLINK: fast(DELETES),
   EXISTS: COUNTS,
   TOUCH: COUNTS,
   RENAME: { ...WRITES_KEY, keys: 'two', args: [2, 2], parse: rename },
-  RENAMENX: { ...WRITES_KEY, keys: 'two', args: [2, 2], parse: rename },
+  RENAMENX: { ...fast(WRITES_KEY), keys: 'two', args: [2, 2], parse: rename },
   COPY: { ...WRITES_KEY, keys: 'two', args: [2, ANY], parse: copy },
   OBJECT: {
     ...family('read', {
@@ -106,30 +114,33 @@ export const COMMANDS = {
     }),
     keys: 'second',
   },
-  MEMORY: { ...family('read', { USAGE: { ...READS_KEY, args: [1, 3], parse: usage } }), keys: 'second' },
-  INCRBYFLOAT: { ...WRITES_VALUE, args: [2, 2], parse: addDecimal },
-  INCR: { ...WRITES_VALUE, args: [1, 1], parse: points.add },
-  DECR: { ...WRITES_VALUE, args: [1, 1], parse: points.add },
-  INCRBY: { ...WRITES_VALUE, args: [2, 2], parse: points.add },
-  DECRBY: { ...WRITES_VALUE, args: [2, 2], parse: points.add },
+  MEMORY: {
+    ...family('read', { USAGE: { ...READS_KEY, categories: ['read'], args: [1, 3], parse: usage } }),
+    keys: 'second',
+  },
+  INCRBYFLOAT: { ...fast(WRITES_VALUE), args: [2, 2], parse: addDecimal },
+  INCR: { ...fast(WRITES_VALUE), args: [1, 1], parse: points.add },
+  DECR: { ...fast(WRITES_VALUE), args: [1, 1], parse: points.add },
+  INCRBY: { ...fast(WRITES_VALUE), args: [2, 2], parse: points.add },
+  DECRBY: { ...fast(WRITES_VALUE), args: [2, 2], parse: points.add },
   MGET: {
-    ...READS_VALUE,
+    ...fast(READS_VALUE),
     keys: 'all',
     args: [1, ANY],
     parse: points.ofKeys((all, bucket) => ask({ type: 'get-many', bucket, keys: all })),
   },
   MSET: { ...WRITES_VALUE, keys: 'pairs', args: [2, ANY], parse: points.setMany },
   MSETNX: { ...WRITES_VALUE, keys: 'pairs', args: [2, ANY], parse: points.setMany },
-  EXPIRE: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
-  PEXPIRE: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
-  EXPIREAT: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
-  PEXPIREAT: { ...WRITES_KEY, args: [2, ANY], parse: points.expire },
-  TTL: { ...READS_KEY, args: [1, 1], parse: points.expiry('now', 's') },
-  PTTL: { ...READS_KEY, args: [1, 1], parse: points.expiry('now', 'ms') },
-  EXPIRETIME: { ...READS_KEY, args: [1, 1], parse: points.expiry('epoch', 's') },
-  PEXPIRETIME: { ...READS_KEY, args: [1, 1], parse: points.expiry('epoch', 'ms') },
+  EXPIRE: { ...fast(WRITES_KEY), args: [2, ANY], parse: points.expire },
+  PEXPIRE: { ...fast(WRITES_KEY), args: [2, ANY], parse: points.expire },
+  EXPIREAT: { ...fast(WRITES_KEY), args: [2, ANY], parse: points.expire },
+  PEXPIREAT: { ...fast(WRITES_KEY), args: [2, ANY], parse: points.expire },
+  TTL: { ...fast(READS_KEY), args: [1, 1], parse: points.expiry('now', 's') },
+  PTTL: { ...fast(READS_KEY), args: [1, 1], parse: points.expiry('now', 'ms') },
+  EXPIRETIME: { ...fast(READS_KEY), args: [1, 1], parse: points.expiry('epoch', 's') },
+  PEXPIRETIME: { ...fast(READS_KEY), args: [1, 1], parse: points.expiry('epoch', 'ms') },
   PERSIST: {
-    ...WRITES_KEY,
+    ...fast(WRITES_KEY),
     args: [1, 1],
     parse: points.ofKey((key, bucket) => ({ type: 'persist', bucket, key })),
   },
@@ -149,7 +160,11 @@ export const COMMANDS = {
   },
   RANGE: { ...READS_BUCKET, args: [2, 5], parse: range },
   FEED: { ...READS_BUCKET, args: [1, 7], parse: feed },
-  DBSIZE: { ...READS_BUCKET, args: [0, 0], parse: (_none, { bucket }) => ask({ type: 'count', bucket }) },
+  DBSIZE: {
+    ...fast(READS_BUCKET),
+    args: [0, 0],
+    parse: (_none, { bucket }) => ask({ type: 'count', bucket }),
+  },
   LIST: { ...READS_BUCKET, args: [1, 1], parse: list },
   DROP: { ...EMPTIES, args: [2, 2], parse: drop },
   FLUSHDB: { ...EMPTIES, args: [0, 1], parse: flush },
@@ -164,13 +179,13 @@ export const COMMANDS = {
     args: [2, ANY],
     parse: (args, context) => read(args, (words) => carried('READ', words, context)),
   },
-  CONSISTENCY: { ...CONNECTION, args: [0, 6], parse: consistency },
-  ERRORS: { ...CONNECTION, args: [1, 1], parse: ([form]) => errors(form) },
-  MULTI: { ...TRANSACTION, parse: () => ({ verb: 'multi' }) },
+  CONSISTENCY: { ...fast(CONNECTION), args: [0, 6], parse: consistency },
+  ERRORS: { ...fast(CONNECTION), args: [1, 1], parse: ([form]) => errors(form) },
+  MULTI: { ...fast(TRANSACTION), parse: () => ({ verb: 'multi' }) },
   EXEC: { ...TRANSACTION, access: 'write', parse: () => ({ verb: 'exec', once: null }) },
-  DISCARD: { ...TRANSACTION, parse: () => ({ verb: 'discard' }) },
+  DISCARD: { ...fast(TRANSACTION), parse: () => ({ verb: 'discard' }) },
   WATCH: {
-    ...TRANSACTION,
+    ...fast(TRANSACTION),
     access: 'read',
     keys: 'all',
     args: [1, ANY],
@@ -179,7 +194,7 @@ export const COMMANDS = {
       request: { type: 'revisions', bucket, keys: all },
     })),
   },
-  UNWATCH: { ...TRANSACTION, parse: () => ({ verb: 'unwatch' }) },
+  UNWATCH: { ...fast(TRANSACTION), parse: () => ({ verb: 'unwatch' }) },
   TXN: {
     categories: ['write', 'transaction'],
     access: 'write',
@@ -193,20 +208,20 @@ export const COMMANDS = {
     args: [1, ANY],
     parse: (args, context) => session(args, (words) => carried('SESSION DO', words, context)),
   },
-  USE: { ...CONNECTION, args: [1, 1], parse: ([name]) => use(name) },
-  SELECT: { ...CONNECTION, args: [1, 1], parse: ([index]) => select(index) },
-  GROUP: { ...CONNECTION, args: [1, 1], parse: ([number]) => group(number) },
+  USE: { ...fast(CONNECTION), args: [1, 1], parse: ([name]) => use(name) },
+  SELECT: { ...fast(CONNECTION), args: [1, 1], parse: ([index]) => select(index) },
+  GROUP: { ...fast(CONNECTION), args: [1, 1], parse: ([number]) => group(number) },
   MEMBER: { access: 'admin', keys: 'none', categories: ['admin', 'dangerous'], args: [1, 3], parse: member },
   ...NODE_COMMANDS,
   READONLY: GRANTED,
   READWRITE: GRANTED,
   ASKING: GRANTED,
   PING: {
-    ...CONNECTION,
+    ...fast(CONNECTION),
     args: [0, 1],
     parse: ([message]) => say('ping', message === undefined ? PONG : bulkReply(message)),
   },
-  ECHO: { ...CONNECTION, args: [1, 1], parse: ([message]) => say('echo', bulkReply(message)) },
+  ECHO: { ...fast(CONNECTION), args: [1, 1], parse: ([message]) => say('echo', bulkReply(message)) },
   COMMAND: {
     ...CONNECTION,
     args: [0, ANY],
@@ -214,13 +229,14 @@ export const COMMANDS = {
     parse: (args, context) => ({
       verb: 'say',
       name: 'command',
+      subcommand: args.length === 0 ? undefined : printable(args[0]).toLowerCase(),
       get reply() {
         return commandInfo(args, context, HELP);
       },
     }),
   },
-  RESET: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'reset' }) },
-  QUIT: { ...CONNECTION, args: [0, 0], parse: () => ({ verb: 'quit' }) },
+  RESET: { ...fast(CONNECTION), args: [0, 0], parse: () => ({ verb: 'reset' }) },
+  QUIT: { ...fast(CONNECTION), args: [0, 0], parse: () => ({ verb: 'quit' }) },
 } as const satisfies Record<keyof typeof HELP, Description>;
 
 export type Verb = keyof typeof COMMANDS;

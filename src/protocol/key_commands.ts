@@ -23,6 +23,12 @@ export function bucketOfDatabase(number: number): string {
   return number === 0 ? DEFAULT_BUCKET : `db${number}`;
 }
 
+/** Null: SELECT cannot choose this bucket. */
+export function databaseOfBucket(bucket: string): number | null {
+  for (let number = 0; number < DATABASES; number++) if (bucketOfDatabase(number) === bucket) return number;
+  return null;
+}
+
 /** The bucket that a number of SELECT stands for. */
 export function parseDatabase(index: Uint8Array): string | Invalid {
   const text = printable(index);

@@ -9,7 +9,15 @@ type Kind = Pick<Description, 'access' | 'categories'>;
 
 const OWN: Kind = { access: 'connection' };
 const ADMIN: Kind = { access: 'admin', categories: ['admin', 'dangerous'] };
+const OTHER_CLIENTS: Kind = { access: 'admin', categories: ['admin', 'dangerous', 'connection'] };
+/** Redis has these in no category but that of their speed. */
+const PLAIN: Kind = { access: 'connection', categories: [] };
 const SCRIPTING: Kind = { access: 'connection', categories: ['scripting'] };
+
+/** Puts a command into the category `fast`. */
+export function fast<Entry extends Kind>(entry: Entry): Omit<Entry, 'categories'> & Pick<Kind, 'categories'> {
+  return { ...entry, categories: [...(entry.categories ?? [entry.access]), 'fast'] };
+}
 
 function atOnce(name: NodeCommandName, kind: Kind, least = 0, most = least): Description {
   return { ...kind, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'node', name, args }) };
@@ -26,6 +34,7 @@ export function family(
 ): Description {
   return {
     access,
+    categories: [],
     keys: 'none',
     args: [1, ANY],
     subcommands,
@@ -34,12 +43,13 @@ export function family(
 }
 
 export const NODE_COMMANDS = {
-  HELLO: task('hello', OWN, 0, ANY),
-  AUTH: task('auth', OWN, 1, 2),
+  HELLO: task('hello', fast(OWN), 0, ANY),
+  AUTH: task('auth', fast(OWN), 1, 2),
   MERGE: task('merge', ADMIN),
   FLUSH: task('flush', ADMIN),
   INFO: atOnce('info', { access: 'admin', categories: ['dangerous'] }, 0, ANY),
-  TIME: atOnce('time', OWN),
+  ROLE: atOnce('role', fast(ADMIN)),
+  TIME: atOnce('time', fast(PLAIN)),
   WAIT: atOnce('wait', OWN, 2),
   CONFIG: family('admin', {
     GET: atOnce('config|get', ADMIN, 1, PATTERNS_MAX),
@@ -61,17 +71,17 @@ export const NODE_COMMANDS = {
     SETNAME: atOnce('client|setname', OWN, 1),
     SETINFO: atOnce('client|setinfo', OWN, 2),
     INFO: atOnce('client|info', OWN),
-    LIST: atOnce('client|list', ADMIN, 0, ANY),
-    KILL: atOnce('client|kill', ADMIN, 1, PATTERNS_MAX),
-    'NO-EVICT': atOnce('client|no-evict', OWN, 1),
+    LIST: atOnce('client|list', OTHER_CLIENTS, 0, ANY),
+    KILL: atOnce('client|kill', OTHER_CLIENTS, 1, PATTERNS_MAX),
+    'NO-EVICT': atOnce('client|no-evict', OTHER_CLIENTS, 1),
   }),
   CLUSTER: family('connection', {
-    SLOTS: atOnce('cluster|slots', OWN),
-    SHARDS: atOnce('cluster|shards', OWN),
-    NODES: atOnce('cluster|nodes', OWN),
-    INFO: atOnce('cluster|info', OWN),
-    KEYSLOT: atOnce('cluster|keyslot', OWN, 1),
-    MYID: atOnce('cluster|myid', OWN),
+    SLOTS: atOnce('cluster|slots', PLAIN),
+    SHARDS: atOnce('cluster|shards', PLAIN),
+    NODES: atOnce('cluster|nodes', PLAIN),
+    INFO: atOnce('cluster|info', PLAIN),
+    KEYSLOT: atOnce('cluster|keyslot', PLAIN, 1),
+    MYID: atOnce('cluster|myid', PLAIN),
   }),
   SCRIPT: family('connection', {
     LOAD: task('script|load', SCRIPTING, 1),
@@ -85,8 +95,8 @@ export const NODE_COMMANDS = {
     LIST: task('acl|list', ADMIN),
     USERS: task('acl|users', ADMIN),
     LOG: atOnce('acl|log', ADMIN, 0, 1),
-    WHOAMI: atOnce('acl|whoami', OWN),
-    CAT: atOnce('acl|cat', OWN, 0, 1),
-    GENPASS: atOnce('acl|genpass', OWN, 0, 1),
+    WHOAMI: atOnce('acl|whoami', PLAIN),
+    CAT: atOnce('acl|cat', PLAIN, 0, 1),
+    GENPASS: atOnce('acl|genpass', PLAIN, 0, 1),
   }),
 } as const;

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { NodeNetwork } from '../../src/io/node/network.ts';
 import { NodeTls, type NodeTlsOptions } from '../../src/io/node/tls.ts';
-import { makeAuthority } from '../process/certificates.ts';
+import { days, makeAuthority } from '../process/certificates.ts';
 
 const host = '127.0.0.1';
 
@@ -14,9 +14,10 @@ async function listen(options: Partial<NodeTlsOptions> = {}, name = 'node') {
   const authority = await makeAuthority();
   onTestFinished(authority.remove);
   const events: unknown[] = [];
+  const addresses: unknown[] = [];
   const tls = new NodeTls((await authority.issue(name)).tls, {
     nodeNames: ['node'],
-    logger: { log: (_level, _event, fields) => events.push(fields?.why) },
+    logger: { log: (_level, _event, fields) => [events.push(fields?.why), addresses.push(fields?.from)] },
     ...options,
   });
   const open = new Set();
@@ -45,7 +46,7 @@ async function listen(options: Partial<NodeTlsOptions> = {}, name = 'node') {
       .then((parts) => JSON.parse(parts.join('')))
       .catch(() => 'refused');
   };
-  return { authority, tls, events, open, port, ask };
+  return { authority, tls, events, addresses, open, port, ask };
 }
 
 describe('a listener with TLS', () => {
@@ -67,6 +68,49 @@ describe('a listener with TLS', () => {
   it("is not taken for a node with a client's certificate", async () => {
     const { tls, ask } = await listen({}, 'ann');
     expect(await ask(tls.dialling)).toBe('refused');
+  });
+
+  it('refuses a saved session once its certificate or an authority of it has expired', async () => {
+    const { authority, ask, port, events } = await listen();
+    const soon = { ...days(-1, 1), notAfterDate: new Date(Date.now() + 4000) };
+    const clients = [
+      await authority.issue('ann', soon),
+      await authority.issue('bob', { ca: await authority.intermediate(soon) }),
+      await authority.issue('lasting'),
+    ];
+    const resuming = await Promise.all(
+      clients.map(async ({ tls }) => {
+        const socket = connectTls({ host, port, ...tls });
+        const [[session], parts] = await Promise.all([once(socket, 'session'), socket.end('x').toArray()]);
+        expect(parts.join('')).toContain('name');
+        return { ...tls, session };
+      }),
+    );
+    await vi.waitUntil(() => Date.now() > soon.notAfterDate.getTime() + 1000, 10_000);
+    expect(await Promise.all(resuming.map(ask))).toEqual([
+      'refused',
+      'refused',
+      { name: 'lasting', isNode: false },
+    ]);
+    expect(events[0]).toContain('CERT_HAS_EXPIRED');
+  });
+
+  it.each<[string, ConnectionOptions]>([
+    ['does not trust the node', {}],
+    ['speaks an older version', { maxVersion: 'TLSv1.2' }],
+  ])('logs the address of a client that %s', async (_name, how) => {
+    const { ask, addresses } = await listen();
+    expect(await ask(how)).toBe('refused');
+    await vi.waitFor(() => expect(addresses).toEqual([host]), 5000);
+  });
+
+  it('tells when the first certificate of its chain expires', async () => {
+    const { authority, tls } = await listen();
+    const daysLeft = () => Math.round((tls.expiresAtMs - Date.now()) / 86_400_000);
+    tls.renew((await authority.issue('node', days(-1, 30))).tls);
+    expect(daysLeft()).toBe(30);
+    tls.renew((await authority.issue('node', { ca: await authority.intermediate(days(-1, 7)) })).tls);
+    expect(daysLeft()).toBe(7);
   });
 
   it('lets handshakes wait for their turn', async () => {

@@ -9,9 +9,12 @@ tests:
       - { series: 'envelopedb_disk_size_bytes{instance="ill"}', values: 100x20 }
       - { series: 'envelopedb_disk_free_bytes{instance="well"}', values: 50x20 }
       - { series: 'envelopedb_disk_free_bytes{instance="ill"}', values: 10x20 }
+      - { series: 'envelopedb_tls_expires_in_seconds{instance="well"}', values: 2592000x20 }
+      - { series: 'envelopedb_tls_expires_in_seconds{instance="ill"}', values: 864000x20 }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 15m
         exp_samples:
           - { labels: '{alertname="EnvelopeDBNoLeader", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBDiskFilling", instance="ill"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBCertificateExpires", instance="ill"}', value: 1 }

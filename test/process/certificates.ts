@@ -8,7 +8,22 @@ const KIND = { keyType: 'ec', algorithm: 'sha256' } as const;
 
 export type Authority = Awaited<ReturnType<typeof makeAuthority>>;
 
-export async function makeAuthority() {
+type Options = NonNullable<Parameters<typeof generate>[1]>;
+/** How a certificate differs from the usual one. */
+export type Traits = Pick<Options, 'notBeforeDate' | 'notAfterDate' | 'extensions' | 'keyType' | 'ca'>;
+
+export const AUTHORITY_EXTENSIONS: NonNullable<Options['extensions']> = [
+  { name: 'basicConstraints', cA: true, critical: true },
+  { name: 'keyUsage', keyCertSign: true, critical: true },
+];
+
+/** Valid between these days, counted from now. */
+export function days(from: number, to: number): Traits {
+  const [notBeforeDate, notAfterDate] = [from, to].map((day) => new Date(Date.now() + day * 86_400_000));
+  return { notBeforeDate, notAfterDate };
+}
+
+export async function makeAuthority(traits: Traits = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-tls-'));
   const file = (name: string, content: string | Uint8Array): string => {
     writeFileSync(join(directory, name), content);
@@ -16,19 +31,19 @@ export async function makeAuthority() {
   };
   const root = await generate([{ name: 'commonName', value: 'test authority' }], {
     ...KIND,
-    extensions: [
-      { name: 'basicConstraints', cA: true, critical: true },
-      { name: 'keyUsage', keyCertSign: true, critical: true },
-    ],
+    extensions: AUTHORITY_EXTENSIONS,
+    ...traits,
   });
   const caFile = file('ca.crt', root.cert);
-  /** Issued again, a name's files are replaced. */
-  const issue = async (name = 'envelopedb-node') => {
-    const { cert, private: key } = await generate([{ name: 'commonName', value: name }], {
+  /** Issued again, a name's files are replaced. With `ca`, that intermediate authority signs, and follows in the file. */
+  const issue = async (name = 'envelopedb-node', { extensions = [], ...others }: Traits = {}) => {
+    const { cert: own, private: key } = await generate([{ name: 'commonName', value: name }], {
       ...KIND,
       ca: { cert: root.cert, key: root.private },
-      extensions: [{ name: 'subjectAltName', altNames: [{ type: 7, ip: '127.0.0.1' }] }],
+      extensions: [{ name: 'subjectAltName', altNames: [{ type: 7, ip: '127.0.0.1' }] }, ...extensions],
+      ...others,
     });
+    const cert = others.ca === undefined ? own : `${own}\n${others.ca.cert}`;
     const flags = [
       '--tls-cert',
       file(`${name}.crt`, cert),
@@ -44,6 +59,8 @@ export async function makeAuthority() {
     caFile,
     file,
     issue,
+    intermediate: async (more: Traits = {}) =>
+      (await issue('intermediate', { extensions: AUTHORITY_EXTENSIONS, ...more })).tls,
     remove: () => rmSync(directory, { recursive: true, force: true }),
   };
 }

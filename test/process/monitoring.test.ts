@@ -160,6 +160,11 @@ it('asks for TLS and a user, except of probes', async () => {
     (await authority.issue('scraper')).tls,
   ];
   authority.remove();
+  const [, metrics] = await get(port, '/metrics', ways[4]);
+  expect(Number(/^envelopedb_tls_expires_in_seconds (\d+)$/m.exec(metrics)?.[1]) / 86_400).toBeCloseTo(
+    365,
+    0,
+  );
   for (const path of ['/metrics', '/status'])
     expect(await Promise.all(ways.map(async (way) => (await get(port, path, way))[0]))).toEqual([
       403, 401, 401, 403, 200, 200,

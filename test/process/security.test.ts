@@ -1,9 +1,10 @@
 /** TLS, the cluster secret and users, with real nodes. */
 import { readFileSync } from 'node:fs';
+import { connect } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Client, type ConnectOptions } from '../../src/client/client.ts';
 import { OnceClient } from '../../src/client/once_client.ts';
-import { type Authority, makeAuthority } from './certificates.ts';
+import { type Authority, days, makeAuthority } from './certificates.ts';
 import { ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
@@ -56,13 +57,66 @@ describe('a node', () => {
     other.remove();
     const held = await Client.connect({ host, port }, { tls: { ca: authority.ca } });
     authority.file('envelopedb-node.crt', tls.cert);
-    await logged('tls-not-reloaded');
-    expect(await ask(port, { tls: { ca: authority.ca } })).toBe('default');
     authority.file('envelopedb-node.key', tls.key);
+    await logged('no chain leads from there to a root authority');
+    expect(await ask(port, { tls: { ca: authority.ca } })).toBe('default');
+    authority.file('ca.crt', other.ca);
     await logged('tls-reloaded');
     expect(await ask(port, { tls: { ca: other.ca } })).toBe('default');
     expect(await held.get('k')).toBeNull();
     held.close();
+  });
+
+  it('keeps its certificate when an expired one replaces it, and does not start with that one', async () => {
+    const { flags } = await authority.issue();
+    cluster = await ProcessCluster.prepare(flags, 1);
+    cluster.access = { tls: { ca: authority.ca } };
+    const [port] = cluster.ports;
+    cluster.start(port);
+    await cluster.allAnswer();
+    await authority.issue('envelopedb-node', days(-2, -1));
+    await vi.waitFor(() => expect(cluster.log).toMatch(/tls-not-reloaded .* expired on /), 10_000);
+    expect(await ask(port, cluster.access)).toBe('default');
+    expect(cluster.log).not.toContain('tls-reloaded');
+    await cluster.end(port, 'SIGKILL');
+    cluster.log = '';
+    cluster.start(port);
+    await logged("the certificate 'CN=envelopedb-node' expired on ");
+    expect(await cluster.info(port)).toBeNull();
+  });
+
+  it('does not start with a certificate that only a handshake shows to be unusable', async () => {
+    const extensions = [{ name: 'keyUsage', dataEncipherment: true } as const];
+    cluster = await ProcessCluster.prepare((await authority.issue(undefined, { extensions })).flags, 1);
+    cluster.start(cluster.ports[0]);
+    await logged('a handshake with them fails');
+  });
+
+  it('refuses an expired client certificate that resumes its session, on the admin port too', async () => {
+    const [admin] = await freePorts(1);
+    const { flags, tls: lasting } = await authority.issue();
+    cluster = await ProcessCluster.prepare([...flags, '--admin-port', String(admin)], 1);
+    cluster.access = { tls: lasting };
+    cluster.start(cluster.ports[0]);
+    await cluster.allAnswer();
+    const notAfterDate = new Date(Date.now() + 4000);
+    const { tls } = await authority.issue('ann', { ...days(-1, 1), notAfterDate });
+    const sessions = new Map<number, Buffer>();
+    const send = (port: number, text: string): Promise<string> =>
+      connect({ host, port, ...tls, session: sessions.get(port) })
+        .on('session', (session) => sessions.set(port, session))
+        .end(text)
+        .toArray()
+        .then(
+          (parts) => parts.join('').split('\r')[0],
+          () => '',
+        );
+    const askBoth = () =>
+      Promise.all([send(cluster.ports[0], 'PING\r\n'), send(admin, 'GET /livez HTTP/1.0\r\n\r\n')]);
+    expect(await askBoth()).toEqual(['+PONG', 'HTTP/1.1 200 OK']);
+    await vi.waitUntil(() => Date.now() > notAfterDate.getTime() + 1000, 10_000);
+    expect(await askBoth()).toEqual(['', '']);
+    await logged('tls-refused from=127.0.0.1 why="its certificate does not hold: CERT_HAS_EXPIRED"');
   });
 
   it('takes a new password from its own host, running or stopped, and stores none', async () => {

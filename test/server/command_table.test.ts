@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { STORE_COMMANDS } from '../../sim/explorer/commands.ts';
 import { Draws } from '../../sim/explorer/draws.ts';
 import { SimRandom } from '../../sim/random.ts';
-import { leavesOf } from '../../src/access/user.ts';
+import { leavesOf } from '../../src/access/command_rules.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { isPoint, isWrite, keysOf } from '../../src/kv/request.ts';
 import { ask } from '../../src/protocol/command.ts';
@@ -33,7 +33,7 @@ describe('the command table', () => {
     expect(say(`${once}\n${once}`)).toBe(':60 :60');
     expect(say('DOZEN')).toMatch(/^-ERR wrong number of arguments/);
     expect(say('READ STALE DOZEN n')).toMatch(/^-ERR READ takes a read/);
-    expect(say('COMMAND INFO dozen')).toBe('*1 *7 $5 dozen :2 *1 +write :1 :1 :1 *2 +@write +@fast');
+    expect(say('COMMAND INFO dozen')).toBe('*1 *7 $5 dozen :2 *1 +write :1 :1 :1 *2 +@write +@slow');
     expect(say('COMMAND')).toContain('$5 dozen');
     expect(say('COMMAND COUNT')).toBe(`:${Object.keys(COMMANDS).length + 1}`);
   });

@@ -217,6 +217,29 @@ describe('a node', () => {
     expect(talker(rig)('PING')).toMatch(/^-ERR too many connections/);
   });
 
+  it('is a master to clients, whether it leads or follows, with the others as its replicas', () => {
+    const { rig, leader } = started(3);
+    const follower = (leader % 3) + 1;
+    const third = 6 - leader - follower;
+    const say = talker(rig, follower);
+    for (const one of [say, talker(rig, leader)]) {
+      expect(one('HELLO')).toContain('role $6 master');
+      expect(one('INFO Replication')).toMatch(
+        /^\$\d+ # Replication role:master connected_slaves:2 (slave\d:ip=node\d,port=9000,state=online,\S+ ){2}master_repl_offset:\d+$/,
+      );
+      expect(one('INFO')).toMatch(/redis_mode:standalone .* cluster_enabled:1 /);
+    }
+    for (const line of ['INFO', 'INFO all replication', 'INFO stats', 'INFO envelopedb replication'])
+      expect(say(line).match(/ role:\w+/g)).toEqual([' role:follower']);
+    expect(say('INFO server replication').match(/ role:\w+/g)).toEqual([' role:master']);
+    expect(say('SET a 1')).toBe('+OK');
+    rig.crash(third);
+    rig.run(20_000);
+    expect(say('ROLE')).toMatch(
+      new RegExp(`^\\*3 \\$6 master :\\d+ \\*1 \\*3 \\$5 node${leader} \\$4 9000 `),
+    );
+  });
+
   it('draws RANDOMKEY from all over a bucket', () => {
     const { say } = started();
     say(`MSET ${Array.from({ length: 300 }, (_none, at) => `k${at} v`).join(' ')}`);

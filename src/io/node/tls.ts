@@ -3,7 +3,11 @@
  *
  * A node is known by the name in its certificate, not by its address: addresses move, and clients have certificates of the same
  * authority. Handshakes are bounded in time and number; further ones wait, within the same time.
+ *
+ * Where certificates are asked for, no session is resumed. OpenSSL verifies nothing on resumption, and a session does not keep the
+ * chain, so an expired certificate would go on logging in.
  */
+import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import {
   type ConnectionOptions,
@@ -11,19 +15,14 @@ import {
   createServer,
   type PeerCertificate,
   type SecureContext,
+  type SecureContextOptions,
   type Server,
   type TLSSocket,
 } from 'node:tls';
 import type { Logger } from '../logger.ts';
 import type { TlsIdentity } from '../network.ts';
+import { Certificates, type Credentials } from './certificates.ts';
 import { clearTimeout, monotonicMs, setTimeout } from './timers.ts';
-
-/** In PEM. Without `ca` no certificate of another side is asked for. */
-export interface Credentials {
-  readonly cert: string;
-  readonly key: string;
-  readonly ca: string | undefined;
-}
 
 export interface NodeTlsOptions {
   /** A certificate with one of these common names is that of a node. */
@@ -53,6 +52,7 @@ export class NodeTls {
   /** Listens nowhere: it is handed the sockets. */
   readonly #server: Server;
   #context: SecureContext;
+  #expiresAtMs: number;
   /** Handshakes under way, by the ends of their connection. */
   readonly #running = new Map<string, Accepted>();
   readonly #waiting = new Set<() => void>();
@@ -61,11 +61,11 @@ export class NodeTls {
   /** @throws Error when the credentials cannot be used. */
   constructor(credentials: Credentials, options: NodeTlsOptions) {
     this.#options = options;
-    this.#context = createSecureContext({ ...credentials, ...PROTOCOL_OPTIONS });
+    this.#context = createSecureContext(contextOptions(credentials));
+    this.#expiresAtMs = new Certificates(credentials).expiresAtMs;
     // A certificate is optional here; one that is shown must hold.
     this.#server = createServer({
-      ...credentials,
-      ...PROTOCOL_OPTIONS,
+      ...contextOptions(credentials),
       requestCert: credentials.ca !== undefined,
       rejectUnauthorized: false,
     });
@@ -77,8 +77,15 @@ export class NodeTls {
 
   /** For connections from now on. @throws Error as the constructor, and then changes nothing. */
   renew(credentials: Credentials): void {
-    this.#context = createSecureContext({ ...credentials, ...PROTOCOL_OPTIONS });
-    this.#server.setSecureContext({ ...credentials, ...PROTOCOL_OPTIONS });
+    const { expiresAtMs } = new Certificates(credentials);
+    this.#context = createSecureContext(contextOptions(credentials));
+    this.#server.setSecureContext(contextOptions(credentials));
+    this.#expiresAtMs = expiresAtMs;
+  }
+
+  /** The wall time at which the certificate in use, or an authority that it depends on, expires. */
+  get expiresAtMs(): number {
+    return this.#expiresAtMs;
   }
 
   get dialling(): ConnectionOptions {
@@ -156,10 +163,24 @@ export class NodeTls {
   #refuse(socket: Socket, why: string): void {
     if (monotonicMs() >= this.#loggedAtMs + LOG_PAUSE_MS) {
       this.#loggedAtMs = monotonicMs();
-      this.#options.logger.log('warn', 'tls-refused', { from: socket.remoteAddress ?? 'unknown', why });
+      this.#options.logger.log('warn', 'tls-refused', { from: addressOf(socket), why });
     }
     socket.destroy();
   }
+}
+
+function contextOptions(credentials: Credentials): SecureContextOptions {
+  // Without tickets a session can be resumed only from a cache, and Node keeps none.
+  const secureOptions = credentials.ca === undefined ? 0 : constants.SSL_OP_NO_TICKET;
+  return { ...credentials, ...PROTOCOL_OPTIONS, secureOptions };
+}
+
+/**
+ * Node reports a failed handshake after closing its socket, which then has no address. The wrapped socket remembers the one that
+ * `endsOf` read, and only `_parent` leads to it.
+ */
+function addressOf(socket: Socket & { _parent?: Socket | null }): string {
+  return socket.remoteAddress ?? socket._parent?.remoteAddress ?? 'unknown';
 }
 
 function endsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {

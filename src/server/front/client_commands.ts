@@ -4,6 +4,7 @@ import { isWord, printable } from '../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from './client_state.ts';
 import type { FrontDoor, Handler } from './front_door.ts';
+import { role } from './replication.ts';
 
 const NAME_BYTES_MAX = 1024;
 export const SYNTAX_ERROR = errorReply('syntax error');
@@ -60,6 +61,7 @@ const kill: Handler = (args, self, { clients }) => {
 };
 
 export const CLIENT_HANDLERS = {
+  role,
   'client|id': (_none, { id }) => replyOf(id),
   'client|getname': (_none, { name }) => replyOf(name === '' ? null : name),
   'client|setname': ([name], client) => setName(client, 'name', name),

@@ -82,6 +82,13 @@ export class ClientState {
       psub: 0,
       qbuf: unreadBytes,
       omem: this.connection.bufferedBytes,
+      'tot-mem': unreadBytes + this.connection.bufferedBytes,
+      // Not kept here, but redis-py 4 fails without them.
+      multi: -1,
+      'qbuf-free': 0,
+      'argv-mem': 0,
+      obl: 0,
+      oll: 0,
       cmd: this.lastCommand,
       user: this.userName,
       resp: this.protocol,

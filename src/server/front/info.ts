@@ -4,6 +4,7 @@ import { printable } from '../../protocol/arguments.ts';
 import { bucketOfDatabase, DATABASES } from '../../protocol/key_commands.ts';
 import type { ClientState } from './client_state.ts';
 import { type FrontDoor, type Handler, REDIS_VERSION } from './front_door.ts';
+import { ROLE, replicationFields } from './replication.ts';
 
 type Fields = Readonly<Record<string, string | number>>;
 
@@ -16,9 +17,14 @@ export const info: Handler = (args, client, door) => {
   const sections = Object.entries(redisSections(client, door)).filter(
     ([name]) => isAll || asked.has(name.toLowerCase()),
   );
-  const texts = [['EnvelopeDB', door.node.status()] as const, ...sections].map(
-    ([name, fields]) => `# ${name}\r\n${formatFields(fields)}`,
-  );
+  // Both this node's section and Redis' have a field `role`, and an answer has only one.
+  const all =
+    !isAll && asked.has('replication') && !asked.has('envelopedb')
+      ? sections.map(
+          ([name, fields]) => [name, name === 'Replication' ? { role: ROLE, ...fields } : fields] as const,
+        )
+      : [['EnvelopeDB', door.node.status()] as const, ...sections];
+  const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
   return { type: 'verbatim', text: texts.join('\r\n') };
 };
 
@@ -30,7 +36,6 @@ export function formatFields(fields: Fields): string {
 
 function redisSections(client: ClientState, door: FrontDoor): Record<string, Fields> {
   const { node, counts } = door;
-  const { replica } = node.first;
   const seconds = Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000);
   const usage = node.options.processUsage?.();
   return {
@@ -64,10 +69,11 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       keyspace_hits: counts.hits,
       keyspace_misses: counts.misses,
     },
-    Replication: { master_repl_offset: replica.appliedIndex },
+    Replication: replicationFields(door),
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
     Commandstats: commandStatistics(door),
-    Cluster: { cluster_enabled: 0 },
+    // CLUSTER answers. The mode above stays that of HELLO: clients that follow it would give up SELECT and keys of several slots.
+    Cluster: { cluster_enabled: 1 },
     Keyspace: client.rights?.seesAll === true ? keyspace(door) : {},
   };
 }

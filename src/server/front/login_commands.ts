@@ -11,6 +11,7 @@ import { secretsOf } from '../node_options.ts';
 import { refuseName } from './client_commands.ts';
 import type { ClientState, Login } from './client_state.ts';
 import { type FrontDoor, REDIS_VERSION, type TaskHandler } from './front_door.ts';
+import { ROLE } from './replication.ts';
 
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
 const WRONG = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
@@ -93,7 +94,6 @@ export const hello: TaskHandler = (args, client, door, done) => {
     }
     client.protocol = asked.protocol ?? client.protocol;
     client.name = asked.name ?? client.name;
-    // Every node takes writes, so each is a master to its clients.
     done(
       replyOf({
         server: 'envelopedb',
@@ -101,7 +101,7 @@ export const hello: TaskHandler = (args, client, door, done) => {
         proto: client.protocol,
         id: client.id,
         mode: 'standalone',
-        role: 'master',
+        role: ROLE,
         modules: [],
       }),
     );

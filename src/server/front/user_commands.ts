@@ -1,13 +1,14 @@
 /** ACL. The session has confirmed the users with the leader before it runs one of the tasks. */
 import type { AccessEntry } from '../../access/access_log.ts';
+import { leavesOf } from '../../access/command_rules.ts';
+import { CATEGORIES } from '../../access/redis_names.ts';
 import {
-  applyRules,
   bucketRules,
-  CATEGORIES,
+  changeUser,
   DEFAULT_USER,
-  formatUsers,
+  formatUser,
   isOneWord,
-  leavesOf,
+  shownUser,
   type User,
 } from '../../access/user.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
@@ -38,7 +39,7 @@ export function setUser(
     }
     users.change(
       (table) => {
-        table.set(name, applyRules(name, rules.value, table.get(name)));
+        table.set(name, changeUser(name, rules.value, commands, table.get(name)));
         return { type: 'ok' };
       },
       (result) => done(plainAnswer(result)),
@@ -57,9 +58,12 @@ export const USER_TASKS = {
         (result) => done(plainAnswer(result)),
       );
   },
-  'acl|getuser': ([name], _client, { users }, done) =>
-    done(replyOf(describeUser(users.table.get(fromUtf8(name))))),
-  'acl|list': (_none, _client, { users }, done) => done(replyOf(formatUsers(users.table).split('\n'))),
+  'acl|getuser': ([name], _client, { users, commands }, done) => {
+    const user = users.table.get(fromUtf8(name));
+    done(replyOf(user === undefined ? null : describeUser(shownUser(user, commands))));
+  },
+  'acl|list': (_none, _client, { users, commands }, done) =>
+    done(replyOf([...users.table.values()].map((user) => formatUser(shownUser(user, commands))).sort())),
   'acl|users': (_none, _client, { users }, done) => done(replyOf([...users.table.keys()])),
 } satisfies Record<string, TaskHandler>;
 
@@ -96,8 +100,7 @@ export const USER_HANDLERS = {
   },
 } satisfies Record<string, Handler>;
 
-function describeUser(user: User | undefined): Plain {
-  if (user === undefined) return null;
+function describeUser(user: User): Plain {
   return {
     flags: [user.isOn ? 'on' : 'off', ...(user.hashes === null ? ['nopass'] : [])],
     passwords: user.hashes ?? [],

@@ -51,7 +51,7 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
     const job = await CLIENTS[name](target);
     jobs.set(name, job);
     expect([await job(), await job()]).toEqual([1, 2]);
-  });
+  }, 90_000);
 
   describe('while the node is down', () => {
     beforeAll(async () => {

@@ -7,19 +7,41 @@ import { promisify } from 'node:util';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients', import.meta.url));
-const REDIS_PY = 'redis==8.2.1';
-const PYTHONPATH = `${BUILT}/${REDIS_PY}`;
+const [REDIS_PY, REDIS_PY_4] = ['redis==8.2.1', 'redis==4.6.0'];
+const JAVA = [
+  'java',
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '-cp',
+  `${BUILT}/java:${BUILT}/java/*`,
+  'Client',
+];
 const run = promisify(execFile);
+
+const python = (release, ...words) => ['env', `PYTHONPATH=${BUILT}/${release}`, 'python3', ...words];
 
 const LANGUAGES = [
   {
     needs: ['python3 -m pip --version'],
-    build: () =>
-      existsSync(PYTHONPATH) || run('python3', ['-m', 'pip', 'install', '--target', PYTHONPATH, REDIS_PY]),
-    programs: {
-      'redis-py': ['python3', `${HERE}redis_py.py`, 'plain'],
-      'redis-py cluster': ['python3', `${HERE}redis_py.py`, 'cluster'],
+    build: async () => {
+      for (const release of [REDIS_PY, REDIS_PY_4].filter((one) => !existsSync(`${BUILT}/${one}`)))
+        await run('python3', ['-m', 'pip', 'install', '--target', `${BUILT}/${release}`, release]);
     },
+    programs: {
+      'redis-py': python(REDIS_PY, `${HERE}redis_py.py`, 'plain'),
+      'redis-py cluster': python(REDIS_PY, `${HERE}redis_py.py`, 'cluster'),
+      'redis-py 4 cluster': python(REDIS_PY_4, `${HERE}redis_py.py`, 'cluster'),
+    },
+  },
+  {
+    needs: ['javac -version', 'mvn --version'],
+    build: async () => {
+      const target = `${BUILT}/java`;
+      const copy = ['-q', '-B', 'dependency:copy-dependencies', `-DoutputDirectory=${target}`];
+      await run('mvn', copy, { cwd: `${HERE}java` });
+      await run('javac', ['-cp', `${target}/*`, '-d', target, `${HERE}java/Client.java`]);
+    },
+    programs: { "Lettuce's MasterReplica": JAVA },
   },
   {
     needs: ['go version'],
@@ -49,10 +71,15 @@ export async function buildOtherClients() {
   for (const { build } of present) await build();
 }
 
-function start([program, ...args], { port, login, caFile, onEnd }) {
-  const url = `${login ? `rediss://${login.username}:${login.password}@` : 'redis://'}127.0.0.1:${port}`;
-  const child = spawn(program, [...args, url], {
-    env: { ...process.env, PYTHONPATH, SSL_CERT_FILE: caFile },
+function start([program, ...args], { port, ports, login, caFile, onEnd }) {
+  const urlOf = (one) =>
+    `${login ? `rediss://${login.username}:${login.password}@` : 'redis://'}127.0.0.1:${one}`;
+  const FOLLOWERS = ports
+    .filter((one) => one !== port)
+    .map(urlOf)
+    .join(' ');
+  const child = spawn(program, [...args, urlOf(port)], {
+    env: { ...process.env, FOLLOWERS, SSL_CERT_FILE: caFile },
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   onEnd(() => child.kill());

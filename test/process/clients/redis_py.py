@@ -35,7 +35,8 @@ for _ in sys.stdin:
             assert lock.extend(5)
         assert client.get(key + ":lock") is None
         assert client.client_info() and client.info() and client.config_get("max*")
-        use_vectors(key + ":vectors")
+        if redis.VERSION[0] >= 6:
+            use_vectors(key + ":vectors")
         count, _ = client.pipeline().incr(key).expire(key, 3600).execute()
         assert list(client.scan_iter(f"pyth?n:{os.getpid()}")) == [key.encode()]
         print(count, flush=True)

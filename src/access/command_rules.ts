@@ -1,0 +1,137 @@
+/**
+ * Rules about commands: `+get`, `-@write`, `+client|list`, `+select|1`. The last rule that names a command decides.
+ *
+ * Earlier versions had other members in some categories, and their nodes read the same stored users during an upgrade. So a stored
+ * rule keeps its earlier meaning for ever, while ACL takes and shows rules with Redis' meaning. Translation in either direction
+ * appends a rule for each command that would otherwise be decided differently: `+@scripting -@fast` is stored with `+script|load`.
+ */
+import type { Commands, FoundCommand } from '../protocol/command.ts';
+import { CATEGORIES, MODULE_COMMAND, OTHER_REDIS_COMMANDS } from './redis_names.ts';
+
+/** The categories of commands in stored rules, where they differ from the command table. Part of the stored format. */
+const STORED_CATEGORIES = new Map(
+  Object.entries({
+    'write string fast': 'set setx setex psetex setrange jset jdel jincr',
+    'read string fast': 'getrange jget',
+    'read string slow': 'mget',
+    'write keyspace slow': 'unlink renamenx',
+    'read keyspace slow': 'exists touch dbsize',
+    'read keyspace fast': 'object|encoding memory|usage',
+    'write vectorset fast': 'vadd vrem vsetattr',
+    'read vectorset fast': 'vcard vdim vemb vgetattr vismember vinfo',
+    'transaction slow': 'watch',
+    'admin dangerous slow': 'client|list client|kill',
+    'scripting fast': 'script|load script|exists script|flush',
+    'connection fast':
+      'time wait command acl|whoami acl|cat acl|genpass ' +
+      'client|id client|getname client|setname client|setinfo client|info client|no-evict ' +
+      'cluster|slots cluster|shards cluster|nodes cluster|info cluster|keyslot cluster|myid',
+  }).flatMap(([categories, names]) => names.split(' ').map((name) => [name, categories.split(' ')] as const)),
+);
+
+/**
+ * Earlier nodes ignore a ban such as `-command|docs`, so `-command` is stored with it. This rule follows: they ignore it too, and
+ * here it means `+command`.
+ */
+const ALL_OF_COMMAND = '+command|*';
+
+type Named = Pick<FoundCommand, 'name' | 'categories'>;
+
+/** Whether stored rules allow a command. @param argument Its first one, where rules may name that. */
+export function allows(stored: readonly string[], command: Named, argument?: string): boolean {
+  return decide(unguarded(stored), asStored(command), argument);
+}
+
+/** Stored rules that allow what these rules of ACL SETUSER allow. */
+export function toStored(rules: readonly string[], commands: Commands): readonly string[] {
+  const moved = movedCommands(rules, commands);
+  return guarded(moved.reduce((all, command) => translate(all, command, asStored(command)), rules));
+}
+
+/** The rules of ACL SETUSER that allow what these stored rules allow. */
+export function toShown(stored: readonly string[], commands: Commands): readonly string[] {
+  return movedCommands(stored, commands).reduce((rules, command) => {
+    const former = asStored(command);
+    const without = rules.filter((rule) => rule.slice(1) !== command.name);
+    const isOnlyForStorage =
+      decide(without, former) !== decide(rules, former) &&
+      argumentsOf(rules, command).every(
+        (word) => decide(without, command, word) === decide(rules, former, word),
+      );
+    return isOnlyForStorage ? without : translate(rules, former, command);
+  }, unguarded(stored));
+}
+
+/** The rule at the end, in place of an earlier one of the same name. */
+export function appending(rules: readonly string[], rule: string): readonly string[] {
+  return [...rules.filter((old) => old.slice(1) !== rule.slice(1)), rule];
+}
+
+/** Whether a rule in small letters names a category or a command, of this server or of Redis. */
+export function isKnown(rule: string, commands: Commands): boolean {
+  const name = rule.slice(1);
+  if (name[0] === '@') return name === '@all' || CATEGORIES.includes(name.slice(1));
+  const all = [...leavesOf(commands).map((command) => command.name), ...OTHER_REDIS_COMMANDS];
+  const exists = (one: string): boolean =>
+    all.includes(one) || commands.all.some((command) => command.name === one) || MODULE_COMMAND.test(one);
+  if (exists(name)) return true;
+  // Redis lets a rule allow a command without subcommands for one first argument.
+  const [, verb] = /^\+([^|]+)\|[^|]+$/.exec(rule) ?? [];
+  return verb !== undefined && exists(verb) && !all.some((one) => one.startsWith(`${verb}|`));
+}
+
+/** All commands, with subcommands in the place of their verb. */
+export function leavesOf(commands: Commands): FoundCommand[] {
+  return commands.all.flatMap((command) => command.subcommands?.all ?? [command]);
+}
+
+/** The commands that have entered or left a category that the rules name. */
+function movedCommands(rules: readonly string[], commands: Commands): FoundCommand[] {
+  const named = rules.filter((rule) => rule[1] === '@').map((rule) => rule.slice(2));
+  return leavesOf(commands).filter(({ name, categories }) => {
+    const former = STORED_CATEGORIES.get(name);
+    return former !== undefined && named.some((one) => former.includes(one) !== categories.includes(one));
+  });
+}
+
+/** See `ALL_OF_COMMAND`. */
+function guarded(rules: readonly string[]): readonly string[] {
+  const command = asStored({ name: 'command', categories: [] });
+  const banned = argumentsOf(rules, command).filter((word) => !decide(rules, command, word));
+  if (banned.length === 0 || banned.includes(undefined)) return rules;
+  return ['-command', ALL_OF_COMMAND, ...banned.map((word) => `-command|${word}`)].reduce(appending, rules);
+}
+
+function unguarded(stored: readonly string[]): readonly string[] {
+  if (!stored.includes(ALL_OF_COMMAND)) return stored;
+  return stored.map((rule) => (rule === ALL_OF_COMMAND ? '+command' : rule)).reduce(appending, []);
+}
+
+function asStored({ name, categories }: Named): Named {
+  return { name, categories: STORED_CATEGORIES.get(name) ?? categories };
+}
+
+/** Appends the rules that make the decisions about `to` what they are about `from`. */
+function translate(rules: readonly string[], from: Named, to: Named): readonly string[] {
+  return argumentsOf(rules, from).reduce((all, word) => {
+    const isAllowed = decide(rules, from, word);
+    const name = word === undefined ? to.name : `${to.name}|${word}`;
+    return decide(all, to, word) === isAllowed ? all : appending(all, `${isAllowed ? '+' : '-'}${name}`);
+  }, rules);
+}
+
+/** Undefined for the command as a whole, then the first arguments that the rules name. */
+function argumentsOf(rules: readonly string[], { name }: Named): (string | undefined)[] {
+  const named = rules.filter((rule) => rule.startsWith(`${name}|`, 1));
+  return [undefined, ...named.map((rule) => rule.slice(name.length + 2))];
+}
+
+function decide(rules: readonly string[], { name, categories }: Named, argument?: string): boolean {
+  const whole = argument === undefined ? `${name}|` : `${name}|${argument}|`;
+  const last = rules.findLast((rule) =>
+    rule[1] === '@'
+      ? rule.slice(2) === 'all' || categories.includes(rule.slice(2))
+      : whole.startsWith(`${rule.slice(1)}|`),
+  );
+  return last?.[0] === '+';
+}

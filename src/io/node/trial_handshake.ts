@@ -1,0 +1,34 @@
+/** A handshake of a node with itself, in memory. OpenSSL then applies all its rules: key usage, path length, name constraints. */
+import { Duplex, PassThrough } from 'node:stream';
+import { connect, createServer } from 'node:tls';
+import type { Credentials, Requirements } from './certificates.ts';
+
+/** Resolves to the reason for which the other side would refuse these credentials; null: it would not. */
+export function trialHandshake(
+  credentials: Credentials,
+  { purposes, needsAuthority }: Requirements,
+): Promise<string | null> {
+  const [up, down] = [new PassThrough(), new PassThrough()];
+  const isMutual = needsAuthority && purposes.includes('clientAuth');
+  const options = { ...credentials, minVersion: 'TLSv1.3' } as const;
+  return new Promise((resolve) => {
+    const fail = (error: Error): void => resolve(error.message);
+    createServer({ ...options, requestCert: isMutual, rejectUnauthorized: false })
+      .on('tlsClientError', fail)
+      .on('secureConnection', (socket) => {
+        socket.on('error', fail);
+        // The client may still refuse the server, so it has the last word.
+        if (isMutual && !socket.authorized) resolve(String(socket.authorizationError));
+        else socket.write('.');
+      })
+      .emit('connection', Duplex.from({ readable: up, writable: down }));
+    connect({
+      ...options,
+      socket: Duplex.from({ readable: down, writable: up }),
+      rejectUnauthorized: needsAuthority,
+      checkServerIdentity: () => undefined,
+    })
+      .on('error', fail)
+      .on('data', () => resolve(null));
+  });
+}
