@@ -16,4 +16,25 @@ export const LIMIT_MUTANTS: readonly Mutant[] = [
     find: 'value.length > limits.valueBytes',
     replace: 'value.length > 2 * limits.valueBytes',
   },
+  {
+    name: 'long-script-holds-the-loop',
+    what: 'a script runs to its end within one turn of the event loop, however long it is',
+    file: 'src/script/budget.ts',
+    find: '    if (this.#steps > this.#share.steps) this.#end ??= new TooLongInPlace();\n',
+    replace: '',
+  },
+  {
+    name: 'writes-starve-long-script',
+    what: 'writes do not wait for a long script, which has to begin again after each',
+    file: 'src/replica/script_queue.ts',
+    find: '    return this.#running !== null;',
+    replace: '    return false;',
+  },
+  {
+    name: 'script-cursor-stays-at-leader',
+    what: 'only the leader knows a cursor that a script has returned',
+    file: 'src/script/script_cursors.ts',
+    find: '      this.#given.add(cursor, key);\n',
+    replace: '',
+  },
 ];

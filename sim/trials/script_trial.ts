@@ -1,7 +1,11 @@
 /**
  * Clients at three nodes count on one key, by pipelined scripts that read and write it and by INCR. Every count is told once, none is
- * lost, and no script is refused or run twice, unless the leader is cut off meanwhile. Then a watched key changes under a transaction with a script.
+ * lost, and no script is refused or run twice, unless the leader is cut off meanwhile. Some scripts are long: each must leave the event
+ * loop, and no write may make it begin again. Then a watched key changes under a transaction with a script, and a scan passes its
+ * cursor between scripts and plain commands.
  */
+import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { type LuaRunner, SAME_THREAD } from '../../src/script/lua_runner.ts';
 import type { SimRandom } from '../random.ts';
 import { describeAnswer } from '../reference/answer.ts';
 import { Caller, settle } from './caller.ts';
@@ -14,12 +18,22 @@ const COUNT = [
   '1',
   'n',
 ];
+const LONG_COUNT = COUNT.with(1, `for i = 1, 12000 do end ${COUNT[1]}`);
+const SCAN_PAGE = "return redis.call('SCAN', tostring(tonumber(ARGV[1])), 'MATCH', 'user:*', 'COUNT', 1)";
+const USERS = ['user:1', 'user:18', 'user:19', 'user:190'];
 const ROUNDS = 4;
 const NOT_DONE = /^!(ERR|TRYAGAIN|CLUSTERDOWN) no leader$/;
 
 export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | null {
   return runTrial(random, mark, ['slow-script'], () => {
-    const group = new NodeGroup({ random, machines: 3, nodeOptions: () => ({}) });
+    let longRuns = 0;
+    const luaRunner: LuaRunner = {
+      run: (job, call) => {
+        if (fromUtf8(job.source) === LONG_COUNT[1]) longRuns++;
+        return SAME_THREAD.run(job, call);
+      },
+    };
+    const group = new NodeGroup({ random, machines: 3, nodeOptions: () => ({ luaRunner }) });
     for (const machine of group.machines) group.boot(machine);
     settle(group);
     const network = group.attachOutside('clients');
@@ -29,9 +43,10 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
     let unknown = 0;
     for (let round = 1; round <= ROUNDS; round++) {
       const before = group.leader?.groupLog.lastIndex ?? 0;
+      longRuns = 0;
       const sent = callers.map((caller) => {
         const commands = Array.from({ length: random.between(1, 4) }, () =>
-          random.chance(700) ? COUNT : ['INCR', 'n'],
+          random.chance(700) ? (random.chance(100) ? LONG_COUNT : COUNT) : ['INCR', 'n'],
         );
         caller.send(...commands);
         group.advance(random.below(2));
@@ -61,6 +76,9 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
       const entries = (group.leader?.groupLog.lastIndex ?? 0) - before;
       if (lost === undefined && entries !== sent.flat().length)
         throw new Error(`${sent.flat().length} commands have taken ${entries} entries`);
+      const long = sent.flat().filter((command) => command === LONG_COUNT).length;
+      if (lost === undefined && longRuns !== long)
+        throw new Error(`${long} long scripts were run ${longRuns} times off the event loop`);
     }
     const [one, other] = [0, 1].map(() => new Caller(group, network, `node${group.leader?.replica.leader}`));
     one.expect(['GET', 'n'], (told) =>
@@ -74,5 +92,23 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
     one.expect(COUNT.with(-1, 'w'), 'QUEUED');
     one.expect(['EXEC'], null);
     other.expect(['GET', 'w'], '7');
+    scanByTurns(random.pick(callers), random);
   });
+}
+
+/** Each page is read by a script or by a plain SCAN. */
+function scanByTurns(caller: Caller, random: SimRandom): void {
+  caller.expect(['MSET', ...USERS.flatMap((key) => [key, 'v'])], 'OK');
+  let cursor = '0';
+  for (const key of USERS) {
+    // `tostring` keeps 14 digits, and the cursors of RESP have more.
+    const script = cursor.length > 14 ? SCAN_PAGE.replace('tostring', '') : SCAN_PAGE;
+    const words = random.chance(500)
+      ? ['EVAL', script, '0', cursor]
+      : ['SCAN', cursor, 'MATCH', 'user:*', 'COUNT', '1'];
+    caller.expect(words, (told) => {
+      cursor = Array.isArray(told) ? String(told[0]) : '';
+      return [key === USERS.at(-1) ? '0' : cursor, [key]];
+    });
+  }
 }

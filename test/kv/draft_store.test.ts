@@ -1,0 +1,75 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { compareBytes } from '../../src/codec/bytes.ts';
+import { type ChangeTree, type Keyed, withItem } from '../../src/kv/change_tree.ts';
+import { DraftStore } from '../../src/kv/draft_store.ts';
+import { storeKey } from '../../src/kv/key_space.ts';
+import type { KeyValueIterator, KeyValueStore } from '../../src/kv/key_value_store.ts';
+
+const KEYS = 24;
+const keyOf = (n: number): Uint8Array => storeKey('b', Uint8Array.of(n));
+const place = fc.nat(KEYS - 1);
+const edit = fc.record({
+  type: fc.constantFrom('put', 'put', 'put', 'delete', 'range'),
+  at: place,
+  to: place,
+});
+
+const NOTHING: KeyValueIterator = {
+  records: 0,
+  next: () => false,
+  nextWithin: () => 'end',
+  key: () => expect.unreachable(),
+  value: () => expect.unreachable(),
+  seek: () => {},
+  close: () => {},
+};
+const EMPTY_STORE = { appliedIndex: 0, get: () => null, iterator: () => NOTHING } as unknown as KeyValueStore;
+
+function entriesOf(iterator: KeyValueIterator): number[][] {
+  const entries: number[][] = [];
+  while (iterator.next()) entries.push([iterator.key().at(-1) ?? -1, iterator.value()[0]]);
+  return entries;
+}
+
+it('reads as a sorted map through drafts over drafts, and an iterator keeps its moment', () => {
+  const layers = fc.array(fc.array(edit, { maxLength: 30 }), { minLength: 1, maxLength: 3 });
+  fc.assert(
+    fc.property(layers, place, place, place, (edits, gte, lt, sought) => {
+      const model = new Array<number | null>(KEYS).fill(null);
+      let store = EMPTY_STORE;
+      let value = 0;
+      for (const layer of edits) {
+        store = new DraftStore(store);
+        for (const { type, at, to } of layer) {
+          if (type === 'put') store.put(keyOf(at), Uint8Array.of(++value));
+          else if (type === 'delete') store.delete(keyOf(at));
+          else store.deleteRange(keyOf(at), keyOf(to));
+          model.fill(type === 'put' ? value : null, at, type === 'range' ? to : at + 1);
+        }
+      }
+      expect(model.map((_value, at) => store.get(keyOf(at))?.[0] ?? null)).toEqual(model);
+      const range = { gte: keyOf(gte), lt: keyOf(lt) };
+      const [up, down, moved] = [false, true, false].map((reverse) => store.iterator({ ...range, reverse }));
+      store.deleteRange(keyOf(0), keyOf(KEYS));
+      store.put(keyOf(gte), Uint8Array.of(0));
+      moved.seek(keyOf(sought));
+      const right = model.flatMap((found, at) =>
+        found !== null && at >= gte && at < lt ? [[at, found]] : [],
+      );
+      expect(entriesOf(up)).toEqual(right);
+      expect(entriesOf(down)).toEqual(right.toReversed());
+      expect(entriesOf(moved)).toEqual(right.filter(([at]) => at >= sought));
+    }),
+    { numRuns: 500 },
+  );
+});
+
+it('keeps its tree shallow in whatever order keys come', () => {
+  const keys = Array.from({ length: 4096 }, (_none, n) => Uint8Array.of(n >> 8, n & 255));
+  const inwards = keys.map((_key, n) => keys[n % 2 === 0 ? n / 2 : keys.length - (n + 1) / 2]);
+  for (const order of [keys, keys.toSorted((a, b) => compareBytes(b, a)), inwards]) {
+    const tree = order.reduce<ChangeTree<Keyed>>((sofar, key) => withItem(sofar, { key }), null);
+    expect(tree?.height).toBeLessThan(18);
+  }
+});

@@ -1,0 +1,76 @@
+/** Nothing that the limits of scripts allow keeps a node from its heartbeats. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Client } from '../../src/client/client.ts';
+import { eventually, ProcessCluster } from './cluster.ts';
+
+const STATEMENT = "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[1], 12) end\n";
+const LONGEST = STATEMENT.repeat(Math.floor((256 * 1024) / STATEMENT.length));
+const OUT_OF_STEPS = { text: expect.stringContaining('max script steps') };
+
+let cluster: ProcessCluster;
+let leader: number;
+let client: Client;
+let writer: Client;
+
+async function termOf(port: number): Promise<string> {
+  return await eventually('a term', 10_000, async () => (await cluster.info(port))?.get('term') ?? null);
+}
+
+/** Runs `task` while another client writes through a follower. No write may fail, and no node may see a new term. */
+async function withoutElection(task: () => Promise<void>): Promise<void> {
+  const term = await termOf(leader);
+  let isDone = false;
+  const write = async (): Promise<void> => {
+    while (!isDone) expect(await writer.command('INCR', 'beside')).toMatchObject({ type: 'integer' });
+  };
+  await Promise.all([
+    write(),
+    task().finally(() => {
+      isDone = true;
+    }),
+  ]);
+  for (const port of cluster.ports) expect(await termOf(port)).toBe(term);
+}
+
+beforeAll(async () => {
+  cluster = await ProcessCluster.start();
+  await cluster.allAnswer();
+  leader = await cluster.leader();
+  client = await cluster.connect(leader);
+  writer = await cluster.connect(cluster.ports.find((port) => port !== leader) ?? leader);
+}, 60_000);
+
+afterAll(async () => {
+  client.close();
+  writer.close();
+  await cluster.stop();
+});
+
+it.each([
+  ["for i = 1, 5000 do redis.call('set', 'k' .. i, 'v') end return 1", { value: 1 }],
+  ['while true do end', OUT_OF_STEPS],
+  ['while true do pcall(function() while true do end end) end', OUT_OF_STEPS],
+  ['table.sort({1, 2, 3}, function() while true do end end)', OUT_OF_STEPS],
+  ["('a'):gsub('.', function() while true do end end)", OUT_OF_STEPS],
+  ["return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", OUT_OF_STEPS],
+  ["return #cjson.decode('[' .. ('[1],'):rep(50000) .. '1]')", { value: 50_001 }],
+  ["return #('x'):rep(4096):rep(16384)", { value: 64 * 1024 * 1024 }],
+  ["local n = 0 for i = 1, 30 do n = n + #redis.call('keys', 'k*') end return n", { value: 150_000 }],
+])('keeps the leader through %s', { timeout: 60_000 }, async (source, reply) => {
+  await withoutElection(async () => expect(await client.command('EVAL', source, '0')).toMatchObject(reply));
+});
+
+it('keeps the leader while the longest sources are loaded', { timeout: 60_000 }, async () => {
+  await withoutElection(async () => {
+    const loads = [1, 2, 3, 4].map((n) => client.command('SCRIPT', 'LOAD', `${LONGEST}--${n}`));
+    for (const reply of await Promise.all(loads)) expect(reply).toMatchObject({ type: 'bulk' });
+  });
+});
+
+it('keeps the leader through a transaction with scans and FLUSHDB', { timeout: 60_000 }, async () => {
+  await withoutElection(async () => {
+    const scans = Array.from({ length: 30 }, () => ['DBSIZE']);
+    const replies = [['MULTI'], ...scans, ['FLUSHDB'], ['EXEC']].map((words) => client.command(...words));
+    expect((await Promise.all(replies)).at(-1)).toMatchObject({ type: 'array', items: { length: 31 } });
+  });
+});

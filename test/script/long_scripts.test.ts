@@ -1,0 +1,191 @@
+/** Scripts that span many turns. The nodes are simulated, the thread is real. */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { format } from '../../sim/dialect.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { TooLongInPlace } from '../../src/kv/evaluation.ts';
+import type { Work } from '../../src/kv/work.ts';
+import { OK } from '../../src/protocol/reply.ts';
+import { runLua } from '../../src/script/lua.ts';
+import type { LuaRunner } from '../../src/script/lua_runner.ts';
+import { ThreadLuaRunner } from '../../src/threads/thread_lua_runner.ts';
+import { ServerRig, type TestClient } from '../server/rig.ts';
+
+const LONG = 'for i = 1, 20000 do end ';
+/** Stops between its read and its write until the test lets it go on. */
+const GATED = `${LONG} local n = redis.call('get', 'n') redis.call('ping', 'gate') redis.call('set', 'n', n + 1) return n + 1`;
+
+describe('a long script', () => {
+  const thread = new ThreadLuaRunner();
+  let rig: ServerRig;
+  let leader: number;
+  let client: TestClient;
+  let other: TestClient;
+  let gate: 'shut' | 'reached' | 'open';
+  let runs: number;
+
+  /** The thread takes real time, which must not pass in the simulation. */
+  function* inNoTime<T>(work: Work<T>): Work<T> {
+    try {
+      for (let next = work.next(); ; next = work.next()) {
+        if (next.done === true) return next.value;
+        if (next.value !== 'wait' || gate === 'reached') yield next.value;
+      }
+    } finally {
+      work.return(undefined as T);
+    }
+  }
+
+  const luaRunner: LuaRunner = {
+    run: (job, call) => {
+      runs++;
+      return inNoTime(
+        thread.run(job, function* gated(words) {
+          while (words.length === 2 && Buffer.from(words[1]).toString() === 'gate' && gate !== 'open') {
+            gate = 'reached';
+            yield 'wait';
+          }
+          return yield* call(words);
+        }),
+      );
+    },
+  };
+
+  const ask = (to: TestClient, ...words: string[]): string =>
+    to.askUntilAnswered(format(words, 'resp')).trim();
+  const answerOf = (to: TestClient): string => to.askUntilAnswered('').trim();
+
+  function stopAtGate(...scripts: string[]): void {
+    client.send(scripts.map((source) => format(['EVAL', source, '0'], 'resp')).join(''));
+    rig.run(100);
+    expect(gate).toBe('reached');
+  }
+
+  beforeEach(() => {
+    [gate, runs] = ['shut', 0];
+    rig = new ServerRig(3, { luaRunner });
+    leader = rig.leader();
+    [client, other] = [leader, (leader % 3) + 1].map((id) => rig.connect(id));
+    expect(ask(other, 'SET', 'n', '10')).toBe('+OK');
+  });
+
+  afterEach(() => expect(rig.machines.map(({ failure }) => failure)).toEqual([null, null, null]));
+
+  it('lets heartbeats and reads pass, and makes writes wait', () => {
+    const { term } = rig.machine(leader).node?.replica.raft ?? {};
+    stopAtGate(GATED);
+    expect(ask(other, 'GET', 'n')).toBe('$2\r\n10');
+    expect(other.ask('INCR n\n', 2500)).toBe('');
+    gate = 'open';
+    expect([answerOf(client), answerOf(other), runs]).toEqual([':11', ':12', 1]);
+    expect(rig.machine(leader).node?.replica.raft.term).toBe(term);
+  });
+
+  it('is run again by the next leader, and so are the writes that waited', () => {
+    stopAtGate(GATED);
+    other.ask('INCRBY m 5\n', 50);
+    rig.machine(leader).node?.replica.transferLeadership((leader % 3) + 1);
+    rig.run(300);
+    expect(rig.leader()).not.toBe(leader);
+    gate = 'open';
+    expect([answerOf(client), answerOf(other), ask(other, 'GET', 'n')]).toEqual([':11', ':5', '$2\r\n11']);
+  });
+
+  it('begins again when a change of members takes its place in the log', () => {
+    stopAtGate(`${GATED.replace('return n + 1', '')} return redis.call('getrev', 'n')[1]`);
+    expect(other.ask(`MEMBER REMOVE ${((leader + 1) % 3) + 1}\n`)).not.toContain('ERR');
+    gate = 'open';
+    expect(answerOf(client)).toBe(ask(other, 'GETREV', 'n').split('\r\n')[1]);
+    expect(runs).toBe(2);
+  });
+
+  it('is refused, with the writes that wait, when the node stops', () => {
+    stopAtGate(GATED);
+    const { replica } = rig.machine(leader).node ?? expect.unreachable();
+    const results: unknown[] = [];
+    replica.propose({ type: 'tick' }, (result) => results.push(result));
+    expect(replica.isIdle).toBe(false);
+    replica.stop();
+    expect(results).toMatchObject([{ code: 'unavailable' }]);
+    expect(replica.isIdle).toBe(true);
+  });
+
+  it('fails alone when its thread ends', () => {
+    stopAtGate(GATED);
+    thread.close();
+    gate = 'open';
+    expect(answerOf(client)).toContain('the interpreter has failed');
+    expect(ask(client, 'EVAL', GATED, '0')).toBe(':11');
+  });
+
+  it('answers on the thread as it does in place', () => {
+    const cases = [
+      "return {1, 'two', {3, {}, {'\\0\\255'}}, false, redis.status_reply('FINE'), 2^62, KEYS, ARGV}",
+      "return redis.pcall('incr', KEYS[1], 'surplus')",
+      "return {redis.call('mget', 'n', 'none'), redis.call('type', 'n'), redis.call('keys', 'none*')}",
+      "redis.call('set', 'n', 0) error({err = 'MINE late'})",
+      "redis.call('set', 'wide', ('x'):rep(5000)) return redis.call('get', 'wide')",
+      'return nonsense(',
+    ];
+    for (const source of cases) {
+      const [short, long] = [source, `${source} --${'x'.repeat(9000)}`].map((text) =>
+        ask(client, 'EVAL', text, '1', 'key', '', 'arg'),
+      );
+      expect(long).toBe(short);
+    }
+    expect(runs).toBe(cases.length);
+  });
+
+  it('passes long lists both ways, and a transaction goes through them key by key', () => {
+    const keys = Array.from({ length: 3000 }, (_none, n) => `key:${String(n).padStart(4, '0')}`);
+    const fill =
+      "for i, key in ipairs(KEYS) do redis.call('set', key, i) end return redis.call('keys', 'key:*')";
+    expect(ask(other, 'EVAL', fill, String(keys.length), ...keys).match(/key:\d+/g)).toEqual(keys);
+    const commands = [
+      ['MULTI'],
+      ['MSETNX', 'new', '1', keys[7], '1'],
+      ['MSETNX', 'a', '1', 'b', '2'],
+      ['MGET', 'a', 'new', 'b'],
+      ['EXISTS', 'a', 'a', 'new'],
+      ['DEL', 'a', 'a', ...keys],
+      ['DBSIZE'],
+    ];
+    for (const words of commands) ask(other, ...words);
+    expect(ask(other, 'EXEC').split('\r\n').join(' ')).toBe('*6 :0 :1 *3 $1 1 $-1 $1 2 :2 :3001 :2');
+  });
+
+  it('waits for the store to apply an entry that is too large for a fork', () => {
+    const fill = "for i = 1, 1500 do redis.call('set', 'key:' .. i, i) end";
+    gate = 'shut';
+    stopAtGate(`${fill} redis.call('ping', 'gate')`);
+    other.ask(format(['EVAL', "return redis.call('dbsize')", '0'], 'resp'), 50);
+    gate = 'open';
+    expect(answerOf(other)).toBe(':1501');
+  });
+
+  it('is checked by SCRIPT LOAD on the thread; a transaction checks only short ones', () => {
+    const padding = ` --${'x'.repeat(9000)}`;
+    expect(ask(other, 'SCRIPT', 'LOAD', `return (${padding}`)).toContain('Error compiling script');
+    const digest = ask(other, 'SCRIPT', 'LOAD', `return 7${padding}`).slice(-40);
+    expect(runs).toBe(2);
+    expect(ask(other, 'EVALSHA', digest, '0')).toBe(':7');
+    for (const words of [['MULTI'], ['SCRIPT', 'LOAD', 'return ('], ['SCRIPT', 'LOAD', `return 7${padding}`]])
+      ask(other, ...words);
+    expect(ask(other, 'EXEC')).toMatch(new RegExp(`Error compiling script.*${digest}`, 's'));
+  });
+});
+
+it('leaves the interpreter intact at whichever step a script is given up', () => {
+  const source = utf8(`
+    local t = {3, 1, 2, name = ARGV[1]}
+    table.sort(t, function(a, b) return a < b end)
+    local text = ('a b'):gsub('%a', function(c) return select(2, pcall(redis.call, 'ping')).ok .. c end)
+    local _, why = xpcall(function() return missing end, function(e) return #e > 0 and 'handled' end)
+    return {cjson.encode({t[1], t.name}), text, why, string.format('%5.1f', 2)}`);
+  const job = { action: 'run', source, keys: [], args: [utf8('ann')], seed: 1 } as const;
+  const whole = runLua(job, () => OK);
+  expect(whole.end).toBe('returned');
+  for (let steps = 0; steps < whole.steps - 1; steps++) {
+    expect(() => runLua(job, () => OK, { steps, bytes: 1e6 })).toThrow(TooLongInPlace);
+    expect(runLua(job, () => OK)).toEqual(whole);
+  }
+});
