@@ -85,6 +85,11 @@ const MIB = 1024 * 1024;
 const SCANNED_RECORDS_MAX = 200_000;
 const EFFECT_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
 const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
+/**
+ * Guards are a second line of defence: the entry commits only after the very entries that the fork holds (`replica/forecast.ts`).
+ * Further keys get none, since the entry is encoded in one turn.
+ */
+const GUARDS_MAX = 4096;
 /** A scan counts records in lots of this many, and yields after a few, since each may hold a large value. */
 const LOT_RECORDS = 32;
 const STEP_RECORDS = 4;
@@ -142,7 +147,8 @@ class Evaluation implements ScriptStore {
   readonly #interpret: Interpreter;
   readonly #place: Place;
   /** By bucket and key. */
-  readonly #guards = new Map<string, Guard>();
+  readonly #named = new Set<string>();
+  readonly #guards: Guard[] = [];
   readonly #writes: Point[] = [];
   #effectBytes = 0;
   #touchedBytes = 0;
@@ -212,7 +218,7 @@ class Evaluation implements ScriptStore {
   }
 
   #effects(success: readonly Point[], result: Result): Effects {
-    return { write: { ...NO_EFFECTS, guards: [...this.#guards.values()], success }, result };
+    return { write: { ...NO_EFFECTS, guards: this.#guards, success }, result };
   }
 
   *#apply(request: Point | Transaction): Work<Result> {
@@ -234,13 +240,13 @@ class Evaluation implements ScriptStore {
   /** Notes the revision of a key before its first use. Returns what that has cost. */
   #guard(bucket: string, key: Uint8Array): number {
     const name = `${bucket}\0${nameOf(key)}`;
-    if (this.#guards.has(name)) return 1 + key.length / BYTES_PER_STEP;
+    const isKnown = this.#named.has(name);
+    if (!isKnown) this.#counted({ type: 'revision', bucket, key, is: '=' });
+    this.#named.add(name);
+    if (isKnown || this.#guards.length >= GUARDS_MAX) return 1 + key.length / BYTES_PER_STEP;
     const found = this.#attempt({ type: 'revisions', bucket, keys: [key] });
     assert(found.type === 'list' && found.items[0].type === 'count', 'a key has a revision');
-    this.#guards.set(
-      name,
-      this.#counted<Guard>({ type: 'revision', bucket, key, is: '=', revision: found.items[0].count }),
-    );
+    this.#guards.push({ type: 'revision', bucket, key, is: '=', revision: found.items[0].count });
     return KEY_STEPS + (key.length + this.#machine.touchedBytes) / BYTES_PER_STEP;
   }
 

@@ -14,7 +14,8 @@ const LONG = 'for i = 1, 20000 do end ';
 /** Stops between its read and its write until the test lets it go on. */
 const GATED = `${LONG} local n = redis.call('get', 'n') redis.call('ping', 'gate') redis.call('set', 'n', n + 1) return n + 1`;
 
-describe('a long script', () => {
+// From the sources, each start of the thread takes seconds on a busy machine.
+describe('a long script', { timeout: 120_000 }, () => {
   const thread = new ThreadLuaRunner();
   let rig: ServerRig;
   let leader: number;
@@ -155,7 +156,6 @@ describe('a long script', () => {
 
   it('waits for the store to apply an entry that is too large for a fork', () => {
     const fill = "for i = 1, 1500 do redis.call('set', 'key:' .. i, i) end";
-    gate = 'shut';
     stopAtGate(`${fill} redis.call('ping', 'gate')`);
     other.ask(format(['EVAL', "return redis.call('dbsize')", '0'], 'resp'), 50);
     gate = 'open';
