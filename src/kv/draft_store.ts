@@ -88,6 +88,8 @@ class MergedIterator implements KeyValueIterator {
   #changesPassed = 0;
   /** `key`: the iterator underneath stands on a key that was not handed out yet. */
   #underState: 'key' | 'end' | 'more' = 'more';
+  /** A copy of its value, if changes come first: a view would not outlast a pause of the reader. */
+  #heldValue: Uint8Array | null = null;
   /** The current entry; null: it is that of the iterator underneath. */
   #change: Change | null = null;
 
@@ -115,7 +117,10 @@ class MergedIterator implements KeyValueIterator {
   }
 
   nextWithin(records: number): 'key' | 'end' | 'more' {
-    if (this.#underState === 'more') this.#underState = this.#under.nextWithin(records);
+    if (this.#underState === 'more') {
+      this.#heldValue = null;
+      this.#underState = this.#under.nextWithin(records);
+    }
     if (this.#underState === 'more') return 'more';
     const change = this.#nextChange;
     if (change === null) return this.#underState === 'end' ? 'end' : this.#takeUnder();
@@ -123,6 +128,7 @@ class MergedIterator implements KeyValueIterator {
       this.#underState === 'end' ? -1 : this.#direction * compareBytes(change.key, this.#under.key());
     if (order > 0) return this.#takeUnder();
     if (order === 0) this.#underState = 'more';
+    else if (this.#underState === 'key') this.#heldValue ??= this.#under.value().slice();
     return this.#takeChange(change);
   }
 
@@ -131,15 +137,15 @@ class MergedIterator implements KeyValueIterator {
   }
 
   value(): Uint8Array {
-    return this.#change?.value ?? this.#under.value();
+    return this.#change?.value ?? this.#heldValue ?? this.#under.value();
   }
 
-  /** Forwards only. */
+  /** Not for a reversed range. */
   seek(key: Uint8Array): void {
     this.#under.seek(key);
     this.#underState = 'more';
-    if (this.#nextChange !== null && compareBytes(this.#nextChange.key, key) < 0)
-      this.#nextChange = this.#ifInRange(itemAbove(this.#changes, key, 'inclusive'));
+    const from = compareBytes(key, this.#gte) < 0 ? this.#gte : key;
+    this.#nextChange = this.#ifInRange(itemAbove(this.#changes, from, 'inclusive'));
   }
 
   close(): void {

@@ -262,11 +262,15 @@ class Evaluation implements ScriptStore {
     const walk = this.#machine.walk(read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
+      // A search of an index must not pause: all searches share its working memory. The limit on records bounds it.
+      const mayPause = read.type !== 'vector-search';
+      const before = this.#records;
       while (this.#records < SCANNED_RECORDS_MAX) {
         this.#records += LOT_RECORDS * weight;
         for (let passed = 0; passed < LOT_RECORDS; passed += STEP_RECORDS) {
           const result = walk.step(STEP_RECORDS);
-          yield STEP_RECORDS * weight;
+          if (mayPause) yield STEP_RECORDS * weight;
+          else if (result !== null) yield this.#records - before;
           if (result !== null) return result;
         }
       }

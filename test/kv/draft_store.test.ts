@@ -61,7 +61,7 @@ it('reads as a sorted map through drafts over drafts, and an iterator keeps its 
       expect(entriesOf(down)).toEqual(right.toReversed());
       expect(entriesOf(moved)).toEqual(right.filter(([at]) => at >= sought));
     }),
-    { numRuns: 500 },
+    { numRuns: 3000 },
   );
 });
 

@@ -1,6 +1,7 @@
 /** Scripts that span many turns. The nodes are simulated, the thread is real. */
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { format } from '../../sim/dialect.ts';
+import { setRareProbe } from '../../src/base/rare.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { TooLongInPlace } from '../../src/kv/evaluation.ts';
 import type { Work } from '../../src/kv/work.ts';
@@ -162,6 +163,22 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(answerOf(other)).toBe(':1501');
   });
 
+  it('scans one moment, in both directions, over many turns', () => {
+    const keys = Array.from({ length: 2000 }, (_none, n) => `key:${String(n).padStart(4, '0')}`);
+    const stored = keys.filter((_key, n) => n % 8 === 0);
+    expect(ask(client, 'MSET', ...stored.flatMap((key) => [key, key]))).toBe('+OK');
+    expect(ask(client, 'FLUSH')).toBe('+OK');
+    const written = keys.filter((_key, n) => n % 8 !== 0);
+    const scans = [[], ['REVERSE']].map((order) => ['RANGE', 'key:', 'key;', 'LIMIT', '5000', ...order]);
+    for (const words of [['MULTI'], ['MSET', ...written.flatMap((key) => [key, key])], ...scans])
+      ask(client, ...words);
+    setRareProbe({ sometimes: () => {}, maybe: (name) => name === 'slow-script' });
+    onTestFinished(() => setRareProbe(null));
+    rig.connect(leader).send('MERGE\n');
+    const entries = keys.flatMap((key) => [key, key]);
+    expect(ask(client, 'EXEC').match(/key:\d+/g)).toEqual([...entries, ...entries.toReversed()]);
+  });
+
   it('is checked by SCRIPT LOAD on the thread; a transaction checks only short ones', () => {
     const padding = ` --${'x'.repeat(9000)}`;
     expect(ask(other, 'SCRIPT', 'LOAD', `return (${padding}`)).toContain('Error compiling script');
@@ -172,6 +189,21 @@ describe('a long script', { timeout: 120_000 }, () => {
       ask(other, ...words);
     expect(ask(other, 'EXEC')).toMatch(new RegExp(`Error compiling script.*${digest}`, 's'));
   });
+});
+
+it('hands a run of scripts to the next leader when its first entry is lost', () => {
+  const rig = new ServerRig(3);
+  const old = rig.leader();
+  const client = rig.connect(old);
+  expect(client.ask('SET n 0\n')).toBe('+OK\r\n');
+  for (const { id } of rig.machines.filter((machine) => machine.id !== old)) {
+    rig.network.block(`node${old}`, `node${id}`);
+    rig.network.block(`node${id}`, `node${old}`);
+  }
+  client.send(format(['EVAL', "return redis.call('incr', 'n')", '0'], 'resp').repeat(3));
+  while (!rig.machines.some(({ id, node }) => id !== old && node?.replica.isLeader === true)) rig.run(10);
+  rig.network.healAll();
+  expect(client.ask('', 3000)).toBe(':1\r\n:2\r\n:3\r\n');
 });
 
 it('leaves the interpreter intact at whichever step a script is given up', () => {
