@@ -106,6 +106,10 @@ class MergedIterator implements KeyValueIterator {
     );
   }
 
+  get bytes(): number {
+    return this.#under.bytes ?? 0;
+  }
+
   get records(): number {
     return this.#under.records + this.#changesPassed;
   }

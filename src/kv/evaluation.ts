@@ -12,7 +12,6 @@ import { assert } from '../base/assert.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import { nameOf } from './draft.ts';
-import { keyByKey } from './key_by_key.ts';
 import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
@@ -33,6 +32,7 @@ import {
   VALUE_BYTES_MAX,
 } from './request.ts';
 import { answerBytes } from './run.ts';
+import { finished, isWork } from './slices.ts';
 import type { StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
 import type { Work } from './work.ts';
@@ -164,7 +164,7 @@ class Evaluation implements ScriptStore {
     this.#interpret = interpret;
     this.#place = place;
     // Moves the time on, as the entry will.
-    machine.attempt(index, timeMs, NO_EFFECTS);
+    finished(machine.attempt(index, timeMs, NO_EFFECTS));
   }
 
   get nowMs(): number {
@@ -212,7 +212,7 @@ class Evaluation implements ScriptStore {
     for (const { bucket, key } of keysOf(step)) yield this.#guard(bucket, key);
     this.#changedBytes += this.#machine.bytesToChange(step);
     if (this.#changedBytes > TRANSACTION_VALUE_BYTES_MAX) throw new TooLarge(TOO_MUCH);
-    const result = yield* keyByKey(step, (point) => this.#apply(point));
+    const result = yield* this.#apply(step);
     if (isPointWrite(step) && result.type !== 'error') this.#writes.push(this.#counted(step));
     return result;
   }
@@ -222,14 +222,14 @@ class Evaluation implements ScriptStore {
   }
 
   *#apply(request: Point | Transaction): Work<Result> {
-    const result = this.#attempt(request);
-    const keys = 'keys' in request ? request.keys.length : 1;
-    yield keys * KEY_STEPS + (this.#machine.touchedBytes + bytesOfFields(request)) / BYTES_PER_STEP;
+    const started = this.#machine.attempt(this.#index, this.#timeMs, request);
+    const result = this.#metered(isWork(started) ? yield* started : started);
+    yield KEY_STEPS + (this.#machine.touchedBytes + bytesOfFields(request)) / BYTES_PER_STEP;
     return result;
   }
 
-  #attempt(request: Point | Transaction): Result {
-    const result = this.#machine.attempt(this.#index, this.#timeMs, request);
+  /** Counts the values that the last command has met. */
+  #metered(result: Result): Result {
     this.#touchedBytes += this.#machine.touchedBytes;
     if (this.#touchedBytes <= TOUCHED_BYTES_MAX) return result;
     throw new TooLarge(
@@ -244,7 +244,8 @@ class Evaluation implements ScriptStore {
     if (!isKnown) this.#counted({ type: 'revision', bucket, key, is: '=' });
     this.#named.add(name);
     if (isKnown || this.#guards.length >= GUARDS_MAX) return 1 + key.length / BYTES_PER_STEP;
-    const found = this.#attempt({ type: 'revisions', bucket, keys: [key] });
+    const request = { type: 'revisions', bucket, keys: [key] } as const;
+    const found = this.#metered(finished(this.#machine.attempt(this.#index, this.#timeMs, request)));
     assert(found.type === 'list' && found.items[0].type === 'count', 'a key has a revision');
     this.#guards.push({ type: 'revision', bucket, key, is: '=', revision: found.items[0].count });
     return KEY_STEPS + (key.length + this.#machine.touchedBytes) / BYTES_PER_STEP;
@@ -267,8 +268,11 @@ class Evaluation implements ScriptStore {
       const before = this.#records;
       while (this.#records < SCANNED_RECORDS_MAX) {
         this.#records += LOT_RECORDS * weight;
-        for (let passed = 0; passed < LOT_RECORDS; passed += STEP_RECORDS) {
-          const result = walk.step(STEP_RECORDS);
+        for (let left = LOT_RECORDS; left > 0; ) {
+          const records = Math.min(STEP_RECORDS, left);
+          const result = walk.step(records);
+          const unspent = result === null ? (walk.unspent ?? 0) : 0;
+          left -= records - unspent;
           if (mayPause) yield STEP_RECORDS * weight;
           else if (result !== null) yield this.#records - before;
           if (result !== null) return result;

@@ -5,7 +5,7 @@
 import { maybe } from '../base/rare.ts';
 import type { LiveKeys } from './live_keys.ts';
 import type { Result } from './request.ts';
-import { finish, type Work } from './work.ts';
+import { cancel, finish, type Work } from './work.ts';
 
 export const SLICE_COST = 8000;
 
@@ -45,6 +45,14 @@ export class Slices<T> {
       if (this.cost >= SLICE_COST || maybe('short-slice')) return 'unfinished';
     }
   }
+}
+
+/** Null: the work needs more than a slice, and was given up. */
+export function firstSlice(work: Work<Result>): Result | null {
+  const result = new Slices(work).next();
+  if (result !== 'unfinished') return result;
+  cancel(work);
+  return null;
 }
 
 /** Visits the names until `visit` returns a result. A view of the store must not outlast its visit. */

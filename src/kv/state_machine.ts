@@ -37,7 +37,7 @@ import {
   type Write,
 } from './request.ts';
 import { closeSession, openSession, writeOnce } from './sessions.ts';
-import { eachKey, finished, isWork, Slices } from './slices.ts';
+import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import { type Guard, GuardedRead, PinnedRead } from './stepped_reads.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
@@ -48,7 +48,7 @@ import type { VectorIndexes } from './vectors/indexes.ts';
 import { Reading, SteppedReading } from './vectors/reading.ts';
 import { scanVectors } from './vectors/scans.ts';
 import { VectorUpkeep } from './vectors/upkeep.ts';
-import { cancel, finish, type Work } from './work.ts';
+import { finish, type Work } from './work.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
 const OK: Result = { type: 'ok' };
@@ -150,14 +150,14 @@ export class StateMachine {
   }
 
   /** For forks: carries out one part of the entry `index`. @throws CorruptionError, DiskError */
-  attempt(index: Index, timeMs: number, request: Point | Transaction): Result {
+  attempt(index: Index, timeMs: number, request: Point | Transaction): ResultOrWork {
     const keys = this.#keys;
     keys.revision = index;
     keys.touchedBytes = 0;
     this.#state.nowMs = Math.max(this.#state.nowMs, timeMs);
     return request.type === 'transaction' || isPointWrite(request)
-      ? finish(this.#carryOut(request))
-      : finished(readPoint(keys, request));
+      ? this.#carryOut(request)
+      : readPoint(keys, request);
   }
 
   /** See `TRANSACTION_VALUE_BYTES_MAX`. @throws CorruptionError, DiskError */
@@ -465,14 +465,6 @@ export class StateMachine {
     });
     return failure === null ? { type: 'count', count } : deletedUncounted(failure);
   }
-}
-
-/** Null: the work needs more, and was given up. */
-function firstSlice(work: Work<Result>): Result | null {
-  const result = new Slices(work).next();
-  if (result !== 'unfinished') return result;
-  cancel(work);
-  return null;
 }
 
 /** Other errors say that nothing has changed. */

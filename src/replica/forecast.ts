@@ -9,9 +9,10 @@
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { type Effects, evaluate } from '../kv/evaluation.ts';
-import { type Evaluated, errorResult, type Result, type Write } from '../kv/request.ts';
+import { type Evaluated, errorResult, type Result } from '../kv/request.ts';
+import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
-import type { Work } from '../kv/work.ts';
+import { cancel, type Work } from '../kv/work.ts';
 import { decodeWrite } from '../kv/write_codec.ts';
 import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
 import { MENDING } from './proposals.ts';
@@ -19,14 +20,13 @@ import type { ReplicaOptions } from './replica_options.ts';
 
 /** Entries and the values that they meet: a fork holds about so much. Beyond it scripts wait for the store. */
 const FORK_BYTES_MAX = 32 * 1024 * 1024;
-/** A fork applies an entry in one piece. For a larger one, scripts wait until the store has applied it. */
+/** A fork applies an entry in one slice. For a larger or slower one, scripts wait until the store has applied it. */
 const ENTRY_BYTES_MAX = 256 * 1024;
-const ENTRY_KEYS_MAX = 1024;
 /** Read from the log at a time. */
 const READ_ENTRIES = 128;
 const READ_BYTES = 256 * 1024;
 /** What applying an entry costs, in the steps of `Work`. */
-const KEY_STEPS = 10;
+const ENTRY_STEPS = 10;
 const BYTES_PER_STEP = 512;
 const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with its log');
 
@@ -88,8 +88,10 @@ export class Forecast {
       if (entries.length === 0) return MENDING;
       // No entry is kept across a yield: its bytes belong to the log.
       const steps = applyShare(fork, entries);
-      if (steps > 0) yield steps;
+      if (steps !== 'left-to-store') yield steps;
       else {
+        // It may hold a part of that entry.
+        this.#fork = null;
         while (store.appliedIndex <= fork.index) {
           if (clock.monotonicMs() > deadlineMs) return CATCHING_UP;
           yield 'wait';
@@ -112,31 +114,26 @@ export class Forecast {
   }
 }
 
-/** Applies the first few of the entries, and returns what that has cost. 0: the next entry is left to the store. */
-function applyShare(fork: Fork, entries: readonly Entry[]): number {
+/** Applies the first few of the entries, and returns what that has cost. `left-to-store`: the entry after `fork.index` is. */
+function applyShare(fork: Fork, entries: readonly Entry[]): number | 'left-to-store' {
   let steps = 0;
   for (const { kind, index, payload } of entries) {
-    if (fork.bytes > FORK_BYTES_MAX || payload.length > ENTRY_BYTES_MAX) break;
-    const timed = kind === EntryKind.Command ? decodeWrite(payload) : null;
-    const keys = timed === null ? 1 : keyCount(timed.write);
-    if (keys > ENTRY_KEYS_MAX) break;
-    if (timed !== null) fork.machine.applyWrite(index, timed, 'not-wanted');
+    if (fork.bytes > FORK_BYTES_MAX || payload.length > ENTRY_BYTES_MAX) return 'left-to-store';
+    const started =
+      kind === EntryKind.Command ? fork.machine.begin(index, decodeWrite(payload), 'not-wanted') : null;
+    if (isWork(started)) {
+      const slices = new Slices(started);
+      if (slices.next() === 'unfinished') {
+        cancel(started);
+        return 'left-to-store';
+      }
+      steps += slices.cost;
+    }
     const bytes = payload.length + fork.machine.touchedBytes;
     fork.index = index;
     fork.bytes += bytes;
-    steps += keys * KEY_STEPS + bytes / BYTES_PER_STEP;
-    if (steps > ENTRY_KEYS_MAX * KEY_STEPS || maybe('slow-script')) break;
+    steps += ENTRY_STEPS + bytes / BYTES_PER_STEP;
+    if (steps > SLICE_COST || maybe('slow-script')) break;
   }
   return steps;
-}
-
-/** About how many keys a write goes through; at least 1. */
-function keyCount(write: Write): number {
-  if (write.type === 'session-write') return keyCount(write.write);
-  if (write.type === 'tick') return ENTRY_KEYS_MAX / 4;
-  if (write.type !== 'transaction') return 'keys' in write ? 1 + write.keys.length : 1;
-  return [...write.success, ...write.failure].reduce(
-    (sum, point) => sum + ('keys' in point ? point.keys.length : 1),
-    1 + write.guards.length,
-  );
 }

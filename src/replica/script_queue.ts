@@ -25,8 +25,6 @@ export interface ScriptQueueOptions extends ReplicaOptions {
   readonly term: () => Term;
   readonly timeMs: () => number;
   readonly propose: (write: Write, timeMs: number, done: RunDone) => void;
-  /** The store holds a part of an entry, so no fork may read it. */
-  readonly isHalfApplied?: () => boolean;
 }
 
 /** A run, and how far it has come. */
@@ -162,7 +160,6 @@ export class ScriptQueue {
     if (job === null || (running === null && this.#held.size > 0)) this.#held.shift()?.();
     else if (running === null) this.#begin(job);
     else {
-      if (this.#options.isHalfApplied?.() === true) return 'wait';
       const next = running.work.next();
       if (next.done === true) {
         this.#running = null;
