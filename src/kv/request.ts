@@ -17,13 +17,13 @@ export const BUCKET_BYTES_MAX = 255;
 /** What a value may grow to; the same on every replica, whatever a node accepts on its connections. */
 export const VALUE_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * Bytes of the values that the commands of one transaction change or look into as a whole, each time that they do: all
- * replicas do it in one turn.
+ * Bytes of the values that the commands of one transaction change or look into as a whole, each time that they do. Later
+ * writes wait meanwhile.
  */
 export const TRANSACTION_VALUE_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 /**
  * Bytes of the values that one command may meet, whatever it asks of them: each is read through, since its checksum is
- * checked, in one turn.
+ * checked.
  */
 export const MET_BYTES_MAX = 16 * VALUE_BYTES_MAX;
 /** Bytes of one answer: of its values, and so many more for each. */
