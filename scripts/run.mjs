@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { holdSignals } from '../entry/hold_signals.js';
 import { endWithNpm } from './end_with_npm.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -35,5 +36,7 @@ const loader = import.meta.resolve('tsx');
 process.execArgv.push('--import', loader);
 process.argv.splice(1, process.argv.length, join(root, entry), ...args);
 endWithNpm();
-await import(loader);
-await import(pathToFileURL(process.argv[1]).href);
+await holdSignals(entry === 'src/cli/main.ts' ? args[0] : undefined, async () => {
+  await import(loader);
+  await import(pathToFileURL(process.argv[1]).href);
+});

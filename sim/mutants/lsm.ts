@@ -51,8 +51,8 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'copy-told-before-its-name',
     what: 'a checkpoint is told to be there before its name is durable',
     file: 'src/backup/target.ts',
-    find: 'disk.syncDirectory(parentOf(this.path), (error) => {',
-    replace: '[null].forEach((error) => {',
+    find: '    yield* this.#syncDespiteStop(this.isInPlace ? this.path : parentOf(this.path));\n',
+    replace: '',
   },
   {
     name: 'copied-table-not-synced',

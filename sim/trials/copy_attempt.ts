@@ -4,6 +4,7 @@
  */
 
 import type { CopyProgress } from '../../src/backup/live_copy.ts';
+import { INCOMPLETE } from '../../src/backup/paths.ts';
 import { runSteps, type Steps } from '../../src/backup/steps.ts';
 import { Target } from '../../src/backup/target.ts';
 import { CorruptionError, DiskError, EnvelopeError, type Outcome } from '../../src/base/errors.ts';
@@ -19,6 +20,8 @@ export type Trouble = 'none' | (typeof TROUBLES)[number];
 const TROUBLED_PERMILLE = 600;
 /** How many of them meet it when the copy has got its name, and that is about to become durable. */
 const LATE_PERMILLE = 350;
+/** How many go into a directory that exists, as a mount point does. */
+const MOUNTED_PERMILLE = 400;
 const FOREIGN = 'notes.txt';
 /** Operations on the disk of one attempt, more or less. */
 const OPERATIONS_MAX = 90;
@@ -40,10 +43,13 @@ export class CopyAttempt<T> {
   isOffline = false;
   /** It has made a directory. Before that it removes nothing. */
   hasBegun = false;
+  /** Its directory existed when it began. */
+  isInPlace = false;
   /** What it has told last. */
   progress: CopyProgress | null = null;
   readonly #machine: LoneMachine;
   readonly #disk: TaskDisk;
+  readonly #isMounted: boolean;
   /** Number of the operation; 0: the first that syncs the name of the copy. */
   readonly #strikesAt: number;
   /** The copy has been given its name. */
@@ -81,12 +87,16 @@ export class CopyAttempt<T> {
     ];
     if (this.trouble === 'occupied') this.#foreign = random.pick(this.#places);
     this.#spelled = random.pick([path, path, `${path}/`, path.slice(1)]);
+    this.#isMounted = random.fork(`mounted ${path}`).chance(MOUNTED_PERMILLE);
   }
 
   /** In the process. `onEnd` is called when it ends. */
   run(make: (disk: Disk, target: Target) => Steps<T>, onEnd: () => void): void {
     const disk = this.#machine.disk.attach(this.#machine.process);
     this.clear();
+    if (this.#isMounted) disk.makeDirectory(this.path);
+    this.isInPlace = disk.exists(this.path);
+    if (this.isInPlace) this.#foreign &&= this.#foreign.replace('.partial', '');
     // An earlier attempt may have been refused by what was in a directory of that name.
     if (this.#foreign === this.path && disk.exists(this.path)) this.#foreign = `${this.path}/${FOREIGN}`;
     if (this.#foreign !== null) occupy(disk, this.#foreign);
@@ -104,7 +114,8 @@ export class CopyAttempt<T> {
   /** Removes what is foreign, so that no crash brings it back. */
   clear(): void {
     const { disk } = this.#machine;
-    for (const path of this.#places) if (disk.files().includes(path)) disk.loseName(path);
+    for (const path of [...this.#places, `${this.path}/log/${FOREIGN}`])
+      if (disk.files().includes(path)) disk.loseName(path);
   }
 
   /** How far it says that it is. */
@@ -148,7 +159,8 @@ export class CopyAttempt<T> {
     this.#countInEvent(this.isOffline && operation === 'view' ? 0 : bytes);
     this.#operations++;
     if (operation === 'makeDirectory') this.hasBegun = true;
-    if (operation === 'renameDirectory') this.#isNamed = true;
+    if (operation === 'renameDirectory' || (operation === 'remove' && path.endsWith(INCOMPLETE)))
+      this.#isNamed = true;
     const isRead = operation === 'open' || operation === 'view';
     if (this.trouble === 'no-links' && operation === 'link') this.#throw(operation, path, 'EXDEV');
     if (isRead && path === this.#unreadable) this.#throw(operation, path, 'EIO');

@@ -9,6 +9,7 @@
  * acknowledged, and of its files only those that it needs.
  */
 import { copyLive, type LiveCopy } from '../../src/backup/live_copy.ts';
+import { INCOMPLETE } from '../../src/backup/paths.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { Engine, type EngineOptions } from '../../src/embedded/engine.ts';
 import { copyStore, type StoreCopy } from '../../src/inspect/store_copy.ts';
@@ -311,13 +312,19 @@ class CopyTrial {
   #checkLeft(path: string): void {
     const attempts = this.#copies.filter(({ attempt }) => attempt.path === path);
     const made = attempts.filter(({ attempt }) => attempt.outcome?.ok === true);
-    const isThere = this.#machine.disk.files().some((file) => file.startsWith(`${path}/`));
-    if (!isThere && made.length === 0) return;
+    if (this.#storeFileIn(path) === undefined && made.length === 0) return;
     const faults = (made.length > 0 ? made : attempts).map(({ contents, hasList }) =>
       faultOfCopy(this.#machine.disk, { path, contents, hasList }),
     );
     if (!faults.includes(null)) this.#fail(faults.at(-1) ?? 'there is no copy');
     if (made.length === 0) this.#copied++;
+  }
+
+  /** One of the files that an opener would take for a store. */
+  #storeFileIn(path: string): string | undefined {
+    const files = this.#machine.disk.files();
+    if (files.includes(`${path}/${INCOMPLETE}`)) return undefined;
+    return files.find((file) => file.startsWith(`${path}/`) && file !== `${path}/${INCOMPLETE}.new`);
   }
 
   /** Writes that wait for room are in no copy. Up to two entries each: the write, and the one that asks for its sync. */
@@ -354,11 +361,11 @@ class CopyTrial {
   }
 
   /** The files of an attempt that has failed. Those under the passing name the next attempt removes. */
-  #checkGone({ path, struck, trouble, hasBegun }: CopyAttempt<unknown>): void {
+  #checkGone({ path, struck, trouble, hasBegun, isInPlace }: CopyAttempt<unknown>): void {
     const files = this.#machine.disk.files();
-    const named = files.find((file) => file.startsWith(`${path}/`));
+    const named = this.#storeFileIn(path);
     if (named !== undefined) this.#fail(`${named} is there, of a copy that has failed at ${struck}`);
-    const partial = files.find((file) => file.startsWith(`${path}.partial/`));
+    const partial = files.find((file) => file.startsWith(isInPlace ? `${path}/` : `${path}.partial/`));
     if (partial !== undefined && trouble === 'stop' && hasBegun)
       this.#fail(`${partial} is left of a copy that was stopped at ${struck}`);
   }

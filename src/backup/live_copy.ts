@@ -67,7 +67,7 @@ export function* copyLive(state: HeldState, target: Target, options: LiveCopyOpt
     yield* target.commit();
     return copy;
   } catch (error) {
-    target.discard();
+    yield* target.discard();
     throw error;
   } finally {
     state.release();

@@ -1,5 +1,5 @@
 /** Runs a copy on the real disk, its target locked from before its first file is made until it is durable. */
-import { existsSync, mkdirSync, realpathSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, relative, resolve, sep } from 'node:path';
 import { EnvelopeError } from '../base/errors.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -26,6 +26,15 @@ function assertOutside(source: string, path: string): void {
   );
 }
 
+/** @throws EnvelopeError `INVALID` */
+function makeDirectory({ path, partial, isInPlace }: Target): void {
+  if (isInPlace) return;
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) {
+    throw new EnvelopeError('INVALID', `${path} is a link to ${readlinkSync(path)}, which does not exist`);
+  }
+  mkdirSync(partial, { recursive: true });
+}
+
 /**
  * @param source The directory of the store that is copied; null: it is on another machine.
  * @param make Fills the target and gives it its name; or throws, having discarded it.
@@ -42,9 +51,9 @@ export async function runCopy<T>(
   if (source !== null) assertOutside(source, path);
   const target = new Target(disk, path);
   target.assertFree();
-  mkdirSync(target.partial, { recursive: true });
+  makeDirectory(target);
   // Windows gives no directory another name while a file in it is open.
-  const isLockInside = process.platform !== 'win32';
+  const isLockInside = target.isInPlace || process.platform !== 'win32';
   const lock = lockDirectory(target.partial, `${target.partial}${isLockInside ? '/' : '.'}LOCK`);
   let isDone = false;
   try {
@@ -59,9 +68,14 @@ export async function runCopy<T>(
     return result;
   } finally {
     // With its directory the lock has got another name. Nobody else removes it while it is held.
-    if (isDone && isLockInside) disk.remove(`${target.path}/LOCK`);
+    if (isDone && isLockInside && !target.isInPlace) disk.remove(`${target.path}/LOCK`);
     lock.release();
-    if (!isDone && disk.exists(target.partial) && disk.list(target.partial).length === 0) {
+    if (
+      !isDone &&
+      !target.isInPlace &&
+      disk.exists(target.partial) &&
+      disk.list(target.partial).length === 0
+    ) {
       disk.removeDirectory(target.partial);
     }
   }

@@ -1,16 +1,35 @@
 /** Names of a store's files, relative to its directory. */
-import { DiskError } from '../base/errors.ts';
+import { DiskError, EnvelopeError } from '../base/errors.ts';
 import type { Disk } from '../io/disk.ts';
 
 /** In an order in which they are made. */
 export const DIRECTORIES = ['log', 'tables'] as const;
 /** Of a copy: what files it has, see `file_list.ts`. */
 export const LIST = 'BACKUP';
+/** An empty file in a directory that is being filled with a copy, see `target.ts`. */
+export const INCOMPLETE = 'INCOMPLETE-COPY';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|identity-\d+|(identity|founder)\.json|BACKUP)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
 /** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
-const PASSING = /^(LOCK.*|spare\.tmp|user-change|vectors-\d+|.*\.new)$/;
+const PASSING = /^(LOCK.*|spare\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|.*\.new)$/;
+
+/** What file systems and desktops put into a directory that is empty to its owner. */
+const OF_THE_SYSTEM = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;
+
+/** Whether a file or directory of this name is left alone, and keeps no copy out. */
+export function isOfTheSystem(name: string): boolean {
+  return OF_THE_SYSTEM.test(name);
+}
+
+/** Everything that opens a store calls this first. @throws EnvelopeError `INCOMPLETE` */
+export function assertComplete(disk: Pick<Disk, 'exists'>, directory: string): void {
+  if (!disk.exists(`${directory}/${INCOMPLETE}`)) return;
+  throw new EnvelopeError(
+    'INCOMPLETE',
+    `${directory} holds part of a copy: a restore, backup or repair into it has not finished. Run that again, or empty the directory`,
+  );
+}
 
 export interface StoreFiles {
   /** Those that make up the store, sorted; the list of a backup is not one of them. */

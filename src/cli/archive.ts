@@ -1,12 +1,16 @@
 /** A backup as one tar file, or on a standard stream (`-`). */
-import { createReadStream, createWriteStream, mkdirSync, renameSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { createReadStream, createWriteStream, existsSync, mkdirSync, renameSync } from 'node:fs';
+import { dirname, posix } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { create, extract } from 'tar';
 import { DIRECTORIES, LIST, storeFiles } from '../backup/paths.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { offlineDisk } from './store_directory.ts';
+
+/** Each piece is inflated at once, and gzip shrinks by a factor of up to 1032. */
+const PIECE_BYTES = 16 * 1024;
+const { normalize } = posix;
 
 /** A file is durable when it has its name. */
 export async function pack(directory: string, to: string): Promise<void> {
@@ -19,25 +23,46 @@ export async function pack(directory: string, to: string): Promise<void> {
   syncDirectoryNow(dirname(to));
 }
 
-/** Takes plain files only. @throws EnvelopeError `FORMAT` */
-export async function unpack(from: string, directory: string): Promise<void> {
-  for (const name of DIRECTORIES) mkdirSync(`${directory}/${name}`);
+/**
+ * Takes plain files only.
+ * @param member Only this file, beside the list.
+ * @returns why the archive ended early, or null. The files before that place are unpacked.
+ * @throws EnvelopeError `FORMAT` when it is no backup, or the disk refuses a file
+ */
+export async function unpack(from: string, directory: string, member?: string): Promise<Error | null> {
+  const failure = (why: string): Error =>
+    new EnvelopeError(
+      'FORMAT',
+      `${from === '-' ? 'standard input' : from} cannot be unpacked as a backup: ${why}`,
+    );
+  const hasList = (): boolean => existsSync(`${directory}/${LIST}`);
+  for (const name of DIRECTORIES) mkdirSync(`${directory}/${name}`, { recursive: true });
   try {
     const files = extract({
       cwd: directory,
       sync: true,
       strict: true,
       preserveOwner: false,
-      filter: (_path, entry) => 'type' in entry && entry.type === 'File',
+      // Values of zeros, and the preallocated end of a log, shrink by any factor.
+      maxDecompressionRatio: Number.POSITIVE_INFINITY,
+      filter: (path, entry) =>
+        'type' in entry &&
+        entry.type === 'File' &&
+        [LIST, member ?? normalize(path)].includes(normalize(path)),
     });
-    for await (const piece of from === '-' ? process.stdin : createReadStream(from)) files.write(piece);
+    const source = from === '-' ? process.stdin : createReadStream(from);
+    for await (const piece of source as AsyncIterable<Buffer>) {
+      for (let at = 0; at < piece.length; at += PIECE_BYTES)
+        files.write(piece.subarray(at, at + PIECE_BYTES));
+    }
     files.end();
-    if (!offlineDisk().exists(`${directory}/${LIST}`))
-      throw new Error(`it has no file ${LIST} at its top; unpack it, and name the directory that has one`);
   } catch (error) {
-    throw new EnvelopeError(
-      'FORMAT',
-      `${from === '-' ? 'standard input' : from} cannot be unpacked as a backup: ${toError(error).message}`,
-    );
+    const { message, syscall, code } = toError(error) as NodeJS.ErrnoException;
+    if (code === 'ENOSPC' || code === 'EDQUOT')
+      throw failure(`${message}: it needs room in ${dirname(dirname(directory))}`);
+    if (!hasList() || (syscall !== undefined && syscall !== 'read')) throw failure(message);
+    return failure(message);
   }
+  if (hasList()) return null;
+  throw failure(`it has no file ${LIST} at its top; unpack it, and name the directory that has one`);
 }

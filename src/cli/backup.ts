@@ -7,17 +7,18 @@ import { withoutSlash } from '../backup/paths.ts';
 import { copyStore, type StoreCopy } from '../inspect/store_copy.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
+import { ARCHIVE, withInput } from './backup_input.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
-export const ARCHIVE = /\.(tar|tar\.gz|tgz)$/i;
 const OF_A_NODE =
   "this is a node's directory: where others belong to its group, a backup is one of them all, made while none of them runs (docs/backups.md)";
 
 /** @returns what to print. @throws EnvelopeError, CorruptionError, DiskError */
 export async function runBackup(directory: string, to: string): Promise<string> {
   const note = ARCHIVE.test(to) ? `${to} is a directory: only --from makes archives\n` : '';
-  return note + describe(to, await copyTo('backup', directory, to));
+  const copy = await withInput(directory, { target: to }, (input) => copyTo('backup', input.directory, to));
+  return note + describe(to, copy);
 }
 
 /** @returns what to print. @throws EnvelopeError, CorruptionError, DiskError */

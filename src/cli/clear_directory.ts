@@ -3,11 +3,12 @@
  * for good before anything else does: a node that has lost its vote and still has its identity would be let in again, and
  * could vote twice.
  */
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
+import { DIRECTORIES, INCOMPLETE, isOfTheSystem, LIST } from '../backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
-const PARTS = ['log', 'tables', 'vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change'] as const;
+const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change', LIST] as const;
 /** The nodes that this one has met, and checkpoints of vector indexes. */
 const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
 
@@ -17,8 +18,25 @@ type Remove = (path: string) => void;
 export function clearDirectory(directory: string, remove: Remove = removeAll): void {
   for (const name of IDENTITIES) if (existsSync(`${directory}/${name}`)) remove(`${directory}/${name}`);
   syncDirectoryNow(directory);
+  for (const part of DIRECTORIES)
+    if (existsSync(`${directory}/${part}`)) empty(`${directory}/${part}`, remove);
   for (const part of PARTS) if (existsSync(`${directory}/${part}`)) remove(`${directory}/${part}`);
   for (const name of readdirSync(directory)) if (NUMBERED.test(name)) remove(`${directory}/${name}`);
+  if (!existsSync(`${directory}/${INCOMPLETE}`)) return;
+  // No crash may bring back a part of the copy without its marker.
+  syncDirectoryNow(directory);
+  remove(`${directory}/${INCOMPLETE}`);
+}
+
+/** The directory may be a mount point, or a link to another disk: then it stays. */
+function empty(directory: string, remove: Remove): void {
+  for (const name of readdirSync(directory)) if (!isOfTheSystem(name)) remove(`${directory}/${name}`);
+  syncDirectoryNow(directory);
+  try {
+    rmdirSync(directory);
+  } catch {
+    // It is as good empty.
+  }
 }
 
 function removeAll(path: string): void {

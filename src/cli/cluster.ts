@@ -12,6 +12,9 @@ import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { Values } from './args.ts';
 import type { ClusterNodeCommand } from './cluster_node.ts';
+import { loggerOf } from './host.ts';
+import { receiveSignals, requestStop, setStopper } from './stop_request.ts';
+import { stopperOf } from './stopping.ts';
 
 export interface ClusterCommand {
   /** Of the first node; the others take the next ones. */
@@ -27,6 +30,10 @@ export const NODES = 3;
 
 export async function runCluster(command: ClusterCommand): Promise<void> {
   const ports = Array.from({ length: NODES }, (_, place) => command.port + place);
+  const logger = loggerOf(command);
+  setStopper(stopperOf(null, logger));
+  process.on('SIGHUP', requestStop);
+  await receiveSignals();
   await assertFree(ports);
   const children = ports.map((port) => startNode(port, ports, command));
   let isStopping = false;
@@ -34,7 +41,12 @@ export async function runCluster(command: ClusterCommand): Promise<void> {
     isStopping = true;
     for (const child of children) if (child.connected) child.disconnect();
   };
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, stop);
+  setStopper({
+    stop: (cause) => {
+      logger.log('info', 'stopping', { cause });
+      stop();
+    },
+  });
   let isServing = false;
   for (const [place, child] of children.entries()) {
     child.on('exit', (code, signal) => {
@@ -98,6 +110,17 @@ function startNode(port: number, ports: readonly number[], command: ClusterComma
 }
 
 function greeting(leader: string, ports: readonly number[], { data, flags }: ClusterCommand): string {
+  const authority = flags['tls-ca'] || flags['tls-cert'];
+  const needsCertificate = flags['tls-clients'] === 'certificate';
+  const access = `${authority && ` --tls-ca ${authority}`}${needsCertificate ? ' --tls-cert FILE --tls-key FILE' : ''}`;
+  const tools = [
+    `  envelopedb cli ${HOST}:${ports[0]}${access}    # a prompt`,
+    `  envelopedb top ${HOST}:${ports[0]}${access}    # watch the cluster`,
+    ...(process.env.npm_lifecycle_script?.includes('src/cli/main.ts')
+      ? ['  (in a clone, write npm run envelopedb -- in place of envelopedb)']
+      : []),
+    '',
+  ];
   const plain = [
     `  nc ${HOST} ${ports[0]}`,
     '  SET user:1 {"name": "Alice", "score": 100}',
@@ -115,6 +138,7 @@ function greeting(leader: string, ports: readonly number[], { data, flags }: Clu
     `EnvelopeDB is serving on ${ports.map((port) => `${HOST}:${port}`).join(', ')}; ${leader} leads.`,
     `Data is kept under ${data}. Talk to any node:`,
     '',
+    ...tools,
     ...(flags['tls-cert'] ? secure : plain),
     '',
     '',

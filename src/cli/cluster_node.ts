@@ -3,9 +3,8 @@
  * the process that started it closes. The system closes it with that process, whatever ended it.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Node } from '../server/node.ts';
-import { stopNode } from './host.ts';
-import { type NodeCommand, runNode } from './node.ts';
+import type { NodeCommand } from './node.ts';
+import { catchStopSignals, requestStop } from './stop_request.ts';
 
 export type ClusterNodeCommand = Pick<
   NodeCommand,
@@ -14,22 +13,20 @@ export type ClusterNodeCommand = Pick<
 
 const POLL_MS = 20;
 
-let node: Node | null = null;
+const onDisconnect = (): void => requestStop('cluster');
 
-function onDisconnect(): void {
-  // One that has not opened its store yet loses nothing by it.
-  if (node === null) process.exit(0);
-  if (!node.isStopped) stopNode(node);
-}
-
+catchStopSignals();
 process.on('disconnect', onDisconnect);
 if (!process.connected) onDisconnect();
 try {
+  const { runNode } = await import('./node.ts');
   const command = JSON.parse(String(process.argv[2])) as ClusterNodeCommand;
-  node = await runNode({ ...command, join: '', listen: '' });
-  if (process.connected) process.send?.('listening');
+  const node = await runNode({ ...command, join: '', listen: '' });
+  // The channel may close while a message is sent.
+  const tell = (message: string | number): unknown => process.send?.(message, () => {});
+  tell('listening');
   while (node.replica.leader === null) await pause(POLL_MS);
-  if (process.connected) process.send?.(node.status().leader_address);
+  tell(node.status().leader_address);
 } catch (error) {
   process.stderr.write(`envelopedb: ${error instanceof Error ? error.message : String(error)}\n`);
   process.exit(1);

@@ -6,6 +6,7 @@
 import { mkdirSync, statfsSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import type { AdminServer } from '../admin/admin_server.ts';
+import { assertComplete } from '../backup/paths.ts';
 import { parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Logger, LogLevel } from '../io/logger.ts';
@@ -30,6 +31,8 @@ import { founderIdentity, join, joinAnew, readIdentity, writeIdentity } from './
 import { checkHandshake, exposureOf, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
 import { diskOptionsOf, tuningOf } from './settings.ts';
+import { receiveSignals, setStopper } from './stop_request.ts';
+import { stopperOf } from './stopping.ts';
 import { serveUserChanges } from './user.ts';
 import { version } from './version.ts';
 
@@ -61,14 +64,14 @@ export interface Common {
   readonly logLevel: LogLevel | 'silent';
 }
 
-/** Starts the node and returns once it listens. The process ends when the node fails later: see `exitStatusOf`. */
+/** Starts the node and returns once it listens. The process ends when a stop is requested, or the node fails later. */
 export async function startNode(options: HostOptions): Promise<Node> {
   const { directory, flags = {} } = options;
-  const logger = new NodeLogger({
-    level: options.logLevel,
-    format: flags['log-format'] === 'json' ? 'json' : 'logfmt',
-  });
+  const logger = loggerOf(options);
   logger.log('info', 'starting', { version: version(), nodejs: process.version, directory });
+  setStopper(stopperOf(null, logger));
+  // Before anything is written or cleared.
+  await receiveSignals();
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
   const security = securityOf(flags);
   const network = networkOf(flags, logger);
@@ -78,6 +81,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const disk = new NodeDisk(diskOptions);
   mkdirSync(directory, { recursive: true });
   const lock = lockDirectory(directory);
+  if (!options.clear) assertComplete(disk, directory);
   const admin = await openAdminPort(flags, { logger, disk, tls: network.tls });
   // A group that does not take this node must not cost it what it holds.
   const anew =
@@ -116,13 +120,19 @@ export async function startNode(options: HostOptions): Promise<Node> {
       },
     );
   });
+  setStopper(stopperOf(node, logger));
   await listening(node);
   const { host } = place.listen ?? place.members[place.id - 1];
   const why = exposureOf(host, node, security ?? {});
   if (why !== null) logger.log('warn', 'unprotected', { host, port: node.port, why });
   void serveUserChanges(node, directory, logger);
   if (admin !== null) admin.node = node;
+  if (!node.isStopped) notifySystemd('READY=1', logger);
   return node;
+}
+
+export function loggerOf({ logLevel, flags = {} }: Pick<Common, 'logLevel' | 'flags'>): NodeLogger {
+  return new NodeLogger({ level: logLevel, format: flags['log-format'] === 'json' ? 'json' : 'logfmt' });
 }
 
 async function openAdminPort(
@@ -205,27 +215,6 @@ async function placeOf(
   const { node: id, cluster, identity } = known;
   const addresses = new Map(Object.entries(known.addresses ?? {}).map(([node, at]) => [Number(node), at]));
   return { id, members: [], listen: listen ?? self, address: self, addresses, cluster, identity };
-}
-
-/** Stops the node in order at the first SIGINT or SIGTERM; a second one ends the process at once. Tells systemd. */
-export function stopOnSignal(node: Node): void {
-  const { logger } = node.internals.door.node.options;
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    process.on(signal, () => {
-      if (node.isStopped) process.exit(130);
-      notifySystemd('STOPPING=1', logger);
-      stopNode(node);
-    });
-  }
-  notifySystemd('READY=1', logger);
-}
-
-/** Stops the node in order, and then the process. */
-export function stopNode(node: Node): void {
-  node.stop((error) => {
-    if (error !== null) process.stderr.write(`envelopedb: ${error.message}\n`);
-    process.exit(error === null ? 0 : exitStatusOf(error));
-  });
 }
 
 /** The system takes a moment to say whether the address can be had; when it cannot, the node fails. */

@@ -1,10 +1,12 @@
 /** `envelopedb inspect FILE`: prints what is in a file of a store, a line for each piece. */
 import { existsSync, statSync } from 'node:fs';
+import { LIST } from '../backup/paths.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { inspect } from '../inspect/inspect.ts';
 import type { Field, Fields, Item } from '../inspect/item.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { NodeDisk } from '../io/node/disk.ts';
+import { isArchive, splitMember, withInput } from './backup_input.ts';
 import { describeKey, describeText } from './describe.ts';
 import { Printer } from './printer.ts';
 
@@ -22,7 +24,19 @@ const PLAIN_BYTES: ReadonlySet<string> = new Set(['value']);
 const OFFSET_DIGITS = 10;
 
 /** @returns whether nothing is damaged, as far as was looked. */
-export async function runInspect({ file, json, values, limit }: InspectCommand): Promise<boolean> {
+export async function runInspect(command: InspectCommand): Promise<boolean> {
+  const packed = isArchive(command.file)
+    ? { archive: command.file, member: LIST }
+    : splitMember(command.file);
+  if (packed === null) return await inspectFile(command);
+  const { archive, member } = packed;
+  return await withInput(archive, { member, onDamage: 'go-on' }, async ({ directory, damage }) => {
+    if (damage !== null) process.stderr.write(`envelopedb: ${damage}\n`);
+    return (await inspectFile({ ...command, file: `${directory}/${member}` })) && damage === null;
+  });
+}
+
+async function inspectFile({ file, json, values, limit }: InspectCommand): Promise<boolean> {
   if (!existsSync(file)) throw new EnvelopeError('USAGE', `there is no file ${file}`);
   if (statSync(file).isDirectory()) {
     throw new EnvelopeError('USAGE', `${file} is a directory: name a file in it, or see envelopedb verify`);

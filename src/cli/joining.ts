@@ -12,6 +12,7 @@ import { TRANSIENT } from '../client/once_writer.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
+import { postponeStop } from './stop_request.ts';
 
 const PATIENCE_MS = 60_000;
 const PAUSE_MS = 500;
@@ -91,7 +92,8 @@ async function attempt({ identity, via, self, access }: JoinRequest): Promise<Me
     }
     assertReachable(self, /^leader_address:(.+?)\r?$/m.exec(text)?.[1] ?? '');
     const words = ['MEMBER', 'ADD', storedAddress(self), String(identity)];
-    const reply = await client.command(...words).catch(passes);
+    // A node that stopped without the answer could be a member and not know it.
+    const reply = await postponeStop(client.command(...words)).catch(passes);
     if (reply.type !== 'integer') throw refusal(reply);
     return { node: reply.value, cluster };
   } finally {

@@ -1,8 +1,7 @@
 /** `envelopedb backup --from`, and `envelopedb restore` with archives, `--peers` and `--as`. */
 
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
 import { readList } from '../backup/file_list.ts';
 import { runCopy } from '../backup/locked_target.ts';
 import { Target } from '../backup/target.ts';
@@ -15,12 +14,14 @@ import { lockDirectory } from '../io/node/directory_lock.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import { fetchBackup } from '../live_backup/fetch_backup.ts';
 import { type RestoreOptions, restoreNode } from '../live_backup/restore_node.ts';
-import { pack, unpack } from './archive.ts';
+import { pack } from './archive.ts';
 import { UsageError, type Values } from './args.ts';
-import { ARCHIVE, runRestore } from './backup.ts';
+import { runRestore } from './backup.ts';
+import { ARCHIVE, withInput } from './backup_input.ts';
 import { given, givenPath } from './given.ts';
 import { drawIdentity } from './identity.ts';
 import { describeBytes, Progress } from './progress.ts';
+import { withScratch } from './scratch.ts';
 import { accessOf } from './security_flags.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
@@ -31,7 +32,7 @@ export async function backUpCluster(to: string, values: Values): Promise<string>
   if (to === '-') {
     if (process.stdout.isTTY)
       throw new UsageError('standard output is a terminal: send it to a file or a pipe');
-    return await withScratch(tmpdir(), (scratch) => backUpPacked(`${scratch}/backup`, to, values));
+    return await withScratch(tmpdir(), (scratch) => backUpPacked(scratch, to, values));
   }
   if (!ARCHIVE.test(to)) return `${to}: ${await fetchTo(to, values)}`;
   if (existsSync(to)) throw new EnvelopeError('EXISTS', `${to} is there already: name a new file`);
@@ -49,8 +50,7 @@ export async function backUpCluster(to: string, values: Values): Promise<string>
 async function backUpPacked(directory: string, to: string, values: Values): Promise<string> {
   const disk = offlineDisk();
   // An earlier attempt was cut off while it packed: its tables are of use, but its state is old.
-  if (readList(disk, directory) !== null)
-    disk.renameDirectory(directory, new Target(disk, directory).partial);
+  if (readList(disk, directory) !== null) disk.renameDirectory(directory, `${directory}.partial`);
   const summary = await fetchTo(directory, values);
   await pack(directory, to);
   rmSync(directory, { recursive: true });
@@ -58,10 +58,17 @@ async function backUpPacked(directory: string, to: string, values: Values): Prom
 }
 
 async function fetchTo(path: string, values: Values): Promise<string> {
+  if (values.base === '') return await fetchBeside(null, path, values);
+  const base = givenPath(String(values.base));
+  return await withInput(base, { target: path }, ({ directory }) => {
+    if (readList(offlineDisk(), directory) === null)
+      throw new UsageError(`--base ${base} is not the directory of a backup`);
+    return fetchBeside(directory, path, values);
+  });
+}
+
+async function fetchBeside(base: string | null, path: string, values: Values): Promise<string> {
   const disk = offlineDisk();
-  const base = values.base === '' ? null : givenPath(String(values.base));
-  if (base !== null && readList(disk, base) === null)
-    throw new UsageError(`--base ${base} is not the directory of a backup`);
   const progress = new Progress(process.stderr);
   const options = {
     ...seamsFor(accessOf(values)),
@@ -98,14 +105,9 @@ interface Place extends Pick<RestoreOptions, 'member'> {
 export async function restore(from: string, directory: string, values: Values): Promise<string> {
   const places = placesOf(directory, values);
   for (const { path } of places ?? [{ path: directory }]) new Target(offlineDisk(), path).assertFree();
-  const fromDirectory = (backup: string): Promise<string> =>
-    places === null ? runRestore(backup, directory) : restoreNodes(backup, places);
-  if (from !== '-' && statSync(from, { throwIfNoEntry: false })?.isDirectory() !== false)
-    return await fromDirectory(from);
-  return await withScratch(dirname(resolve(places?.[0].path ?? directory)), async (scratch) => {
-    await unpack(from, scratch);
-    return await fromDirectory(scratch);
-  });
+  return await withInput(from, { target: places?.[0].path ?? directory }, (input) =>
+    places === null ? runRestore(input.directory, directory) : restoreNodes(input.directory, places),
+  );
 }
 
 /** Null: the backup is copied as it is. */
@@ -154,21 +156,4 @@ async function restoreNodes(backup: string, places: readonly Place[]): Promise<s
 
 function quoted(word: string): string {
   return /^[\w./:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
-/** The directory is removed at the end, also when a signal ends the process. */
-async function withScratch(parent: string, use: (directory: string) => Promise<string>): Promise<string> {
-  mkdirSync(parent, { recursive: true });
-  const directory = mkdtempSync(join(parent, 'envelopedb-backup-'));
-  const remove = (): void => rmSync(directory, { recursive: true, force: true });
-  for (const signal of ['SIGINT', 'SIGTERM'])
-    process.once(signal, () => {
-      remove();
-      process.kill(process.pid, signal);
-    });
-  try {
-    return await use(directory);
-  } finally {
-    remove();
-  }
 }

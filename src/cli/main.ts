@@ -1,57 +1,19 @@
 #!/usr/bin/env node
-import { parsePort } from '../base/address.ts';
-import { toError } from '../base/errors.ts';
-import { type CommandSpec, parse, UsageError } from './args.ts';
-import { configure, describeConfiguration } from './config.ts';
-import { CONSOLE_COMMANDS } from './console_commands.ts';
-import { EXCHANGE_COMMANDS } from './exchange_commands.ts';
-import { exitStatusOf } from './exit_status.ts';
-/** The `envelopedb` command: picks the subcommand, gathers its options and runs it. */
-import { given } from './given.ts';
-import { checkNode, NODE_COMMANDS } from './node_commands.ts';
-import { TOOL_COMMANDS } from './tool_commands.ts';
-import { version } from './version.ts';
+/** The `envelopedb` command. It sets up signals first and loads the program afterwards, which takes some tenths of a second. */
+import { constants } from 'node:os';
+import { catchStopSignals } from './stop_request.ts';
 
-const COMMANDS = [...NODE_COMMANDS, ...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...EXCHANGE_COMMANDS];
-
-/** Only for help: the words that follow `config` are parsed as those of the command that they name. */
-const CONFIG: CommandSpec = {
-  name: 'config',
-  summary: 'Check and print the settings that a node would run with, and where each comes from',
-  usage: 'envelopedb config [node|server|cluster] [options of that command]',
-  positionals: [],
-  options: {},
-};
-
-async function main(argv: readonly string[]): Promise<void> {
-  const isDry = argv[0] === 'config' && !['-h', '--help'].includes(argv[1]);
-  const words = argv.slice(isDry ? 1 : 0);
-  if (isDry && !NODE_COMMANDS.some(({ name }) => name === words[0])) words.unshift('node');
-  const parsed = parse(words, [...COMMANDS, CONFIG], { name: 'envelopedb', version: version() });
-  if (parsed.kind === 'print') {
-    (parsed.exitCode === 0 ? process.stdout : process.stderr).write(parsed.text);
-    process.exitCode = parsed.exitCode;
-    return;
+/** The kernel ignores signals for which the first process of a container has no handler. */
+function exitOnUnhandledSignals(): void {
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);
+    });
   }
-  const [command] = COMMANDS.filter(({ name }) => name === parsed.command);
-  if (!NODE_COMMANDS.includes(command)) return await command.run(parsed.values, parsed.positionals);
-  const [port] = parsed.positionals;
-  const flags =
-    port === undefined
-      ? parsed
-      : {
-          values: { ...parsed.values, port: given('PORT', parsePort(port)) },
-          given: [...parsed.given, 'port'],
-        };
-  const configured = configure(command, flags, process.env);
-  for (const warning of configured.warnings) process.stderr.write(`envelopedb: ${warning}\n`);
-  if (!isDry) return await command.run(configured.values, []);
-  checkNode(command, configured.values);
-  process.stdout.write(describeConfiguration(command, configured));
 }
 
-main(process.argv.slice(2)).catch((error: unknown) => {
-  const help = error instanceof UsageError ? `See: envelopedb ${process.argv[2]} --help\n` : '';
-  process.stderr.write(`envelopedb: ${toError(error).message}\n${help}`);
-  process.exitCode = error instanceof UsageError ? 2 : exitStatusOf(error);
-});
+if (['node', 'server', 'cluster'].includes(process.argv[2])) catchStopSignals();
+else if (process.pid === 1) exitOnUnhandledSignals();
+
+// Not awaited: `entry/hold_signals.js` hands over its signals when this module has run.
+void import('./dispatch.ts');

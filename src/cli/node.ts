@@ -12,7 +12,7 @@ import {
 import { EnvelopeError } from '../base/errors.ts';
 import type { Node } from '../server/node.ts';
 import { given } from './given.ts';
-import { type Common, type HostOptions, startNode, stopOnSignal } from './host.ts';
+import { type Common, type HostOptions, startNode } from './host.ts';
 import { type Identity, readIdentity } from './identity.ts';
 
 export interface NodeCommand extends Omit<Common, 'directory' | 'listen'> {
@@ -29,9 +29,7 @@ export interface NodeCommand extends Omit<Common, 'directory' | 'listen'> {
 
 /** Returns once the node listens; a signal stops it. */
 export async function runNode(command: NodeCommand): Promise<Node> {
-  const node = await startNode(hostOptionsOf(command));
-  stopOnSignal(node);
-  return node;
+  return await startNode(hostOptionsOf(command));
 }
 
 /** @throws EnvelopeError `USAGE` */

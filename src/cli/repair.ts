@@ -7,6 +7,8 @@ import { isNodeDirectory, type Repair, repairStore } from '../inspect/repair.ts'
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
+import { UsageError } from './args.ts';
+import { type Input, withInput } from './backup_input.ts';
 import { describeKey } from './describe.ts';
 import { Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
@@ -27,9 +29,26 @@ export interface RepairOutcome {
 
 /** @throws EnvelopeError, DiskError */
 export async function runRepair(command: RepairCommand): Promise<RepairOutcome> {
+  const from = withoutSlash(command.directory);
+  if (from === '-' && command.to === '') throw new UsageError('standard input needs --to');
+  const to = command.to === '' ? `${from}.repaired` : command.to;
+  try {
+    return await withInput(from, { target: to, onDamage: 'go-on' }, (input) =>
+      repairInput(input, { ...command, to }),
+    );
+  } catch (error) {
+    const { code = '', syscall = '' } = error as NodeJS.ErrnoException;
+    if (command.to !== '' || !syscall.startsWith('mkd')) throw error;
+    throw new EnvelopeError(code, `${to} cannot be made (${code}): name another directory with --to`);
+  }
+}
+
+async function repairInput(
+  { directory, named, damage }: Input,
+  command: RepairCommand,
+): Promise<RepairOutcome> {
   const disk = offlineDisk();
-  const directory = withoutSlash(command.directory);
-  const to = command.to === '' ? `${directory}.repaired` : command.to;
+  const { to } = command;
   assertStore(disk, directory);
   const isNode = isNodeDirectory(disk, directory);
   if (isNode && command.as === '') throw nodeError(directory);
@@ -46,8 +65,21 @@ export async function runRepair(command: RepairCommand): Promise<RepairOutcome> 
       });
     });
     progress.end();
-    const isLossless = repair.losses.every(({ keys }) => keys === null);
-    return { text: describeRepair(directory, to, repair, isNode), isLossless };
+    const cut: Loss[] =
+      damage === null
+        ? []
+        : [
+            {
+              path: directory,
+              offset: 0,
+              what: damage,
+              effect: 'the rest of the archive is lost',
+              keys: { from: null, to: null },
+            },
+          ];
+    const losses = [...cut, ...repair.losses];
+    const isLossless = losses.every(({ keys }) => keys === null);
+    return { text: named(describeRepair(directory, to, { ...repair, losses }, isNode)), isLossless };
   } finally {
     progress.end();
     unlock();

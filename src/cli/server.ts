@@ -1,7 +1,7 @@
 /** `envelopedb server`: a standalone node, a group of one. */
 import { parseHost } from '../base/address.ts';
 import { given } from './given.ts';
-import { type Common, startNode, stopOnSignal } from './host.ts';
+import { type Common, startNode } from './host.ts';
 
 export interface ServerCommand extends Omit<Common, 'directory' | 'listen'> {
   readonly port: number;
@@ -10,12 +10,11 @@ export interface ServerCommand extends Omit<Common, 'directory' | 'listen'> {
 }
 
 export async function runServer(command: ServerCommand): Promise<void> {
-  const node = await startNode({
+  await startNode({
     ...command,
     type: 'founder',
     id: 1,
     members: [{ host: given('--host', parseHost(command.host)), port: command.port }],
     directory: command.data,
   });
-  stopOnSignal(node);
 }

@@ -1,5 +1,6 @@
 /** What commands that work on a store's directory, offline, have in common. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
+import { assertComplete } from '../backup/paths.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { isStore } from '../inspect/verify.ts';
 import { NodeDisk } from '../io/node/disk.ts';
@@ -9,11 +10,12 @@ export function offlineDisk(): NodeDisk {
   return new NodeDisk({ reads: 'pread' });
 }
 
-/** @throws EnvelopeError `USAGE` */
+/** @throws EnvelopeError `USAGE`, `INCOMPLETE` */
 export function assertStore(disk: NodeDisk, directory: string): void {
   if (!existsSync(directory)) throw new EnvelopeError('USAGE', `there is no directory ${directory}`);
   if (!statSync(directory).isDirectory())
     throw new EnvelopeError('USAGE', `${directory} is a file, not a store's directory`);
+  assertComplete(disk, directory);
   if (isStore(disk, directory)) return;
   const nodes = readdirSync(directory).filter((name) => /^node-\d+$/.test(name));
   const hint =

@@ -89,17 +89,18 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'verify',
-    summary: 'Check every byte of a store that is not running',
+    summary: 'Check every byte of a backup, or of a store that is not running',
     usage: 'envelopedb verify DIR',
     positionals: [
       {
         name: 'DIR',
-        description: 'A data directory: ./data/node-9001, ./db_data, or that of an embedded store',
+        description:
+          'A data directory such as ./data/node-9001, a backup, its archive, or - for standard input',
       },
     ],
     options: {},
     run: async (_values, [directory]) => {
-      if (!runVerify(givenPath(directory))) process.exitCode = 1;
+      if (!(await runVerify(givenPath(directory)))) process.exitCode = 1;
     },
   },
   {
@@ -126,7 +127,8 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
         type: 'string',
         valueName: 'DIR',
         default: '',
-        description: 'An earlier backup of that node: tables that it has are not fetched again',
+        description:
+          'An earlier backup of that node, or its archive: tables that it has are not fetched again',
       },
       'bytes-per-second': {
         type: 'integer',
@@ -159,7 +161,8 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     positionals: [
       {
         name: 'FROM',
-        description: 'A backup, a checkpoint, any copy of a data directory, or - for standard input',
+        description:
+          'A backup, its archive, a checkpoint, any copy of a data directory, or - for standard input',
       },
       { name: 'DIR', description: 'The data directory to make: it does not exist, or is empty' },
     ],
@@ -196,7 +199,10 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     summary: 'Make a new store of what can be read of a damaged one, and say what is lost',
     usage: 'envelopedb repair DIR [options]',
     positionals: [
-      { name: 'DIR', description: 'The data directory of a store that is not running; it is only read' },
+      {
+        name: 'DIR',
+        description: 'The data directory of a store that is not running, or an archive; it is only read',
+      },
     ],
     options: {
       to: {
@@ -240,7 +246,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       {
         name: 'FILE',
         description:
-          'tables/table-N, tables/manifest-N, tables/CURRENT, log/N.log, vote-a, vote-b or snapshot',
+          'tables/table-N, tables/manifest-N, tables/CURRENT, log/N.log, vote-a, vote-b, snapshot or BACKUP; an archive, or ARCHIVE/FILE',
       },
     ],
     options: {

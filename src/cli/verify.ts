@@ -1,29 +1,24 @@
-/** `envelopedb verify DIR`: reads all files of a store that nobody has open, and says what is damaged. */
-import { type Damage, type Verification, verify } from '../inspect/verify.ts';
-import { nodeCompressions } from '../io/node/compression.ts';
-import { lockToRead } from '../io/node/directory_lock.ts';
+/** `envelopedb verify DIR`: reads all files of an archive, or of a store that nobody has open, and says what is damaged. */
+import type { Damage, Verification } from '../inspect/verify.ts';
+import { verifyStore } from '../inspect/verify_store.ts';
+import { type Input, withInput } from './backup_input.ts';
 import { describeKey } from './describe.ts';
 import { Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
 /** @returns whether nothing is damaged. */
-export function runVerify(directory: string): boolean {
-  const disk = offlineDisk();
-  assertStore(disk, directory);
-  const unlock = lockToRead(directory);
+export function runVerify(from: string): Promise<boolean> {
+  return withInput(from, {}, verifyInput);
+}
+
+async function verifyInput({ directory, named }: Input): Promise<boolean> {
+  assertStore(offlineDisk(), directory);
   const progress = new Progress(process.stderr);
-  try {
-    const found = verify(disk, directory, {
-      compressions: nodeCompressions,
-      onProgress: (bytes, of) => progress.show('checking', bytes, of),
-    });
-    progress.end();
-    process.stdout.write(describeVerification(directory, found));
-    return found.damage.length === 0;
-  } finally {
-    progress.end();
-    unlock();
-  }
+  const found = await verifyStore(directory, {
+    onProgress: ({ bytes, totalBytes }) => progress.show('checking', bytes, totalBytes),
+  }).finally(() => progress.end());
+  process.stdout.write(named(describeVerification(directory, found)));
+  return found.damage.length === 0;
 }
 
 /** A line for each damaged place, and one for all. */

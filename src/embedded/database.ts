@@ -5,6 +5,7 @@
 
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { assertComplete } from '../backup/paths.ts';
 import { checkDirectory, checkFields, checkLongWork, checkObject } from '../base/arguments.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -76,6 +77,7 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Dat
   attempt('mkdir', directory, () => mkdirSync(directory, { recursive: true }));
   const lock = lockDirectory(directory);
   try {
+    assertComplete({ exists: existsSync }, directory);
     if (errorIfExists && holdsStore(directory)) {
       throw new EnvelopeError('EXISTS', `a store in ${directory} exists, and a new one is wanted`);
     }

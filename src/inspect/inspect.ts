@@ -5,6 +5,7 @@
  * What kind of file it is, its name says, and where that says nothing, its first or last bytes. A manifest without its
  * name cannot be read: its checksums hold for its number alone.
  */
+import { LIST } from '../backup/paths.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Disk, ReadFile } from '../io/disk.ts';
 import { readUint32 } from '../lsm/bytes.ts';
@@ -18,6 +19,7 @@ import {
   inspectVotes,
 } from './inspect_small.ts';
 import { inspectTable } from './inspect_table.ts';
+import { inspectJson, inspectList } from './inspect_text.ts';
 import type { InspectOptions, Item } from './item.ts';
 import { readAround } from './read_around.ts';
 import { openParts } from './table_parts.ts';
@@ -30,7 +32,7 @@ const TABLE_MAGIC = 0x4c425445;
 type Kind =
   | { readonly type: 'table' | 'segment'; readonly number: number | null }
   | { readonly type: 'manifest' | 'identity'; readonly number: number }
-  | { readonly type: 'current' | 'votes' | 'snapshot' | 'odd' };
+  | { readonly type: 'current' | 'votes' | 'snapshot' | 'odd' | 'list' | 'json' };
 
 /**
  * The items are made one by one as they are asked for; a table is read block by block.
@@ -64,6 +66,12 @@ export function* inspect(disk: Disk, path: string, options: InspectOptions): Gen
     case 'identity':
       yield* inspectIdentity(path, bytes, kind.number);
       return;
+    case 'list':
+      yield* inspectList(path, bytes);
+      return;
+    case 'json':
+      yield* inspectJson(bytes);
+      return;
     case 'odd':
       yield* inspectOdd(path, bytes);
       return;
@@ -91,6 +99,8 @@ function kindByName(name: string): Kind | null {
   if (segment !== undefined) return { type: 'segment', number: Number(segment) };
   if (name === 'CURRENT' || name === 'CURRENT.new') return { type: 'current' };
   if (/^vote-[ab](\.new)?$/.test(name)) return { type: 'votes' };
+  if (name === LIST) return { type: 'list' };
+  if (name === 'identity.json' || name === 'founder.json') return { type: 'json' };
   if (name === 'odd') return { type: 'odd' };
   return name === 'snapshot' || name === 'mend' ? { type: 'snapshot' } : null;
 }
@@ -105,7 +115,7 @@ function kindByMagic(file: ReadFile): Kind {
   }
   throw new EnvelopeError(
     'USAGE',
-    `${file.path} is no file of a store: these are table-N, manifest-N, CURRENT, N.log, vote-a, vote-b, snapshot, mend, identity-N and odd`,
+    `${file.path} is no file of a store: these are table-N, manifest-N, CURRENT, N.log, vote-a, vote-b, snapshot, mend, identity-N, odd, identity.json, founder.json and BACKUP`,
   );
 }
 

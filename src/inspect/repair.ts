@@ -86,7 +86,7 @@ export function* repairStore(
     yield* target.commit();
     return repair;
   } catch (error) {
-    target.discard();
+    yield* target.discard();
     throw error;
   }
 }

@@ -55,7 +55,7 @@ export function* copyStore(
     yield* target.commit();
     return copy;
   } catch (error) {
-    target.discard();
+    yield* target.discard();
     throw error;
   }
 }

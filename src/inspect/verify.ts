@@ -6,7 +6,7 @@
  * Half-written ends that a crash has left are not damage: the next start cuts them.
  */
 
-import { LIST, storeFiles } from '../backup/paths.ts';
+import { isOfTheSystem, LIST, storeFiles } from '../backup/paths.ts';
 import { CorruptionError, EnvelopeError } from '../base/errors.ts';
 import type { Compression } from '../io/compression.ts';
 import type { Disk } from '../io/disk.ts';
@@ -231,6 +231,7 @@ class Verifier {
     if (!this.#disk.exists(directory)) return 0;
     let bytes = 0;
     for (const name of this.#disk.list(directory)) {
+      if (isOfTheSystem(name)) continue;
       const file = this.#disk.open(`${directory}/${name}`);
       bytes += file.size;
       file.close();

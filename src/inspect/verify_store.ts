@@ -1,5 +1,6 @@
 /** `verify` for a program: on the real disk, beside its other work. */
 import { existsSync } from 'node:fs';
+import { assertComplete } from '../backup/paths.ts';
 import { checkDirectory, checkFields, checkLongWork, checkObject } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -24,7 +25,7 @@ const OPTIONS: ReadonlySet<string> = new Set(['signal', 'onProgress']);
 /**
  * Checks every byte of a store that nobody has open; changes nothing. All damage is in the answer. The event loop has its
  * turns, but for the time that reading the log takes.
- * @throws EnvelopeError `MISSING` when there is no store, `INVALID` that names an option and what it may be, `LOCKED` when it is
+ * @throws EnvelopeError `MISSING` when there is no store, `INCOMPLETE`, `INVALID` that names an option and what it may be, `LOCKED` when it is
  * open, `LOG_FORMAT`; DiskError
  */
 export async function verifyStore(directory: string, options: VerifyOptions = {}): Promise<Verification> {
@@ -34,6 +35,7 @@ export async function verifyStore(directory: string, options: VerifyOptions = {}
   const { signal, onProgress } = options;
   checkLongWork(options);
   const disk = new NodeDisk({ reads: 'pread' });
+  assertComplete(disk, directory);
   if (!existsSync(directory) || !isStore(disk, directory)) {
     throw new EnvelopeError('MISSING', `${directory} holds no store`);
   }

@@ -7,6 +7,7 @@
  */
 import { copyFile } from '../backup/file_copy.ts';
 import { listStore } from '../backup/file_list.ts';
+import { isOfTheSystem } from '../backup/paths.ts';
 import type { Steps } from '../backup/steps.ts';
 import { type Offer, type OfferedTable, PIECE_BYTES_MAX } from '../backup/table_transfer.ts';
 import type { Target } from '../backup/target.ts';
@@ -114,7 +115,7 @@ class Fetching {
     const directory = `${this.#target.partial}/tables`;
     const wanted = new Set(tables.map(({ number }) => tablePath(directory, number)));
     for (const name of disk.list(directory))
-      if (!wanted.has(`${directory}/${name}`)) disk.remove(`${directory}/${name}`);
+      if (!wanted.has(`${directory}/${name}`) && !isOfTheSystem(name)) disk.remove(`${directory}/${name}`);
   }
 
   /** A table gets its name when it is durable, so one that is found under its name needs no sync. */

@@ -1,5 +1,6 @@
 /** Makes a store of tables that hold a whole state: a manifest, and a log that begins after them. */
 import { writeLog } from '../backup/log_writing.ts';
+import { isOfTheSystem } from '../backup/paths.ts';
 import { resultOf, type Steps } from '../backup/steps.ts';
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../io/clock.ts';
@@ -26,7 +27,7 @@ export function* writeStore(
     yield* resultOf<OpenedFiles>((done) => renewManifest(disk, `${directory}/tables`, state, done), close),
   );
   const log = `${directory}/log`;
-  for (const name of disk.list(log)) disk.remove(`${log}/${name}`);
+  for (const name of disk.list(log)) if (!isOfTheSystem(name)) disk.remove(`${log}/${name}`);
   const entry = (): Entry => assert(false, 'the log has no entries') as never;
   yield* writeLog({ disk, clock, logger: silentLogger }, log, {
     group: GROUP,

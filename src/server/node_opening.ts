@@ -1,4 +1,5 @@
 /** What a node rests on is opened in this order: term and vote of each group, the log, the tables of each group. */
+import { assertComplete } from '../backup/paths.ts';
 import { assert } from '../base/assert.ts';
 import { CorruptionError, type Outcome, toError } from '../base/errors.ts';
 import type { GroupId } from '../log/entry.ts';
@@ -20,6 +21,12 @@ export function openParts(options: NodeOptions, done: (outcome: Outcome<NodePart
   const { disk, directory, clock, logger, id, groups = [FIRST_GROUP] } = options;
   assert(groups.includes(FIRST_GROUP), 'every node hosts the first group', { groups: groups.join(' ') });
   const fail = (error: Error): void => done({ ok: false, error });
+  try {
+    assertComplete(disk, directory);
+  } catch (error) {
+    clock.later(() => fail(toError(error)));
+    return;
+  }
   const openHardState: Opener<HardStateFile> = (group, opened) =>
     HardStateFile.open(
       {

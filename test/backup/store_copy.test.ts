@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { CopiedFile } from '../../src/backup/file_copy.ts';
 import { decodeList, encodeList } from '../../src/backup/file_list.ts';
+import { INCOMPLETE } from '../../src/backup/paths.ts';
 import { Target } from '../../src/backup/target.ts';
 import { CorruptionError, type Outcome } from '../../src/base/errors.ts';
 import { copyStore, type StoreCopy } from '../../src/inspect/store_copy.ts';
@@ -91,6 +92,32 @@ describe('a backup', () => {
       expect(whole).toBeGreaterThanOrEqual(1);
     }, 120_000);
   }
+
+  it.each([
+    'succeeds',
+    'fails',
+  ])('leaves an existing directory empty, marked or whole at any crash of a restore that %s', (ending) => {
+    const seen = new Set<string>();
+    for (let operation = 1; ; operation += IS_LONG ? 1 : 2) {
+      const { rig, expected } = start(`in place ${ending} ${operation}`);
+      expect(copied(rig, 'backup', '/db', '/copies/first')?.ok).toBe(true);
+      if (ending === 'fails') flip(rig, filesUnder(rig, '/copies/first').at(-1) ?? '', 5);
+      rig.process.run(() => rig.disk.attach(rig.process).makeDirectory('/mount/lost+found'));
+      rig.disk.crashInside({ after: operation });
+      const outcome = copied(rig, 'restore', '/copies/first', '/mount');
+      rig.crash();
+      const files = filesUnder(rig, '/mount').filter((path) => !path.endsWith(`${INCOMPLETE}.new`));
+      const state = files.includes(`/mount/${INCOMPLETE}`) ? 'marked' : files.length > 0 ? 'whole' : 'empty';
+      seen.add(state);
+      if (state !== 'whole' && outcome?.ok !== true) {
+        const again = copied(rig, 'restore', '/db', '/mount');
+        expect(again?.ok).toBe(true);
+      }
+      expect(contentsIn(rig, '/mount')).toEqual(expected);
+      if (outcome !== null) break;
+    }
+    expect([...seen].sort()).toEqual(ending === 'fails' ? ['empty', 'marked'] : ['empty', 'marked', 'whole']);
+  }, 120_000);
 
   it('ends with an error, and is not there, whatever operation fails', () => {
     const { rig } = start('failing');

@@ -16,9 +16,22 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { buildImage } from '../deploy/image.ts';
+import { IS_LONG } from '../long.ts';
 import { ROOT } from './consumer.ts';
 
-const TRACKED = ['docs', 'entry', 'scripts', 'sim', 'src', 'LICENSE', 'README.md', 'tsconfig.json'];
+const TRACKED = [
+  '.dockerignore',
+  'deploy',
+  'docs',
+  'entry',
+  'scripts',
+  'sim',
+  'src',
+  'LICENSE',
+  'README.md',
+  'tsconfig.json',
+];
 const PROGRAM = `import { open } from 'envelopedb';
   const db = await open('./data');
   const users = db.bucket('users', { values: 'json' });
@@ -87,17 +100,80 @@ describe('the package with install scripts blocked', () => {
     expect(run(project, 'node', 'program.js')).toBe('7 1\n');
   }, 120_000);
 
+  it('stops cleanly at a signal that comes while it compiles its sources', () => {
+    rmSync(join(repository, 'dist'), { recursive: true, force: true });
+    const signal = `import fs from 'node:fs'; import module from 'node:module';
+      const { mkdtempSync } = fs;
+      fs.mkdtempSync = (prefix) => process.kill(process.pid, 'SIGTERM') && mkdtempSync(prefix);
+      module.syncBuiltinESMExports();`;
+    const args = [
+      '--import',
+      `data:text/javascript,${encodeURIComponent(signal)}`,
+      'entry/cli.js',
+      'server',
+      '--port',
+      '0',
+      '--data',
+      join(root, 'data'),
+    ];
+    const { status, stderr } = spawnSync(process.execPath, args, {
+      cwd: repository,
+      encoding: 'utf8',
+      timeout: 100_000,
+      killSignal: 'SIGKILL',
+    });
+    expect([status, stderr]).toEqual([0, expect.stringContaining('stopping cause=SIGTERM')]);
+  }, 120_000);
+
   it('runs from a release, which holds no sources and needs nothing to build them with', () => {
     const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
     rmSync(join(repository, 'dist'), { recursive: true, force: true });
+    mkdirSync(join(repository, 'deploy/tls'), { recursive: true });
+    writeFileSync(join(repository, 'deploy/tls/ca.key'), 'of a trial with Docker Compose');
     run(repository, 'npm', 'pack', '--pack-destination', root);
     expect(readFileSync(join(repository, 'package.json'), 'utf8')).toBe(manifest);
     const { version } = JSON.parse(manifest) as { version: string };
     const project = install('release', join(root, `envelopedb-${version}.tgz`));
     expect(run(project, 'node', 'program.js')).toMatch(/^(100|7) 1\n$/);
     const installed = readdirSync(join(project, 'node_modules/envelopedb')).sort();
-    expect(installed).toEqual(['LICENSE', 'README.md', 'dist', 'docs', 'package.json']);
+    expect(installed).toEqual([
+      '.dockerignore',
+      'LICENSE',
+      'README.md',
+      'deploy',
+      'dist',
+      'docs',
+      'package.json',
+    ]);
+    const shipped = readdirSync(join(project, 'node_modules/envelopedb/deploy')).sort();
+    expect(shipped).toEqual([
+      'Dockerfile',
+      'certificates.sh',
+      'compose.yaml',
+      'kubernetes.yaml',
+      'systemd',
+      'users.txt',
+    ]);
     expect(readdirSync(join(project, 'node_modules'))).toContain('@msgpack');
     expect(readdirSync(join(project, 'node_modules'))).not.toContain('@swc');
   }, 120_000);
+});
+
+describe('the commands of the Dockerfile make a program', () => {
+  function expectImageOf(name: string, context: string): void {
+    const image = join(root, `image-of-${name}`);
+    expect(run(root, buildImage(context, image), 'config', 'server')).toContain('port = 8888');
+    const packages = readdirSync(join(image, 'opt/envelopedb/node_modules'));
+    expect([packages.includes('koffi'), packages.includes('typescript')]).toEqual([true, false]);
+  }
+
+  it('of a release', () => expectImageOf('release', join(root, 'release/node_modules/envelopedb')), 300_000);
+
+  it.skipIf(!IS_LONG)('of a package from a git URL that has never run', () => {
+    const context = join(root, 'git/node_modules/envelopedb');
+    rmSync(join(context, 'dist'), { recursive: true });
+    expectImageOf('git', context);
+  });
+
+  it.skipIf(!IS_LONG)('of a clone, which installs all tools for that', () => expectImageOf('clone', ROOT));
 });

@@ -1,0 +1,37 @@
+# In a clone, or in the directory of the installed package:
+#   docker build --file deploy/Dockerfile --tag envelopedb:0.1.0 .
+
+FROM node:24-bookworm-slim AS build
+WORKDIR /build
+COPY . .
+# A clone is compiled. A release brings dist. A package from a git URL makes it at its first run.
+RUN set -e; \
+    if [ -f package-lock.json ]; then \
+      rm -rf dist; \
+      npm ci --ignore-scripts --no-audit --no-fund; \
+      npm run build; \
+      npm prune --omit=dev --ignore-scripts --no-audit --no-fund; \
+    else \
+      npm pkg delete devDependencies; \
+      npm install --ignore-scripts --no-audit --no-fund; \
+      [ -d dist ] || node entry/cli.js --version; \
+    fi; \
+    mkdir image; \
+    mv dist node_modules package.json LICENSE image; \
+    chmod -R a+rX image; \
+    chmod a+x image/dist/src/cli/main.js
+
+FROM node:24-bookworm-slim
+COPY --from=build /build/image /opt/envelopedb
+RUN ln -s /opt/envelopedb/dist/src/cli/main.js /usr/local/bin/envelopedb
+# A new Docker volume takes the owner of this directory.
+RUN install -d -o 1000 -g 1000 /data
+# The base image's user "node". Kubernetes can check runAsNonRoot only against a number.
+USER 1000:1000
+WORKDIR /data
+VOLUME /data
+ENV ENVELOPEDB_DATA=/data
+EXPOSE 9001 9101
+# No shell in between: the node is process 1, and handles SIGTERM itself.
+ENTRYPOINT ["envelopedb"]
+CMD ["--help"]

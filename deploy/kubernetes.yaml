@@ -1,0 +1,201 @@
+# Three nodes with mutual TLS. Needs the secret envelopedb-tls. See docs/deploy.md, Kubernetes.
+
+# Gives each pod its name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: envelopedb-peers
+spec:
+  clusterIP: None
+  # A pod is ready when it knows a leader, and electing one needs the names.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: envelopedb
+  ports:
+    - name: db
+      port: 9001
+    - name: admin
+      port: 9101
+---
+# For clients: any node that is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: envelopedb
+spec:
+  selector:
+    app.kubernetes.io/name: envelopedb
+  ports:
+    - name: db
+      port: 9001
+---
+# A majority stays up while machines are drained.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: envelopedb
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: envelopedb
+---
+# Settings of single pods; each pod needs its entry. A pod that is added, or that has lost its volume, needs:
+#   join = "envelopedb:9001"
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: envelopedb
+data:
+  envelopedb-0.toml: ""
+  envelopedb-1.toml: ""
+  envelopedb-2.toml: ""
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: envelopedb
+spec:
+  replicas: 3
+  serviceName: envelopedb-peers
+  # By default the second pod waits until the first is ready, which it cannot be alone.
+  podManagementPolicy: Parallel
+  # Updates still replace one pod at a time. Each gets this long to catch up before the next stops.
+  updateStrategy:
+    type: RollingUpdate
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: envelopedb
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: envelopedb
+    spec:
+      automountServiceAccountToken: false
+      # The variables of a service named envelopedb would look like settings.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # One pod a machine. Remove this to try it on a single one.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: envelopedb
+      containers:
+        - name: envelopedb
+          # Replace it with the name under which you have pushed the image.
+          image: registry.example/envelopedb:0.1.0
+          args: [node, "9001", --config, /etc/envelopedb/pods/$(POD).toml]
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: DOMAIN
+              value: envelopedb-peers.$(NAMESPACE).svc
+            - name: ENVELOPEDB_HOST
+              value: $(POD).$(DOMAIN)
+            # The same list for the life of the cluster, also when it grows.
+            - name: ENVELOPEDB_PEERS
+              value: envelopedb-0.$(DOMAIN):9001,envelopedb-1.$(DOMAIN):9001,envelopedb-2.$(DOMAIN):9001
+            - name: ENVELOPEDB_LISTEN
+              value: 0.0.0.0
+            # Probes come to the pod's address.
+            - name: ENVELOPEDB_ADMIN_HOST
+              value: 0.0.0.0
+            - name: ENVELOPEDB_ADMIN_PORT
+              value: "9101"
+            - name: ENVELOPEDB_TLS_CA
+              value: /etc/envelopedb/tls/ca.crt
+            - name: ENVELOPEDB_TLS_CERT
+              value: /etc/envelopedb/tls/node.crt
+            - name: ENVELOPEDB_TLS_KEY
+              value: /etc/envelopedb/tls/node.key
+            - name: ENVELOPEDB_TLS_CLIENTS
+              value: certificate
+          ports:
+            - name: db
+              containerPort: 9001
+            - name: admin
+              containerPort: 9101
+          # This port opens after recovery, which gets ten minutes.
+          startupProbe:
+            tcpSocket:
+              port: db
+            periodSeconds: 2
+            failureThreshold: 300
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: admin
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: admin
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          lifecycle:
+            # The service drops the pod meanwhile, so new connections go elsewhere before SIGTERM comes.
+            preStop:
+              exec:
+                command: [sleep, "5"]
+          # No limit on the processor: a throttled leader misses heartbeats.
+          resources:
+            requests:
+              cpu: 500m
+              memory: 2Gi
+            limits:
+              memory: 2Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /data
+            # Without subPath, so that renewed certificates arrive.
+            - name: tls
+              mountPath: /etc/envelopedb/tls
+              readOnly: true
+            - name: pods
+              mountPath: /etc/envelopedb/pods
+              readOnly: true
+            - name: tmp
+              mountPath: /tmp
+      volumes:
+        - name: tls
+          secret:
+            secretName: envelopedb-tls
+        - name: pods
+          configMap:
+            name: envelopedb
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 10Gi

@@ -1,0 +1,29 @@
+/** What a request to stop does to the process of a node. */
+import type { Logger } from '../io/logger.ts';
+import { notifySystemd } from '../io/node/systemd.ts';
+import type { Node } from '../server/node.ts';
+import { exitStatusOf } from './exit_status.ts';
+import type { Stopper } from './stop_request.ts';
+
+const SECOND_SIGNAL_STATUS = 130;
+
+/**
+ * @param node Null until it has recovered. It has promised nothing to anybody then, and recovery may end between any two of
+ * its steps, so the process exits at once. A node that is open may vote and lead before it listens, so it stops in order.
+ */
+export function stopperOf(node: Node | null, logger: Logger): Stopper {
+  const exit = (error: Error | null): void => {
+    if (error === null) logger.log('info', 'stopped');
+    else process.stderr.write(`envelopedb: ${error.message}\n`);
+    process.exit(error === null ? 0 : exitStatusOf(error));
+  };
+  return {
+    stop: (cause) => {
+      logger.log('info', 'stopping', { cause });
+      notifySystemd('STOPPING=1', logger);
+      if (node === null) exit(null);
+      else node.stop(exit);
+    },
+    onRepeat: () => process.exit(SECOND_SIGNAL_STATUS),
+  };
+}

@@ -1,0 +1,93 @@
+/** Runs the commands of the units in deploy/systemd in a `Lab`, and has systemd check the files. */
+import { spawnSync } from 'node:child_process';
+import { readdirSync, utimesSync, writeFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { asUser, deployFile, documented, labOfTest, until } from './files.ts';
+import { HAS_LAB, type Lab, LEFT_OUT, type Mount, type Program } from './lab.ts';
+
+const UNITS = ['envelopedb.service', 'envelopedb-backup.service', 'envelopedb-backup.timer'];
+const DAY_SECONDS = 86_400;
+
+/** One for each `ExecStart`. As under `ProtectSystem=strict`, it can write only its state directory and /tmp. */
+function programsOf(lab: Lab, unit: string, machine: string): Program[] {
+  const text = deployFile(`systemd/${unit}`).replaceAll('\\\n', ' ');
+  const values = (name: string) =>
+    [...text.matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, value]) => value);
+  const [state] = values('StateDirectory');
+  const mounts: Mount[] = [
+    { source: lab.makeDirectory(`${machine}/tmp`), target: '/tmp', access: 'rw' },
+    { source: lab.makeDirectory(`${machine}/${state}`), target: `/var/lib/${state}`, access: 'rw' },
+    { source: lab.makeDirectory(`${machine}/etc`), target: '/etc/envelopedb', access: 'ro' },
+  ];
+  return values('ExecStart').map((line) => ({
+    command: [...line.replace(/([$%])\1/g, '$1').matchAll(/'([^']*)'|\S+/g)].map(
+      ([word, inner]) => inner ?? word,
+    ),
+    mounts,
+    directory: values('WorkingDirectory')[0] ?? '/',
+  }));
+}
+
+it.skipIf(!HAS_LAB)(
+  `the unit forms a cluster, and the timer's service keeps two weeks of backups${LEFT_OUT}`,
+  async () => {
+    const lab = labOfTest();
+    const machines = ['db1.example', 'db2.example', 'db3.example'];
+    const hosts = await Promise.all(machines.map(() => lab.addHost()));
+    await lab.shell(hosts[0], documented('systemd', 'certificates.sh'));
+    const files = documented('systemd', 'tls/node.key').match(/tls\/\S+/g) ?? [];
+    const nodes = [];
+    for (const [at, machine] of machines.entries()) {
+      const etc = lab.makeDirectory(`${machine}/etc`);
+      await lab.shell(hosts[at], `cp ${files.join(' ')} ${machine}/etc`);
+      const settings = deployFile('systemd/envelopedb.toml').replace(/^host = .*/m, `host = "${machine}"`);
+      writeFileSync(`${etc}/envelopedb.toml`, settings);
+      nodes.push(lab.start(hosts[at], programsOf(lab, UNITS[0], machine)[0]));
+    }
+    for (const node of nodes) await until(() => expect(node.output()).toContain('node-started'));
+    for (const [at, machine] of machines.entries()) lab.setName(machine, hosts[at].address);
+    await until(() =>
+      lab.shell(hosts[0], `echo SET key value | envelopedb cli db2.example:9001 ${asUser('admin')}`),
+    );
+    await until(() => lab.shell(hosts[0], documented('systemd', 'users.txt')));
+
+    const backups = lab.makeDirectory(`${machines[0]}/envelopedb-backups`);
+    for (const [name, days] of [
+      ['backup-old.tar.gz', 15],
+      ['backup-recent.tar.gz', 13],
+      ['next.tar.gz', 1],
+    ] as const) {
+      const seconds = Date.now() / 1000 - days * DAY_SECONDS;
+      writeFileSync(`${backups}/${name}`, '');
+      utimesSync(`${backups}/${name}`, seconds, seconds);
+    }
+    for (const program of programsOf(lab, UNITS[1], machines[0])) await lab.run(hosts[0], program);
+    const names = readdirSync(backups).sort();
+    expect(names).toEqual([expect.stringMatching(/^backup-\d{8}T\d{6}Z\.tar\.gz$/), 'backup-recent.tar.gz']);
+    expect(await lab.shell(hosts[0], `envelopedb verify ${backups}/${names[0]}`)).toContain(
+      'every checksum holds',
+    );
+    expect(await Promise.all(nodes.map((node) => node.stop()))).toEqual([0, 0, 0]);
+    expect(lab.log).not.toContain('unprotected');
+  },
+  300_000,
+);
+
+const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0;
+
+it.skipIf(!hasSystemd)(
+  `systemd accepts the units${hasSystemd ? '' : ' (left out: needs systemd-analyze)'}`,
+  () => {
+    const directory = labOfTest().makeDirectory('units');
+    // It looks for the program, which is not installed.
+    for (const unit of UNITS)
+      writeFileSync(
+        `${directory}/${unit}`,
+        deployFile(`systemd/${unit}`).replace('ExecStart=envelopedb', 'ExecStart=true'),
+      );
+    const paths = UNITS.map((unit) => `${directory}/${unit}`);
+    const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...paths], { encoding: 'utf8' });
+    // It also reports on the machine's own units.
+    expect([status, stderr.split('\n').filter((line) => line.includes('envelopedb'))]).toEqual([0, []]);
+  },
+);
