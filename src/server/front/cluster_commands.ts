@@ -24,9 +24,12 @@ function slotOf(key: Uint8Array): number {
   const open = key.indexOf(OPEN);
   const close = open < 0 ? -1 : key.indexOf(CLOSE, open);
   let crc = 0;
-  for (const byte of close > open + 1 ? key.subarray(open + 1, close) : key) {
-    crc ^= byte << 8;
-    for (let bit = 0; bit < 8; bit++) crc = crc & 0x8000 ? (crc << 1) ^ 0x1021 : crc << 1;
+  const hashed = close > open + 1 ? key.subarray(open + 1, close) : key;
+  // A byte at a time, since the word may have 16 MiB. The shifts are the terms of x^16 + x^12 + x^5 + 1.
+  for (let at = 0; at < hashed.length; at++) {
+    let top = (crc >> 8) ^ hashed[at];
+    top ^= top >> 4;
+    crc = ((crc << 8) ^ (top << 12) ^ (top << 5) ^ top) & 0xffff;
   }
   return crc & (SLOTS - 1);
 }
