@@ -151,6 +151,8 @@ export class Lifecycle {
         immutableMemtablesMax: tuning.immutableMemtablesMax,
         stepBytes: tuning.stepBytes,
         scrubBytesPerSecond: tuning.scrubBytesPerSecond,
+        // Short enough to fit into the silences of a workload.
+        reclaimAfterMs: 500,
       },
     };
   }

@@ -104,9 +104,9 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
   {
     name: 'flushall-drops-users',
     what: 'FLUSHALL removes the users',
-    file: 'src/kv/sweep.ts',
-    find: 'if (bucket !== SYSTEM_BUCKET) buckets',
-    replace: 'buckets',
+    file: 'src/kv/erase.ts',
+    find: 'gte: bucketRange(SYSTEM_BUCKET).lt,',
+    replace: 'gte: userRange.gte,',
   },
   {
     name: 'any-proof-will-do',

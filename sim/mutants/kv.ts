@@ -122,6 +122,20 @@ export const KV_MUTANTS: readonly Mutant[] = [
     replace: '      bucketOfDropKey(iterator.key().slice());',
   },
   {
+    name: 'erase-clears-all-expiries',
+    what: 'dropping one bucket clears the expiry index, so the expired keys of other buckets are never swept',
+    file: 'src/kv/erase.ts',
+    find: 'keysIn(store, CLIENT_RANGE, 1).length === 0',
+    replace: 'keysIn(store, range, 1).length === 0',
+  },
+  {
+    name: 'prune-takes-live-entries',
+    what: 'pruning removes the expiry entries of live keys, which are then never swept',
+    file: 'src/kv/expiry_index.ts',
+    find: '.expiresAtMs !== expiresAtMs);',
+    replace: '.expiresAtMs >= expiresAtMs);',
+  },
+  {
     name: 'later-than-never',
     what: 'EXPIRE with GT gives an expiry to a key that never expires',
     file: 'src/kv/point_writes.ts',

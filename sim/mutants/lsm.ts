@@ -225,6 +225,27 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     replace: 'below: [], kind',
   },
   {
+    name: 'covered-table-ignores-snapshots',
+    what: 'a table under a range tombstone is deleted although a snapshot still reads it',
+    file: 'src/lsm/covered_tables.ts',
+    find: '      if (sequences[sequences.length - 1] > visible) continue;\n',
+    replace: '',
+  },
+  {
+    name: 'half-covered-table-deleted',
+    what: 'a table is deleted although a range tombstone covers only a part of it',
+    file: 'src/lsm/covered_tables.ts',
+    find: ' && isWithin(table, low, end))',
+    replace: ')',
+  },
+  {
+    name: 'jump-over-later-writes',
+    what: 'an iterator that jumps over a deleted range misses keys written there afterwards',
+    file: 'src/lsm/store_reads.ts',
+    find: 'olderFrom.push(cursors.length);',
+    replace: 'olderFrom.push(0);',
+  },
+  {
     name: 'overlap-moves-down',
     what: 'level 0 moves down as it is although its runs overlap',
     file: 'src/lsm/compaction.ts',

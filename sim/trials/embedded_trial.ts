@@ -149,6 +149,7 @@ class EmbeddedTrial {
         mergeAtTables: random.between(2, 4),
         tableBytes: 1 << random.between(...table),
         levelBytes: 1 << (random.between(...table) + 1),
+        reclaimAfterMs: random.fork('reclaim').pick([1, 5, 5000]),
       },
     };
   }

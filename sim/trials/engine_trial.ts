@@ -107,6 +107,7 @@ class EngineTrial {
       levelBytes: 1 << random.between(7, 11),
       levelGrowth: random.between(2, 4),
       stepBytes: 1 << random.between(6, 12),
+      reclaimAfterMs: random.fork('reclaim').pick([5000, 1, 5]),
       deadRunKeys: random.fork('dead runs').pick([1, 1, 3, 16]),
       blockCacheBytes: random.pick([0, 0, 1000]),
       damagedTables: random.pick(['refuse', 'quarantine']),

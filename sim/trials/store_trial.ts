@@ -89,6 +89,7 @@ class StoreTrial {
       levelGrowth: random.between(2, 5),
       stopAtRuns: random.pick([4, 24]),
       stepBytes: 1 << random.between(6, 12),
+      reclaimAfterMs: random.fork('reclaim').pick([1, 5, 5000]),
       deadRunKeys: random.fork('dead runs').pick([1, 1, 3, 16]),
     };
   }

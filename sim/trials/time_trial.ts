@@ -75,6 +75,9 @@ class Model {
         for (const name of this.values.keys())
           if (name.startsWith(`${write.bucket}/`)) this.values.delete(name);
         return;
+      case 'drop-all':
+        this.values.clear();
+        return;
       case 'tick':
         return;
       default:
@@ -99,6 +102,8 @@ class Model {
 interface LogEntry {
   readonly timeMs: number;
   readonly write: Write;
+  /** What the leader knew of its followers: from 6 on, drops and ticks are erasing entries. */
+  readonly revision: number;
 }
 
 interface Live {
@@ -120,6 +125,7 @@ class TimeTrial {
   readonly #windowEntries: number;
   /** Draws which reads fail. */
   readonly #failures: SimRandom;
+  readonly #erasing: SimRandom;
   #elapsedMs = 0;
   /** How far the clock of who leads is off. */
   #offMs = 0;
@@ -128,6 +134,7 @@ class TimeTrial {
     this.#random = random;
     this.#machine = new StoreMachine(random);
     this.#failures = random.fork('failures');
+    this.#erasing = random.fork('erasing');
     this.#windowEntries = this.#failures.between(1, 6);
     // With many, one tick does not sweep all.
     this.#keys = random.pick([3, 10, 400]);
@@ -140,6 +147,7 @@ class TimeTrial {
       tableBytes: 1 << random.between(8, 12),
       levelBytes: 1 << random.between(9, 12),
       stepBytes: 1 << random.between(8, 12),
+      reclaimAfterMs: random.fork('reclaim').pick([1, 5, 5000]),
     };
   }
 
@@ -229,8 +237,12 @@ class TimeTrial {
   }
 
   #applyOnce({ machine }: Live, index: number, result: 'wanted' | 'not-wanted'): void {
-    const { timeMs, write } = this.#entries[index - 1];
-    machine.apply(index, encodeWrite(write, timeMs), result);
+    const { timeMs, write, revision } = this.#entries[index - 1];
+    machine.apply(
+      index,
+      encodeWrite(write, timeMs, () => revision),
+      result,
+    );
   }
 
   #round(live: Live): void {
@@ -242,6 +254,8 @@ class TimeTrial {
     }
     for (let count = random.between(0, 3); count > 0; count--) this.#read(live);
     if (random.chance(300) && live.machine.isTickDue(this.#wallMs)) this.#append(live, { type: 'tick' });
+    if (this.#erasing.chance(100) && this.#entries.length > 0 && live.store.writable)
+      this.#append(live, { type: 'tick', pruneFrom: new Uint8Array(0) });
     if (random.chance(200)) this.#readAll(live, `after ${this.#entries.length} entries`);
     this.#review(live);
     if (random.chance(150)) live.store.flush(() => {});
@@ -261,13 +275,14 @@ class TimeTrial {
     }
     if (draw < 750) return { type: 'set', bucket, key, value };
     if (draw < 830) return { type: 'delete', bucket, keys: [key] };
+    if (draw < 840) return { type: 'drop-all' };
     if (draw < 860) return { type: 'drop-bucket', bucket };
     const many = Array.from({ length: this.#keys }, (_none, at) => utf8(`k${at}`));
     return draw < 870 ? { type: 'delete', bucket, keys: many } : { type: 'set', bucket, key, value };
   }
 
   #append(live: Live, write: Write): void {
-    const entry = { timeMs: this.#wallMs, write };
+    const entry = { timeMs: this.#wallMs, write, revision: this.#erasing.pick([5, 6]) };
     this.#entries.push(entry);
     const index = this.#entries.length;
     this.#apply(live, index, 'wanted');

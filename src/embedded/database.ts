@@ -31,6 +31,7 @@ import { checkBucketName, checkOptions } from './checks.ts';
 import type { DatabaseStatistics } from './database_statistics.ts';
 import { type Encoding, encodingOf, type KeyEncoding, type TypeOf, type ValueEncoding } from './encoding.ts';
 import { Engine, type EngineOptions, type Moment } from './engine.ts';
+import { idleClock } from './idle_clock.ts';
 import { checkOpenOptions, type OpenOptions } from './open_options.ts';
 import { type Synchronous, type Transaction, transact } from './transaction.ts';
 import { VectorReads } from './vector_reads.ts';
@@ -99,6 +100,7 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
     disk: new GuardedDisk(disk, lock),
     directory,
     clock: new NodeClock(),
+    idleClock,
     logger: new NodeLogger({ level: logLevel }),
     bufferedMs,
     ...(segmentBytes === undefined ? {} : { segmentBytes }),

@@ -52,13 +52,15 @@ const LOG_CACHE_BYTES = 1024 * 1024;
 
 export type StoreTuning = Omit<
   StoreOptions,
-  'disk' | 'directory' | 'clock' | 'logger' | 'expiry' | 'compressions'
+  'disk' | 'directory' | 'clock' | 'logger' | 'expiry' | 'compressions' | 'idleClock'
 >;
 
 export interface EngineOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly clock: Clock;
+  /** See `StoreOptions`. */
+  readonly idleClock?: StoreOptions['idleClock'];
   readonly logger: Logger;
   readonly segmentBytes?: number;
   readonly store?: StoreTuning;
@@ -91,6 +93,8 @@ interface Postponed {
 }
 
 const NOTHING_DONE: Result = { type: 'ok' };
+/** Moves the state machine's time on. Unlike a tick, it reads no values. */
+const TIME_ONLY: Write = { type: 'transaction', guards: [], success: [], failure: [] };
 /** A decision that writes nothing counts as so many bytes of its turn. */
 const DECISION_BYTES = 64;
 /** What a function that waits is taken to hold, beside the bytes that its caller tells. */
@@ -143,7 +147,7 @@ export class Engine {
     const tuning = { cacheBytes: LOG_CACHE_BYTES, ...(segmentBytes === undefined ? {} : { segmentBytes }) };
     Log.open({ disk, directory: `${directory}/log`, clock, logger, ...tuning }, (log) => {
       if (!log.ok) return fail(log.error);
-      const place = { disk, directory: `${directory}/tables`, clock, logger };
+      const place = { disk, directory: `${directory}/tables`, clock, idleClock: options.idleClock, logger };
       const { compressions = [] } = options;
       Store.open({ ...options.store, compressions, expiry: storedExpiry, ...place }, (store) => {
         if (!store.ok) {
@@ -290,6 +294,12 @@ export class Engine {
       if (refusal !== null) done(refusal);
       else this.#flushStore(done);
     });
+  }
+
+  /** Compaction drops what has expired by the time in the tables, and only an entry moves that time. */
+  #flushWithTime(done: (error: Error | null) => void): void {
+    if (this.#machine.nowMs > 0) this.write(TIME_ONLY, 'buffered', () => {});
+    this.flush(done);
   }
 
   #flushStore(done: (error: Error | null) => void): void {
@@ -576,6 +586,7 @@ export class Engine {
       if (isOver) return;
       this.#store.onWritable = () => this.#resume();
       this.#store.onFailure = (error) => this.#fail(error);
+      this.#store.reclaimWith({ timeMs: () => this.timeMs, flush: (end) => this.#flushWithTime(end) });
       this.vectors.review();
       done();
     };

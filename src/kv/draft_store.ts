@@ -3,7 +3,6 @@
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { type ChangeTree, findIn, itemAbove, itemBelow, withItem } from './change_tree.ts';
-import { isUserKey } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
 interface Change {
@@ -54,8 +53,7 @@ export class DraftStore implements KeyValueStore {
   }
 
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
-    // Other ranges hold vectors that nothing refers to any more.
-    if (isUserKey(gte)) this.#deleted = [...this.#deleted, { gte: gte.slice(), lt: lt.slice() }];
+    this.#deleted = [...this.#deleted, { gte: gte.slice(), lt: lt.slice() }];
   }
 
   iterator(range: IteratorRange = {}): KeyValueIterator {

@@ -133,8 +133,8 @@ function answer(keys: LiveKeys, bucket: string, changes: readonly Found[], whole
 /** The user's key, as a copy, if the change is one of the bucket and the prefix; of a drop the empty one. */
 function keyOf(change: Change, start: Uint8Array, prefix: Uint8Array): Uint8Array | null {
   const { key, kind } = change;
+  if (kind === ChangeKind.Drop) return startsWith(start, 0, key) ? new Uint8Array(0) : null;
   if (!startsWith(key, 0, start)) return null;
-  if (kind === ChangeKind.Drop) return key.slice(start.length);
   return startsWith(key, start.length, prefix) ? key.slice(start.length) : null;
 }
 

@@ -13,7 +13,7 @@ export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
 
 export interface Change {
   readonly revision: Index;
-  /** `Drop`: the key is the prefix of a bucket that was dropped. */
+  /** `Drop`: the key is the prefix of a bucket that was dropped, or that of all buckets. */
   readonly kind: ChangeKind;
   /** A store key, as a view. */
   readonly key: Uint8Array;

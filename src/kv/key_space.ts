@@ -139,6 +139,7 @@ const TWO_TO_32 = 2 ** 32;
 export const timeKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Time]);
 export const configurationKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Configuration]);
 export const expiryRange: Required<KeyRange> = rangeOf(Owner.Expiry);
+export const sessionRange: Required<KeyRange> = rangeOf(Owner.Session);
 export const dropRange: Required<KeyRange> = rangeOf(Owner.Drop);
 
 export function expiryKey(expiresAtMs: number, key: Uint8Array): Uint8Array {

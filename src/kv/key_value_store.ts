@@ -16,6 +16,9 @@ export interface KeyValueStore {
   iterator(range?: KeyRange & { readonly reverse?: boolean }): KeyValueIterator;
   /** The state of now, whatever is written later. Without it, a read of vectors has to end within the turn. */
   pin?(): PinnedView;
+  /** Estimates from the tables, which differ between replicas: applying an entry must not use them. */
+  approximateBytes?(gte: Uint8Array, lt: Uint8Array): number;
+  sampleKeys?(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[];
 }
 
 /** Where bytes are: the store, or a transaction's draft over it. Keys and values are copied. */

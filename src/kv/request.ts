@@ -260,8 +260,11 @@ export type Write =
   | { readonly type: 'batch'; readonly edits: Uint8Array }
   /** A batch with writes of vector sets, which come first. */
   | { readonly type: 'vector-batch'; readonly writes: readonly Point[]; readonly edits: Uint8Array }
-  /** Moves the time of the state machine on and sweeps some of what has expired or was dropped. Leaders ask for it. */
-  | { readonly type: 'tick' };
+  /**
+   * Moves the time of the state machine on and sweeps some of what has expired or was dropped. Leaders ask for it. In an
+   * erasing entry it also prunes the expiry index from `pruneFrom` on, and answers where to continue.
+   */
+  | { readonly type: 'tick'; readonly pruneFrom?: Uint8Array };
 
 /**
  * What a read may rest on:

@@ -205,7 +205,7 @@ const request: UnionCodec<Request> = union<Request>(
     'session-write': { session: number, number, write: carried(isOnceWrite, 'a session'), owner },
     'delete-range': { bucket: text, from: bytes, to: bytesOrNull },
     batch: { edits },
-    tick: {},
+    tick: { pruneFrom: optional(bytes) },
     'vector-add': { ...ofKey, elements: list(element), ...settings, reduce: optional(number) },
     'vector-remove': ofElement,
     'vector-set-attributes': { ...ofElement, attributes: bytes },

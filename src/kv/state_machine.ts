@@ -14,10 +14,20 @@ import type { Index } from '../log/entry.ts';
 import { expires } from './batch.ts';
 import { applyEdits } from './batch_apply.ts';
 import { DraftStore } from './draft_store.ts';
+import { eraseBuckets } from './erase.ts';
+import { isWorthPruning, pruneExpiryIndex } from './expiry_index.ts';
 import { readFeed } from './feed.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
-import { bucketPrefix, bucketRange, configurationKey, lentStoreKey, storeKey, timeKey } from './key_space.ts';
+import {
+  bucketPrefix,
+  bucketRange,
+  configurationKey,
+  lentStoreKey,
+  storeKey,
+  timeKey,
+  userRange,
+} from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import { type SteppedRead, startLongRead } from './long_reads.ts';
@@ -41,7 +51,7 @@ import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import { type Guard, GuardedRead, PinnedRead } from './stepped_reads.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
-import { dropBucket, loadState, storedBuckets, sweep } from './sweep.ts';
+import { dropBucket, loadState, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './sweep.ts';
 import { bytesToChange, runTransaction } from './transaction.ts';
 import { EMPTY_CATALOGUE } from './vectors/catalogue.ts';
 import type { VectorIndexes } from './vectors/indexes.ts';
@@ -77,6 +87,8 @@ export class StateMachine {
   #dropsBefore: ReadonlyMap<string, Index> = NO_DROPS;
   /** The state and keys of the suspended entry. Meanwhile `#state` and `#keys` show the state before it. */
   #suspended: LiveKeys | null = null;
+  /** The current entry is an erasing one: see `write_codec.ts`. */
+  #isErasing = false;
   /** Of what applying does; null: nobody compares it. */
   readonly digest: StateDigest | null;
   /** A read has met this, and answers with it. */
@@ -187,6 +199,15 @@ export class StateMachine {
     return this.#state.drops.size > 0 || this.#state.nextDueMs <= this.#state.nowMs;
   }
 
+  get appliedIndex(): Index {
+    return this.#store.appliedIndex;
+  }
+
+  /** Whether stale entries of the expiry index take much of the disk. Reads a few keys. */
+  isWorthPruning(): boolean {
+    return this.#guarded(() => (isWorthPruning(this.#base) ? OK : null)) === OK;
+  }
+
   /** Whether a tick would have older keys to add to a vector index. */
   get isIndexing(): boolean {
     return this.#store.hasBacklog;
@@ -209,7 +230,12 @@ export class StateMachine {
   }
 
   /** As `applyWrite`, but may return the rest as work. To spread that over turns, call `suspend` and `resume` between them. */
-  begin(index: Index, { timeMs, write }: TimedWrite, result: Wanted): Result | null | Work<Result | null> {
+  begin(
+    index: Index,
+    { timeMs, write, isErasing }: TimedWrite,
+    result: Wanted,
+  ): Result | null | Work<Result | null> {
+    this.#isErasing = isErasing === true;
     const store = this.#store;
     const keys = this.#keys;
     this.#rememberState();
@@ -352,9 +378,7 @@ export class StateMachine {
     const keys = this.#keys;
     switch (write.type) {
       case 'tick':
-        sweep(this.#store, keys);
-        yield* this.#store.catchUp();
-        return OK;
+        return yield* this.#tick(write.pruneFrom);
       case 'delete-range': {
         const { bucket, from, to } = write;
         const end = to === null ? bucketRange(bucket).lt : storeKey(bucket, to);
@@ -386,6 +410,27 @@ export class StateMachine {
     }
   }
 
+  *#tick(pruneFrom: Uint8Array | undefined): Work<Result> {
+    const prunes = this.#isErasing && pruneFrom !== undefined;
+    const result: Result = prunes
+      ? { type: 'value', value: pruneExpiryIndex(this.#store, this.#keys, pruneFrom) }
+      : OK;
+    sweep(this.#store, this.#keys, this.#isErasing ? SWEPT_BYTES_PER_KEY : undefined);
+    yield* this.#store.catchUp();
+    return result;
+  }
+
+  /** @param bucket Null: all. */
+  #erase(bucket: string | null): Result {
+    eraseBuckets(this.#store, this.#keys, bucket);
+    this.#journal.add(
+      this.#keys.revision,
+      ChangeKind.Drop,
+      bucket === null ? userRange.gte : bucketPrefix(bucket),
+    );
+    return OK;
+  }
+
   *#carryOut(write: OnceWrite): Work<Result> {
     switch (write.type) {
       case 'transaction':
@@ -394,10 +439,12 @@ export class StateMachine {
       case 'index-drop':
         return this.#store.define(write);
       case 'drop-all':
+        if (this.#isErasing) return this.#erase(null);
         for (const bucket of storedBuckets(this.#store))
           yield* this.#carryOut({ type: 'drop-bucket', bucket });
         return OK;
       case 'drop-bucket':
+        if (this.#isErasing) return this.#erase(write.bucket);
         dropBucket(this.#keys, write.bucket);
         this.#journal.add(this.#keys.revision, ChangeKind.Drop, bucketPrefix(write.bucket));
         return OK;

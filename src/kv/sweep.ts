@@ -29,6 +29,8 @@ import { loadCatalogue } from './vectors/catalogue.ts';
 const SWEPT_KEYS_MAX = 256;
 /** A vector set counts as so many keys: its records go in the same entry. */
 const SET_KEYS = 64;
+/** In an erasing entry a value counts once more for so many bytes, since each is read. */
+export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
 /** What the store knows of the state beside the keys: as after a start. */
 export function loadState(store: KeyValueStore): MachineState {
@@ -68,13 +70,14 @@ export function storedBuckets(store: KeyValueStore): string[] {
   return buckets;
 }
 
-export function sweep(store: KeyValueStore, keys: LiveKeys): void {
-  const left = sweepExpired(store, keys, SWEPT_KEYS_MAX);
-  if (left > 0) sweepDropped(store, keys, left);
+/** @param bytesPerKey A value counts as one more key for so many bytes. */
+export function sweep(store: KeyValueStore, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
+  const left = sweepExpired(store, keys, SWEPT_KEYS_MAX, bytesPerKey);
+  if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }
 
 /** @returns how many keys may still be looked at. */
-function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number): number {
+function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, bytesPerKey: number): number {
   const { nowMs } = keys.state;
   const due: Uint8Array[] = [];
   const iterator = store.iterator(expiryRange);
@@ -92,6 +95,8 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number): nu
     const { key } = parseExpiryKey(entry);
     const bytes = store.get(key);
     left -= bytes !== null && holdsSet(bytes) ? SET_KEYS : 1;
+    left -= Math.floor((bytes?.length ?? 0) / bytesPerKey);
+    keys.touchedBytes += bytes?.length ?? 0;
     store.delete(entry);
     if (bytes !== null) sweepKey(store, keys, key, bytes);
   }
@@ -111,7 +116,7 @@ function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: 
 }
 
 /** The marker of a drop holds the key at which its sweep goes on. */
-function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number): void {
+function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, bytesPerKey: number): void {
   const { drops } = keys.state;
   // The same on every replica, whatever the order in which it has heard of them.
   const bucket = [...drops.keys()].sort()[0];
@@ -129,7 +134,7 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number): vo
   });
   try {
     while (seen < keysMax && iterator.next()) {
-      seen++;
+      seen += 1 + Math.floor(iterator.value().length / bytesPerKey);
       last = iterator.key().slice();
       if (decodeStored(iterator.value()).revision <= dropped) gone.push(last);
       if (gone.at(-1) === last && holdsSet(iterator.value())) seen += SET_KEYS - 1;
@@ -146,7 +151,7 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number): vo
   }
 }
 
-function firstExpiry(store: KeyValueStore): number {
+export function firstExpiry(store: KeyValueStore): number {
   const iterator = store.iterator(expiryRange);
   try {
     return iterator.next() ? parseExpiryKey(iterator.key()).expiresAtMs : Number.POSITIVE_INFINITY;

@@ -5,7 +5,9 @@
  * - `01 time bucket key value` (SET; the value runs to the end);
  * - `02 time bucket count key...` (DEL);
  * - `03 time request`: any other, as the MessagePack array that nodes forward;
- * - `04 time edits` (a batch, see `batch.ts`; the edits run to the end).
+ * - `04 time edits` (a batch, see `batch.ts`; the edits run to the end);
+ * - `05 time request`: an erasing entry. As `03`, for a drop or a tick, but applied as of revision 6: a drop erases its keys
+ *   at once (`erase.ts`), and a tick counts large values against its limit and may prune the expiry index.
  */
 import { Decoder, Encoder } from '@msgpack/msgpack';
 import { EnvelopeError } from '../base/errors.ts';
@@ -22,25 +24,32 @@ import {
 } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 
-const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4 } as const;
+const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5 } as const;
+/** Nodes before this peer revision cannot apply an erasing entry. */
+export const ERASING_REVISION = 6;
+
+/** The revision that all replicas understand. */
+type CommonRevision = () => number;
+const EARLIEST: CommonRevision = () => 0;
 
 /** A write as it travels: what replicas know of time is what the leader wrote into the entry. */
 export interface TimedWrite {
   readonly timeMs: number;
   readonly write: Write;
+  readonly isErasing?: boolean;
 }
 
 const encoder = new Encoder();
 const decoder = new Decoder();
 
 /** @param timeMs Clamped to whole milliseconds from 0 on: a clock may show anything. */
-export function encodeWrite(write: Write, timeMs: number): Uint8Array {
-  return encode(write, timeMs, makeBytes);
+export function encodeWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
+  return encode(write, timeMs, revision, makeBytes);
 }
 
 /** As `encodeWrite`, in memory that the next call of this function writes over: for who copies it at once. */
-export function lendEncodedWrite(write: Write, timeMs: number): Uint8Array {
-  return encode(write, timeMs, lendBytes);
+export function lendEncodedWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
+  return encode(write, timeMs, revision, lendBytes);
 }
 
 /** The time as an entry carries it. */
@@ -63,7 +72,12 @@ function lendBytes(length: number): Uint8Array {
 }
 
 /** @param allocate Gives memory of so many bytes or more, whatever is in it. */
-function encode(write: Write, timeMs: number, allocate: (bytes: number) => Uint8Array): Uint8Array {
+function encode(
+  write: Write,
+  timeMs: number,
+  revision: CommonRevision,
+  allocate: (bytes: number) => Uint8Array,
+): Uint8Array {
   const time = entryTimeOf(timeMs);
   switch (write.type) {
     case 'set': {
@@ -96,7 +110,7 @@ function encode(write: Write, timeMs: number, allocate: (bytes: number) => Uint8
     default: {
       const packed = encoder.encodeSharedRef(encodeRequest(write));
       const bytes = allocate(1 + VARINT_BYTES_MAX + packed.length);
-      bytes[0] = OpCode.Other;
+      bytes[0] = mayErase(write) && revision() >= ERASING_REVISION ? OpCode.Erasing : OpCode.Other;
       const at = writeVarint(bytes, 1, time);
       bytes.set(packed, at);
       return bytes.subarray(0, at + packed.length);
@@ -132,16 +146,24 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
       checkEdits(edits);
       return { timeMs, write: { type: 'batch', edits } };
     }
-    case OpCode.Other: {
+    case OpCode.Other:
+    case OpCode.Erasing: {
       const request = decodeRequest(unpack(bytes.subarray(reader.offset)));
       if (!isWrite(request) || isAdministration(request) || isEvaluated(request))
         throw malformed(`'${request.type}' is no write`);
       if (request.type === 'batch') throw malformed('a batch has a form of its own');
-      return { timeMs, write: request };
+      if (bytes[0] === OpCode.Other) return { timeMs, write: request };
+      if (!mayErase(request)) throw malformed(`'${request.type}' erases nothing`);
+      return { timeMs, write: request, isErasing: true };
     }
     default:
       throw malformed(`unknown operation ${bytes[0]}`);
   }
+}
+
+function mayErase(write: Write): boolean {
+  if (write.type === 'session-write') return mayErase(write.write);
+  return write.type === 'drop-bucket' || write.type === 'drop-all' || write.type === 'tick';
 }
 
 function unpack(bytes: Uint8Array): readonly unknown[] {

@@ -18,3 +18,21 @@ export function approximateBytes({ runs }: Version, low: Uint8Array | null, end:
   }
   return bytes;
 }
+
+/** At most `count` keys of records within `[low, end)`, live or not, spread evenly over the blocks. Reads only indexes. */
+export function sampleKeys({ runs }: Version, low: Uint8Array, end: Uint8Array, count: number): Uint8Array[] {
+  const spans = runs
+    .flatMap((run) => run.overlapping(low, end))
+    .flatMap(({ readerOrNull: reader }) =>
+      reader === null ? [] : [{ reader, first: reader.blockFor(low), after: reader.blockFor(end) }],
+    );
+  const stride = Math.ceil(spans.reduce((sum, { first, after }) => sum + after - first, 0) / count);
+  const keys: Uint8Array[] = [];
+  let skip = 0;
+  for (const { reader, first, after } of spans) {
+    let block = first + skip;
+    for (; block < after; block += stride) keys.push(reader.keysOf(block).to);
+    skip = block - after;
+  }
+  return keys;
+}

@@ -11,7 +11,8 @@
  * the newer ones together are twice as large as the oldest; else a row of runs, from the newest on, as long as the next is
  * not larger than all before it together; else the newest two.
  *
- * When nothing else is due, a table of which a good part has expired is written anew in its place.
+ * When nothing else is due, a table of which a good part has expired is written anew in its place. `reclaimer.ts` asks for
+ * further jobs where it has found dead bytes.
  *
  * Only neighbours in age are ever merged, and the result takes the place of the oldest: so what a run holds of a key stays
  * newer than what the runs behind it hold.
@@ -19,8 +20,11 @@
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
+import { coveredTables } from './covered_tables.ts';
+import type { DeadSpot } from './dead_bytes.ts';
 import type { CompactionStrategy } from './store_options.ts';
 import type { Table } from './table.ts';
+import { behindKey } from './table_format.ts';
 import type { Run, Version } from './version.ts';
 
 /** Level 0 to 6: with the default limits the last is beyond any disk. */
@@ -48,8 +52,8 @@ export interface Compaction {
   readonly run: number;
   /** Everything older that stays. */
   readonly below: readonly Run[];
-  /** `move`: the only input needs no rewriting. */
-  readonly kind: 'merge' | 'move';
+  /** `move`: the only input needs no rewriting. `drop`: the inputs are deleted unread, and there is no result. */
+  readonly kind: 'merge' | 'move' | 'drop';
 }
 
 /** What has expired. */
@@ -71,6 +75,37 @@ export function chooseCompaction(
       ? chooseLevelled(version, options)
       : chooseTiered(version.runs, options);
   return choice ?? chooseExpired(version.runs, expired);
+}
+
+/** Deletes the tables that range tombstones hide from every reader. @param visible What the oldest snapshot sees. */
+export function chooseDrop({ runs }: Version, visible: Index): Compaction | null {
+  const covered = coveredTables(runs, visible);
+  return covered.length === 0 ? null : { inputs: [covered], level: 0, run: 0, below: [], kind: 'drop' };
+}
+
+/**
+ * The next job that brings a dead record closer to being dropped. Null once its table is replaced, or if damage is in the way.
+ *
+ * Levelled, the newest table over the key goes down one level, so what shadows the record meets it in the end. Every job
+ * moves data down or replaces the table, which bounds their number. Size-tiered, all runs are merged.
+ */
+export function chooseForDeadSpot(
+  { runs }: Version,
+  options: CompactionOptions,
+  { table, key }: DeadSpot,
+): Compaction | null {
+  const home = runs.findIndex(({ tables }) => tables.includes(table));
+  if (home < 0 || table.damage !== null) return null;
+  if (options.compaction === 'size-tiered' && runs.length > 1) {
+    return runs.every(({ tables }) => isReadable(tables)) ? mergeRuns(runs, runs.length) : null;
+  }
+  const over = (run: Run): Table[] => run.overlapping(key, behindKey(key));
+  const newest = runs.find((run) => over(run).length > 0) ?? runs[home];
+  const hasOlder = runs.slice(home + 1).some((run) => run.overlapping(table.low, table.end).length > 0);
+  if (newest === runs[home] && !hasOlder) return rewrite(table, runs, home);
+  if (newest.level > 0) return pushDown(newest, runs, over(newest));
+  const levelZero = runs.filter(({ level }) => level === 0);
+  return mergeLevelZero(levelZero, runs, options);
 }
 
 /** Everything into one run; null when there is nothing to gain. */
@@ -165,12 +200,12 @@ function areMovable(tables: readonly Table[], { tableBytes }: CompactionOptions)
   });
 }
 
-/** The table of a level that costs the least to push down, for its size. */
-function pushDown(run: Run, runs: readonly Run[]): Compaction | null {
+/** Of the candidates in a level, the table that costs the least to push down, for its size. */
+function pushDown(run: Run, runs: readonly Run[], candidates = run.tables): Compaction | null {
   const next = runs.find(({ level }) => level === run.level + 1);
   let best: { readonly table: Table; readonly overlapped: readonly Table[]; readonly cost: number } | null =
     null;
-  for (const table of run.tables) {
+  for (const table of candidates) {
     const overlapped = next?.overlapping(table.low, table.end) ?? [];
     if (table.damage !== null || !isReadable(overlapped)) continue;
     const cost = overlapped.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) / Math.max(1, table.sizeBytes);
@@ -206,7 +241,7 @@ function chooseTiered(all: readonly Run[], options: CompactionOptions): Compacti
  */
 function chooseExpired(runs: readonly Run[], { timeMs, heldSequence }: Expired): Compaction | null {
   if (timeMs === 0) return null;
-  for (const [at, { level, number, tables }] of runs.entries()) {
+  for (const [at, { tables }] of runs.entries()) {
     for (const table of tables) {
       const properties = table.damage === null ? table.readerOrNull?.properties : undefined;
       if (properties === undefined) continue;
@@ -214,10 +249,16 @@ function chooseExpired(runs: readonly Run[], { timeMs, heldSequence }: Expired):
       if (expiring === 0 || lastExpiryMs > timeMs || EXPIRED_PART * expiring < records) continue;
       if (minSequence <= heldSequence) continue;
       sometimes('a table that has expired is written anew');
-      return { inputs: [[table]], level, run: number, below: runs.slice(at + 1), kind: 'merge' };
+      return rewrite(table, runs, at);
     }
   }
   return null;
+}
+
+/** Rewrites a table of `runs[at]` in its place. */
+function rewrite(table: Table, runs: readonly Run[], at: number): Compaction {
+  const { level, number } = runs[at];
+  return { inputs: [[table]], level, run: number, below: runs.slice(at + 1), kind: 'merge' };
 }
 
 /** Merges the newest runs; the result takes the place of the oldest of them. */

@@ -10,7 +10,7 @@ import { isReadError } from '../base/read_error.ts';
 import { isShortage } from '../base/shortage.ts';
 import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
-import { type Compaction, chooseCompaction, compactAll, type Expired } from './compaction.ts';
+import { type Compaction, chooseCompaction, chooseDrop, compactAll, type Expired } from './compaction.ts';
 import { ALL_VISIBLE } from './record.ts';
 import { type Build, startBuild } from './run_build.ts';
 import type { CompactionProgress, StoreSettings } from './store_options.ts';
@@ -28,6 +28,10 @@ export interface CompactorHost {
   snapshots(): readonly Index[];
   /** Whether writers are held back. */
   readonly isUrgent: () => boolean;
+  /** A job that only frees space, for when nothing else is due. */
+  optionalJob(): Compaction | null;
+  /** That job was given up: it lacked space, or held up writers. */
+  onOptionalGivenUp(): void;
   /** A job has ended, or waits for space. */
   onCompacted(): void;
   onOutOfSpace(error: Error): void;
@@ -45,6 +49,8 @@ export class Compactor {
   outOfSpace: Error | null = null;
   /** A job is being built, made durable, or waits for space. */
   #isBusy = false;
+  /** The current job only frees space. It never makes writers wait. */
+  #isOptional = false;
   #isPaused = false;
   #stopped = false;
   /** Who waits for everything to be merged; those of the job under way come first. */
@@ -65,6 +71,10 @@ export class Compactor {
   /** While it is, the runs that are there may become fewer. */
   get isBusy(): boolean {
     return this.#isBusy;
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
   }
 
   /** Merges all tables there are into one run. `done` comes later, or at once when there is nothing to do. */
@@ -91,13 +101,18 @@ export class Compactor {
 
   /** Starts what is due, if nothing is under way. */
   work(): void {
+    if (this.#isOptional && this.#host.isUrgent() && this.#giveUp()) this.#host.onOptionalGivenUp();
     if (this.#isBusy || this.#isPaused || this.#stopped) return;
     const { version } = this.#tables;
+    this.#isOptional = false;
     if (this.#waiters.length === 0) {
       const expired = this.#expiredIn(version);
-      const choice = chooseCompaction(version, this.#options, expired);
+      const visible = this.#host.snapshots()[0] ?? ALL_VISIBLE;
+      const due = chooseDrop(version, visible) ?? chooseCompaction(version, this.#options, expired);
+      if (due === null) this.outOfSpace = null;
+      const choice = due ?? this.#host.optionalJob();
+      this.#isOptional = choice !== due;
       if (choice !== null) this.#start(choice, expired, []);
-      else this.outOfSpace = null;
       return;
     }
     // Who comes later waits for another merge: snapshots may have been released since this one began.
@@ -170,6 +185,11 @@ export class Compactor {
     const { inputs, below } = choice;
     const inputBytes = inputs.flat().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     this.#job = { level: choice.level, inputBytes, isOfAll: waiters.length > 0 };
+    if (choice.kind === 'drop') {
+      sometimes('tables under a range tombstone are deleted unread');
+      this.#commit(choice, [], waiters);
+      return;
+    }
     if (choice.kind === 'move') {
       sometimes('a table moves a level down');
       this.moves++;
@@ -235,6 +255,12 @@ export class Compactor {
     // What was written is not what is read back: it is written once more.
     const isOfNew =
       damagedTables === 'quarantine' && error instanceof CorruptionError && damaged === undefined;
+    if (isShortage(error) && this.#isOptional) {
+      this.#isBusy = false;
+      this.#host.onOptionalGivenUp();
+      this.#host.onCompacted();
+      return;
+    }
     if (isShortage(error) || isOfNew) {
       if (isOfNew) rarely('a merged table is damaged at once');
       else rarely('there is no space for a compaction');

@@ -47,6 +47,10 @@ const LAZY_FROM_BYTES = 1024 * 1024;
 /** What a range tombstone counts beside its keys, in bytes: more than it takes, because many make reads slow. */
 const RANGE_OVERHEAD_BYTES = 1024;
 const LOOSE_RANGES_MAX = 64;
+/** Up to so many new range tombstones are added to the set one by one. */
+const ADDED_RANGES_MAX = 8;
+/** Up to so many words of the current entry are searched instead of a range, which may span the whole memtable. */
+const SHORT_ENTRY_WORDS = 4096;
 const EMPTY = new Uint8Array(0);
 /** With so many nodes clues are made to fit the keys for the first time, and then whenever a quarter more have come. */
 const FIRST_CHOICE = 64;
@@ -91,6 +95,8 @@ export class Memtable implements NodeKeys {
   #ranges: RangeTombstones | null = null;
   #fragmented = 0;
   #rangeBytes = 0;
+  /** Address of the first node of the entry `lastIndex`. */
+  #entryStart = 0;
   /** Lowest and highest log index that it holds something of; 0 while empty. */
   firstIndex: Index = 0;
   lastIndex: Index = 0;
@@ -173,7 +179,11 @@ export class Memtable implements NodeKeys {
   /** The range tombstones that it holds now, as a set that does not change; null when there is none. */
   get ranges(): RangeTombstones | null {
     if (this.#fragmented < this.#rangeTombstones.length) {
-      this.#ranges = RangeTombstones.of(this.#rangeTombstones);
+      const added = this.#rangeTombstones.slice(this.#fragmented);
+      this.#ranges =
+        this.#ranges === null || added.length > ADDED_RANGES_MAX
+          ? RangeTombstones.of(this.#rangeTombstones)
+          : added.reduce((ranges, tombstone) => ranges.with(tombstone), this.#ranges);
       this.#fragmented = this.#rangeTombstones.length;
     }
     return this.#ranges;
@@ -249,6 +259,7 @@ export class Memtable implements NodeKeys {
       this.#tailClue = clue;
     }
     if (this.isEmpty) this.firstIndex = sequence;
+    if (sequence !== this.lastIndex) this.#entryStart = node;
     this.lastIndex = sequence;
     this.entries++;
     if (this.entries % SAMPLE_STEP === 0) this.#samples.push(node);
@@ -261,24 +272,32 @@ export class Memtable implements NodeKeys {
    */
   addRange(gte: Uint8Array, lt: Uint8Array, sequence: Index): void {
     assert(compareBytes(gte, lt) < 0, 'a range tombstone covers something');
-    const hidden: Uint8Array[] = [];
-    if (sequence === this.lastIndex) {
-      for (let node = this.seek(gte); node !== 0; node = this.after(node)) {
-        const key = this.keyAt(node);
-        if (compareBytes(key, lt) >= 0) break;
-        if (this.sequenceAt(node) === sequence) hidden.push(key.slice());
-      }
-    }
-    for (const key of hidden) this.add(key, sequence, RecordKind.Tombstone, EMPTY);
+    if (sequence !== this.lastIndex) this.#entryStart = this.#end;
+    for (const key of this.#keysOfEntryIn(gte, lt)) this.add(key, sequence, RecordKind.Tombstone, EMPTY);
     if (this.isEmpty) this.firstIndex = sequence;
     this.lastIndex = sequence;
     this.#rangeTombstones.push({ gte: gte.slice(), lt: lt.slice(), sequence });
     this.#rangeBytes += RANGE_OVERHEAD_BYTES + gte.length + lt.length;
   }
 
+  /** Copies of the keys within `[gte, lt)` that the current entry has written. */
+  #keysOfEntryIn(gte: Uint8Array, lt: Uint8Array): Uint8Array[] {
+    const words = this.#words;
+    const keys: Uint8Array[] = [];
+    if (this.#end - this.#entryStart <= SHORT_ENTRY_WORDS) {
+      for (let node = this.#entryStart; node < this.#end; node += nodeWords(words[node] + words[node + 1]))
+        if (this.compareKey(node, gte) >= 0 && this.compareKey(node, lt) < 0)
+          keys.push(this.keyAt(node).slice());
+    } else {
+      for (let node = this.seek(gte); node !== 0 && this.compareKey(node, lt) < 0; node = this.after(node))
+        if (node >= this.#entryStart) keys.push(this.keyAt(node).slice());
+    }
+    return keys;
+  }
+
   /**
-   * Takes out all that the log entry `sequence`, the last that was added, has written. No cursor may have been made since
-   * its first write. O(entries).
+   * Takes out all that the log entry `sequence`, the last that was added, has written. A cursor that stands on one of its nodes
+   * goes on by that node's link. O(entries).
    */
   removeEntry(sequence: Index): void {
     if (this.lastIndex < sequence) return;

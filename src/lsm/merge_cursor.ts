@@ -85,6 +85,18 @@ export class MergeCursor implements Cursor {
     this.#pick();
   }
 
+  /** Moves the sources from position `first` on to `key`, unless they are there already. */
+  skipOlder(first: number, key: Uint8Array): void {
+    let hasMoved = false;
+    for (let at = first; at < this.#sources.length; at++) {
+      const current = this.#keys[at];
+      if (current === null || compareBytes(current, key) >= 0) continue;
+      this.#sources[at].seek(key);
+      hasMoved = true;
+    }
+    if (hasMoved) this.#pick();
+  }
+
   /** O(sources): there are a handful. */
   #pick(): void {
     const sources = this.#sources;

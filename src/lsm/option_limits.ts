@@ -2,6 +2,7 @@
 import { EnvelopeError } from '../base/errors.ts';
 
 const MIB = 1024 * 1024;
+const DAY_MS = 86_400_000;
 const ANY = Number.POSITIVE_INFINITY;
 
 /** Both ends are allowed. All but an endless one are integers. */
@@ -23,6 +24,7 @@ export const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
   outOfSpaceRetryMs: [0, ANY],
   blockCacheBytes: [0, ANY],
   scrubBytesPerSecond: [0, ANY],
+  reclaimAfterMs: [0, DAY_MS],
   deadRunKeys: [1, ANY],
 };
 

@@ -39,6 +39,14 @@ export class RangeTombstones {
 
   /** Sequence number of the newest tombstone that covers the key, of those up to `visible`; 0 when none does. */
   coverAt(key: Uint8Array, visible: Index): Index {
+    const fragment = this.fragmentAt(key);
+    if (fragment === null) return 0;
+    for (const sequence of fragment.sequences) if (sequence <= visible) return sequence;
+    return 0;
+  }
+
+  /** The fragment that holds the key, if any. */
+  fragmentAt(key: Uint8Array): Fragment | null {
     const { fragments } = this;
     let low = 0;
     let high = fragments.length;
@@ -47,11 +55,29 @@ export class RangeTombstones {
       if (compareBytes(fragments[middle].lt, key) <= 0) low = middle + 1;
       else high = middle;
     }
-    if (low === fragments.length) return 0;
-    const { gte, sequences } = fragments[low];
-    if (compareBytes(gte, key) > 0) return 0;
-    for (const sequence of sequences) if (sequence <= visible) return sequence;
-    return 0;
+    return low < fragments.length && compareBytes(fragments[low].gte, key) <= 0 ? fragments[low] : null;
+  }
+
+  /** The set with one more tombstone, which is not older than any in it. Much cheaper than building the set anew. */
+  with({ gte, lt, sequence }: RangeTombstone): RangeTombstones {
+    const [before, within, after]: Fragment[][] = [[], [], []];
+    let from = gte;
+    for (const old of this.fragments) {
+      const low = compareBytes(old.gte, gte) > 0 ? old.gte : gte;
+      const end = compareBytes(old.lt, lt) < 0 ? old.lt : lt;
+      if (compareBytes(low, end) >= 0) {
+        (low === gte ? before : after).push(old);
+        continue;
+      }
+      if (compareBytes(old.gte, low) < 0) before.push({ ...old, lt: low });
+      if (compareBytes(end, old.lt) < 0) after.push({ ...old, gte: end });
+      if (compareBytes(from, low) < 0) within.push({ gte: from, lt: low, sequences: [sequence] });
+      const sequences = old.sequences[0] === sequence ? old.sequences : [sequence].concat(old.sequences);
+      within.push({ gte: low, lt: end, sequences });
+      from = end;
+    }
+    if (compareBytes(from, lt) < 0) within.push({ gte: from, lt, sequences: [sequence] });
+    return new RangeTombstones(before.concat(within, after));
   }
 
   /** One tombstone for each fragment and sequence number, in order. */

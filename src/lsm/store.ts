@@ -11,7 +11,7 @@ import { assert } from '../base/assert.ts';
 import { type CorruptionError, EnvelopeError, type Outcome, toError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
-import { approximateBytes } from './approximate_bytes.ts';
+import { approximateBytes, sampleKeys } from './approximate_bytes.ts';
 import { Compactor, type CompactorHost } from './compactor.ts';
 import { DeadRun } from './dead_run.ts';
 import { Flusher, type FlusherHost } from './flusher.ts';
@@ -22,6 +22,7 @@ import { PinnedState } from './pinned_state.ts';
 import { type MendPlace, RangeMending } from './range_mending.ts';
 import { ReadCounters } from './read_counters.ts';
 import { ReadSnapshot, type SnapshotSource } from './read_snapshot.ts';
+import { type Reclaimed, Reclaimer, type ReclaimOwner } from './reclaimer.ts';
 import type { Cursor } from './record.ts';
 import { Scrubber } from './scrubber.ts';
 import { type OpenedFiles, readState, renewManifest } from './store_files.ts';
@@ -79,13 +80,17 @@ export class Store {
   readonly #flusher: Flusher;
   readonly #mending: RangeMending;
   readonly #scrubber: Scrubber | null;
+  readonly #reclaimer: Reclaimer;
   #isBuilderPrepared = false;
   /** Sequence numbers of the snapshots that are held, ascending; one as often as it is held. */
   #snapshots: Index[] = [];
   readonly #snapshotSource: SnapshotSource = {
     findAt: (key, sequence) => this.#findAt(key, sequence),
     iteratorAt: (range, sequence, moment) => this.#iteratorAt(range, sequence, moment),
-    onSnapshotReleased: (sequence) => this.#snapshots.splice(this.#snapshots.indexOf(sequence), 1),
+    onSnapshotReleased: (sequence) => {
+      this.#snapshots.splice(this.#snapshots.indexOf(sequence), 1);
+      this.#reclaimer.wake();
+    },
   };
   /** Without quarantine each read of what is damaged meets it again: the log is told once. */
   readonly #damagedTold = new WeakSet<Table>();
@@ -134,6 +139,8 @@ export class Store {
     const host: CompactorHost = {
       isUrgent: this.#isUrgent,
       snapshots: () => this.#heldSnapshots(),
+      optionalJob: () => this.#reclaimer.nextJob(),
+      onOptionalGivenUp: () => this.#reclaimer.endRound(),
       onCompacted: () => this.#work(),
       onOutOfSpace: (error) => this.#noteOutOfSpace(error),
       onDamage: (table, error) => this.#noteDamage(table, error),
@@ -150,6 +157,12 @@ export class Store {
       snapshots: () => this.#snapshots,
       resumeCompactions: () => this.#resumeCompactions(),
       onMended: () => this.#work(),
+    });
+    this.#reclaimer = new Reclaimer(settings, this.#tables, this.#memtables, {
+      snapshots: host.snapshots,
+      isAtRest: () => !this.#flusher.isBusy && !this.#compactor.isBusy && !this.#compactor.isPaused,
+      flush: (done) => this.flush(done),
+      work: () => this.#work(),
     });
     const { clock, scrubBytesPerSecond: bytesPerSecond, logger } = this.#options;
     const onDiskError = (table: Table, error: unknown): void => {
@@ -197,6 +210,7 @@ export class Store {
   beginEntry(index: Index): void {
     if (this.#flusher.isInstalling)
       assert(false, 'nothing is applied while a snapshot is installed', { index });
+    this.#reclaimer.wake();
     if (this.#memtables.begin(index)) this.#work();
     else if (!this.#isBuilderPrepared && this.#memtables.filled >= PREPARE_AT) this.#prepareBuilder();
   }
@@ -296,6 +310,21 @@ export class Store {
   /** See `approximate_bytes.ts`. */
   approximateBytes(gte: Uint8Array, lt: Uint8Array): number {
     return approximateBytes(this.#tables.version, gte, lt);
+  }
+
+  /** See `sampleKeys`. */
+  sampleKeys(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[] {
+    return sampleKeys(this.#tables.version, gte, lt, count);
+  }
+
+  /** For an owner whose values expire: see `reclaimer.ts`. */
+  reclaimWith(owner: ReclaimOwner): void {
+    this.#reclaimer.owner = owner;
+  }
+
+  /** See `Reclaimer`. */
+  get reclaimed(): Reclaimed | null {
+    return this.#reclaimer.reclaimed;
   }
 
   /** Nothing was written for a moment: memory that is kept only for fast writes is let go. */
@@ -450,6 +479,7 @@ export class Store {
     this.#flusher.stop();
     this.#mending.stop();
     this.#scrubber?.stop();
+    this.#reclaimer.stop();
     const error = new EnvelopeError('CLOSED', 'the store was closed');
     this.#compactor.stop(error);
     this.#tables.close();
@@ -506,9 +536,13 @@ export class Store {
       isUrgent: this.#isUrgent,
       snapshots: () => this.#heldSnapshots(),
       mayReplaceAll: () => !this.#compactor.isBusy && !this.#mending.isCommitted,
-      onFlushed: () => this.#work(),
+      onFlushed: () => {
+        this.#reclaimer.wake();
+        this.#work();
+      },
       onRetry: () => this.#work(),
       onInstalled: () => {
+        this.#reclaimer.wake();
         this.#compactor.resume();
         this.#reviewPressure();
         this.onWritable();
@@ -575,6 +609,7 @@ export class Store {
     // A sync that has failed may have taken with it what others rely on: nothing that is under way may end well.
     this.#flusher.stop();
     this.#mending.stop();
+    this.#reclaimer.stop();
     this.#compactor.stop(error);
     this.#flusher.tellWaiters(error);
     this.onFailure(error);

@@ -245,6 +245,23 @@ export class StoreIterator {
       if (target !== null) this.#seekBelow(target);
     } else if (target === null) this.#merged.next();
     else this.#merged.seek(target);
+    if (this.#sources.covers.length > 0) this.#skipCovered();
+  }
+
+  /** A range tombstone over the last key hides all that older sources hold in its range: they jump past it. */
+  #skipCovered(): void {
+    const { cursors, covers, olderFrom, visible } = this.#sources;
+    const key = this.key();
+    for (let at = 0; at < covers.length; at++) {
+      const fragment = covers[at].fragmentAt(key);
+      if (fragment === null || covers[at].coverAt(key, visible) === 0) continue;
+      if (!this.#isReverse) this.#merged.skipOlder(olderFrom[at], fragment.lt);
+      else {
+        for (const cursor of cursors.slice(olderFrom[at]))
+          if (cursor.isValid && compareBytes(cursor.key, fragment.gte) >= 0) cursor.seekBelow(fragment.gte);
+      }
+      return;
+    }
   }
 
   /** From a key with a value, before which a run of others may have ended. */

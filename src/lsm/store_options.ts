@@ -65,6 +65,10 @@ export interface StoreOptions {
   readonly blockCacheBytes?: number;
   /** How fast tables are read through for damage, in bytes a second; 0: never. */
   readonly scrubBytesPerSecond?: number;
+  /** Dead bytes are looked for, and compacted away, after this long with few or no writes; 0: never. */
+  readonly reclaimAfterMs?: number;
+  /** Timers for that search, which need not keep a process alive; absent: those of `clock`. */
+  readonly idleClock?: Pick<Clock, 'after'> | undefined;
   /** An iterator that has passed over so many keys without a value, one after the other, remembers the range for others. */
   readonly deadRunKeys?: number;
   /** Who writes tables; null: the store's own thread, in steps. */
@@ -185,6 +189,7 @@ export const DEFAULTS = {
   damagedTables: 'refuse' as 'refuse' | 'quarantine',
   blockCacheBytes: 0,
   scrubBytesPerSecond: 0,
+  reclaimAfterMs: 5000,
   deadRunKeys: 16,
   runBuilder: null as RunBuilder | null,
   expiry: null as ExpiryRule | null,

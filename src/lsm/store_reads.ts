@@ -18,6 +18,8 @@ export interface IteratorSources {
   readonly cursors: readonly TwoWayCursor[];
   /** Of all sources. */
   readonly covers: readonly RangeTombstones[];
+  /** For each of `covers`, the position of the first cursor that is older than its source. */
+  readonly olderFrom: readonly number[];
   /** Nothing above this sequence number is seen. */
   readonly visible: Index;
 }
@@ -80,16 +82,22 @@ export function iteratorSources(
   const { low, end } = boundsOf(range);
   const cursors: TwoWayCursor[] = [];
   const covers: RangeTombstones[] = [];
+  const olderFrom: number[] = [];
+  const addCover = (ranges: RangeTombstones | null): void => {
+    if (ranges === null) return;
+    covers.push(ranges);
+    olderFrom.push(cursors.length);
+  };
   for (const memtable of memtables) {
     // What is written later the cursor would not show.
     if (memtable.entries > 0) cursors.push(new MemtableCursor(memtable));
-    if (memtable.ranges !== null) covers.push(memtable.ranges);
+    addCover(memtable.ranges);
   }
   for (const run of version.runs) {
     const tables = run.overlapping(low, end);
     if (tables.length === 0) continue;
     cursors.push(new RunCursor(tables, range.verify === true ? 'each' : 'none'));
-    for (const { reader } of tables) if (reader.ranges !== null) covers.push(reader.ranges);
+    for (const { reader } of tables) addCover(reader.ranges);
   }
-  return { cursors, covers, visible };
+  return { cursors, covers, olderFrom, visible };
 }

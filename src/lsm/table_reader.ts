@@ -167,6 +167,23 @@ export class TableReader {
     return this.#index.startOf(this.blockFor(key));
   }
 
+  /** Where in the file the block begins. */
+  startOf(block: number): number {
+    return this.#index.startOf(block);
+  }
+
+  /** The block that holds this byte of the file, which is below `dataBytes`. */
+  blockAt(offset: number): number {
+    let low = 0;
+    let high = this.blocks - 1;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#index.startOf(middle + 1) <= offset) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
   /** Size of all blocks. */
   get dataBytes(): number {
     return this.#index.startOf(this.blocks);

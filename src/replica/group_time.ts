@@ -4,7 +4,7 @@
  * to lead goes on from the time of the group, whatever its own wall clock shows.
  *
  * An entry that does nothing but carry the time, a tick, is proposed where somebody waits for one or there is something to
- * sweep.
+ * sweep or to prune.
  */
 import { rarely, sometimes } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
@@ -13,7 +13,9 @@ import { ClockAlarm } from '../kv/clock_alarm.ts';
 import type { Write } from '../kv/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import { SteadyTime } from '../kv/steady_time.ts';
+import { ERASING_REVISION } from '../kv/write_codec.ts';
 import type { Message, NodeId } from '../raft/message.ts';
+import { ExpiryPruner } from './expiry_pruner.ts';
 import type { TimedMessage } from './message_codec.ts';
 import type { Done } from './replica_options.ts';
 
@@ -23,7 +25,10 @@ export interface GroupTimeOptions {
   readonly logger: Logger;
   /** See `SteadyTimeOptions`. */
   readonly settlingMs?: number | undefined;
-  readonly stateMachine: Pick<StateMachine, 'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing'>;
+  readonly stateMachine: Pick<
+    StateMachine,
+    'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing' | 'appliedIndex' | 'isWorthPruning'
+  >;
   readonly leads: () => boolean;
   /** The log could be shortened if this group had an entry at its end. */
   readonly isInTheWay: () => boolean;
@@ -49,6 +54,7 @@ export class GroupTime {
   readonly #options: GroupTimeOptions;
   readonly #steady: SteadyTime;
   readonly #alarm: ClockAlarm;
+  readonly #pruner: ExpiryPruner;
   /** Not before this, on the monotonic clock, is a tick proposed for what has expired since the last. */
   #nextSweepMs = Number.NEGATIVE_INFINITY;
   /** Who waits for the tick under way; null: there is none. */
@@ -60,7 +66,11 @@ export class GroupTime {
     this.#options = options;
     this.#steady = new SteadyTime(options);
     this.#alarm = new ClockAlarm(options.logger, { node: options.id });
+    this.#pruner = new ExpiryPruner({ ...options, commonRevision: this.commonRevision });
   }
+
+  /** Decides which kinds of entry may be proposed: see `ReplicaOptions`. */
+  readonly commonRevision = (): number => this.#options.commonRevision?.() ?? ERASING_REVISION;
 
   /** Milliseconds since 1970. Never goes back while this node leads. */
   nowMs(): number {
@@ -109,6 +119,7 @@ export class GroupTime {
     this.#alarm.review(nowMs, () => this.clockAheadMs);
     const { stateMachine, leads, isInTheWay } = this.#options;
     if (this.#tickWaiters !== null || !leads()) return;
+    this.#pruner.review(nowMs);
     if (isInTheWay()) {
       rarely('a group writes an entry to let the log be shortened');
       this.tick(() => {});

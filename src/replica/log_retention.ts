@@ -4,6 +4,8 @@
  * stay, up to a multiple of these bytes: under load the tail would else have gone on by the time the snapshot is there,
  * and that node would fetch one after the other for ever.
  *
+ * When the store has shrunk to a fraction of the log, a snapshot is cheaper than the tail, which then goes too.
+ *
  * A group that shares the log with a busier one holds it back with its last entry, which is always needed: its leader is
  * asked for a new one then.
  *
@@ -21,7 +23,7 @@ export interface LogRetentionOptions {
     GroupLog,
     'firstIndex' | 'lastIndex' | 'durableIndex' | 'storedBytes' | 'indexWithin' | 'isBehind' | 'compact'
   >;
-  readonly store: Pick<Store, 'flushedIndex' | 'appliedIndex' | 'flush'>;
+  readonly store: Pick<Store, 'flushedIndex' | 'appliedIndex' | 'flush' | 'reclaimed'>;
   readonly limits: SnapshotLimits;
   /** Of a snapshot that somebody fetches; null: none. */
   readonly heldIndex: () => Index | null;
@@ -29,6 +31,8 @@ export interface LogRetentionOptions {
 
 /** By so many times the bound may be exceeded while a snapshot is fetched. */
 const HELD_FACTOR = 8;
+/** A log of more than so many times the reclaimed tables is cut to their size. */
+const RECLAIMED_FACTOR = 4;
 
 export class LogRetention {
   readonly #options: LogRetentionOptions;
@@ -51,7 +55,11 @@ export class LogRetention {
     const { log, store, limits } = this.#options;
     if (limits.logTailEntries === null) return;
     const coveredIndex = Math.min(store.flushedIndex, log.durableIndex);
-    const index = Math.max(this.#beyondEntries(coveredIndex), this.#beyondBytes(coveredIndex));
+    const index = Math.max(
+      this.#beyondEntries(coveredIndex),
+      this.#beyondBytes(coveredIndex),
+      this.#beyondReclaimed(coveredIndex),
+    );
     const compacted = Math.min(index, this.#neededIndex ?? index);
     if (index > compacted) rarely('the log waits for a snapshot that is fetched');
     if (compacted >= log.firstIndex) log.compact(compacted);
@@ -81,6 +89,14 @@ export class LogRetention {
     const index = log.indexWithin(logBytesMax);
     if (index > coveredIndex && store.appliedIndex > store.flushedIndex) this.#flush();
     return Math.min(index, coveredIndex);
+  }
+
+  #beyondReclaimed(coveredIndex: Index): Index {
+    const { log, store } = this.#options;
+    const { reclaimed } = store;
+    if (reclaimed === null || reclaimed.flushedIndex < log.firstIndex) return 0;
+    if (log.storedBytes <= RECLAIMED_FACTOR * reclaimed.tableBytes) return 0;
+    return Math.min(log.indexWithin(reclaimed.tableBytes), reclaimed.flushedIndex, coveredIndex);
   }
 
   #flush(): void {

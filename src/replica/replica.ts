@@ -302,7 +302,7 @@ export class Replica {
     let bytes = 0;
     for (const write of writes) {
       // The log copies it.
-      const payload = lendEncodedWrite(write, timeMs);
+      const payload = lendEncodedWrite(write, timeMs, this.#time.commonRevision);
       refusal = this.#append(payload, this.#proposals.bytes + bytes);
       if (refusal !== null) break;
       bytes += payload.length;

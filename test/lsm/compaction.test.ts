@@ -13,6 +13,7 @@ const TINY: Partial<StoreOptions> = {
   levelGrowth: 3,
   mergeAtTables: 3,
   stepBytes: 256,
+  reclaimAfterMs: 0,
 };
 
 /** Entries of one write each, in turns. */

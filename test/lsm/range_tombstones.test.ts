@@ -62,6 +62,20 @@ describe('a set of range tombstones', () => {
     );
   });
 
+  it('says the same when tombstones are added one by one', () => {
+    fc.assert(
+      fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {
+        const [first, ...rest] = tombstones.toSorted((a, b) => a.sequence - b.sequence);
+        const start = RangeTombstones.of(first === undefined ? [] : [first]);
+        const grown = rest.reduce((ranges, tombstone) => ranges?.with(tombstone) ?? null, start);
+        expect(grown?.coverAt(at, visible) ?? 0).toBe(coverOf(tombstones, at, visible));
+        expect(RangeTombstones.of(grown?.toList() ?? [])?.fragments).toEqual(
+          RangeTombstones.of(tombstones)?.fragments,
+        );
+      }),
+    );
+  });
+
   it('in a memtable says the same while it grows', () => {
     fc.assert(
       fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {

@@ -70,7 +70,7 @@ export class VectorUpkeep implements KeyValueStore {
     if (isUserKey(key) && this.#matters(key)) this.#keys.push(new Uint8Array(key));
   }
 
-  /** Only embedded stores delete ranges of user keys, and they make no index over JSON values. */
+  /** Only embedded stores delete ranges of user keys this way, and they make no index over JSON values. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     const owners =
       this.state.vectors.sets === 0 ? [] : keysIn(this, { gte: ownerKey(gte), lt: ownerKey(lt) });
@@ -88,6 +88,32 @@ export class VectorUpkeep implements KeyValueStore {
 
   iterator(range?: KeyRange & { readonly reverse?: boolean }): KeyValueIterator {
     return this.#store.iterator(range);
+  }
+
+  /** The store underneath. A caller that writes user keys there keeps the collections in step itself. */
+  get unwatched(): KeyValueStore {
+    return this.#store;
+  }
+
+  /** The first keys of a range that hold a set, with the numbers of their collections. */
+  setsIn({ gte, lt }: Required<KeyRange>, countMax: number): { key: Uint8Array; id: number }[] {
+    if (this.state.vectors.sets === 0) return [];
+    const owners = keysIn(this, { gte: ownerKey(gte), lt: ownerKey(lt) }, countMax);
+    return owners.map((owner) => ({ key: owner.subarray(2), id: numberIn(this.get(owner)) }));
+  }
+
+  /** Gives each index of the bucket (null: of any) a new, empty collection. `settle` destroys the old one. */
+  emptyIndexes(bucket: string | null): void {
+    const isEmptied = (index: IndexDefinition): boolean => bucket === null || index.bucket === bucket;
+    const { indexes } = this.state.vectors;
+    if (!indexes.some(isEmptied)) return;
+    const emptied = (index: IndexDefinition): IndexDefinition => {
+      const collection = Collection.create(this, this.#collection(index.id).spec);
+      collection.save(this);
+      this.#changed.add(index.id);
+      return { ...index, id: collection.id, backlog: null };
+    };
+    this.#record({ indexes: indexes.map((index) => (isEmptied(index) ? emptied(index) : index)) });
   }
 
   /** Ends an entry that `hasNotes`. @throws CorruptionError, DiskError */

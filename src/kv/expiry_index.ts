@@ -1,0 +1,78 @@
+/**
+ * Removes stale entries from the expiry index before their time.
+ *
+ * Writes only add to the index. An entry is stale when its key was deleted, dropped or given another expiry, and the sweep
+ * would keep it until it is due, perhaps for years. An idle leader has the index pruned (`replica/expiry_pruner.ts`).
+ */
+import { sometimes } from '../base/rare.ts';
+import { compareBytes } from '../codec/bytes.ts';
+import { expiryRange, isUserKey, parseExpiryKey, sessionRange, userRange } from './key_space.ts';
+import type { KeyValueStore } from './key_value_store.ts';
+import type { LiveKeys } from './live_keys.ts';
+import { decodeStored } from './stored_value.ts';
+import { keysIn } from './vectors/collection.ts';
+import { keyAfter } from './vectors/records.ts';
+
+/** One log entry looks at so many index entries, or ends after reading so many bytes of their values. */
+const PRUNED_ENTRIES_MAX = 1024;
+const PRUNED_BYTES_MAX = 4 * 1024 * 1024;
+/** With more sessions than this, the index is pruned instead of cleared. */
+const SESSIONS_MAX = 2048;
+const SAMPLES = 64;
+/** Pruning pays if this share of the index is stale, and if those entries are this share of all tables. */
+const STALE_SHARE_MIN = 1 / 4;
+const TABLE_SHARE_MIN = 1 / 32;
+
+/** For when no client key is left. Only the sessions keep their entries. */
+export function clearExpiryIndex(store: KeyValueStore, keys: LiveKeys): void {
+  const sessions = keysIn(store, sessionRange, SESSIONS_MAX + 1);
+  if (sessions.length > SESSIONS_MAX) return;
+  store.deleteRange(expiryRange.gte, expiryRange.lt);
+  keys.state.nextDueMs = Number.POSITIVE_INFINITY;
+  for (const key of sessions) {
+    const bytes = store.get(key);
+    if (bytes !== null) keys.remember(key, decodeStored(bytes).expiresAtMs);
+  }
+}
+
+/** Deletes some stale entries from `from` on. Returns where to continue; null at the end of the index. */
+export function pruneExpiryIndex(store: KeyValueStore, keys: LiveKeys, from: Uint8Array): Uint8Array | null {
+  const gte = compareBytes(from, expiryRange.gte) > 0 ? from : expiryRange.gte;
+  const entries = keysIn(store, { gte, lt: expiryRange.lt }, PRUNED_ENTRIES_MAX);
+  if (entries.length === 0) return null;
+  sometimes('the expiry index is pruned');
+  const stale: Uint8Array[] = [];
+  let seen = 0;
+  for (let bytes = 0; seen < entries.length && bytes < PRUNED_BYTES_MAX; seen++) {
+    const value = store.get(parseExpiryKey(entries[seen]).key);
+    bytes += value?.length ?? 0;
+    keys.touchedBytes += value?.length ?? 0;
+    if (isStale(entries[seen], value)) stale.push(entries[seen]);
+  }
+  const next = keyAfter(entries[seen - 1]);
+  if (stale.length === PRUNED_ENTRIES_MAX) store.deleteRange(gte, next);
+  else for (const entry of stale) store.delete(entry);
+  return next;
+}
+
+/**
+ * An estimate from this replica's tables. Only the decision to propose may depend on it.
+ * @throws CorruptionError, DiskError
+ */
+export function isWorthPruning(store: KeyValueStore): boolean {
+  const indexBytes = store.approximateBytes?.(expiryRange.gte, expiryRange.lt) ?? 0;
+  const bytesMin = TABLE_SHARE_MIN * (store.approximateBytes?.(new Uint8Array(0), userRange.lt) ?? 0);
+  if (indexBytes <= bytesMin) return false;
+  const samples = store.sampleKeys?.(expiryRange.gte, expiryRange.lt, SAMPLES) ?? [];
+  const stale = samples.filter(
+    (entry) => store.has(entry) && isStale(entry, store.get(parseExpiryKey(entry).key)),
+  );
+  const share = stale.length / Math.max(1, samples.length);
+  return share >= STALE_SHARE_MIN && share * indexBytes > bytesMin;
+}
+
+/** A session moves its expiry without a new entry, so its entry is never stale. */
+function isStale(entry: Uint8Array, value: Uint8Array | null): boolean {
+  const { key, expiresAtMs } = parseExpiryKey(entry);
+  return isUserKey(key) && (value === null || decodeStored(value).expiresAtMs !== expiresAtMs);
+}

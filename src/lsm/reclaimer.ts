@@ -1,0 +1,234 @@
+/**
+ * Gives disk space back when writes are too few to drive compaction.
+ *
+ * After each interval with little or no writing, the reclaimer surveys the tables (`dead_bytes.ts`). If enough of them is
+ * dead it runs a round: it flushes the memtable, then offers the compactor one job after another until the tables with dead
+ * samples are rewritten. Ordinary compactions go first, and a round ends when load returns.
+ *
+ * It sleeps once a survey of an idle store finds too little. A write, a flush, a released snapshot or an expiry wakes it.
+ */
+import { rarely } from '../base/rare.ts';
+import type { Timer } from '../io/clock.ts';
+import type { Index } from '../log/entry.ts';
+import { type Compaction, chooseForDeadSpot } from './compaction.ts';
+import { bytesOfRuns, type DeadBytes, type DeadSpot, surveyDeadBytes } from './dead_bytes.ts';
+import type { Memtables } from './memtables.ts';
+import type { StoreSettings } from './store_options.ts';
+import type { TableSet } from './table_set.ts';
+import type { Version } from './version.ts';
+
+/** Bytes written in an interval, as a share of `memtableBytes`: up to the first the store is idle, above the second busy. */
+const IDLE_SHARE = 1 / 1024;
+const BUSY_SHARE = 1 / 4;
+/** Fewer dead bytes than this share of `memtableBytes` are left alone. */
+const DEAD_SHARE_MIN = 1 / 64;
+/** Dead bytes per live byte that start a round. Under light load a round must be much cheaper than the space it frees. */
+const DEAD_PER_LIVE = { idle: 1 / 15, light: 3 } as const;
+/** Each round that frees nothing doubles the interval. After so many in a row, only a wake-up starts another. */
+const FUTILE_ROUNDS_MAX = 6;
+/** While values keep expiring, an idle store is surveyed once in so many intervals. */
+const EXPIRY_INTERVALS = 3;
+const SAMPLES_PER_STEP = 16;
+const STEP_MS = 2;
+/** A survey that finds too little is followed by a pause of so many times its length, up to so many intervals. */
+const PAUSE_FACTOR = 100;
+const PAUSE_INTERVALS_MAX = 3;
+
+type Load = keyof typeof DEAD_PER_LIVE;
+
+/** What only the store's owner can do. */
+export interface ReclaimOwner {
+  /** The time by which values have expired now. It may be ahead of the time in the tables. */
+  timeMs(): number;
+  /** Flushes the store, so that its tables hold that time. */
+  flush(done: (error: Error | null) => void): void;
+}
+
+export interface ReclaimerHost extends Pick<ReclaimOwner, 'flush'> {
+  /** Sequence numbers of the held snapshots, ascending. */
+  snapshots(): readonly Index[];
+  /** No flush, compaction, repair or installation is in progress. */
+  isAtRest(): boolean;
+  /** Lets the compactor ask for `nextJob`. */
+  work(): void;
+}
+
+/** The state after a round that freed space. */
+export interface Reclaimed {
+  readonly flushedIndex: Index;
+  readonly tableBytes: number;
+}
+
+interface Round {
+  readonly tableBytes: number;
+  /** Null until the flush has ended. */
+  spots: DeadSpot[] | null;
+}
+
+export class Reclaimer {
+  owner: ReclaimOwner;
+  /** Null: no round has freed space since the store was opened. */
+  reclaimed: Reclaimed | null = null;
+  readonly #settings: StoreSettings;
+  readonly #tables: TableSet;
+  readonly #memtables: Memtables;
+  readonly #host: ReclaimerHost;
+  /** `working`: an interval, a survey or a round is in progress. */
+  #state: 'asleep' | 'working' | 'stopped';
+  /** The store has changed since the last survey began. */
+  #isStale = false;
+  #timer: Timer | null = null;
+  #round: Round | null = null;
+  #futileRounds = 0;
+  /** `Memtables.writtenBytes` when the interval or the round began. */
+  #writtenBefore = 0;
+  /** Time that the last survey spent in its steps. */
+  #surveyMs = 0;
+
+  constructor(settings: StoreSettings, tables: TableSet, memtables: Memtables, host: ReclaimerHost) {
+    this.#settings = settings;
+    this.#tables = tables;
+    this.#memtables = memtables;
+    this.#host = host;
+    this.owner = { timeMs: () => 0, flush: host.flush };
+    this.#state = settings.reclaimAfterMs > 0 ? 'asleep' : 'stopped';
+    this.wake();
+  }
+
+  /** Bytes may have died. Called for every entry. */
+  wake(): void {
+    this.#isStale = true;
+    if (this.#state === 'asleep' && this.#tables.version.runs.length > 0) this.#beginInterval();
+  }
+
+  stop(): void {
+    this.#state = 'stopped';
+    this.#round = null;
+    this.#timer?.cancel();
+  }
+
+  /** For a compactor that has nothing else to do. Null ends the round, if there is one. */
+  nextJob(): Compaction | null {
+    const spots = this.#round?.spots ?? null;
+    if (spots === null) return null;
+    for (; spots.length > 0 && this.#load() !== 'busy'; spots.shift()) {
+      const job = chooseForDeadSpot(this.#tables.version, this.#settings, spots[0]);
+      if (job !== null) return job;
+    }
+    this.endRound();
+    return null;
+  }
+
+  endRound(): void {
+    if (this.#round === null) return;
+    const { version, flushedIndex } = this.#tables;
+    const tableBytes = bytesOfRuns(version.runs);
+    const hasFreed = tableBytes < this.#round.tableBytes;
+    this.#round = null;
+    if (hasFreed) this.reclaimed = { flushedIndex, tableBytes };
+    this.#futileRounds = hasFreed ? 0 : Math.min(this.#futileRounds + 1, FUTILE_ROUNDS_MAX);
+    if (this.#futileRounds < FUTILE_ROUNDS_MAX) this.#beginInterval();
+    else this.#state = 'asleep';
+  }
+
+  #beginInterval(): void {
+    const { reclaimAfterMs } = this.#settings;
+    const pauseMs = Math.min(PAUSE_FACTOR * this.#surveyMs, PAUSE_INTERVALS_MAX * reclaimAfterMs);
+    this.#state = 'working';
+    this.#writtenBefore = this.#memtables.writtenBytes;
+    this.#surveyMs = 0;
+    this.#after(Math.max(reclaimAfterMs * 2 ** this.#futileRounds, pauseMs), () => this.#onIntervalEnd());
+  }
+
+  #onIntervalEnd(): void {
+    const load = this.#load();
+    const { version } = this.#tables;
+    if (bytesOfRuns(version.runs) <= this.#deadBytesMin) this.#state = 'asleep';
+    else if (load === 'busy' || !this.#host.isAtRest()) this.#beginInterval();
+    else this.#survey(version, load);
+  }
+
+  #survey(version: Version, load: Load): void {
+    const { clock, expiry: rule } = this.#settings;
+    const timeMs = rule === null ? 0 : this.owner.timeMs();
+    const steps = surveyDeadBytes({
+      runs: version.runs,
+      memtables: () => this.#memtables.list(),
+      snapshots: this.#host.snapshots(),
+      expiry: rule === null ? null : { rule, timeMs },
+    });
+    const step = (): void => {
+      // The tables of an earlier version may be closed.
+      if (this.#tables.version !== version) {
+        this.#beginInterval();
+        return;
+      }
+      const startMs = clock.monotonicMs();
+      let next = steps.next();
+      for (let n = 1; !next.done && n < SAMPLES_PER_STEP && clock.monotonicMs() < startMs + STEP_MS; n++)
+        next = steps.next();
+      this.#surveyMs += clock.monotonicMs() - startMs;
+      if (next.done) this.#onSurveyed(next.value, load, timeMs);
+      else this.#after(0, step);
+    };
+    this.#isStale = false;
+    step();
+  }
+
+  #onSurveyed(dead: DeadBytes, load: Load, timeMs: number): void {
+    const tableBytes = bytesOfRuns(this.#tables.version.runs);
+    // Under load the early flush is part of a round's cost.
+    const flushBytes = load === 'idle' ? 0 : this.#memtables.filled * this.#settings.memtableBytes;
+    const liveBytes = tableBytes - dead.bytes + flushBytes;
+    if (dead.bytes > Math.max(this.#deadBytesMin, DEAD_PER_LIVE[load] * liveBytes)) {
+      this.#beginRound({ tableBytes, spots: null }, dead);
+      return;
+    }
+    this.#futileRounds = 0;
+    if (load !== 'idle' || this.#isStale) this.#beginInterval();
+    else this.#sleepUntilExpiry(timeMs);
+  }
+
+  #beginRound(round: Round, { spots }: DeadBytes): void {
+    rarely('dead bytes trigger a compaction');
+    this.#round = round;
+    this.#surveyMs = 0;
+    this.#writtenBefore = this.#memtables.writtenBytes;
+    this.owner.flush((error) => {
+      if (this.#round !== round) return;
+      round.spots = error === null ? [...spots] : [];
+      this.#host.work();
+    });
+  }
+
+  /** @param timeMs The last survey has seen what expired up to this time. */
+  #sleepUntilExpiry(timeMs: number): void {
+    this.#state = 'asleep';
+    if (this.#settings.expiry === null) return;
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const { table } of this.#tables.version.placed()) {
+      const { firstExpiryMs = 0, lastExpiryMs = 0 } = table.readerOrNull?.properties ?? {};
+      if (lastExpiryMs > timeMs) nextMs = Math.min(nextMs, firstExpiryMs);
+    }
+    if (nextMs === Number.POSITIVE_INFINITY) return;
+    const pauseMs = (EXPIRY_INTERVALS - 1) * this.#settings.reclaimAfterMs;
+    this.#after(Math.max(nextMs - timeMs, pauseMs), () => this.wake());
+  }
+
+  #load(): Load | 'busy' {
+    const written = this.#memtables.writtenBytes - this.#writtenBefore;
+    const { memtableBytes } = this.#settings;
+    if (written <= IDLE_SHARE * memtableBytes) return 'idle';
+    return written <= BUSY_SHARE * memtableBytes ? 'light' : 'busy';
+  }
+
+  get #deadBytesMin(): number {
+    return DEAD_SHARE_MIN * this.#settings.memtableBytes;
+  }
+
+  #after(delayMs: number, task: () => void): void {
+    const { idleClock, clock } = this.#settings;
+    this.#timer?.cancel();
+    this.#timer = (idleClock ?? clock).after(delayMs, task);
+  }
+}

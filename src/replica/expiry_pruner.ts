@@ -1,0 +1,58 @@
+/**
+ * Has the leader prune the expiry index (`kv/expiry_index.ts`), one tick at a time.
+ *
+ * It looks only after a quiet interval and pauses under load, where pruning would compete with clients. The position is not
+ * stored: a new leader starts from the beginning.
+ */
+import type { Write } from '../kv/request.ts';
+import type { StateMachine } from '../kv/state_machine.ts';
+import { ERASING_REVISION } from '../kv/write_codec.ts';
+import type { Index } from '../log/entry.ts';
+import type { Done } from './replica_options.ts';
+
+export interface ExpiryPrunerOptions {
+  readonly stateMachine: Pick<StateMachine, 'appliedIndex' | 'isWorthPruning'>;
+  readonly commonRevision: () => number;
+  readonly propose: (write: Write, done: Done) => void;
+}
+
+const INTERVAL_MS = 5000;
+/** An interval is quiet with at most so many entries, the pruning ticks aside. */
+const QUIET_ENTRIES_MAX = 500;
+const START = new Uint8Array(0);
+
+export class ExpiryPruner {
+  readonly #options: ExpiryPrunerOptions;
+  #intervalEndMs = Number.NEGATIVE_INFINITY;
+  /** The current interval is quiet until the applied index passes this. */
+  #quietUntil: Index = -1;
+  #wasQuiet = false;
+  /** Where the current pass continues; null: there is none. */
+  #from: Uint8Array | null = null;
+  #isProposing = false;
+
+  constructor(options: ExpiryPrunerOptions) {
+    this.#options = options;
+  }
+
+  /** Once in each turn of a leader. */
+  review(nowMs: number): void {
+    const { stateMachine, commonRevision, propose } = this.#options;
+    const isQuiet = stateMachine.appliedIndex <= this.#quietUntil;
+    if (nowMs >= this.#intervalEndMs) {
+      this.#intervalEndMs = nowMs + INTERVAL_MS;
+      this.#quietUntil = stateMachine.appliedIndex + QUIET_ENTRIES_MAX;
+      this.#wasQuiet = isQuiet;
+      if (isQuiet && this.#from === null && stateMachine.isWorthPruning()) this.#from = START;
+    }
+    if (this.#from === null || this.#isProposing || !isQuiet || !this.#wasQuiet) return;
+    if (commonRevision() < ERASING_REVISION) return;
+    this.#isProposing = true;
+    propose({ type: 'tick', pruneFrom: this.#from }, (result) => {
+      this.#isProposing = false;
+      this.#quietUntil++;
+      // A tick that fails ends the pass.
+      this.#from = result.type === 'value' ? result.value : null;
+    });
+  }
+}
