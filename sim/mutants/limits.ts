@@ -18,9 +18,9 @@ export const LIMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'long-script-holds-the-loop',
-    what: 'a script runs to its end within one turn of the event loop, however long it is',
+    what: 'a script that cannot pause stays on the event loop, however long it is',
     file: 'src/script/budget.ts',
-    find: '    if (this.#steps > this.#share.steps) this.#end ??= new TooLongInPlace();\n',
+    find: '    if (this.#shareSteps > this.#share.steps) this.#end ??= new TooLongInPlace();\n',
     replace: '',
   },
   {

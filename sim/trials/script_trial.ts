@@ -1,7 +1,7 @@
 /**
  * Clients at three nodes count on one key, by pipelined scripts that read and write it and by INCR. Every count is told once, none is
- * lost, and no script is refused or run twice, unless the leader is cut off meanwhile. Some scripts are long: each must leave the event
- * loop, and no write may make it begin again. Then a watched key changes under a transaction with a script, and a scan passes its
+ * lost, and no script is refused or run twice, unless the leader is cut off meanwhile. Some scripts are long: one that cannot pause must leave
+ * the event loop, and no write may make it begin again. Then a watched key changes under a transaction with a script, and a scan passes its
  * cursor between scripts and plain commands.
  */
 import { fromUtf8 } from '../../src/codec/bytes.ts';
@@ -18,7 +18,9 @@ const COUNT = [
   '1',
   'n',
 ];
-const LONG_COUNT = COUNT.with(1, `for i = 1, 12000 do end ${COUNT[1]}`);
+/** The first pauses between its read and its write. The second cannot: it loops in a callback. */
+const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 25000 do end'));
+const LONG_COUNT = COUNT.with(1, `string.gsub('a', '.', function() for i = 1, 31000 do end end) ${COUNT[1]}`);
 const SCAN_PAGE = "return redis.call('SCAN', tostring(tonumber(ARGV[1])), 'MATCH', 'user:*', 'COUNT', 1)";
 const USERS = ['user:1', 'user:18', 'user:19', 'user:190'];
 const ROUNDS = 4;
@@ -46,7 +48,11 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
       longRuns = 0;
       const sent = callers.map((caller) => {
         const commands = Array.from({ length: random.between(1, 4) }, () =>
-          random.chance(700) ? (random.chance(100) ? LONG_COUNT : COUNT) : ['INCR', 'n'],
+          random.chance(700)
+            ? random.chance(120)
+              ? random.pick([SLICED_COUNT, LONG_COUNT])
+              : COUNT
+            : ['INCR', 'n'],
         );
         caller.send(...commands);
         group.advance(random.below(2));

@@ -5,8 +5,8 @@
  *
  * An evaluation that writes nothing, or fails, still has its entry: once that commits, the answer is known to be linearizable.
  *
- * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one turns out to be
- * long, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a fork.
+ * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one cannot pause
+ * in time there, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a fork.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../io/clock.ts';
@@ -41,7 +41,7 @@ import type { Work } from './work.ts';
 export interface ScriptStore {
   /** The time of the script's entry. */
   readonly nowMs: number;
-  /** Only to tell how long the script has run. */
+  /** Only to tell how long a command takes. */
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** @throws what must end the script: it is to be passed on. */
   call(step: Exclude<Step, Script>): Work<Result>;
@@ -55,13 +55,13 @@ export interface ScriptEnding {
   readonly result: Result;
 }
 
-/** Where a script runs: `in-place` within one turn, on a `thread` for as long as the limits allow. */
+/** Where a script runs: `in-place`, on the event loop, or on a `thread`. */
 export type Place = 'in-place' | 'thread';
 
 /** @throws TooLongInPlace, and what the store has thrown. */
 export type Interpreter = (script: Script, store: ScriptStore, place: Place) => Work<ScriptEnding>;
 
-/** The script needs more than one turn may give. */
+/** The script would hold the event loop for too long. */
 export class TooLongInPlace {}
 
 export interface EvaluationOptions {

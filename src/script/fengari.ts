@@ -4,7 +4,8 @@
  * Numbers. Redis runs Lua 5.1, where every number is a double. fengari is Lua 5.3 with integers of 32 bits, in which thirty days of
  * milliseconds wrap around. So literals and libraries make floats here, and floats print without `.0`.
  *
- * Bounds. Each instruction, and each loop or allocation in a library, is charged to the budget.
+ * Bounds. Each instruction, and each loop or allocation in a library, is charged to the budget. A coroutine yields when the budget
+ * asks for a pause.
  *
  * This rests on the internals of the version that package.json pins; test/redis and test/script check the adjustments.
  */
@@ -30,6 +31,7 @@ export interface State {
   readonly stack: readonly Slot[];
   readonly top: number;
   readonly ci: {
+    callstatus: number;
     readonly funcOff: number;
     readonly l_base: number;
     readonly l_savedpc: number;
@@ -43,6 +45,7 @@ export type Native = (state: State) => number;
 export type Api = {
   lua_tolstring(state: State, at: number): Uint8Array;
   lua_toboolean(state: State, at: number): boolean;
+  lua_newthread(state: State): State;
 } & Record<`lua_${string}`, (state: State, ...args: unknown[]) => number> &
   Record<`LUA_${string}`, number>;
 
@@ -144,7 +147,12 @@ function adjustNumbers(load: Load, budget: Budget): void {
 function chargeLibraries(load: Load, budget: Budget): void {
   const [lua, auxiliary] = [load('lua'), load('lauxlib')];
   for (const name of ['lua_geti', 'lua_pushinteger']) before(lua, name, () => budget.spend(3));
-  before(lua, 'lua_pcallk', () => budget.spend(100));
+  const { CIST_OAH } = load('lstate');
+  before(lua, 'lua_pcallk', ({ ci }: State) => {
+    budget.spend(100);
+    // fengari fails to note that hooks are allowed. In a coroutine, a caught error would turn off the hook that counts steps.
+    ci.callstatus |= CIST_OAH;
+  });
   before(auxiliary, 'luaL_addchar', () => budget.spend(0.25));
   before(auxiliary, 'luaL_addlstring', (_buffer: unknown, _bytes: unknown, length: number) =>
     budget.allocate(length),
@@ -196,7 +204,11 @@ function instructionHook(load: Load, budget: Budget): (state: State) => void {
 
 function assemble(load: Load, budget: Budget): Fengari {
   const [lua, auxiliary, libraries, { TString }] = ['lua', 'lauxlib', 'lualib', 'lstring'].map(load);
-  const onInstruction = instructionHook(load, budget);
+  const charge = instructionHook(load, budget);
+  const onInstruction = (state: State): void => {
+    charge(state);
+    if (budget.isPauseDue && lua.lua_isyieldable(state)) lua.lua_yield(state, 0);
+  };
   /** Patterns backtrack: the subject is replaced by one that charges for each look at it. */
   const meterSubject = (state: State): void => {
     const [subject, pattern]: Uint8Array[] = [1, 2].map((at) => auxiliary.luaL_checkstring(state, at));
@@ -237,9 +249,9 @@ function assemble(load: Load, budget: Budget): Fengari {
         lua.lua_getfield(state, -1, name);
         const original: Native = lua.lua_tocfunction(state, -1);
         lua.lua_pop(state, 1);
-        lua.lua_pushcfunction(state, () => {
-          meter(state);
-          return original(state);
+        lua.lua_pushcfunction(state, (caller: State) => {
+          meter(caller);
+          return original(caller);
         });
         lua.lua_setfield(state, -2, name);
       }

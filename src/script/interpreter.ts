@@ -1,12 +1,14 @@
 /**
- * Runs the script of an evaluation. Most scripts are short, and run in place: a thread would cost them more than they take. One that
- * uses up its share of the turn is given up there, and its evaluation begins again with `lua_runner.ts`.
+ * Runs the script of an evaluation. It first runs in place, in slices, since a thread triples the cost of `redis.call`. But Lua cannot
+ * pause within a library function: a pattern, `cjson`, a callback of `table.sort`, a long scan. A script that stays there beyond its
+ * share is given up, and its evaluation begins again with `lua_runner.ts`.
  */
 import { maybe } from '../base/rare.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation.ts';
 import { finish, type Work } from '../kv/work.ts';
+import type { Reply } from '../protocol/reply.ts';
 import type { Share } from './budget.ts';
-import { type LuaEnding, type LuaJob, loadLua, runLua } from './lua.ts';
+import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices } from './lua.ts';
 import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
 import { ScriptCalls, type ScriptSetting } from './script_calls.ts';
 import { textOf } from './values.ts';
@@ -19,12 +21,13 @@ export interface InterpreterOptions extends ScriptSetting {
 
 /** Compiling this much takes a few milliseconds. */
 export const IN_PLACE_SOURCE_BYTES = 8 * 1024;
-/** Some 130 calls of `redis.call`. Its commands may cost as many steps again. */
-const IN_PLACE: Share = { steps: 10_000, bytes: 4 * 1024 * 1024 };
-/** Steps do not show a slow disk, or code that has not been optimized yet. */
-const IN_PLACE_MS = 25;
+/** It pauses after some 25 calls of `redis.call`. */
+const IN_PLACE: Share = { pauseSteps: 2000, steps: 30_000, bytes: 8 * 1024 * 1024 };
+/** A command of more than a few parts is also timed: steps do not show the size of the values that a scan passes. */
+const UNTIMED_PARTS = 3;
+const COMMAND_MS = 25;
 /** Copying a word of KEYS or ARGV counts as this many bytes more. */
-const WORD_BYTES = 1024;
+const WORD_BYTES = 512;
 const READ_ONLY = /^#!lua\b.*no-writes/;
 
 export function luaInterpreter(options: InterpreterOptions): Interpreter {
@@ -41,7 +44,11 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
       if (!fitsInPlace(job) || maybe('slow-script')) throw new TooLongInPlace();
       if (!isLoaded) yield* loadLua();
       isLoaded = true;
-      ending = yield* runInPlace(job, calls, store);
+      ending = yield* runLuaInSlices(
+        job,
+        (words, onCost) => callInPlace(calls.call(words), store, onCost),
+        IN_PLACE,
+      );
     }
     store.spend(ending.steps + source.length / 8);
     return { end: ending.end, result: calls.cursors.attachTo(ending.result) };
@@ -55,14 +62,12 @@ function fitsInPlace({ source, keys, args }: LuaJob): boolean {
 }
 
 /** @throws TooLongInPlace */
-function* runInPlace(job: LuaJob, calls: ScriptCalls, { clock }: ScriptStore): Work<LuaEnding> {
-  const untilMs = clock.monotonicMs() + IN_PLACE_MS;
-  let commandSteps = 0;
-  const onCost = (steps: number): void => {
-    commandSteps += steps;
-    if (commandSteps > IN_PLACE.steps || clock.monotonicMs() > untilMs) throw new TooLongInPlace();
-  };
-  const ending = runLua(job, (words) => finish(calls.call(words), onCost), IN_PLACE);
-  yield ending.steps + commandSteps;
-  return ending;
+function callInPlace(call: Work<Reply>, { clock }: ScriptStore, onCost: (steps: number) => void): Reply {
+  let parts = 0;
+  let untilMs = 0;
+  return finish(call, (steps) => {
+    onCost(steps);
+    if (++parts === UNTIMED_PARTS) untilMs = clock.monotonicMs() + COMMAND_MS;
+    else if (parts > UNTIMED_PARTS && clock.monotonicMs() > untilMs) throw new TooLongInPlace();
+  });
 }

@@ -1,6 +1,8 @@
 /**
- * Lua, with the libraries that Redis gives to scripts. A script runs to its end within one call, so one sandbox serves each thread;
- * it is loaded when the first script comes. It knows commands only as words and replies.
+ * Lua, with the libraries that Redis gives to scripts. It knows commands only as words and replies.
+ *
+ * One sandbox serves each thread; it is loaded when the first script comes. It holds one script at a time: a script that pauses is
+ * given up if another one, or a source to compile, comes meanwhile.
  */
 
 import { createHash } from 'node:crypto';
@@ -11,10 +13,10 @@ import { type ScriptEnding, TooLongInPlace } from '../kv/evaluation.ts';
 import { answerTooLong } from '../kv/point_reads.ts';
 import { ANSWER_BYTES_MAX, errorResult, type Result } from '../kv/request.ts';
 import { answerBytes } from '../kv/run.ts';
-import type { Work } from '../kv/work.ts';
+import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { BIT } from './bit.ts';
-import { Budget, OverBudget, type Share, WHOLE } from './budget.ts';
+import { Budget, OverBudget, type Share } from './budget.ts';
 import { cjsonLibrary } from './cjson.ts';
 import { resultOfValue, tagged, valueOfReply } from './conversion.ts';
 import { type Fengari, loadFengari } from './fengari.ts';
@@ -58,6 +60,7 @@ const INEXACT_CURSOR = 'ERR the cursor is too large for a number of Lua: pass it
 const budget = new Budget();
 let fengari: Fengari | null = null;
 let sandbox: Sandbox | null = null;
+/** The script that has the sandbox. */
 let running: Running | null = null;
 
 /** The name of a script for EVALSHA. */
@@ -69,12 +72,34 @@ export function digestOf(source: Uint8Array): string {
 export function* loadLua(): Work<void> {
   fengari ??= loadFengari(budget);
   yield 'wait';
-  enter();
+  if (sandbox === null) enter();
   yield 'wait';
 }
 
-/** @throws TooLongInPlace when the share is used up, and what `call` has thrown. */
-export function runLua(job: LuaJob, call: Call, share: Share = WHOLE): LuaEnding {
+/** Runs a script to its end. @throws what `call` has thrown. */
+export function runLua(job: LuaJob, call: Call): LuaEnding {
+  return finish(runJob(job, call, null));
+}
+
+/**
+ * Runs a script that pauses each time it has used its share. `call` reports what a command costs to `onCost`.
+ * @throws TooLongInPlace when the script cannot pause in time, and what `call` has thrown.
+ */
+export function* runLuaInSlices(
+  job: LuaJob,
+  call: (words: readonly Uint8Array[], onCost: (steps: number) => void) => Reply,
+  share: Share,
+): Work<LuaEnding> {
+  const ending = yield* runJob(job, (words) => call(words, spendShare), share);
+  yield budget.pause();
+  return ending;
+}
+
+function spendShare(steps: number): void {
+  budget.spendShare(steps);
+}
+
+function* runJob(job: LuaJob, call: Call, share: Share | null): Work<LuaEnding> {
   const script: Running = { call, random: fractions(job.seed), callError: null };
   let hasBegun = false;
   running = script;
@@ -82,10 +107,14 @@ export function runLua(job: LuaJob, call: Call, share: Share = WHOLE): LuaEnding
     const entered = enter();
     const compiled = entered.compile(textOf(job.source).replace(SHEBANG, ''));
     if (job.action === 'compile') return { end: 'returned', result: { type: 'ok' }, steps: 0 };
-    budget.renew(share);
+    budget.renew(share ?? undefined);
     hasBegun = true;
     const [keys, args] = [job.keys, job.args].map((words) => listOf(words.map(textOf)));
-    const result = resultOfValue(entered.run(compiled, keys, args));
+    const result = resultOfValue(
+      share === null
+        ? entered.run(compiled, keys, args)
+        : yield* whileRunning(script, entered.runInSlices(compiled, keys, args)),
+    );
     return answerBytes(result) > ANSWER_BYTES_MAX
       ? { end: 'failed', result: answerTooLong(), steps: budget.steps }
       : { end: 'returned', result, steps: budget.steps };
@@ -95,8 +124,18 @@ export function runLua(job: LuaJob, call: Call, share: Share = WHOLE): LuaEnding
     if (error === script.callError) throw error;
     return { end: 'failed', result, steps: hasBegun ? budget.steps : 0 };
   } finally {
-    running = null;
+    if (running === script) running = null;
   }
+}
+
+/** @throws TooLongInPlace when the script has lost the sandbox during a pause. */
+function* whileRunning(script: Running, work: Work<Value>): Work<Value> {
+  while (running === script) {
+    const next = work.next();
+    if (next.done === true) return next.value;
+    yield next.value;
+  }
+  throw new TooLongInPlace();
 }
 
 /** The sandbox, with a full budget. */
@@ -109,6 +148,8 @@ function enter(): Sandbox {
     bit: BIT,
     host: HOST,
   });
+  // Building the sandbox is not charged to the script that happens to come first.
+  budget.renew();
   return sandbox;
 }
 

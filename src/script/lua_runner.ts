@@ -1,4 +1,4 @@
-/** The seam through which scripts run that are too long for one turn. The real one is `threads/thread_lua_runner.ts`. */
+/** The seam through which scripts run that would hold the event loop for too long. The real one is `threads/thread_lua_runner.ts`. */
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type LuaEnding, type LuaJob, runLua } from './lua.ts';

@@ -3,6 +3,8 @@
  * for the next, and none reaches files, the process or other code.
  */
 import { assert } from '../base/assert.ts';
+import { TooLongInPlace } from '../kv/evaluation.ts';
+import type { Work } from '../kv/work.ts';
 import type { Budget } from './budget.ts';
 import type { Api, Fengari, State } from './fengari.ts';
 import {
@@ -55,7 +57,9 @@ const SCRIPT_OVERHEAD_BYTES = 100;
 export class Sandbox {
   readonly #fengari: Fengari;
   readonly #lua: Api;
-  readonly #state: State;
+  readonly #main: State;
+  /** Whose stack values go to and come from: the main state, or the coroutine of a script. */
+  #state: State;
   readonly #budget: Budget;
   /** Places in the table `COMPILED`, by source. */
   readonly #compiled = new Map<string, number>();
@@ -70,12 +74,14 @@ export class Sandbox {
     const state = fengari.newState();
     this.#fengari = fengari;
     this.#lua = lua;
+    this.#main = state;
     this.#state = state;
     this.#budget = budget;
     for (const [name, library] of Object.entries(libraries)) {
       lua.lua_newtable(state);
       for (const [field, value] of Object.entries(library)) {
-        if (typeof value === 'function') lua.lua_pushcfunction(state, () => this.#call(value));
+        if (typeof value === 'function')
+          lua.lua_pushcfunction(state, (caller: State) => this.#call(caller, value));
         else this.#push(value);
         lua.lua_setfield(state, -2, field);
       }
@@ -87,7 +93,8 @@ export class Sandbox {
 
   /** Returns the script's number. @throws LuaError when it does not compile. */
   compile(source: string): number {
-    const [lua, state] = [this.#lua, this.#state];
+    const [lua, state] = [this.#lua, this.#main];
+    this.#state = state;
     const known = this.#compiled.get(source);
     if (known !== undefined) return known;
     if (this.#compiledBytes > COMPILED_BYTES_MAX) {
@@ -112,35 +119,76 @@ export class Sandbox {
    * reach nothing that this one has changed.
    */
   run(script: number, keys: Table, args: Table): Value {
-    const [lua, state] = [this.#lua, this.#state];
+    const [lua, state] = [this.#lua, this.#main];
     try {
-      for (const [name, value] of [
-        ['KEYS', keys],
-        ['ARGV', args],
-      ] as const) {
-        this.#push(value);
-        lua.lua_setfield(state, GLOBALS, name);
-      }
-      lua.lua_rawgeti(state, COMPILED, script);
-      // Each time: a script can assign to `_ENV`.
-      lua.lua_pushvalue(state, ENVIRONMENT);
-      lua.lua_setupvalue(state, -2, 1);
+      this.#prepare(state, script, keys, args);
       const status = lua.lua_pcall(state, 0, 1, 0);
       this.#budget.spend(0);
       // A negative status: fengari has thrown an exception of JavaScript.
-      const value =
-        status < 0
-          ? 'a library function was given an argument beyond its range'
-          : this.#read(lua.lua_gettop(state), 0);
-      if (status !== lua.LUA_OK) throw new LuaError(value);
-      return value;
+      if (status < 0) throw new LuaError('a library function was given an argument beyond its range');
+      return this.#outcome(state, status);
     } finally {
       lua.lua_settop(state, COMPILED);
     }
   }
 
-  #call(native: (...args: Value[]) => Value): number {
-    const [lua, state] = [this.#lua, this.#state];
+  /** As `run`, in a coroutine that pauses when the budget says so. Once the sandbox is used otherwise, it must not be resumed. */
+  *runInSlices(script: number, keys: Table, args: Table): Work<Value> {
+    const [lua, main] = [this.#lua, this.#main];
+    const coroutine = lua.lua_newthread(main);
+    try {
+      this.#prepare(main, script, keys, args);
+      lua.lua_xmove(main, coroutine, 1);
+    } finally {
+      lua.lua_settop(main, COMPILED);
+    }
+    let status = this.#resume(coroutine);
+    for (; status === lua.LUA_YIELD; status = this.#resume(coroutine)) yield this.#budget.pause();
+    if (status === lua.LUA_OK) lua.lua_settop(coroutine, 1);
+    return this.#outcome(coroutine, status);
+  }
+
+  /** Pushes the script's function. */
+  #prepare(state: State, script: number, keys: Table, args: Table): void {
+    const lua = this.#lua;
+    this.#state = state;
+    for (const [name, value] of [
+      ['KEYS', keys],
+      ['ARGV', args],
+    ] as const) {
+      this.#push(value);
+      lua.lua_setfield(state, GLOBALS, name);
+    }
+    lua.lua_rawgeti(state, COMPILED, script);
+    // Each time: a script can assign to `_ENV`.
+    lua.lua_pushvalue(state, ENVIRONMENT);
+    lua.lua_setupvalue(state, -2, 1);
+  }
+
+  /** In a coroutine `pcall` does not catch an exception of JavaScript. A script that meets one is left to `run`, where it does. */
+  #resume(coroutine: State): number {
+    let status: number | null = null;
+    try {
+      status = this.#lua.lua_resume(coroutine, null, 0);
+    } catch {
+      // fengari fails an assertion when the exception follows an error that was caught.
+    }
+    this.#budget.spend(0);
+    if (status !== this.#lua.lua_status(coroutine)) throw new TooLongInPlace();
+    return status;
+  }
+
+  /** The value on top of the stack is the result, or the error. */
+  #outcome(state: State, status: number): Value {
+    this.#state = state;
+    const value = this.#read(this.#lua.lua_gettop(state), 0);
+    if (status !== this.#lua.LUA_OK) throw new LuaError(value);
+    return value;
+  }
+
+  #call(state: State, native: (...args: Value[]) => Value): number {
+    const lua = this.#lua;
+    this.#state = state;
     try {
       this.#push(
         native(...Array.from({ length: lua.lua_gettop(state) }, (_none, at) => this.#read(at + 1, 0))),

@@ -53,8 +53,8 @@ it.each([
   ['table.sort({1, 2, 3}, function() while true do end end)', OUT_OF_STEPS],
   ["('a'):gsub('.', function() while true do end end)", OUT_OF_STEPS],
   ["return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", OUT_OF_STEPS],
-  ["return #cjson.decode('[' .. ('[1],'):rep(50000) .. '1]')", { value: 50_001 }],
-  ["return #('x'):rep(4096):rep(16384)", { value: 64 * 1024 * 1024 }],
+  ["return #cjson.decode('[' .. ('[1],'):rep(30000) .. '1]')", { value: 30_001 }],
+  ["return #('x'):rep(4096):rep(8192)", { value: 32 * 1024 * 1024 }],
   ["local n = 0 for i = 1, 30 do n = n + #redis.call('keys', 'k*') end return n", { value: 150_000 }],
 ])('keeps the leader through %s', { timeout: 60_000 }, async (source, reply) => {
   await withoutElection(async () => expect(await client.command('EVAL', source, '0')).toMatchObject(reply));

@@ -14,6 +14,7 @@ describe('a script', () => {
   it.each([
     ['while true do end', 'steps'],
     ['while true do pcall(function() while true do end end) end', 'steps'],
+    ['pcall(error) while true do end', 'steps'],
     ['local function f() while true do end end xpcall(f, f)', 'steps'],
     ['local t = {} while true do t = {t} end', 'steps'],
     ["return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", 'steps'],

@@ -2,16 +2,13 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { format } from '../../sim/dialect.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
-import { utf8 } from '../../src/codec/bytes.ts';
-import { TooLongInPlace } from '../../src/kv/evaluation.ts';
 import type { Work } from '../../src/kv/work.ts';
-import { OK } from '../../src/protocol/reply.ts';
-import { runLua } from '../../src/script/lua.ts';
 import type { LuaRunner } from '../../src/script/lua_runner.ts';
 import { ThreadLuaRunner } from '../../src/threads/thread_lua_runner.ts';
 import { ServerRig, type TestClient } from '../server/rig.ts';
 
-const LONG = 'for i = 1, 20000 do end ';
+/** Lua cannot pause in a callback, so this sends a script to the thread. */
+const LONG = "string.gsub('a', '.', function() for i = 1, 40000 do end end) ";
 /** Stops between its read and its write until the test lets it go on. */
 const GATED = `${LONG} local n = redis.call('get', 'n') redis.call('ping', 'gate') redis.call('set', 'n', n + 1) return n + 1`;
 
@@ -127,6 +124,10 @@ describe('a long script', { timeout: 120_000 }, () => {
       "redis.call('set', 'n', 0) error({err = 'MINE late'})",
       "redis.call('set', 'wide', ('x'):rep(5000)) return redis.call('get', 'wide')",
       'return nonsense(',
+      'return 1, 2',
+      'local nothing',
+      'error()',
+      "local t = setmetatable({}, {__index = function(_, k) return redis.call('get', k) end}) return t.n .. t.n",
     ];
     for (const source of cases) {
       const [short, long] = [source, `${source} --${'x'.repeat(9000)}`].map((text) =>
@@ -137,10 +138,15 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(runs).toBe(cases.length);
   });
 
+  it('stays in place as long as it can pause, also inside pcall', () => {
+    const source =
+      "return select(2, pcall(function() for i = 1, 2000 do redis.call('incr', 'n') end error(redis.call('get', 'n'), 0) end))";
+    expect([ask(other, 'EVAL', source, '0'), runs]).toEqual(['$4\r\n2010', 0]);
+  });
+
   it('passes long lists both ways, and a transaction goes through them key by key', () => {
     const keys = Array.from({ length: 3000 }, (_none, n) => `key:${String(n).padStart(4, '0')}`);
-    const fill =
-      "for i, key in ipairs(KEYS) do redis.call('set', key, i) end return redis.call('keys', 'key:*')";
+    const fill = `${LONG} for i, key in ipairs(KEYS) do redis.call('set', key, i) end return redis.call('keys', 'key:*')`;
     expect(ask(other, 'EVAL', fill, String(keys.length), ...keys).match(/key:\d+/g)).toEqual(keys);
     const commands = [
       ['MULTI'],
@@ -157,7 +163,7 @@ describe('a long script', { timeout: 120_000 }, () => {
 
   it('waits for the store to apply an entry that is too large for a fork', () => {
     const fill = "for i = 1, 1500 do redis.call('set', 'key:' .. i, i) end";
-    stopAtGate(`${fill} redis.call('ping', 'gate')`);
+    stopAtGate(`${LONG} ${fill} redis.call('ping', 'gate')`);
     other.ask(format(['EVAL', "return redis.call('dbsize')", '0'], 'resp'), 50);
     gate = 'open';
     expect(answerOf(other)).toBe(':1501');
@@ -204,20 +210,4 @@ it('hands a run of scripts to the next leader when its first entry is lost', () 
   while (!rig.machines.some(({ id, node }) => id !== old && node?.replica.isLeader === true)) rig.run(10);
   rig.network.healAll();
   expect(client.ask('', 3000)).toBe(':1\r\n:2\r\n:3\r\n');
-});
-
-it('leaves the interpreter intact at whichever step a script is given up', () => {
-  const source = utf8(`
-    local t = {3, 1, 2, name = ARGV[1]}
-    table.sort(t, function(a, b) return a < b end)
-    local text = ('a b'):gsub('%a', function(c) return select(2, pcall(redis.call, 'ping')).ok .. c end)
-    local _, why = xpcall(function() return missing end, function(e) return #e > 0 and 'handled' end)
-    return {cjson.encode({t[1], t.name}), text, why, string.format('%5.1f', 2)}`);
-  const job = { action: 'run', source, keys: [], args: [utf8('ann')], seed: 1 } as const;
-  const whole = runLua(job, () => OK);
-  expect(whole.end).toBe('returned');
-  for (let steps = 0; steps < whole.steps - 1; steps++) {
-    expect(() => runLua(job, () => OK, { steps, bytes: 1e6 })).toThrow(TooLongInPlace);
-    expect(runLua(job, () => OK)).toEqual(whole);
-  }
 });
