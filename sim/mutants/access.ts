@@ -69,8 +69,8 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     name: 'script-misses-pending-writes',
     what: 'scripts run on the applied state, and starve each other',
     file: 'src/replica/forecast.ts',
-    find: 'if (kind === EntryKind.Command) fork',
-    replace: 'if (kind !== EntryKind.Command && payload.length < 0) fork',
+    find: 'kind === EntryKind.Command ? fork',
+    replace: 'kind === EntryKind.Command && index < 0 ? fork',
   },
   {
     name: 'unknown-outcome-invites-retry',

@@ -160,6 +160,7 @@ class MergedIterator implements KeyValueIterator {
     const hiding = this.#deleted.length === 0 ? null : rangeOver(this.#under.key(), this.#deleted, 0);
     if (hiding === null) return 'key';
     if (this.#direction === 1) this.#under.seek(hiding.lt);
+    else if (compareBytes(this.#under.key(), hiding.gte) > 0) this.#under.seek(hiding.gte);
     return 'more';
   }
 

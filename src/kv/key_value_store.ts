@@ -14,7 +14,7 @@ export interface KeyValueStore {
   has(key: Uint8Array): boolean;
   /** @param range With `reverse` from its end downwards. */
   iterator(range?: KeyRange & { readonly reverse?: boolean }): KeyValueIterator;
-  /** The state of now, whatever is written later. Without it, a read of vectors has to end within the turn. */
+  /** The state of now, whatever is written later. Without it, the store must not change during a read. */
   pin?(): PinnedView;
   /** Estimates from the tables, which differ between replicas: applying an entry must not use them. */
   approximateBytes?(gte: Uint8Array, lt: Uint8Array): number;

@@ -14,7 +14,7 @@ export class Reading {
   readonly view: PinnedView;
   readonly keys: LiveKeys;
   readonly indexes: VectorIndexes | null;
-  /** False in a script or transaction: all steps run in one turn, so no worker can be waited for. */
+  /** False in a script or transaction, which waits for no worker. */
   readonly mayWait: boolean;
   /** Nanoseconds left in this step. */
   allowance = 0;
@@ -95,7 +95,7 @@ export class SteppedReading<T> {
 
   step(records: number): T | null {
     const reading = this.#reading;
-    // Within one turn a debt counts against the limit on scans.
+    // In a script a debt counts against the limit on scans.
     reading.allowance = (reading.mayWait ? 0 : reading.allowance) + records * RECORD_WORK;
     if (reading.allowance < 0) return null;
     let next: IteratorResult<void, T | null> | null = null;

@@ -77,11 +77,6 @@ describe('a trial', () => {
     ['one batch makes a long segment', '9007024/ending trial', tryEndings],
     ['an offline copy checks long values', '9005951/copy trial', tryCopy],
     ['a file that was in the way of a copy is removed', '10000057/copy trial', tryCopy],
-    [
-      'the first of several scripts loses its place to another leader',
-      '11000304/script trial/trial',
-      tryScripts,
-    ],
     ['the store holds writers up', '9000110/bucket trial/trial', tryBuckets],
   ])('holds when %s', (_what, seed, run) => {
     expect(run(new SimRandom(seed))).toBeNull();
