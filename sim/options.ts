@@ -253,6 +253,7 @@ const MAYBES = [
   'read-by-lease',
   'needless-snapshot',
   'slow-install',
+  'express-link',
 ] as const;
 
 const SIX_NODES_PERMILLE = 20;

@@ -209,8 +209,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'feed-refused-at-the-oldest',
     what: 'a feed from the oldest revision that is kept is refused',
     file: 'src/kv/feed.ts',
-    find: '  if (since < journal.start) {\n',
-    replace: '  if (since <= journal.start) {\n',
+    find: 'since < Math.min(journal.start, appliedIndex)',
+    replace: 'since <= Math.min(journal.start, appliedIndex)',
   },
   {
     name: 'session-window-one-too-wide',

@@ -3,6 +3,13 @@ import type { Mutant } from './mutant.ts';
 
 export const RAFT_MUTANTS: readonly Mutant[] = [
   {
+    name: 'long-entries-repeated',
+    what: 'long entries are sent again each election timeout, faster than a slow link carries them',
+    file: 'src/raft/progress.ts',
+    find: 'const LONG_BYTES = 256 * 1024;',
+    replace: 'const LONG_BYTES = Number.POSITIVE_INFINITY;',
+  },
+  {
     name: 'second-vote',
     what: 'a node votes again in a term in which it has voted',
     file: 'src/raft/raft.ts',

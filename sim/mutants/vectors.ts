@@ -70,8 +70,8 @@ export const VECTOR_MUTANTS: readonly Mutant[] = [
     name: 'vector-search-repeats-element',
     what: 'the scan after an index search offers its candidates again',
     file: 'src/kv/vectors/search.ts',
-    find: '!this.#seen.has(lastNumberOf(at.key()))',
-    replace: 'true',
+    find: 'this.#seen.has(lastNumberOf(at.key()))',
+    replace: 'false',
   },
   {
     name: 'vector-search-wrong-direction',

@@ -83,8 +83,7 @@ export class Channel {
 
   send(piece: Piece): void {
     if (this.#isCut) return;
-    const nowUs = this.#weather.scheduler.nowUs;
-    const arrivalUs = nowUs + this.#weather.drawLatencyUs();
+    const arrivalUs = this.#weather.transmit(this.route, piece.bytes.length) + this.#weather.drawLatencyUs();
     if (arrivalUs > this.#lastArrivalUs) this.#lastArrivalUs = arrivalUs;
     piece.arrivesAtUs = this.#lastArrivalUs;
     this.outstandingBytes += piece.bytes.length;

@@ -43,6 +43,7 @@ export interface EndpointOwner {
 
 export class Endpoint implements Connection {
   readonly remote: string;
+  readonly localHost: string;
   handler: ConnectionHandler;
   readonly process: SimProcess;
   readonly #weather: PairWeather;
@@ -76,12 +77,14 @@ export class Endpoint implements Connection {
     readonly process: SimProcess;
     readonly generation: number;
     readonly remote: string;
+    readonly localHost: string;
     readonly out: Channel;
     readonly in: Channel;
     /** Null on the accepting side, whose `onConnection` sets it. */
     readonly handler: ConnectionHandler | null;
   }) {
     this.remote = parts.remote;
+    this.localHost = parts.localHost;
     this.process = parts.process;
     this.handler = parts.handler ?? UNSET_HANDLER;
     this.#weather = parts.weather;

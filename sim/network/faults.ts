@@ -4,6 +4,8 @@ import type { LatencyRange } from '../disk/faults.ts';
 export interface NetworkFaults {
   /** How long bytes are on their way, in microseconds; drawn evenly for each piece, but order is kept. */
   readonly latencyUs: LatencyRange;
+  /** What the way from one host to another carries, shared by its connections in order of sending; 0: no limit. */
+  readonly bytesPerMs: number;
   /** Of a thousand pieces, how many take `longTailUs` instead. */
   readonly longTailPermille: number;
   readonly longTailUs: LatencyRange;
@@ -38,6 +40,7 @@ export interface NetworkFaults {
 
 export const NO_NETWORK_FAULTS: NetworkFaults = {
   latencyUs: { min: 50, max: 500 },
+  bytesPerMs: 0,
   longTailPermille: 0,
   longTailUs: { min: 10_000, max: 500_000 },
   fragmentPermille: 50,

@@ -62,6 +62,7 @@ export class Link implements ChannelEnds, EndpointOwner {
       process: parts.process,
       generation: parts.generation,
       remote: `${toHost}:${parts.toPort}`,
+      localHost: fromHost,
       out: this.#forward,
       in: this.#backward,
       handler: parts.handler,
@@ -172,7 +173,7 @@ export class Link implements ChannelEnds, EndpointOwner {
   };
 
   #accept(acceptor: Acceptor): void {
-    const { weather, number, fromHost, fromPort } = this.#parts;
+    const { weather, number, fromHost, fromPort, toHost } = this.#parts;
     const { process, generation, onConnection } = acceptor;
     const server = new Endpoint({
       weather,
@@ -180,6 +181,7 @@ export class Link implements ChannelEnds, EndpointOwner {
       process,
       generation,
       remote: `${fromHost}:${fromPort}`,
+      localHost: toHost,
       out: this.#backward,
       in: this.#forward,
       handler: null,

@@ -16,6 +16,8 @@ export class Weather {
   faults: NetworkFaults;
   readonly #random: SimRandom;
   readonly #pairs = new Map<string, PairWeather>();
+  /** By route: when it has carried all that was sent. */
+  readonly #busyUntilUs = new Map<string, number>();
 
   constructor(scheduler: Scheduler, random: SimRandom, trace: Trace, faults: Partial<NetworkFaults>) {
     this.scheduler = scheduler;
@@ -33,6 +35,16 @@ export class Weather {
       this.#pairs.set(name, pair);
     }
     return pair;
+  }
+
+  /** When the last of these bytes leaves, after all that were sent on the route before. */
+  transmit(route: string, bytes: number): number {
+    const { nowUs } = this.scheduler;
+    const { bytesPerMs } = this.faults;
+    if (bytesPerMs === 0) return nowUs;
+    const endUs = Math.max(nowUs, this.#busyUntilUs.get(route) ?? 0) + Math.ceil((1000 * bytes) / bytesPerMs);
+    this.#busyUntilUs.set(route, endUs);
+    return endUs;
   }
 
   /** Traces at the present time. */
@@ -61,6 +73,11 @@ export class PairWeather {
 
   get faults(): NetworkFaults {
     return this.#weather.faults;
+  }
+
+  /** See `Weather.transmit`. */
+  transmit(route: string, bytes: number): number {
+    return this.#weather.transmit(route, bytes);
   }
 
   drawLatencyUs(): number {

@@ -36,8 +36,10 @@ import { tryOperating } from './operator_trial.ts';
 import { tryPace } from './pace_trial.ts';
 import { tryRanges } from './range_trial.ts';
 import { tryReads } from './reads_trial.ts';
+import { tryRetries } from './retry_trial.ts';
 import { tryRouters } from './router_trial.ts';
 import { tryScripts } from './script_trial.ts';
+import { trySlowLink } from './slow_link_trial.ts';
 import { tryStaleReads } from './stale_trial.ts';
 import { tryStore } from './store_trial.ts';
 import { tryTime } from './time_trial.ts';
@@ -88,6 +90,8 @@ const TRIALS: readonly Trial[] = [
   { name: 'client trial', run: tryClients, permille: 500 },
   { name: 'dial trial', run: tryDialling, permille: 1000 },
   { name: 'hang trial', run: tryHanging, permille: 300 },
+  { name: 'retry trial', run: tryRetries, permille: 300 },
+  { name: 'slow link trial', run: trySlowLink, permille: 100 },
   { name: 'catch-up trial', run: tryCatchingUp, permille: 200 },
   { name: 'drift trial', run: tryDrifts, permille: 1000 },
   { name: 'bulk trial', run: tryBulk, permille: 30 },

@@ -50,11 +50,11 @@ export function tryDoors(random: SimRandom, mark: Mark = () => {}): string | nul
       security = random.pick([{}, { clusterSecret: { secret: 'a guess', stage: 'send' } } as const]);
       start(late);
       group.advance(FLUSH_MS);
-      // The administrator and the second node stay.
+      // The administrator stays, and the second node with its two links.
       waitFor(
         group,
         'the end of a peer without the secret',
-        () => first.node?.status().connections === 2 && late.node?.replica.raft.term === 0,
+        () => first.node?.status().connections === 3 && late.node?.replica.raft.term === 0,
       );
       group.crash(late);
       security = SECRET;

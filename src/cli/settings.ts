@@ -107,7 +107,7 @@ export const SETTINGS = {
     DEFAULT_TIMEOUTS.noLeaderMs,
     100,
     HOUR_MS,
-    'How long a command waits for a leader',
+    'How long a command waits for a leader, from its arrival',
   ),
   'answer-timeout-ms': ms(DEFAULT_TIMEOUTS.answerMs, 100, HOUR_MS, 'How long it waits for its answer'),
 

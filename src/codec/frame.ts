@@ -10,6 +10,8 @@ import { crc32 } from './crc32.ts';
 import { slabBytes } from './slab.ts';
 
 export const FRAME_HEADER_BYTES = 8;
+/** Once this much of a frame has arrived, memory for all of it is allocated. A header alone reserves nothing. */
+const LONG_FRAME_BYTES = 128 * 1024;
 
 export class FrameError extends EnvelopeError {
   constructor(message: string) {
@@ -25,6 +27,31 @@ export function writeFrame(body: Uint8Array): Uint8Array {
   return frame;
 }
 
+/** The frame of a body that is given in parts. They are not copied. */
+export function writeFrameInParts(parts: readonly Uint8Array[]): Uint8Array[] {
+  const header = slabBytes(FRAME_HEADER_BYTES);
+  writeUint32(
+    header,
+    0,
+    parts.reduce((length, part) => length + part.length, 0),
+  );
+  writeUint32(
+    header,
+    4,
+    parts.reduce((crc, part) => crc32(part, crc), 0),
+  );
+  return [header, ...parts];
+}
+
+/** A long frame that is copied and checked as it arrives, so that no turn of the loop does all of that. */
+interface LongFrame {
+  readonly body: Uint8Array;
+  readonly expected: number;
+  filled: number;
+  /** Of the bytes filled in. */
+  crc: number;
+}
+
 /** Cuts a byte stream back into frame bodies. Holds at most one unfinished frame of `bodyBytesMax`. */
 export class FrameReader {
   readonly #bodyBytesMax: number;
@@ -32,6 +59,7 @@ export class FrameReader {
   #chunks: Uint8Array[] = [];
   #offset = 0;
   #bytes = 0;
+  #long: LongFrame | null = null;
 
   constructor(bodyBytesMax: number) {
     this.#bodyBytesMax = bodyBytesMax;
@@ -49,6 +77,7 @@ export class FrameReader {
    * @throws FrameError when the stream is broken; the reader must not be used further.
    */
   next(): Uint8Array | null {
+    if (this.#long !== null) return this.#fill(this.#long);
     if (this.#bytes < FRAME_HEADER_BYTES) return null;
     this.#gather(FRAME_HEADER_BYTES);
     const length = readUint32(this.#chunks[0], this.#offset);
@@ -56,15 +85,36 @@ export class FrameReader {
       throw new FrameError(`a frame of ${length} bytes was announced, the limit is ${this.#bodyBytesMax}`);
     }
     const total = FRAME_HEADER_BYTES + length;
-    if (this.#bytes < total) return null;
+    if (this.#bytes < total) {
+      if (this.#bytes < LONG_FRAME_BYTES) return null;
+      const expected = readUint32(this.#chunks[0], this.#offset + 4);
+      this.#consume(FRAME_HEADER_BYTES);
+      this.#long = { body: new Uint8Array(length), expected, filled: 0, crc: 0 };
+      return this.#fill(this.#long);
+    }
     this.#gather(total);
     const chunk = this.#chunks[0];
     const start = this.#offset;
     const expected = readUint32(chunk, start + 4);
     const body = chunk.subarray(start + FRAME_HEADER_BYTES, start + total);
     this.#consume(total);
-    const found = crc32(body);
-    if (found !== expected) throw new FrameError(`a frame's checksum is ${found}, expected ${expected}`);
+    checkCrc(crc32(body), expected);
+    return body;
+  }
+
+  /** Moves what has arrived into the frame; returns its body when that is whole. */
+  #fill(frame: LongFrame): Uint8Array | null {
+    const { body } = frame;
+    while (frame.filled < body.length) {
+      if (this.#bytes === 0) return null;
+      const piece = this.#chunks[0].subarray(this.#offset, this.#offset + body.length - frame.filled);
+      body.set(piece, frame.filled);
+      frame.filled += piece.length;
+      frame.crc = crc32(piece, frame.crc);
+      this.#consume(piece.length);
+    }
+    this.#long = null;
+    checkCrc(frame.crc, frame.expected);
     return body;
   }
 
@@ -85,6 +135,10 @@ export class FrameReader {
       this.#offset = 0;
     }
   }
+}
+
+function checkCrc(found: number, expected: number): void {
+  if (found !== expected) throw new FrameError(`a frame's checksum is ${found}, expected ${expected}`);
 }
 
 function writeUint32(target: Uint8Array, offset: number, value: number): void {

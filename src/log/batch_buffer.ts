@@ -16,6 +16,7 @@ const BLOCK_BYTES_MAX = 256 * 1024;
 const BLOCKS_PER_CACHE = 16;
 /** Larger blocks are not kept when they are dropped. */
 const SPARE_BYTES_MAX = 4 * BLOCK_BYTES_MAX;
+const LONG_BLOCK_BYTES = 4 * 1024 * 1024;
 
 interface Block {
   readonly segment: number;
@@ -41,7 +42,7 @@ export class BatchBuffer {
   /** With the first batch that was taken and not released; null: there is none. */
   #held: Block | null = null;
 
-  /** `cacheBytes` bounds what is kept beside the last block. */
+  /** `cacheBytes` bounds what is kept beside the last block and one very long one. */
   constructor(cacheBytes: number) {
     this.#cacheBytes = cacheBytes;
     this.#blockBytes = Math.min(
@@ -145,6 +146,9 @@ export class BatchBuffer {
     this.#capacity += bytes.length;
     while (this.#blocks.length > 1 && this.#capacity - bytes.length > this.#cacheBytes) {
       if (this.#blocks[0] === this.#held) break;
+      // A very long entry stays until the cache has filled after it. Reading it back to apply it would triple that turn.
+      const { length } = this.#blocks[0].bytes;
+      if (length > LONG_BLOCK_BYTES && this.#capacity - bytes.length - length < this.#cacheBytes) break;
       const dropped = this.#blocks.shift();
       if (dropped !== undefined) this.#drop(dropped);
     }

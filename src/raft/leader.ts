@@ -203,8 +203,7 @@ export class Leader {
       for (const [peer, progress] of this.#followers) {
         const silentMs = core.nowMs - progress.progressAtMs;
         if (progress.awaitsAnswer && silentMs > core.timing.electionTimeoutMs) {
-          sometimes('appends without an answer are sent again');
-          progress.becomeProbe();
+          this.#onSilence(peer, progress);
         }
         this.#heartbeat(peer, progress);
       }
@@ -214,6 +213,20 @@ export class Leader {
       if (this.#transfer !== null) this.#transfer.isAsked = false;
     }
     return true;
+  }
+
+  /** Appends are unanswered for an election timeout. */
+  #onSilence(peer: NodeId, progress: Progress): void {
+    const { log, term, commitIndex, nowMs } = this.#core;
+    const prevIndex = progress.nextIndex - 1;
+    if (!progress.awaitsLongEntries || progress.nextIndex < log.firstIndex) {
+      sometimes('appends without an answer are sent again');
+      progress.becomeProbe();
+      return;
+    }
+    progress.progressAtMs = nowMs;
+    const prevTerm = log.termAt(prevIndex);
+    this.#core.send(peer, { type: 'append', term, prevIndex, prevTerm, commitIndex, entries: [] });
   }
 
   /** Puts what this turn has gathered into messages: one append per follower, one round for all reads. */
@@ -253,6 +266,10 @@ export class Leader {
       if (!progress.canSend || !isWanted) continue;
       if (progress.nextIndex < log.firstIndex || this.#offersWithoutNeed(progress)) {
         this.#offerSnapshot(peer, progress);
+        continue;
+      }
+      if (progress.state === 'probe' && progress.awaitsLongEntries) {
+        this.#sendAppend(peer, progress, []);
         continue;
       }
       if (progress.nextIndex !== sharedFrom) {

@@ -22,6 +22,9 @@ export interface ProgressOptions {
   readonly probeMaxMs: number;
 }
 
+/** Entries of this many bytes may take longer than an election timeout to arrive: they are not repeated on suspicion. */
+const LONG_BYTES = 256 * 1024;
+
 export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe';
   /** In `probe` and `snapshot`: an append or an offer is out and nothing is sent until it is answered or a heartbeat is. */
@@ -46,6 +49,8 @@ export class Progress {
   /** When the last probe left, and how long it is waited for. */
   #probedAtMs: number;
   #probeWaitMs: number;
+  /** The `nextIndex` of an unanswered probe with long entries; 0: none is out. */
+  #longProbeIndex: Index = 0;
 
   constructor(options: ProgressOptions, nextIndex: Index, nowMs: number) {
     this.#options = options;
@@ -71,8 +76,14 @@ export class Progress {
     return this.#inFlight.length > 0;
   }
 
+  /** Long entries may still be on their way. An empty append follows them in order, and finds out whether they were lost. */
+  get awaitsLongEntries(): boolean {
+    return this.state === 'replicate' ? this.#bytes >= LONG_BYTES : this.#longProbeIndex === this.nextIndex;
+  }
+
   onSent(lastIndex: Index, bytes: number, nowMs: number): void {
     if (this.state !== 'replicate') {
+      if (bytes >= LONG_BYTES) this.#longProbeIndex = this.nextIndex;
       this.#pause(nowMs);
       return;
     }
@@ -94,6 +105,7 @@ export class Progress {
     if (this.nextIndex <= this.matchIndex) this.nextIndex = this.matchIndex + 1;
     if (this.state !== 'replicate') {
       this.state = 'replicate';
+      this.#longProbeIndex = 0;
       this.paused = false;
       this.#probeWaitMs = this.#options.probeMinMs;
       this.nextIndex = this.matchIndex + 1;

@@ -557,6 +557,7 @@ export class Replica {
 
   readonly #onTimer = (): void => {
     this.#timer = null;
-    this.#turnTask();
+    // After a long turn timers fire before sockets are read, and the messages that prevent a timeout may be waiting there.
+    this.#planTurn();
   };
 }

@@ -8,8 +8,8 @@
  */
 import type { Connection } from '../io/network.ts';
 
-/** Beyond the limit: other nodes. */
-const PEERS_SPARE = 16;
+/** Beyond the limit: other nodes, with two connections each. */
+const PEERS_SPARE = 32;
 /** Beyond both: who has not been heard yet, or is to go. */
 const PASSING_MAX = 32;
 

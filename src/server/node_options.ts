@@ -25,7 +25,8 @@ import type { SecurityOptions } from './security.ts';
 /** `connectionsMax`, unless said otherwise. */
 export const CONNECTIONS_MAX = 10_000;
 
-export const DEFAULT_TIMEOUTS: RouterTimeouts = { noLeaderMs: 3000, answerMs: 10_000 };
+/** The wait for a leader outlasts an election with a split vote, and ends before clients time out: Jedis does after 2 s. */
+export const DEFAULT_TIMEOUTS: RouterTimeouts = { noLeaderMs: 1700, answerMs: 10_000 };
 
 export interface NodeOptions {
   /** Place of this node in `members`, from 1; of a node that was added later, the number that it was given. */

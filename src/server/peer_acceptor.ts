@@ -58,6 +58,9 @@ export interface PeerAcceptorOptions {
 }
 
 const PONG = encodePeerFrame({ kind: 'pong', revision: PEER_REVISION });
+/** A ping may wait for seconds behind bulk data. So the arrival of this many bytes is answered like a ping, at most this often. */
+const PROGRESS_BYTES = 64 * 1024;
+const PROGRESS_MS = 100;
 
 export class PeerAcceptor implements ConnectionHandler {
   readonly #options: PeerAcceptorOptions;
@@ -72,6 +75,9 @@ export class PeerAcceptor implements ConnectionHandler {
   #isOpen = true;
   #secret: 'proved' | 'not-proved' = 'not-proved';
   #strangerBytes = 0;
+  /** Received since progress was last reported, and when that was. */
+  #progressBytes = 0;
+  #progressAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(connection: Connection, options: PeerAcceptorOptions) {
     this.#connection = connection;
@@ -96,7 +102,10 @@ export class PeerAcceptor implements ConnectionHandler {
         return;
       }
     }
-    if (this.#from !== null) this.#options.onHeard(this.#from);
+    if (this.#from !== null) {
+      this.#options.onHeard(this.#from);
+      this.#reportProgress(bytes.length);
+    }
     this.#reader.push(at === 0 ? bytes : bytes.subarray(at));
     while (this.#isOpen) {
       const frame = this.#next();
@@ -130,6 +139,16 @@ export class PeerAcceptor implements ConnectionHandler {
     this.#isOpen = false;
     this.#answers.clear();
     this.#options.onClose(this.#connection, this.#from);
+  }
+
+  #reportProgress(bytes: number): void {
+    this.#progressBytes += bytes;
+    if (this.#progressBytes < PROGRESS_BYTES) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs < this.#progressAtMs + PROGRESS_MS) return;
+    this.#progressBytes = 0;
+    this.#progressAtMs = nowMs;
+    this.#connection.write(PONG);
   }
 
   /** A frame that is damaged or malformed ends the connection: behind it nothing can be trusted. */

@@ -117,6 +117,11 @@ export class PeerLink {
     return this.#isUp && this.#isAnswered;
   }
 
+  /** See `FrameBatch.isCongested`. */
+  get isCongested(): boolean {
+    return this.#frames?.isCongested === true;
+  }
+
   get revision(): number {
     return this.#revision;
   }

@@ -10,9 +10,10 @@
  * secret, challenges and proofs come between the two: see `security.ts`.
  */
 
-import { Decoder, Encoder } from '@msgpack/msgpack';
+import { Decoder } from '@msgpack/msgpack';
 import { EnvelopeError } from '../base/errors.ts';
-import { writeFrame } from '../codec/frame.ts';
+import { writeFrame, writeFrameInParts } from '../codec/frame.ts';
+import { holdsLongBytes, lendPacked, packInParts } from '../codec/message_pack.ts';
 import { ANSWER_BYTES_MAX } from '../kv/request.ts';
 import { DEFAULT_LIMITS } from '../protocol/command.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -111,11 +112,16 @@ export type PeerFrame =
   | { readonly kind: 'ping' }
   | { readonly kind: 'pong'; readonly revision: number };
 
-const encoder = new Encoder();
 const decoder = new Decoder();
 
 export function encodePeerFrame(frame: PeerFrame): Uint8Array {
-  return writeFrame(encoder.encodeSharedRef(fieldsOf(frame)));
+  return writeFrame(lendPacked(fieldsOf(frame)));
+}
+
+/** The same bytes. Very long byte strings of the frame are not copied, and must never change. */
+export function encodePeerFrameInParts(frame: PeerFrame): Uint8Array[] {
+  const fields = fieldsOf(frame);
+  return holdsLongBytes(fields) ? writeFrameInParts(packInParts(fields)) : [writeFrame(lendPacked(fields))];
 }
 
 /** @throws EnvelopeError `FORMAT` when the body is not a peer frame. */

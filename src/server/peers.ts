@@ -17,7 +17,7 @@ import { lastReadOf } from './last_read.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from './node_options.ts';
 import type { Refusal } from './peer_acceptor.ts';
 import { clusterChecksum } from './peer_address.ts';
-import { PeerLink } from './peer_link.ts';
+import { PeerLanes } from './peer_lanes.ts';
 import { frameBytesMax, type Hello, isFormatError, PEER_REVISION, type PeerFrame } from './peer_protocol.ts';
 import { PeerWatch } from './peer_watch.ts';
 import type { EarlierMember, Response } from './run_frames.ts';
@@ -30,7 +30,7 @@ export class Peers {
   readonly #options: NodeOptions;
   readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
   readonly #onFailure: (error: Error) => void;
-  readonly #links = new Map<NodeId, PeerLink>();
+  readonly #links = new Map<NodeId, PeerLanes>();
   readonly #identities: IdentityRegistry;
   /** Where others reach this node. */
   readonly #address: string;
@@ -65,7 +65,7 @@ export class Peers {
     this.#hasStarted = true;
     this.#options.clock.later(() => this.#identities.renew());
     this.#reviewMembership();
-    for (const link of this.#links.values()) link.start();
+    for (const link of this.#links.values()) link.main.start();
   }
 
   /** @returns whether it is on its way, which says nothing of its arrival. */
@@ -80,25 +80,27 @@ export class Peers {
 
   /** As the peer has said by the connection that it is sent to by. */
   revisionOf(peer: NodeId): number {
-    return this.#links.get(peer)?.revision ?? 0;
+    return this.#links.get(peer)?.main.revision ?? 0;
   }
 
   isUp(peer: NodeId): boolean {
-    return this.#links.get(peer)?.isAnswering === true;
+    return this.#links.get(peer)?.main.isAnswering === true;
   }
 
   /** The revision that every member is known to understand. A member that has not stated its own counts as 0. */
   commonRevision(): number {
     let common = PEER_REVISION;
-    for (const { lastRevision } of this.#links.values()) common = Math.min(common, lastRevision ?? 0);
+    for (const { main } of this.#links.values()) common = Math.min(common, main.lastRevision ?? 0);
     return common;
   }
 
   /** See `RouterOptions`. */
   earliestMember(): EarlierMember | null {
     let earliest = null as EarlierMember | null;
-    for (const [id, { lastRevision: revision }] of this.#links)
+    for (const [id, { main }] of this.#links) {
+      const revision = main.lastRevision;
       if (revision !== null && revision < (earliest?.revision ?? PEER_REVISION)) earliest = { id, revision };
+    }
     return earliest;
   }
 
@@ -108,7 +110,7 @@ export class Peers {
    */
   doubt(peer: NodeId): void {
     const { timing = DEFAULT_TIMING } = this.#options;
-    if (this.watch.silentMs(peer) > timing.electionTimeoutMs / 2) this.#links.get(peer)?.doubt();
+    if (this.watch.silentMs(peer) > timing.electionTimeoutMs / 2) this.#links.get(peer)?.main.doubt();
   }
 
   /** A link to every member. */
@@ -138,7 +140,7 @@ export class Peers {
   /** A peer speaks to this node by a new connection. */
   onGreeted(peer: NodeId): void {
     this.watch.onCome(peer);
-    if (this.#hasStarted) this.#links.get(peer)?.hurry();
+    if (this.#hasStarted) this.#links.get(peer)?.main.hurry();
   }
 
   /** The connection by which a peer spoke to this node has ended. */
@@ -241,7 +243,12 @@ export class Peers {
     this.#saidAddresses.set(peer, text);
     const link = this.#links.get(peer);
     const address = parseAddress(text);
-    if (link !== undefined && !link.isUp && address.ok && !isSameAddress(link.address, address.value)) {
+    if (
+      link !== undefined &&
+      !link.main.isUp &&
+      address.ok &&
+      !isSameAddress(link.main.address, address.value)
+    ) {
       rarely('a member is reached at another address than before');
       this.#links.delete(peer);
       link.close('at-once');
@@ -256,14 +263,14 @@ export class Peers {
     this.watch.add(peer, text);
     const link = this.#makeLink(peer, address.value);
     this.#links.set(peer, link);
-    if (this.#hasStarted) link.start();
+    if (this.#hasStarted) link.main.start();
   }
 
-  #makeLink(peer: NodeId, address: Address): PeerLink {
+  #makeLink(peer: NodeId, address: Address): PeerLanes {
     const { id, network, clock, random, logger, identity = 0 } = this.#options;
     const { timing = DEFAULT_TIMING, limits = DEFAULT_LIMITS } = this.#options;
     const shared = this.#options.security?.clusterSecret;
-    return new PeerLink({
+    return new PeerLanes({
       newExchange:
         shared === undefined || shared.stage === 'accept'
           ? undefined

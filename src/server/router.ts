@@ -12,20 +12,26 @@
  *
  * A leader that hangs or is cut off keeps nobody waiting: whoever hears of the next one asks it the reads, and gives up the
  * writes as soon as the old one is found to be gone.
+ *
+ * Clients time out and retry, so a run that starts late may take effect twice. The wait for a leader therefore counts from the
+ * time that the requester gives, and a run whose requester has given up is not started. A write that is already proposed or
+ * forwarded waits no longer for a leader than any other: its answer is then `unknown`.
  */
 
 import { assert } from '../base/assert.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Random } from '../io/random.ts';
-import { errorResult, isWrite, type Request, type Result, revisionNeeded } from '../kv/request.ts';
+import { errorResult, isWrite, type Result } from '../kv/request.ts';
 import { isDamage, type Run, type RunOutcome } from '../kv/run.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { NodeId } from '../raft/message.ts';
 import { LEADER_REBUILDS, MENDING } from '../replica/proposals.ts';
 import { BEING_REBUILT, LEADER_OUT_OF_SPACE, ODD_ONE_OUT } from '../replica/refusal.ts';
 import type { Replica } from '../replica/replica.ts';
+import { LargeWrites } from './large_writes.ts';
 import { PEER_REVISION, type PeerFrame } from './peer_protocol.ts';
+import { type Done, isOfThisNode, isWriting, type Job, knownAt, type Requester } from './router_job.ts';
 import {
   type EarlierMember,
   outcomeOf,
@@ -73,34 +79,6 @@ export interface Pause {
   readonly timer: Timer;
 }
 
-type Done = (results: readonly Result[]) => void;
-
-/** A run on its way. */
-interface Job {
-  readonly run: Run;
-  /** Of the requests in front: more are said to follow. */
-  readonly results: Result[];
-  readonly done: Done;
-  /** Until then a leader must have taken it. */
-  readonly leaderDeadlineMs: number;
-  /** Until then whoever works on it must have answered. */
-  readonly answerDeadlineMs: number;
-  /** Until then the peer must have answered that it was sent to: sooner, when that one leads no more or is gone. */
-  peerDeadlineMs: number;
-  /** Where it was sent; null while it waits, or is with the replica of this node. */
-  peer: NodeId | null;
-  /** How many requests in front were sent there. */
-  sent: number;
-  /** The connection that it was sent by is gone; its answer may still come by another one. */
-  isCutOff: boolean;
-  /** Reads that could not be answered here: the leader may know more, for one that a key has expired by now. */
-  isForLeader: boolean;
-  /** What the first read has met on a disk: this is its answer if nobody gives a better one in time. */
-  damage: Result | null;
-  /** What is said when nobody takes it in time. */
-  refusal: Result;
-}
-
 const SWEEP_MS = 50;
 /** How long an answer may come behind the end of the connection by which the run was sent. */
 const LAST_WORDS_MS = 200;
@@ -128,6 +106,13 @@ export class Router {
   #waiting: Job[] = [];
   /** Jobs that a peer works on, by the id that they were sent with. */
   readonly #forwarded = new Map<number, Job>();
+  /** Writes that the replica of this node works on. */
+  readonly #proposed = new Set<Job>();
+  /** Null: a leader is known, or none has been lost yet. */
+  #leaderLostAtMs: number | null = null;
+  /** One queue for this node's clients and one for its peers: a shared one could make two nodes wait for each other. */
+  readonly #largeRuns: LargeWrites;
+  readonly #largeQuestions: LargeWrites;
   /**
    * An answer to a run of an earlier life of this node may still arrive; it must not pass for one to a run of this life. So
    * ids don't start anew: each life counts up from a number of its own, drawn from 2^52.
@@ -142,6 +127,9 @@ export class Router {
 
   constructor(options: RouterOptions) {
     this.#options = options;
+    this.#largeRuns = new LargeWrites(options.clock, options.timeouts.answerMs);
+    // The peer's wait for the answer has begun.
+    this.#largeQuestions = new LargeWrites(options.clock, options.timeouts.answerMs / 2);
     this.#nextId = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
   }
 
@@ -150,19 +138,54 @@ export class Router {
    * not carried out.
    * @param reader `leader`: reads go there first, since this node may lag without knowing it.
    */
-  route(run: Run, done: Done, reader: 'nearest' | 'leader' = 'nearest'): void {
+  route(
+    run: Run,
+    done: Done,
+    reader: 'nearest' | 'leader' = 'nearest',
+    requester: Requester | null = null,
+  ): void {
     if (this.#stopped || this.#draining) {
       done(run.map(() => STOPPING));
       return;
     }
     this.#unanswered++;
+    if (!LargeWrites.isLarge(run)) {
+      this.#start(run, done, reader, requester, requester?.waitingSinceMs);
+      return;
+    }
+    this.#largeRuns.add(run, {
+      start: (release, hasWaited) => {
+        // The time spent behind other writes, under a leader, was no wait for one.
+        const sinceMs =
+          hasWaited && this.#options.replica.leader !== null ? undefined : requester?.waitingSinceMs;
+        const finish: Done = (results) => {
+          release();
+          done(results);
+        };
+        this.#start(run, finish, reader, requester, sinceMs);
+      },
+      refuse: (why) => {
+        this.#unanswered--;
+        done(run.map(() => why));
+      },
+    });
+  }
+
+  #start(
+    run: Run,
+    done: Done,
+    reader: 'nearest' | 'leader',
+    requester: Requester | null,
+    sinceMs?: number,
+  ): void {
     const { clock, timeouts } = this.#options;
     const nowMs = clock.monotonicMs();
     const job: Job = {
       run,
       results: [],
       done,
-      leaderDeadlineMs: nowMs + timeouts.noLeaderMs,
+      requester,
+      leaderDeadlineMs: (sinceMs ?? nowMs) + timeouts.noLeaderMs,
       answerDeadlineMs: nowMs + timeouts.answerMs,
       peerDeadlineMs: 0,
       peer: null,
@@ -177,10 +200,25 @@ export class Router {
 
   /** A leader may have appeared, here or elsewhere. */
   onLeaderChange(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#leaderLostAtMs = this.#options.replica.leader === null ? (this.#leaderLostAtMs ?? nowMs) : null;
     this.#leaveDeposed();
+    this.#retryWaiting(nowMs);
+    if (this.#hasUndecided) this.#planSweep();
+  }
+
+  #retryWaiting(nowMs: number): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const job of waiting) this.#dispatch(job);
+    for (const job of waiting) {
+      if (nowMs >= job.leaderDeadlineMs) this.#end(job);
+      else this.#dispatch(job);
+    }
+  }
+
+  /** Writes were proposed here, and no leader is known who could decide them. */
+  get #hasUndecided(): boolean {
+    return this.#leaderLostAtMs !== null && this.#proposed.size > 0;
   }
 
   /**
@@ -242,7 +280,20 @@ export class Router {
       for (const response of responsesTo(frame, outcome)) answer(response);
     };
     if (this.#stopped || this.#draining) done({ results: [], refusal: STOPPING });
-    else this.#execute(run, done);
+    else if (!this.#options.replica.isLeader || !LargeWrites.isLarge(run)) this.#execute(run, done);
+    else {
+      this.#largeQuestions.add(run, {
+        start: (release) =>
+          this.#execute(run, (outcome) => {
+            release();
+            done(outcome);
+          }),
+        refuse: (why) =>
+          done(
+            why === STOPPING ? { results: [], refusal: why } : { results: run.map(() => why), refusal: null },
+          ),
+      });
+    }
   }
 
   /** An entry that a member cannot apply would stop that member. */
@@ -286,6 +337,8 @@ export class Router {
   stop(): void {
     this.#stopped = true;
     this.#sweep?.cancel();
+    this.#largeRuns.stop(STOPPING);
+    this.#largeQuestions.stop(STOPPING);
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const job of waiting) this.#giveUp(job, STOPPING);
@@ -326,8 +379,20 @@ export class Router {
       replica.isLeader ||
       (!isWrite(first) && !job.isForLeader && (isOfThisNode(first) || replica.servesReads));
     if (this.#stopped) this.#wait(job);
-    else if (isForThisNode) this.#execute(job.run, (outcome) => this.#onOutcome(job, outcome));
+    else if (job.requester?.hasGivenUp === true && !isOfThisNode(first)) {
+      sometimes('a run is dropped since its client has given up');
+      this.#end(job);
+    } else if (isForThisNode) this.#executeHere(job);
     else if (replica.leader === null || !this.#forward(job, replica.leader)) this.#wait(job);
+  }
+
+  #executeHere(job: Job): void {
+    const isProposal = isWriting(job);
+    if (isProposal) this.#proposed.add(job);
+    this.#execute(job.run, (outcome) => {
+      // Otherwise it has been answered `unknown`.
+      if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
+    });
   }
 
   /** False: it was certainly not sent, and is still to be answered. */
@@ -440,36 +505,34 @@ export class Router {
     this.#sweep = null;
     if (this.#stopped) return;
     const nowMs = this.#options.clock.monotonicMs();
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const job of waiting) {
-      if (nowMs >= job.leaderDeadlineMs) this.#end(job);
-      else this.#dispatch(job);
+    this.#retryWaiting(nowMs);
+    for (const job of this.#proposed) {
+      if (!this.#isStranded(job, nowMs)) continue;
+      sometimes('a proposed write is given up for lack of a leader');
+      this.#proposed.delete(job);
+      this.#giveUp(job, LOST);
     }
     for (const [id, job] of this.#forwarded) {
-      if (job.peerDeadlineMs > nowMs) continue;
+      const isStranded = this.#isStranded(job, nowMs);
+      if (job.peerDeadlineMs > nowMs && !isStranded) continue;
       this.#forwarded.delete(id);
-      const isLost = job.peerDeadlineMs < job.answerDeadlineMs;
+      const isLost = isStranded || job.peerDeadlineMs < job.answerDeadlineMs;
       if (isLost) sometimes('a write is lost with its leader');
       this.#lose(job, isLost ? LOST : LATE);
     }
-    if (this.#waiting.length > 0 || this.#forwarded.size > 0) this.#planSweep();
+    if (this.#waiting.length > 0 || this.#forwarded.size > 0 || this.#hasUndecided) this.#planSweep();
   };
-}
 
-/** The requests in front that a node of this revision knows. */
-function knownAt(revision: number, run: Run): Run {
-  const at = revision >= PEER_REVISION ? -1 : run.findIndex((request) => revisionNeeded(request) > revision);
-  return at < 0 ? run : run.slice(0, at);
-}
-
-function isWriting({ run }: Job): boolean {
-  return isWrite(run[0]);
-}
-
-/** What this node says of it is final: it was asked for what it holds. */
-function isOfThisNode(request: Request): boolean {
-  return !isWrite(request) && request.terms?.consistency === 'stale';
+  /**
+   * A job in flight has waited its time, and there is still no leader. Half of that time must have passed without one, so that a
+   * write that is merely slow survives a quick election.
+   */
+  #isStranded(job: Job, nowMs: number): boolean {
+    if (this.#leaderLostAtMs === null) return false;
+    return (
+      nowMs >= Math.max(job.leaderDeadlineMs, this.#leaderLostAtMs + this.#options.timeouts.noLeaderMs / 2)
+    );
+  }
 }
 
 /** Why a leader refuses for longer than an election takes, also as another node has said it; null: not for long. */

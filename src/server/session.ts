@@ -39,6 +39,8 @@ import { Conversation, isRequest } from './front/conversation.ts';
 import { waitForFeed } from './front/feed_wait.ts';
 import type { FrontDoor } from './front/front_door.ts';
 import { TASKS } from './front/handlers.ts';
+import { isFailure, LeaderWait } from './front/leader_wait.ts';
+import { DEFAULT_TIMEOUTS } from './node_options.ts';
 import type { Pause } from './router.ts';
 import { STRANGER_BYTES_MAX } from './security.ts';
 
@@ -140,6 +142,7 @@ export class Session implements ConnectionHandler, Holder {
       ++door.counts.clients,
       connection,
       this.#parser,
+      new LeaderWait(door.clock, (door.node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs),
       door.node.first,
       door.clock.monotonicMs(),
     );
@@ -175,6 +178,7 @@ export class Session implements ConnectionHandler, Holder {
   evict(): void {
     this.#ending = 'closed';
     this.#isGone = true;
+    this.#client.wait.onGone();
     this.#parser.abandon();
     this.#connection.destroy();
   }
@@ -212,6 +216,7 @@ export class Session implements ConnectionHandler, Holder {
     this.#client.heardAtMs = this.#door.clock.monotonicMs();
     this.#door.counts.bytesIn += bytes.length;
     this.#strangerBytes = this.isStranger ? this.#strangerBytes + bytes.length : 0;
+    this.#client.wait.onData(bytes.length, this.#parser.unreadBytes, this.#client.heardAtMs);
     this.#parser.push(bytes);
     // Idle holders make room before this client is refused anything.
     if (this.#door.memory.isFull) this.#door.memory.update(this);
@@ -220,12 +225,14 @@ export class Session implements ConnectionHandler, Holder {
 
   onDrain(): void {
     this.#drainedAtMs = this.#door.clock.monotonicMs();
+    if (!this.#isAsking) this.#noteProgress(this.#drainedAtMs);
     this.#proceed();
   }
 
   /** The client sends no more, but may still read: what it asked is answered first. */
   onEnd(): void {
     this.#inputEnded = true;
+    this.#client.wait.onInputEnded();
     this.#proceed();
   }
 
@@ -233,6 +240,7 @@ export class Session implements ConnectionHandler, Holder {
     this.#ending = 'closed';
     if (this.#feedPause !== null) this.#client.group.router.cancelPause(this.#feedPause);
     this.#isGone = true;
+    this.#client.wait.onGone();
     this.#door.clients.delete(this.#client);
     this.#door.memory.update(this);
     this.#door.backups.close(this.#client);
@@ -283,6 +291,7 @@ export class Session implements ConnectionHandler, Holder {
       if (isFull && this.#commandBytes > ALLOWANCE_BYTES) return;
       const command = this.#blocked ?? (isFull ? this.#nextShort() : this.#next());
       if (command === null) return;
+      if (this.#requests.length === 0) this.#client.wait.onRun(this.#parser.unreadBytes);
       const kind = this.#kindOf(command);
       this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
       if (this.#blocked !== null) {
@@ -350,7 +359,7 @@ export class Session implements ConnectionHandler, Holder {
       this.#isAsking = false;
       this.#confirmation = result;
       if (!this.#isProceeding) this.#door.clock.later(this.#proceedTask);
-    });
+    }, this.#client.wait);
   }
 
   #termsOf(command: ClientCommand): ReadTerms | undefined {
@@ -365,6 +374,7 @@ export class Session implements ConnectionHandler, Holder {
     const isFull = isHeldUp && this.#parser.unreadBytes > WAITING_BYTES_MAX;
     if (isFull === this.#paused) return;
     this.#paused = isFull;
+    if (!isFull) this.#client.wait.onResume();
     if (isFull) this.#connection.pause();
     else this.#connection.resume();
   }
@@ -417,7 +427,7 @@ export class Session implements ConnectionHandler, Holder {
     this.#isAsking = true;
     if (command.verb === 'ask' && command.waitMs > 0 && request.type === 'feed') {
       const { clock } = this.#door;
-      waitForFeed(request, {
+      waitForFeed(request, this.#client.wait, {
         group: this.#client.group,
         clock,
         deadlineMs: clock.monotonicMs() + command.waitMs,
@@ -427,7 +437,7 @@ export class Session implements ConnectionHandler, Holder {
         },
         done: this.#onResults,
       });
-    } else this.#client.group.router.route(this.#requests, this.#onResults);
+    } else this.#client.group.router.route(this.#requests, this.#onResults, 'nearest', this.#client.wait);
   }
 
   readonly #onResults = (results: readonly Result[]): void => {
@@ -463,6 +473,10 @@ export class Session implements ConnectionHandler, Holder {
     const { counts: totals, clock, slowLog, memory } = this.#door;
     this.#answeredAtMs = clock.monotonicMs();
     const ms = this.#answeredAtMs - this.#gatheredAtMs;
+    if (results.length > 0) {
+      if (isFailure(results[results.length - 1])) this.#client.wait.onFailure();
+      else this.#noteProgress(this.#answeredAtMs);
+    }
     let next = 0;
     let answered = 0;
     let longest = 0;
@@ -502,6 +516,11 @@ export class Session implements ConnectionHandler, Holder {
     if (this.#ending === 'after-answers' && this.#slots.length === 0) this.#close();
   }
 
+  /** What is answered without a leader, such as a stale read, does not renew the wait for one. */
+  #noteProgress(nowMs: number): void {
+    if (this.#client.group.replica.leader !== null) this.#client.wait.onProgress(nowMs);
+  }
+
   /** go-redis repeats a whole pipeline whose first answer invites that: so nothing else that has come may take effect. */
   #retryCode(results: readonly Result[]): Parameters<typeof withRedisCodes>[1] {
     const isAll = results.length === this.#requests.length && this.#blocked === null && this.#parser.isEmpty;
@@ -531,6 +550,7 @@ export class Session implements ConnectionHandler, Holder {
 
   #onTaskDone(reply: Reply): void {
     this.#isInTask = false;
+    if (reply.type !== 'error') this.#noteProgress(this.#door.clock.monotonicMs());
     const last = this.#slots.length - 1;
     // HELLO is answered in the protocol that it has chosen.
     this.#slots[last] = { ...this.#slots[last], reply, protocol: this.#client.protocol };

@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { concatBytes } from '../../src/codec/bytes.ts';
-import { FRAME_HEADER_BYTES, FrameError, FrameReader, writeFrame } from '../../src/codec/frame.ts';
+import {
+  FRAME_HEADER_BYTES,
+  FrameError,
+  FrameReader,
+  writeFrame,
+  writeFrameInParts,
+} from '../../src/codec/frame.ts';
 
 const LIMIT = 1000;
 
@@ -63,5 +69,35 @@ describe('frames', () => {
     const reader = new FrameReader(LIMIT);
     reader.push(writeFrame(new Uint8Array(LIMIT + 1)).subarray(0, FRAME_HEADER_BYTES));
     expect(() => reader.next()).toThrow(FrameError);
+  });
+});
+
+describe('a long frame', () => {
+  const body = Uint8Array.from({ length: 300_000 }, (_none, at) => at % 251);
+  const frame = concatBytes(writeFrameInParts([body.subarray(0, 5), body.subarray(5)]));
+
+  function readInPieces(stream: Uint8Array, pieceBytes: number): Buffer[] {
+    const reader = new FrameReader(body.length);
+    const bodies: Buffer[] = [];
+    for (let at = 0; at < stream.length; at += pieceBytes) {
+      reader.push(stream.subarray(at, at + pieceBytes));
+      for (let next = reader.next(); next !== null; next = reader.next()) bodies.push(Buffer.from(next));
+    }
+    return bodies;
+  }
+
+  it.each([
+    101,
+    65_536,
+    200_000,
+    frame.length,
+    frame.length + 3,
+  ])('is read from pieces of %i bytes', (bytes) => {
+    const bodies = readInPieces(concatBytes([frame, writeFrame(Uint8Array.of(1)), frame]), bytes);
+    expect(bodies.map((found) => found.equals(body) || [...found])).toEqual([true, [1], true]);
+  });
+
+  it.each([10, frame.length - 1])('is refused when byte %i is damaged', (at) => {
+    expect(() => readInPieces(frame.with(at, frame[at] ^ 1), 65_536)).toThrow('checksum');
   });
 });

@@ -158,6 +158,9 @@ describe('a rolling restart', () => {
       for (const port of running.ports) running.start(port, before);
       await running.leader();
       const writers = running.ports.map((port) => new Writer(running, `w${port}`, port));
+      const first = await running.connect(running.ports[0]);
+      const knowsVectors = (await first.command('VCARD', 'recent')).type !== 'error';
+      first.close();
       const done = writers.map((writer) => writer.run());
       for (const port of running.ports) {
         expect(await running.end(port, 'SIGTERM')).toBe(0);
@@ -168,9 +171,11 @@ describe('a rolling restart', () => {
           return here > 0 && here + 500 >= there ? true : null;
         });
         // An earlier version could not apply this.
-        const isMixed = before !== ProcessCluster.program && port !== running.ports[2];
+        const isMixed = !knowsVectors && port !== running.ports[2];
         const prober = await running.connect(port);
         const reply = await prober.command('VADD', 'recent', 'VALUES', '1', '0.5', 'a');
+        // An earlier node would stop at an erasing entry.
+        expect(await prober.command('DROP', 'BUCKET', 'other')).toMatchObject({ text: 'OK' });
         prober.close();
         expect(reply).toMatchObject(
           isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'integer' },

@@ -43,7 +43,7 @@ it('lets the other nodes through however many connections say nothing, or are to
   rig.run(2000);
   // Without it there is no majority.
   expect(client.ask('SET a 2\r\n', 1000)).toBe('+OK\r\n');
-  expect(Number(rig.machine(leader).node?.status().connections)).toBeLessThanOrEqual(CONNECTIONS_MAX + 48);
+  expect(Number(rig.machine(leader).node?.status().connections)).toBeLessThanOrEqual(CONNECTIONS_MAX + 64);
 });
 
 it('takes a client that was waiting in silence when others have gone', () => {

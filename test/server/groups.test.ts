@@ -73,8 +73,8 @@ describe('two groups', () => {
       }
     }
     rig.run(1000);
-    // Of clients there are none any more: each pair of nodes has one connection either way.
-    expect(rig.network.size).toBe(6);
+    // Of clients there are none any more: each pair of nodes has two connections either way.
+    expect(rig.network.size).toBe(12);
   });
 
   it('lose and regain leaders each for itself', () => {

@@ -91,6 +91,11 @@ export class NodeConnection implements Connection {
     return this.#handler !== null;
   }
 
+  /** A listener on `::` reports an IPv4 address in its IPv6 form, which an IPv4 client cannot dial. */
+  get localHost(): string | undefined {
+    return this.#socket.localAddress?.replace(/^::ffff:(?=\d+\.)/, '');
+  }
+
   get bufferedBytes(): number {
     return this.#socket.writableLength;
   }

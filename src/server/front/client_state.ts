@@ -6,6 +6,7 @@ import type { ReadTerms } from '../../kv/request.ts';
 import type { ClientParser } from '../../protocol/client_parser.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
+import type { LeaderWait } from './leader_wait.ts';
 import type { Users } from './users.ts';
 
 export interface Login {
@@ -18,6 +19,7 @@ export class ClientState {
   readonly id: number;
   readonly connection: Connection;
   readonly parser: ClientParser;
+  readonly wait: LeaderWait;
   /** Monotonic. */
   readonly connectedAtMs: number;
   heardAtMs = Number.NEGATIVE_INFINITY;
@@ -35,10 +37,18 @@ export class ClientState {
   rights: Rights | null = null;
   login: Login | null = null;
 
-  constructor(id: number, connection: Connection, parser: ClientParser, group: HostedGroup, nowMs: number) {
+  constructor(
+    id: number,
+    connection: Connection,
+    parser: ClientParser,
+    wait: LeaderWait,
+    group: HostedGroup,
+    nowMs: number,
+  ) {
     this.id = id;
     this.connection = connection;
     this.parser = parser;
+    this.wait = wait;
     this.group = group;
     this.connectedAtMs = nowMs;
   }

@@ -9,6 +9,8 @@ import { formatFields } from './info.ts';
 const SLOTS = 16_384;
 const NAME_CHARACTERS = 40;
 const [OPEN, CLOSE] = [0x7b, 0x7d];
+/** 0.0.0.0 or ::, in any spelling. Such a member runs on this machine, and a client reaches it where it reached this node. */
+const WILDCARD = /^[0.:]+$/;
 const DOWN = codedReply('CLUSTERDOWN', 'The cluster is down: no leader');
 
 interface ShardNode {
@@ -39,7 +41,7 @@ function nameOf(id: NodeId): string {
 }
 
 /** The leader first; none without one. */
-function nodesOf({ group }: ClientState, { node }: FrontDoor): ShardNode[] {
+function nodesOf({ group, connection }: ClientState, { node }: FrontDoor): ShardNode[] {
   const {
     leader,
     configuration: { members },
@@ -53,7 +55,10 @@ function nodesOf({ group }: ClientState, { node }: FrontDoor): ShardNode[] {
       return parsed.ok
         ? [
             {
-              ...parsed.value,
+              host: WILDCARD.test(parsed.value.host)
+                ? (connection.localHost ?? parsed.value.host)
+                : parsed.value.host,
+              port: parsed.value.port,
               name: nameOf(id),
               isSelf: id === node.options.id,
               isFailed: id !== leader && unreachable.includes(id),

@@ -6,6 +6,7 @@ import type { Clock } from '../../io/clock.ts';
 import type { LongRead, Result } from '../../kv/request.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { Pause } from '../router.ts';
+import type { Requester } from '../router_job.ts';
 
 /** Between two looks whether this node has applied something that a client may wait for. */
 const FEED_PAUSE_MS = 20;
@@ -22,11 +23,16 @@ export interface FeedWait {
   readonly done: (results: readonly Result[]) => void;
 }
 
-export function waitForFeed(request: Extract<LongRead, { type: 'feed' }>, wait: FeedWait): void {
+/** @param requester Null: the feed has been read before, and a wait for a leader would begin now. */
+export function waitForFeed(
+  request: Extract<LongRead, { type: 'feed' }>,
+  requester: Requester | null,
+  wait: FeedWait,
+): void {
   const { clock, deadlineMs } = wait;
   const { router, store } = wait.group;
   const appliedIndex = store.appliedIndex;
-  router.route([request], (results) => {
+  const onResults = (results: readonly Result[]): void => {
     const through = emptyFeedThrough(results[0]);
     if (through === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
       wait.done(results);
@@ -36,11 +42,12 @@ export function waitForFeed(request: Extract<LongRead, { type: 'feed' }>, wait: 
     const askMs = Math.min(deadlineMs, clock.monotonicMs() + FEED_ASK_MS);
     const look = (): void => {
       const isDue = store.appliedIndex > appliedIndex || clock.monotonicMs() >= askMs;
-      if (isDue || router.isStopped) waitForFeed(next, wait);
+      if (isDue || router.isStopped) waitForFeed(next, null, wait);
       else wait.onPause(router.pause(FEED_PAUSE_MS, look));
     };
     wait.onPause(router.pause(FEED_PAUSE_MS, look));
-  });
+  };
+  router.route([request], onResults, 'nearest', requester);
 }
 
 /** Up to where a feed has come that tells no change; null when it tells one, or is an error. */

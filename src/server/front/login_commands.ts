@@ -27,7 +27,7 @@ export const auth: TaskHandler = (args, client, door, done) => {
   };
   // The user may have been made a moment ago at another node. Without a leader the known users must do: operators need INFO then.
   if (users.revision > 0 && node.first.replica.leader === null) check({ type: 'ok' });
-  else users.confirm(check);
+  else users.confirm(check, client.wait);
 };
 
 function logIn(

@@ -19,6 +19,7 @@ import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
 import { errorResult, type Result, SYSTEM_BUCKET } from '../../kv/request.ts';
 import type { HostedGroup } from '../hosted_group.ts';
+import type { Requester } from '../router_job.ts';
 
 const REFRESH_MS = 1000;
 const TRUSTED_MS = 5000;
@@ -85,7 +86,7 @@ export class Users {
   }
 
   /** After `ok` the table holds every change that was acknowledged before this call. */
-  confirm(done: (result: Result) => void): void {
+  confirm(done: (result: Result) => void, requester: Requester | null = null): void {
     const { router } = this.#group;
     const askedAtMs = this.#clock.monotonicMs();
     const end = ([result]: readonly Result[]): void => {
@@ -102,6 +103,7 @@ export class Users {
         else end([result]);
       },
       'leader',
+      requester,
     );
   }
 

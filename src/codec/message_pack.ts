@@ -1,0 +1,46 @@
+/**
+ * MessagePack in parts, so that a very long byte string is sent from where it lies. Copying 16 MiB into fresh memory holds the
+ * event loop for 12 ms. Joined, the parts are the bytes that the library would have written.
+ */
+import { Encoder } from '@msgpack/msgpack';
+
+/** A byte string of this length is a part of its own. */
+const UNCOPIED_BYTES = 2 * 1024 * 1024;
+const [FIXARRAY, ARRAY_16, ARRAY_32, BIN_32] = [0x90, 0xdc, 0xdd, 0xc6];
+
+let encoder = new Encoder();
+
+/** The bytes are valid until the next call of a function of this file. */
+export function lendPacked(value: unknown): Uint8Array {
+  const bytes = encoder.encodeSharedRef(value);
+  // An encoder keeps its buffer at the largest size that it ever had.
+  if (bytes.length >= 2 * UNCOPIED_BYTES) encoder = new Encoder();
+  return bytes;
+}
+
+/** Whether the value is a very long byte string, or nested arrays hold one. */
+export function holdsLongBytes(value: unknown): boolean {
+  if (typeof value !== 'object') return false;
+  if (Array.isArray(value)) return value.some(holdsLongBytes);
+  return value instanceof Uint8Array && value.length >= UNCOPIED_BYTES;
+}
+
+/** Very long byte strings are among the parts themselves, and must not change while those are in use. */
+export function packInParts(value: unknown, parts: Uint8Array[] = []): Uint8Array[] {
+  if (!holdsLongBytes(value)) parts.push(lendPacked(value).slice());
+  else if (value instanceof Uint8Array) parts.push(header32(BIN_32, value.length), value);
+  else if (Array.isArray(value)) {
+    parts.push(arrayHeader(value.length));
+    for (const item of value) packInParts(item, parts);
+  }
+  return parts;
+}
+
+function arrayHeader(length: number): Uint8Array {
+  if (length < 16) return Uint8Array.of(FIXARRAY + length);
+  return length < 0x10000 ? Uint8Array.of(ARRAY_16, length >>> 8, length) : header32(ARRAY_32, length);
+}
+
+function header32(type: number, length: number): Uint8Array {
+  return Uint8Array.of(type, length >>> 24, length >>> 16, length >>> 8, length);
+}

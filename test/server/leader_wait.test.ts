@@ -1,0 +1,61 @@
+/** How long the commands of a connection wait when there is no leader, with default settings. */
+import { expect, it } from 'vitest';
+import { DEFAULT_TIMEOUTS } from '../../src/server/node_options.ts';
+import { ServerRig, type TestClient } from './rig.ts';
+
+const { noLeaderMs } = DEFAULT_TIMEOUTS;
+const REFUSED = '-ERR no leader\r\n';
+
+/** A client of a node that has been without its peers for `ms`. */
+function withoutLeader(ms: number): { rig: ServerRig; client: TestClient; id: number } {
+  const rig = new ServerRig(3);
+  const id = rig.leader();
+  const client = rig.connect(id);
+  expect(client.ask('SET x 0\n')).toBe('+OK\r\n');
+  // A stale read needs proof of its age.
+  client.ask('GET x\n');
+  for (const machine of rig.machines) if (machine.id !== id) machine.process.pause();
+  rig.run(ms);
+  return { rig, client, id };
+}
+
+it('gives a later command its own wait', () => {
+  const { client } = withoutLeader(1000);
+  expect(client.ask('SET x 1\n', 1000)).toBe('');
+  expect(client.ask('GET x\n', noLeaderMs - 100)).toBe(REFUSED);
+  expect(client.ask('', 200)).toBe(REFUSED);
+});
+
+it('counts the wait for input that the node could not read yet', () => {
+  const { client } = withoutLeader(1000);
+  const pair = `SET x ${'v'.repeat(10_000)}\nGET x\n`;
+  expect(client.ask(pair.repeat(100), 2000)).toBe(REFUSED.repeat(200));
+  expect(client.ask('GET x\n', noLeaderMs - 100)).toBe('');
+});
+
+it('shares one wait among logins, feeds and the questions for the users', () => {
+  const { client } = withoutLeader(6000);
+  expect(client.ask('AUTH secret\nINCR n\nFEED 0 WAIT 100\nAUTH secret\nGET n\n', 2000)).toBe(
+    REFUSED.repeat(5),
+  );
+});
+
+it('still answers a stale read of `nc -N` after a write was refused', () => {
+  const { client } = withoutLeader(1000);
+  client.send('SET x 1\nREAD STALE MAXAGE 60000 GET x\n');
+  client.endSending();
+  expect(client.ask('', 2500)).toMatch(/^-ERR no leader\r\n[^-]/);
+});
+
+it('starts nothing of a client that closed its connection while the node stood still', () => {
+  const { rig, client, id } = withoutLeader(1000);
+  client.ask('SET x 1\nGET x\nINCR n\n', 100);
+  client.endSending();
+  rig.run(10);
+  rig.machine(id).process.pause();
+  for (const machine of rig.machines) if (machine.id !== id) machine.process.resume();
+  rig.run(2000);
+  rig.machine(id).process.resume();
+  rig.run(2000);
+  expect(client.take()).toBe(REFUSED.repeat(3));
+});

@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { SimRandom } from '../../../sim/random.ts';
+import { trySlowLink } from '../../../sim/trials/slow_link_trial.ts';
+
+it('large values on a slow link cost no term and no connection', { timeout: 120_000 }, () => {
+  const reached = new Set<string>();
+  for (let seed = 0; seed < 4; seed++) {
+    expect(trySlowLink(new SimRandom(`slow_link ${seed}`), (name) => reached.add(name))).toBeNull();
+  }
+  expect(reached).toContain('a message takes the express link');
+  expect(reached).toContain('a follower is offered a snapshot');
+});
