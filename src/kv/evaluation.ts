@@ -264,7 +264,7 @@ class Evaluation implements ScriptStore {
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
       // A search of an index must not pause: all searches share its working memory. The limit on records bounds it.
-      const mayPause = read.type !== 'vector-search';
+      const mayPause = read.type !== 'vector-search' && read.type !== 'vector-links';
       const before = this.#records;
       while (this.#records < SCANNED_RECORDS_MAX) {
         this.#records += LOT_RECORDS * weight;

@@ -84,7 +84,7 @@ export class Memtables {
     this.#closedIndex = flushedIndex;
   }
 
-  /** The last entry that was begun. */
+  /** The last entry that was begun and is not suspended. */
   get appliedIndex(): Index {
     return this.#appliedIndex;
   }

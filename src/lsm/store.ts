@@ -95,7 +95,9 @@ export class Store {
   /** Without quarantine each read of what is damaged meets it again: the log is told once. */
   readonly #damagedTold = new WeakSet<Table>();
   /** See `suspendEntry`; null: no entry is suspended. */
-  #suspension: { readonly abandon: () => void; readonly flushes: Done[] } | null = null;
+  #abandonSuspended: (() => void) | null = null;
+  /** Flushes that wait for the end of that entry. */
+  readonly #deferredFlushes: Done[] = [];
   #failure: Error | null = null;
   #closed = false;
   #compactionPressure: WritePressure = 'none';
@@ -181,9 +183,14 @@ export class Store {
     return this.#tables.flushedIndex;
   }
 
-  /** The last entry that was begun. */
+  /** The last entry that was begun and is not suspended. */
   get appliedIndex(): Index {
     return this.#memtables.appliedIndex;
+  }
+
+  /** As `appliedIndex`, with a suspended entry. */
+  get begunIndex(): Index {
+    return this.appliedIndex + (this.#abandonSuspended === null ? 0 : 1);
   }
 
   /** False while too much waits for background work: who can wait should. */
@@ -210,6 +217,8 @@ export class Store {
   beginEntry(index: Index): void {
     if (this.#flusher.isInstalling)
       assert(false, 'nothing is applied while a snapshot is installed', { index });
+    // The next entry may be suspended within this turn, too.
+    if (this.#deferredFlushes.length > 0) this.#retryFlushes();
     this.#reclaimer.wake();
     if (this.#memtables.begin(index)) this.#work();
     else if (!this.#isBuilderPrepared && this.#memtables.filled >= PREPARE_AT) this.#prepareBuilder();
@@ -222,17 +231,17 @@ export class Store {
    */
   suspendEntry(abandon: () => void): void {
     this.#memtables.suspend();
-    this.#suspension = { abandon, flushes: [] };
+    this.#abandonSuspended = abandon;
   }
 
   resumeEntry(): void {
     this.#memtables.resume();
-    this.#retryFlushes();
+    this.#abandonSuspended = null;
+    if (this.#deferredFlushes.length > 0) this.#options.clock.later(() => this.#retryFlushes());
   }
 
   #retryFlushes(): void {
-    for (const done of this.#suspension?.flushes ?? []) this.#options.clock.later(() => this.flush(done));
-    this.#suspension = null;
+    for (const done of this.#deferredFlushes.splice(0)) this.flush(done);
   }
 
   /** Takes back the open entry with all that it has written. It must not have been flushed, or seen by a snapshot. */
@@ -240,10 +249,7 @@ export class Store {
     this.#memtables.abandon();
   }
 
-  /**
-   * The bytes are copied. Between `beginEntry` and whatever returns to the event loop, or calls `flush` or
-   * `takeSnapshot`.
-   */
+  /** Copies the bytes. The entry must be open: returning to the event loop closes it, unless it is suspended. */
   put(key: Uint8Array, value: Uint8Array): void {
     this.#memtables.put(key, value);
   }
@@ -338,9 +344,9 @@ export class Store {
    */
   flush(done: Done): void {
     if (!this.#isUsable(done)) return;
-    if (this.#suspension !== null) {
+    if (this.#abandonSuspended !== null) {
       sometimes('a flush waits for a suspended entry');
-      this.#suspension.flushes.push(done);
+      this.#deferredFlushes.push(done);
       return;
     }
     this.#closeApplied();
@@ -384,7 +390,7 @@ export class Store {
    */
   install(index: Index, records: Cursor, done: Done): void {
     if (!this.#isUsable(done)) return;
-    this.#suspension?.abandon();
+    this.#abandonSuspended?.();
     const applied = this.appliedIndex;
     assert(this.#snapshots.length === 0, 'nobody reads what a raft snapshot replaces', { index });
     assert(index >= applied, 'a snapshot does not go back', { index, applied });
@@ -414,7 +420,7 @@ export class Store {
       if (error !== null) done({ ok: false, error });
     };
     if (!this.#isUsable(failed)) return;
-    this.#suspension?.abandon();
+    this.#abandonSuspended?.();
     this.#compactor.pause();
     this.#mending.begin(this.appliedIndex, done);
   }

@@ -86,7 +86,6 @@ export class Forecast {
       const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES);
       const entries = log.entries(fork.index + 1, until + 1, READ_BYTES);
       if (entries.length === 0) return MENDING;
-      // No entry is kept across a yield: its bytes belong to the log.
       const steps = applyShare(fork, entries);
       if (steps !== 'left-to-store') yield steps;
       else {

@@ -67,7 +67,7 @@ export class ReadRuns {
   /** Runs whose next read waits for one of those to end. */
   readonly #queued = new Queue<ReadRun>();
   readonly #options: ReadRunsOptions;
-  /** For searches of vectors, of which many may arrive in one turn. */
+  /** For searches of vectors and long reads of named keys, of which many may arrive in one turn. */
   readonly #share: TurnShare;
   /** Those that wait for something. */
   readonly #waiting = new Set<ReadRun>();
@@ -175,7 +175,8 @@ export class ReadRuns {
       read.cancel();
       run.done({ results: run.results, refusal: refused });
     };
-    const resume = isVectorScan(run.reads[run.results.length]) ? () => this.#share.run(step) : step;
+    const request = run.reads[run.results.length];
+    const resume = isVectorScan(request) || !isLongRead(request) ? () => this.#share.run(step) : step;
     step();
   }
 
@@ -221,5 +222,6 @@ export class ReadRuns {
 
 function gathers(read: Read): boolean {
   if (isVectorScan(read)) return itemsAsked(read) > READ_RECORDS_PER_TURN;
+  if (read.type === 'get-many') return read.keys.length > READ_RECORDS_PER_TURN;
   return read.type === 'keys' || (read.type === 'range' && read.limit > READ_RECORDS_PER_TURN);
 }

@@ -44,6 +44,7 @@ export function resultOfValue(value: Value, depth = 0): Result {
   if (typeof status === 'string') return { type: 'word', word: fromUtf8(bytesOf(status)) };
   if (depth >= ANSWER_DEPTH_MAX)
     throw new LuaError(`the answer is nested more than ${ANSWER_DEPTH_MAX} deep`);
+  // `script_cursors.ts` relies on it: a map in a script's result holds its cursors.
   if (['double', 'map', 'set', 'big_number', 'verbatim_string'].some((tag) => value.has(tag)))
     throw new LuaError('scripts answer in the types of RESP2 only');
   const items: Result[] = [];

@@ -60,6 +60,17 @@ it('holds a flush back until the entry is whole', () => {
   expect(contents(rig.open())).toEqual(AFTER);
 });
 
+it('lets a waiting flush in before the next entry, which may be suspended too', () => {
+  const { rig, store, finish } = suspended();
+  store.flush(() => {});
+  finish();
+  store.beginEntry(3);
+  put(store, 'a', '3');
+  store.suspendEntry(() => {});
+  rig.settle();
+  expect([store.flushedIndex, store.appliedIndex, store.begunIndex]).toEqual([2, 2, 3]);
+});
+
 it('answers a waiting flush when the store closes', () => {
   const { rig, store } = suspended();
   const outcomes: (Error | null)[] = [];

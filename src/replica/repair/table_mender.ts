@@ -257,7 +257,8 @@ export class TableMender {
     }
     const range = isWhole ? null : { low: damaged.low, end: damaged.end };
     const request = random.below(2 ** 32);
-    const atLeast = store.appliedIndex + (this.#isBlocked ? 1 : 0);
+    // A suspended entry counts as applied: otherwise each attempt would abandon it.
+    const atLeast = store.begunIndex + (this.#isBlocked ? 1 : 0);
     const fetch = new RangeFetcher({
       disk,
       clock,
