@@ -22,6 +22,11 @@ export function isOfTheSystem(name: string): boolean {
   return OF_THE_SYSTEM.test(name);
 }
 
+/** Whether a store makes a file of this name in that directory. */
+export function isOfAStore(directory: (typeof DIRECTORIES)[number], name: string): boolean {
+  return WITHIN[directory].test(name) || PASSING.test(name);
+}
+
 /** Everything that opens a store calls this first. @throws EnvelopeError `INCOMPLETE` */
 export function assertComplete(disk: Pick<Disk, 'exists'>, directory: string): void {
   if (!disk.exists(`${directory}/${INCOMPLETE}`)) return;

@@ -3,12 +3,12 @@
  * for good before anything else does: a node that has lost its vote and still has its identity would be let in again, and
  * could vote twice.
  */
-import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
-import { DIRECTORIES, INCOMPLETE, isOfTheSystem, LIST } from '../backup/paths.ts';
+import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
+import { DIRECTORIES, INCOMPLETE, isOfAStore, isOfTheSystem, LIST } from '../backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
-const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change', LIST] as const;
+const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change'] as const;
 /** The nodes that this one has met, and checkpoints of vector indexes. */
 const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
 
@@ -19,7 +19,9 @@ export function clearDirectory(directory: string, remove: Remove = removeAll): v
   for (const name of IDENTITIES) if (existsSync(`${directory}/${name}`)) remove(`${directory}/${name}`);
   syncDirectoryNow(directory);
   for (const part of DIRECTORIES)
-    if (existsSync(`${directory}/${part}`)) empty(`${directory}/${part}`, remove);
+    if (existsSync(`${directory}/${part}`)) empty(`${directory}/${part}`, part, remove);
+  // A directory of this name is the user's. Where case is ignored, that includes `backup`.
+  if (lstatSync(`${directory}/${LIST}`, { throwIfNoEntry: false })?.isFile()) remove(`${directory}/${LIST}`);
   for (const part of PARTS) if (existsSync(`${directory}/${part}`)) remove(`${directory}/${part}`);
   for (const name of readdirSync(directory)) if (NUMBERED.test(name)) remove(`${directory}/${name}`);
   if (!existsSync(`${directory}/${INCOMPLETE}`)) return;
@@ -28,9 +30,11 @@ export function clearDirectory(directory: string, remove: Remove = removeAll): v
   remove(`${directory}/${INCOMPLETE}`);
 }
 
-/** The directory may be a mount point, or a link to another disk: then it stays. */
-function empty(directory: string, remove: Remove): void {
-  for (const name of readdirSync(directory)) if (!isOfTheSystem(name)) remove(`${directory}/${name}`);
+/** The directory may be a mount point, or a link to another disk: then it stays. What a link leads to may hold other files too. */
+function empty(directory: string, part: (typeof DIRECTORIES)[number], remove: Remove): void {
+  const isLink = lstatSync(directory).isSymbolicLink();
+  for (const name of readdirSync(directory))
+    if (isLink ? isOfAStore(part, name) : !isOfTheSystem(name)) remove(`${directory}/${name}`);
   syncDirectoryNow(directory);
   try {
     rmdirSync(directory);

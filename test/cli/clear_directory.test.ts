@@ -1,5 +1,5 @@
 /** What is left of a node's directory when emptying it is interrupted. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -22,6 +22,24 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 it('removes all that is of a node, and nothing else', () => {
   clearDirectory(directory);
   expect(readdirSync(directory)).toEqual(['of-somebody-else']);
+});
+
+it('removes only the files of a store from a directory that log links to', () => {
+  const disk = join(directory, 'other-disk');
+  mkdirSync(join(disk, 'photos'), { recursive: true });
+  for (const name of ['000001.log', 'spare.tmp', 'system.log']) writeFileSync(join(disk, name), '');
+  rmSync(join(directory, 'log'), { recursive: true });
+  symlinkSync(disk, join(directory, 'log'));
+  clearDirectory(directory);
+  expect(readdirSync(join(directory, 'log'))).toEqual(['photos', 'system.log']);
+});
+
+it('removes the file BACKUP, but not a directory of that name', () => {
+  writeFileSync(join(directory, 'BACKUP'), '');
+  clearDirectory(directory);
+  mkdirSync(join(directory, 'BACKUP'));
+  clearDirectory(directory);
+  expect(readdirSync(directory)).toEqual(['BACKUP', 'of-somebody-else']);
 });
 
 it('never leaves an identity beside votes that are gone, wherever it ends', () => {
