@@ -25,7 +25,7 @@ export function networkOf(flags: SecurityFlags, logger: Logger): NodeNetwork {
   if (!flags['tls-cert']) return new NodeNetwork({ logger });
   const credentials = credentialsOf(flags);
   const tls = usingTlsFiles(flags, () => {
-    check(flags, credentials, requirementsOf(flags));
+    check(flags, credentials, requirementsOf(flags, credentials));
     return new NodeTls(credentials, { nodeNames: nodeNamesOf(flags), logger });
   });
   void reloadForever(flags, tls, credentials, logger);
@@ -37,7 +37,7 @@ export function networkOf(flags: SecurityFlags, logger: Logger): NodeNetwork {
 export async function checkHandshake(
   flags: SecurityFlags,
   credentials = credentialsOf(flags),
-  requirements = requirementsOf(flags),
+  requirements = requirementsOf(flags, credentials),
 ): Promise<void> {
   const problem = flags['tls-cert'] ? await trialHandshake(credentials, requirements) : null;
   if (problem !== null) throw unusableTlsFiles(flags, `a handshake with them fails: ${problem}`);
@@ -58,8 +58,9 @@ async function reloadForever(
       const next = credentialsOf(flags);
       if (JSON.stringify(next) !== JSON.stringify(current)) {
         // If the present certificate comes from --tls-ca, clients probably trust nothing else.
-        const needsAuthority = new Certificates(current).hasAuthority;
-        const requirements = { ...requirementsOf(flags), needsAuthority };
+        const usual = requirementsOf(flags, next);
+        const needsAuthority = usual.needsAuthority || new Certificates(current).hasAuthority;
+        const requirements = { ...usual, needsAuthority };
         usingTlsFiles(flags, () => check(flags, next, requirements));
         await checkHandshake(flags, next, requirements);
         tls.renew(next);
@@ -88,10 +89,24 @@ function isMutual(flags: SecurityFlags): boolean {
 }
 
 /** A certificate that only clients see may come from a public authority, while --tls-ca holds that of the clients. */
-function requirementsOf(flags: SecurityFlags): Requirements {
+function requirementsOf(flags: SecurityFlags, credentials: Credentials): Requirements {
   return isMutual(flags)
-    ? { purposes: ['serverAuth', 'clientAuth'], needsAuthority: true }
+    ? { purposes: ['serverAuth', 'clientAuth'], needsAuthority: !isPinned(credentials, nodeNamesOf(flags)) }
     : { purposes: ['serverAuth'], needsAuthority: false };
+}
+
+/** Each node signs its own certificate, and --tls-ca lists those of the others. It need not list this node's. */
+function isPinned({ cert, ca = '' }: Credentials, nodeNames: readonly string[]): boolean {
+  const isOfNode = (pem: string): boolean => {
+    try {
+      const one = new X509Certificate(pem);
+      return one.subject === one.issuer && nodeNames.includes(String(one.toLegacyObject().subject?.CN));
+    } catch {
+      // Text between certificates, or damage, which `check` names.
+      return false;
+    }
+  };
+  return isOfNode(cert) && ca.split(/(?=-----BEGIN )/).some(isOfNode);
 }
 
 /** @throws Error with the cause. */
@@ -102,7 +117,9 @@ function check(flags: SecurityFlags, credentials: Credentials, requirements: Req
     throw new Error(
       `its common name is '${name}', and nodes are named ${nodeNames.join(' or ')}: see --tls-peer-name`,
     );
-  const problem = certificates.problem(requirements);
+  // OpenSSL also ends a chain at an intermediate that is marked as trusted. Then the trial handshake decides.
+  const hasMarks = credentials.ca?.includes('-----BEGIN TRUSTED CERTIFICATE-') === true;
+  const problem = certificates.problem(hasMarks ? { ...requirements, needsAuthority: false } : requirements);
   if (problem !== null) throw new Error(problem);
 }
 

@@ -1,5 +1,6 @@
 /** Which TLS files a node takes, at its start and while it runs. */
-import { createPrivateKey } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { generate } from 'selfsigned';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { checkHandshake, networkOf } from '../../src/cli/node_security.ts';
 import { accessOf } from '../../src/cli/security_flags.ts';
@@ -16,8 +17,10 @@ afterAll(() => {
 const issued = async (traits: Traits = {}, by = ours) => (await by.issue('node', traits)).tls;
 const only = (purpose: string): Traits => ({ extensions: [{ name: 'extKeyUsage', [purpose]: true }] });
 const good = await issued();
-const chained = await issued({ ca: await ours.intermediate() });
+const intermediate = await ours.intermediate();
+const chained = await issued({ ca: intermediate });
 const ofForeign = { ...(await issued({}, foreign)), ca: ours.ca };
+const [pinned, otherPinned] = [await selfSigned(), await selfSigned()];
 const locked = createPrivateKey(good.key).export({
   type: 'pkcs8',
   format: 'pem',
@@ -36,6 +39,12 @@ const UNUSABLE: [name: string, files: Credentials, why: RegExp][] = [
   ],
   ['a key with a passphrase', { ...good, key: String(locked) }, /has a passphrase/],
   ['another authority of the same name', ofForeign, /issued by 'CN=test authority', and no chain/],
+  ['a self-signed certificate', { ...pinned, ca: ours.ca }, /no chain/],
+  [
+    'a chain that avoids the trusted intermediate',
+    { ...good, ca: markedTrusted(intermediate.cert) },
+    /handshake/,
+  ],
   ['a missing intermediate', { ...chained, cert: chained.cert.split(/(?=-----BEGIN)/)[0] }, /no chain/],
   ['a chain that is cut short', { ...chained, cert: chained.cert.slice(0, -99) }, /certificate 2 .* damaged/],
   ['a certificate for clients only', await issued(only('clientAuth')), /lacks serverAuth/],
@@ -57,6 +66,21 @@ const UNUSABLE: [name: string, files: Credentials, why: RegExp][] = [
     /a handshake with them fails/,
   ],
 ];
+
+async function selfSigned() {
+  const { cert, private: key } = await generate([{ name: 'commonName', value: 'node' }], {
+    keyType: 'ec',
+    algorithm: 'sha256',
+  });
+  return { cert, key };
+}
+
+/** As `openssl x509 -addtrust serverAuth -addtrust clientAuth` writes it. */
+function markedTrusted(cert: string): string {
+  const purposes = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
+  const text = Buffer.concat([new X509Certificate(cert).raw, purposes]).toString('base64');
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${text.match(/.{1,64}/g)?.join('\n')}\n-----END TRUSTED CERTIFICATE-----\n`;
+}
 
 async function rsaAuthority() {
   const authority = await makeAuthority({ keyType: 'rsa' });
@@ -97,6 +121,8 @@ describe('a node that starts', () => {
     ['a chain that includes its root', { ...chained, cert: `${chained.cert}\n${ours.ca}` }],
     ['key and certificate in one file', { ...good, cert: `${good.key}\n${good.cert}` }],
     ['an expired authority beside its own', { ...good, ca: `${expired.ca}\n${ours.ca}` }],
+    ['an intermediate that is marked as trusted', { ...chained, ca: markedTrusted(intermediate.cert) }],
+    ['the self-signed certificates of the other nodes as authorities', { ...pinned, ca: otherPinned.cert }],
     ['no authorities', { ...chained, ca: undefined }],
   ])('takes %s', (name, files) => start(flagsOf(name, files)));
 
