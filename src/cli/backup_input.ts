@@ -6,8 +6,10 @@ import { withoutSlash } from '../backup/paths.ts';
 import { withScratch } from './scratch.ts';
 
 export const ARCHIVE = /\.(tar|tar\.gz|tgz)$/i;
-const GZIP_MAGIC = '\x1f\x8b';
-const TAR_MAGIC = { offset: 257, text: 'ustar' };
+const GZIP_MAGIC = '\x1f\x8b\x08';
+/** The checksum in octal, and the mark. The mark alone may be part of a value in a table or a log. */
+const TAR_HEADER = /^.{148}[ 0-7]{6}.{103}ustar/s;
+const HEAD_BYTES = 512;
 
 export interface Input {
   readonly directory: string;
@@ -31,7 +33,7 @@ export function isArchive(path: string): boolean {
   const stats = statOf(path);
   if (stats === null || stats.isDirectory()) return false;
   if (!stats.isFile() || ARCHIVE.test(path)) return true;
-  const head = Buffer.alloc(TAR_MAGIC.offset + TAR_MAGIC.text.length);
+  const head = Buffer.alloc(HEAD_BYTES);
   const file = openSync(path, 'r');
   try {
     readSync(file, head);
@@ -39,7 +41,7 @@ export function isArchive(path: string): boolean {
     closeSync(file);
   }
   const text = head.toString('latin1');
-  return text.startsWith(GZIP_MAGIC) || text.endsWith(TAR_MAGIC.text);
+  return text.startsWith(GZIP_MAGIC) || TAR_HEADER.test(text);
 }
 
 /** Splits `monday.tar/tables/CURRENT`; null when the path does not lead into an archive. */

@@ -42,6 +42,19 @@ describe('envelopedb inspect', () => {
     expect(damaged.stdout).toMatch(/^ {9}0 {2}DAMAGED the checksum of a data block does not match$/m);
   });
 
+  it("does not take a table for an archive because it has tar's mark at that offset", async () => {
+    const db = await open(`${root}/words`, { background: 'steps' });
+    await db.bucket('b').put('k', 'x'.repeat(400));
+    await db.flush();
+    await db.close();
+    const name = readdirSync(`${root}/words/tables`).find((one) => one.startsWith('table-'));
+    const bytes = readFileSync(`${root}/words/tables/${name}`);
+    bytes.write('ustar', 257);
+    writeFileSync(`${root}/${name}`, bytes);
+    const { stdout, stderr } = await runCli(['inspect', `${root}/${name}`]);
+    expect([stdout, stderr]).toEqual([expect.stringContaining('kind=table'), '']);
+  });
+
   it('says what is wrong with what it is given', async () => {
     const missing = await runCli(['inspect', `${root}/none`]);
     expect([missing.code, missing.stdout, missing.stderr]).toEqual([
