@@ -7,6 +7,7 @@
  * - `disk/namespace.ts`: names and what a crash does to unsynced ones;
  * - `disk/attached_disk.ts`, `disk/handles.ts`: the seam itself, with its errors and injected faults;
  * - `disk/faults.ts`: faults by rates; `disk/armed.ts`: faults that strike once;
+ * - `disk/sickness.ts`: syncs that crawl or hang;
  * - `disk/injury.ts`: what the world is told of the faults that have struck.
  *
  * A crash forgets everything that no completed sync covers, or keeps it, or anything between; what was synced stays,
@@ -22,6 +23,7 @@ import { type CrashPoint, Drive, type Shortage } from './disk/drive.ts';
 import type { DiskFaults } from './disk/faults.ts';
 import { SECTOR_BYTES, type SimFile } from './disk/file.ts';
 import type { Injury, InjuryKind } from './disk/injury.ts';
+import type { Sickness } from './disk/sickness.ts';
 import type { SimProcess } from './process.ts';
 import type { SimRandom } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -33,6 +35,7 @@ export type { Shortage } from './disk/drive.ts';
 export type { DiskFaults } from './disk/faults.ts';
 export { type FileKind, fileKindOf } from './disk/file_kind.ts';
 export type { Injury, InjuryKind } from './disk/injury.ts';
+export type { SyncKind } from './disk/sickness.ts';
 
 export interface SimDiskOptions {
   readonly scheduler: Scheduler;
@@ -145,6 +148,12 @@ export class SimDisk {
     this.crashInsideAfter(0);
     this.restoreSpace();
     this.setSlowness(1);
+    this.setSickness(null);
+  }
+
+  /** From now on syncs crawl or hang, also after a crash. Null: the disk recovers, and syncs that hang go on. */
+  setSickness(sickness: Sickness | null): void {
+    this.#drive.setSickness(sickness);
   }
 
   /** From now on each sync takes `factor` times as long. */

@@ -4,6 +4,7 @@
  * It leaves the repair of everything to its own later strokes and, at last, to the calm at the end of the run; it may
  * take down any number of nodes at a time.
  */
+import type { SyncKind } from './disk.ts';
 import {
   drawDamage,
   drawDiskError,
@@ -20,6 +21,16 @@ import type { World } from './world.ts';
 const US_PER_MS = 1000;
 const YEAR_MS = 365 * 86_400_000;
 const BOOT_ALL_EVERY_MS = 2000;
+const SICK_SYNCS: readonly (SyncKind | 'any')[] = [
+  'any',
+  'any',
+  'any',
+  'log',
+  'vote',
+  'table',
+  'manifest',
+  'directory',
+];
 /** After these a crash finds more to break than after others. */
 const HOT_MARKS: ReadonlySet<string> = new Set([
   'copies of an earlier term do not count',
@@ -85,6 +96,7 @@ export class Nemesis {
       const normal = { kind: 'slow-disk', node, factor: 1 } as const;
       this.#strikeFor({ kind: 'slow-disk', node, factor }, normal, this.#draw(100, 4000));
     });
+    this.#repeat(faults.sickDiskEveryMs, () => this.#sickenDisks());
     this.#repeat(faults.driftEveryMs, () => {
       const ppm = this.#random.pick([-300_000, -20_000, 0, 20_000, 300_000]);
       this.#strike({ kind: 'drift', node: this.#pick(), ppm });
@@ -353,6 +365,21 @@ export class Nemesis {
         ),
       );
       atMs += cutMs + this.#draw(5, 300);
+    }
+  }
+
+  /** Mostly one disk, and that often the leader's. */
+  #sickenDisks(): void {
+    const random = this.#random;
+    const isAll = random.chance(200);
+    const one = (random.chance(500) ? this.#world.leader() : null) ?? this.#pick();
+    const of = random.pick(SICK_SYNCS);
+    const syncMs = !isAll && random.chance(600) ? null : random.pick([200, 600, 2000]);
+    const forMs = this.#draw(500, 7000);
+    for (const node of isAll ? this.#nodes : [one]) {
+      const stroke: StrokeAction =
+        syncMs === null ? { kind: 'disk-hangs', node, of } : { kind: 'disk-crawls', node, of, syncMs };
+      this.#strikeFor(stroke, { kind: 'disk-recovers', node }, forMs);
     }
   }
 

@@ -94,6 +94,8 @@ export interface FaultMix {
   readonly resetEveryMs: number;
   readonly slowNetworkEveryMs: number;
   readonly slowDiskEveryMs: number;
+  /** One disk hangs or crawls, or all crawl. The calm then ends with the episodes of `sick_disks.ts`. */
+  readonly sickDiskEveryMs: number;
   readonly driftEveryMs: number;
   readonly wallJumpEveryMs: number;
   readonly freezeEveryMs: number;
@@ -142,6 +144,7 @@ export const NO_FAULTS: FaultMix = {
   resetEveryMs: 0,
   slowNetworkEveryMs: 0,
   slowDiskEveryMs: 0,
+  sickDiskEveryMs: 0,
   driftEveryMs: 0,
   wallJumpEveryMs: 0,
   freezeEveryMs: 0,
@@ -492,6 +495,7 @@ function drawDiskFaults(random: SimRandom): Partial<FaultMix> {
     failedSyncEveryMs: sometimes(random, 200, 2000, 12_000),
     damageEveryMs: sometimes(random, 250, 300, 8000),
     tableRotEveryMs: sometimes(random.fork('tables'), 300, 200, 4000),
+    sickDiskEveryMs: sometimes(random.fork('sick'), 350, 2000, 10_000),
     strayWriteEveryMs: sometimes(random, 200, 1000, 8000),
     diskLostEveryMs: sometimes(random, 100, 5000, 20_000),
   };

@@ -14,7 +14,8 @@ const ABOUT_A_DISK =
 
 /** It was not carried out, and will not be. */
 export function isRefused(error: string): boolean {
-  return error === NO_LEADER || error.startsWith('ERR overloaded') || error === 'ERR the node is stopping';
+  if (error.startsWith('ERR overloaded') || error.startsWith('ERR the disk of the leader hangs')) return true;
+  return error === NO_LEADER || error === 'ERR the node is stopping';
 }
 
 /** Nor was it carried out here, which is right only where a disk somewhere is not what it should be. */

@@ -9,6 +9,7 @@ import { rarely, sometimes } from '../src/base/rare.ts';
 import type { Network } from '../src/io/network.ts';
 import type { Machine } from './machine.ts';
 import type { SimRandom } from './random.ts';
+import { SickDisks } from './sick_disks.ts';
 import { MemberClient } from './trials/member_client.ts';
 import type { World } from './world.ts';
 
@@ -72,7 +73,27 @@ export class Service {
       const restartMs = RESTART_TIMEOUTS * electionTimeoutMs + 5 * this.#delayMs + snapshotMs;
       this.#settle(`after node ${follower.id} was started anew`, restartMs, () => {});
     }
+    if (this.#world.options.faults.sickDiskEveryMs > 0 && !this.#world.failed) this.#sickenDisks();
     for (const client of this.#clients.values()) client.end();
+  }
+
+  #sickenDisks(): void {
+    new SickDisks(this.#world, {
+      delayMs: this.#delayMs,
+      leader: () => this.#leader(),
+      isSpared: (machine) => this.#isSpared(machine),
+      serveUntil: (boundMs, holds) => this.#serveUntil(boundMs, holds),
+      settle: (when, boundMs, sick) => this.#settle(when, boundMs, () => {}, sick),
+    }).run();
+  }
+
+  #serveUntil(boundMs: number, holds: () => boolean): boolean {
+    for (let waitedMs = 0; waitedMs <= boundMs && !this.#world.failed; waitedMs += STEP_MS) {
+      if (holds()) return true;
+      this.#ask(this.#world.scheduler.nowUs / 1000);
+      this.#world.advance(STEP_MS);
+    }
+    return false;
   }
 
   /** An operator names the next leader, as before work on a machine: that one must lead soon, and all must be well. */
@@ -103,8 +124,11 @@ export class Service {
     return this.#settle(`after node ${before.id} handed over`, 5 * this.#delayMs + boundMs, () => {});
   }
 
-  /** Waits until all has been well for a while. Returns false when the run has failed. */
-  #settle(when: string, boundMs: number, restart: () => void): boolean {
+  /**
+   * Waits until all has been well for a while. Returns false when the run has failed.
+   * @param sick Its disk is: it must serve its client, but need not keep up.
+   */
+  #settle(when: string, boundMs: number, restart: () => void, sick?: Machine): boolean {
     const { scheduler, options } = this.#world;
     const steadyMs = STEADY_TIMEOUTS * options.timing.electionTimeoutMs;
     const startMs = scheduler.nowUs / 1000;
@@ -118,11 +142,11 @@ export class Service {
       const leader = this.#leader();
       const { id = 0, node = null } = leader ?? {};
       const now = `${id} in term ${node?.replica.raft.term}`;
-      if (now !== leadership || this.#problem(leader, nowMs) !== null) wellSinceMs = nowMs;
+      if (now !== leadership || this.#problem(leader, nowMs, sick) !== null) wellSinceMs = nowMs;
       leadership = now;
       if (nowMs - wellSinceMs >= steadyMs) return true;
     }
-    const problem = this.#problem(this.#leader(), scheduler.nowUs / 1000) ?? 'leaders go on changing';
+    const problem = this.#problem(this.#leader(), scheduler.nowUs / 1000, sick) ?? 'leaders go on changing';
     this.#world.fail(
       'service',
       `${Math.round(boundMs)} ms ${when}: ${problem}; ${this.#world.members.describe()}`,
@@ -131,7 +155,7 @@ export class Service {
   }
 
   /** What an operator would complain about; null: nothing. */
-  #problem(leader: Machine | null, nowMs: number): string | null {
+  #problem(leader: Machine | null, nowMs: number, sick?: Machine): string | null {
     if (leader === null) return 'nobody leads whom all members follow';
     const commitIndex = leader.node?.replica.raft.commitIndex ?? 0;
     if (commitIndex > (this.#commits.at(-1)?.index ?? 0))
@@ -144,7 +168,10 @@ export class Service {
     for (const machine of this.#world.inService()) {
       const { id, node } = machine;
       const applied = node?.replica.appliedIndex ?? 0;
-      if (applied < due) return `node ${id} has applied ${applied}, and ${due} was committed long ago`;
+      if (machine !== sick && node?.diskMonitor.status.state !== 'ok')
+        return `node ${id} finds its disk sick`;
+      if (machine !== sick && applied < due)
+        return `node ${id} has applied ${applied}, and ${due} was committed long ago`;
       const client = this.#clients.get(machine);
       if (client === undefined || client.wroteAtMs < servedSinceMs)
         return `node ${id} does not serve its client`;
@@ -181,14 +208,17 @@ export class Service {
       this.#world.fail('service', `client at node ${machine.id}: ${client.problem}`);
   }
 
-  /** One that the others can do without, and whose disk has not been harmed. */
-  #pickFollower(): Machine | null {
+  /** The others can do without it, and its disk has not been harmed. */
+  #isSpared({ id }: Machine): boolean {
     const { atlas, members } = this.#world;
-    const isUp = new Set(this.#world.inService().map(({ id }) => id));
-    const able = this.#world.inService().filter(({ id, node }) => {
-      const isSpared = members.isMajority((other) => other !== id && isUp.has(other));
-      return node?.replica.isLeader === false && isSpared && !atlas.isInjured(id);
-    });
+    const isUp = new Set(this.#world.inService().map((machine) => machine.id));
+    return members.isMajority((other) => other !== id && isUp.has(other)) && !atlas.isInjured(id);
+  }
+
+  #pickFollower(): Machine | null {
+    const able = this.#world
+      .inService()
+      .filter((machine) => machine.node?.replica.isLeader === false && this.#isSpared(machine));
     if (able.length === 0) rarely('no follower can be spared in the calm');
     return able.length === 0 ? null : this.#random.pick(able);
   }

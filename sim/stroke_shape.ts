@@ -6,6 +6,7 @@ type Field = 'node' | 'count' | 'positive' | 'integer' | 'drift' | 'routes' | 'c
 const FILES = ['log', 'spare', 'table', 'manifest', 'current', 'vote', 'temporary', 'other'] as const;
 const SEEN = ['at-crash', 'at-once'] as const;
 const OF_A_NODE = { node: 'node' } as const;
+const SYNCS = [...FILES, 'directory', 'any'] as const;
 const AIM = { node: 'node', file: [...FILES, 'any'], after: 'positive', seen: SEEN } as const;
 
 const FIELDS: Readonly<Record<StrokeAction['kind'], Readonly<Record<string, Field>>>> = {
@@ -26,6 +27,9 @@ const FIELDS: Readonly<Record<StrokeAction['kind'], Readonly<Record<string, Fiel
   freeze: OF_A_NODE,
   thaw: OF_A_NODE,
   'slow-disk': { node: 'node', factor: 'positive' },
+  'disk-hangs': { node: 'node', of: SYNCS },
+  'disk-crawls': { node: 'node', of: SYNCS, syncMs: 'positive' },
+  'disk-recovers': OF_A_NODE,
   command: { node: 'node', text: 'command' },
   member: { node: 'node', change: ['add', 'remove'], subject: 'node' },
   'disk-error': { ...AIM, operation: ['read', 'write', 'sync'] },

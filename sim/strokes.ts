@@ -3,6 +3,7 @@
  * be written down, left out and played again. A stroke that no longer fits (a crash of a process that is down) does
  * nothing.
  */
+import type { SyncKind } from './disk.ts';
 import { applyDiskStroke, type DiskStroke, describeDiskStroke, isDiskStroke } from './disk_strokes.ts';
 import type { Machine } from './machine.ts';
 import type { World } from './world.ts';
@@ -36,6 +37,16 @@ export type StrokeAction =
   | { readonly kind: 'thaw'; readonly node: number }
   /** Every sync takes `factor` times as long. */
   | { readonly kind: 'slow-disk'; readonly node: number; readonly factor: number }
+  /** Such syncs do not end until the disk recovers. */
+  | { readonly kind: 'disk-hangs'; readonly node: number; readonly of: SyncKind | 'any' }
+  /** Such syncs take `syncMs` longer until the disk recovers. */
+  | {
+      readonly kind: 'disk-crawls';
+      readonly node: number;
+      readonly of: SyncKind | 'any';
+      readonly syncMs: number;
+    }
+  | { readonly kind: 'disk-recovers'; readonly node: number }
   /** An operator's command, sent to the node over a connection of its own. */
   | { readonly kind: 'command'; readonly node: number; readonly text: OperatorCommand }
   /** An operator asks the node for a change of membership: of the group's number for a spare, or of a removal. */
@@ -57,7 +68,9 @@ export type Stroke = { readonly atUs: number } & StrokeAction;
 
 /** A stroke that undoes nothing and breaks something; used to count what a run has suffered. */
 export function isFault(stroke: StrokeAction): boolean {
-  return !['boot', 'resume', 'join', 'thaw', 'command', 'member', 'disk-free'].includes(stroke.kind);
+  return !['boot', 'resume', 'join', 'thaw', 'command', 'member', 'disk-free', 'disk-recovers'].includes(
+    stroke.kind,
+  );
 }
 
 export function applyStroke(world: World, stroke: StrokeAction): void {
@@ -126,6 +139,15 @@ function applyToMachine(
     case 'slow-disk':
       disk.setSlowness(stroke.factor);
       return;
+    case 'disk-hangs':
+      disk.setSickness({ of: stroke.of, delayUs: Number.POSITIVE_INFINITY });
+      return;
+    case 'disk-crawls':
+      disk.setSickness({ of: stroke.of, delayUs: 1000 * stroke.syncMs });
+      return;
+    case 'disk-recovers':
+      disk.setSickness(null);
+      return;
     case 'command':
       if (stroke.text === 'MEMBER LIST') world.members.list(stroke.node);
       else world.operate(stroke.node, stroke.text);
@@ -183,11 +205,21 @@ export function describeStroke(stroke: StrokeAction): string {
       return `the clock of node ${stroke.node} goes on`;
     case 'slow-disk':
       return `syncs of node ${stroke.node} take ${stroke.factor} times as long`;
+    case 'disk-hangs':
+      return `${describeSyncs(stroke)} hang`;
+    case 'disk-crawls':
+      return `${describeSyncs(stroke)} take ${stroke.syncMs} ms longer`;
+    case 'disk-recovers':
+      return `the disk of node ${stroke.node} recovers`;
     case 'command':
       return `an operator sends ${stroke.text} to node ${stroke.node}`;
     case 'member':
       return `an operator asks node ${stroke.node} to ${stroke.change} node ${stroke.subject}`;
   }
+}
+
+function describeSyncs({ node, of }: { readonly node: number; readonly of: SyncKind | 'any' }): string {
+  return `${of === 'any' ? 'all' : of} syncs of node ${node}`;
 }
 
 /** `1-2` both ways, `1>3` one way. */

@@ -337,6 +337,8 @@ export class World {
     }
     this.advance(stormMs);
     nemesis?.stop();
+    // Also on machines that the calm leaves alone: their nodes must be able to stop.
+    for (const { disk } of this.machines) disk.setSickness(null);
     this.#isStorm = false;
   }
 

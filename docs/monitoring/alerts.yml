@@ -13,7 +13,7 @@ groups:
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.instance }} knows no leader' }
       - alert: EnvelopeDBNotReady
-        expr: envelopedb_not_ready{reason!~"no leader|disk full"} == 1
+        expr: envelopedb_not_ready{reason!~"no leader|disk full|disk hung|disk slow"} == 1
         for: 10m
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.instance }} is not ready: {{ $labels.reason }}' }
@@ -56,6 +56,14 @@ groups:
         expr: envelopedb_not_ready{reason="disk full"} == 1
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.instance }} has no space' }
+      - alert: EnvelopeDBDiskHung
+        expr: envelopedb_not_ready{reason="disk hung"} == 1
+        labels: { severity: critical }
+        annotations: { summary: '{{ $labels.instance }} has a disk that does not answer' }
+      - alert: EnvelopeDBDiskSlow
+        expr: avg_over_time(envelopedb_not_ready{reason="disk slow"}[5m]) > 0.2
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.instance }} has a far slower disk than the other nodes' }
       - alert: EnvelopeDBDamage
         expr: envelopedb_damaged_tables + envelopedb_damaged_entries > 0
         for: 5m

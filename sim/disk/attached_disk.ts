@@ -216,7 +216,7 @@ export class AttachedDisk implements Disk {
     drive.named(this.#life.labels.syncDirectory, path, mark, 0);
     const isFull = drive.shortage === 'space-at-sync' && !drive.isLookedAt;
     const fails = isFull || drive.drawSyncError(path) !== null;
-    this.#life.whenSynced(() => {
+    this.#life.whenSynced('directory', () => {
       if (fails) drive.names.failSync(directory, mark);
       else drive.names.land(directory, mark);
       if (fails) drive.injure(isFull ? 'full' : 'failed-sync', path);

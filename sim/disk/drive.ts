@@ -11,6 +11,7 @@ import { type DiskFaults, NO_DISK_FAULTS } from './faults.ts';
 import { type LostSync, SECTOR_BYTES, SimFile } from './file.ts';
 import type { Injury, InjuryKind } from './injury.ts';
 import { SimNamespace } from './namespace.ts';
+import { delayUsOf, type Sickness, type SyncKind } from './sickness.ts';
 
 /** The callback of an asynchronous operation. */
 export type Done = (error: DiskError | null) => void;
@@ -55,6 +56,9 @@ export class Drive {
   readonly #latencyRandom: SimRandom;
   readonly #faultRandom: SimRandom;
   #files = 0;
+  #sickness: Sickness | null = null;
+  /** Syncs that hang. */
+  readonly #hanging: (() => void)[] = [];
   /** While descriptors are lacking. */
   #freeDescriptors = 0;
   /** Views handed out in this event, when they are to be poisoned. */
@@ -78,7 +82,20 @@ export class Drive {
     return file.survivor(++this.#files);
   }
 
-  drawSyncUs(): number {
+  /** Syncs that hang begin anew. */
+  setSickness(sickness: Sickness | null): void {
+    this.#sickness = sickness;
+    for (const begin of this.#hanging.splice(0)) begin();
+  }
+
+  /** Calls `ended` after the time that such a sync takes. */
+  afterSync(kind: SyncKind, ended: () => void): void {
+    const delayUs = delayUsOf(this.#sickness, kind);
+    if (delayUs === Number.POSITIVE_INFINITY) this.#hanging.push(() => this.afterSync(kind, ended));
+    else this.scheduler.after(this.#drawSyncUs() + delayUs, ended);
+  }
+
+  #drawSyncUs(): number {
     const { syncUs, longTailPermille, longTailUs } = this.faults;
     const range = this.#latencyRandom.chance(longTailPermille) ? longTailUs : syncUs;
     const us = this.#latencyRandom.between(range.min, range.max);

@@ -6,6 +6,8 @@ import { DiskError } from '../../src/base/errors.ts';
 import { type Holdings, SimCrash, type SimProcess } from '../process.ts';
 import type { CrashPoint, Done, Drive } from './drive.ts';
 import type { Flight, SimFile } from './file.ts';
+import { fileKindOf } from './file_kind.ts';
+import type { SyncKind } from './sickness.ts';
 
 /** How the process appears in the trace, put together once. */
 export interface Labels {
@@ -113,7 +115,7 @@ export class Life {
     const isFull = drive.shortage === 'space-at-sync' && !drive.isLookedAt;
     const lost = isFull ? 'ghosts' : drive.drawSyncError(path);
     this.#flights.set(flight, file);
-    this.whenSynced(() => {
+    this.whenSynced(fileKindOf(path), () => {
       this.#flights.delete(flight);
       if (flight.state === 'abandoned') return;
       if (lost !== null && owner.failure === null) {
@@ -139,10 +141,10 @@ export class Life {
   }
 
   /** Calls `landed` after the time that a sync takes, unless the machine has crashed by then. */
-  whenSynced(landed: () => void): void {
+  whenSynced(kind: SyncKind, landed: () => void): void {
     const drive = this.#drive;
     const epoch = this.#epoch;
-    drive.scheduler.after(drive.drawSyncUs(), () => {
+    drive.afterSync(kind, () => {
       if (drive.epoch === epoch) landed();
     });
   }

@@ -8,6 +8,7 @@ import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Message } from '../../src/raft/message.ts';
 import { decodeMessage } from '../../src/replica/message_codec.ts';
 import { decodeSnapshotMessage, isAboutDigests } from '../../src/replica/transfer/codec.ts';
+import { decodeDiskReport } from '../../src/server/disk/disk_report.ts';
 import type { PeerFrame } from '../../src/server/peer_protocol.ts';
 import type { MessageKind } from './record.ts';
 
@@ -53,6 +54,11 @@ export function labelPeerFrame(frame: PeerFrame): MessageLabel {
     case 'raft':
       return labelRaftMessage(decodeMessage(frame.message));
     case 'snapshot': {
+      const report = decodeDiskReport(frame.message);
+      if (report !== null) {
+        const text = `syncs take up to ${report.peakMs} ms${report.isSick ? ', the disk is sick' : ''}`;
+        return { kind: 'control', isReply: false, term: 0, name: 'disk-report', text };
+      }
       const message = decodeSnapshotMessage(frame.message);
       if (message === null) {
         return { kind: 'control', isReply: false, term: 0, name: 'unknown', text: 'of a later version' };

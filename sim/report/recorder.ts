@@ -135,6 +135,12 @@ export class Recorder implements Probe {
         this.#closeFault(lane, 'slow-disk');
         if (stroke.factor > 1) this.#openFault(lane, 'slow-disk', text);
         return;
+      case 'disk-hangs':
+      case 'disk-crawls':
+      case 'disk-recovers':
+        this.#closeFault(lane, 'slow-disk');
+        if (stroke.kind !== 'disk-recovers') this.#openFault(lane, 'slow-disk', text);
+        return;
       case 'drift':
         this.#closeFault(lane, 'drift');
         if (stroke.ppm !== 0) this.#openFault(lane, 'drift', text);

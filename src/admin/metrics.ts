@@ -167,6 +167,11 @@ function health(out: Families, node: Node, { events }: MetricSources): void {
     'Events of the log, whatever the log level',
     by('event', Object.fromEntries(events)),
   );
+  out.gauge(
+    'disk_wait_seconds',
+    'How long the oldest pending sync has waited, or syncs usually take if that is longer',
+    node.diskMonitor.waitMs / 1000,
+  );
   const space = node.internals.door.node.options.diskSpace?.();
   out.gauge('disk_free_bytes', 'Space left for the data directory', space?.freeBytes ?? []);
   out.gauge('disk_size_bytes', 'Size of its file system', space?.totalBytes ?? []);

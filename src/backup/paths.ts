@@ -12,7 +12,7 @@ export const INCOMPLETE = 'INCOMPLETE-COPY';
 const TOP = /^(vote-[ab]|snapshot|mend|odd|identity-\d+|(identity|founder)\.json|BACKUP)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
 /** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
-const PASSING = /^(LOCK.*|spare\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|.*\.new)$/;
+const PASSING = /^(LOCK.*|(spare|probe)\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|.*\.new)$/;
 
 /** What file systems and desktops put into a directory that is empty to its owner. */
 const OF_THE_SYSTEM = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;

@@ -8,7 +8,7 @@ import { DIRECTORIES, INCOMPLETE, isOfAStore, isOfTheSystem, LIST } from '../bac
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
-const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change'] as const;
+const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change', 'probe.tmp'] as const;
 /** The nodes that this one has met, and checkpoints of vector indexes. */
 const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
 

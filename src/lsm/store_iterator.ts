@@ -43,7 +43,7 @@ export class StoreIterator {
   readonly #dead: DeadRun | null;
   /** So many it has looked at, of keys with a value and of others. */
   records = 0;
-  /** Of the long ones among them. */
+  /** Of the long ones among them, and of the blocks that `seek` has read. */
   bytes = 0;
   readonly #weighed = new ValuePlace();
   #left: number;
@@ -151,6 +151,11 @@ export class StoreIterator {
     try {
       if (this.#isReverse) this.#placeBelow(lower(behindKey(key), this.#end));
       else this.#placeAt(higher(key, this.#low) ?? EMPTY);
+      // Each source has read a block.
+      for (const cursor of this.#sources.cursors) {
+        this.bytes += BYTES_PER_RECORD;
+        if (cursor.isValid) this.#weigh(cursor, EMPTY);
+      }
     } catch (error) {
       throw this.#fail(error);
     }

@@ -15,7 +15,7 @@ export type Occasion = 'silence' | 'transfer';
 export class Candidate {
   readonly role = 'candidate';
   readonly phase: 'pre-vote' | 'vote';
-  readonly electionDeadlineMs: number;
+  electionDeadlineMs: number;
   /**
    * How often it may ask again soon when it does not get its pre-vote. One that has lost the connection to its leader is
    * refused by another that heard the leader a little later, and cannot be elected itself maybe, its log being shorter:

@@ -43,6 +43,16 @@ export const DEFAULT_TIMING: RaftTiming = { heartbeatMs: 50, electionTimeoutMs: 
  */
 export const DEFAULT_CLOCK_DRIFT_PPM_MAX = 10_000;
 
+/** What the node knows of slow disks. It decides only who campaigns or takes over, and when. */
+export interface DiskAdvice {
+  /** This node does not campaign. */
+  readonly abstains: boolean;
+  /** Leadership is not handed to these. */
+  readonly unfitPeers: ReadonlySet<NodeId>;
+  /** How much longer than usual another node may need for its step of an election. */
+  readonly stepWaitMs: number;
+}
+
 export interface CoreOptions {
   readonly id: NodeId;
   /** Who votes as long as no configuration says more; none: this node waits to be told. */
@@ -96,6 +106,7 @@ export class Core {
    * (thesis, section 4.2.3), whatever becomes of its role and term meanwhile: leases rest on it.
    */
   heardLeaderAtMs = Number.NEGATIVE_INFINITY;
+  diskAdvice: DiskAdvice = { abstains: false, unfitPeers: new Set(), stepWaitMs: 0 };
   output: Output = emptyOutput();
 
   constructor(options: CoreOptions, term: Term, vote: NodeId | null, commitIndex: Index) {
@@ -137,6 +148,7 @@ export class Core {
    * do not hold it yet may need the only log that is complete (thesis, section 4.2.2).
    */
   get mayCampaign(): boolean {
+    if (this.diskAdvice.abstains) return false;
     // Who has forgotten entries leads nobody, and who can't tell the members counts no votes.
     return this.#memberships.mayVote(this.id) && !this.log.damage.isFenced && !this.#lacksConfigurations;
   }

@@ -144,7 +144,9 @@ export class Leader {
     if (successor === null || successor === this.#core.id) return null;
     if (!this.#followers.has(successor) || !this.#core.configuration.voters.includes(successor)) return null;
     if (this.#transfer !== null) return this.#transfer.to === successor ? successor : null;
-    const deadlineMs = this.#core.nowMs + this.#core.timing.electionTimeoutMs;
+    const { nowMs, timing, diskAdvice } = this.#core;
+    if (diskAdvice.unfitPeers.has(successor)) return null;
+    const deadlineMs = nowMs + timing.electionTimeoutMs + diskAdvice.stepWaitMs;
     this.#transfer = { to: successor, deadlineMs, isAsked: false };
     return successor;
   }
@@ -369,14 +371,14 @@ export class Leader {
     this.#core.send(transfer.to, { type: 'timeout-now', term });
   }
 
-  /** Of the followers heard within an election timeout the one that holds the most; null: none was heard. */
+  /** The voter with the longest log among those with a fit disk that were heard within an election timeout; null: none. */
   #successor(): NodeId | null {
-    const { nowMs, timing } = this.#core;
+    const { nowMs, timing, diskAdvice } = this.#core;
     let best: NodeId | null = null;
     let bestIndex: Index = -1;
     for (const [peer, { heardAtMs, matchIndex }] of this.#followers) {
       if (nowMs - heardAtMs >= timing.electionTimeoutMs || matchIndex <= bestIndex) continue;
-      if (!this.#core.configuration.voters.includes(peer)) continue;
+      if (!this.#core.configuration.voters.includes(peer) || diskAdvice.unfitPeers.has(peer)) continue;
       best = peer;
       bestIndex = matchIndex;
     }

@@ -18,7 +18,7 @@ import { rarely, sometimes } from '../base/rare.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { Candidate, type Occasion } from './candidate.ts';
 import type { Configuration } from './configuration.ts';
-import { Core, type CoreOptions } from './core.ts';
+import { Core, type CoreOptions, type DiskAdvice } from './core.ts';
 import { Follower } from './follower.ts';
 import { type ChangeAnswer, Leader, type Refusal } from './leader.ts';
 import type { MembershipChange } from './membership_change.ts';
@@ -137,6 +137,23 @@ export class Raft {
     }
   }
 
+  /** If the election timeout has run out, starts it again. Call before `tick`. */
+  postponeElection(nowMs: number): void {
+    this.#setTime(nowMs);
+    const role = this.#role;
+    if (role.role === 'leader' || nowMs < role.electionDeadlineMs) return;
+    sometimes('an election waits for a disk');
+    role.electionDeadlineMs = this.#core.drawElectionDeadline();
+  }
+
+  get diskAdvice(): DiskAdvice {
+    return this.#core.diskAdvice;
+  }
+
+  setDiskAdvice(advice: DiskAdvice): void {
+    this.#core.diskAdvice = advice;
+  }
+
   /**
    * Orders a command.
    * @returns the index where it may be committed (check the term there when it is), or why it was not taken.
@@ -164,7 +181,7 @@ export class Raft {
 
   /**
    * Hands leadership to `to`, or, null, to the follower that is best prepared. From here on proposals are not taken,
-   * until either another node leads or an election timeout has passed.
+   * until either another node leads or an election timeout has passed, or more if disks are slow.
    * @returns who is to lead; null when nothing was begun: this node does not lead, hands over to another already, or
    * there is nobody to take over.
    */

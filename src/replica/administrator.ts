@@ -16,7 +16,7 @@ import type { Done, ReplicaOptions } from './replica_options.ts';
 
 export interface AdministratorOptions
   extends Pick<ReplicaOptions, 'id' | 'answerTimeoutMs' | 'proposalBytesMax' | 'flow'> {
-  readonly raft: Pick<Raft, 'configuration' | 'leader' | 'term' | 'changeMembership'>;
+  readonly raft: Pick<Raft, 'configuration' | 'leader' | 'term' | 'changeMembership' | 'diskAdvice'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** See `Raft.transferLeadership`. */
   readonly transferLeadership: (to: NodeId) => NodeId | null;
@@ -111,6 +111,8 @@ export class Administrator {
   #transferTo(to: NodeId): Result {
     const { id, raft, transferLeadership } = this.#options;
     if (to === id || transferLeadership(to) === to) return { type: 'ok' };
+    if (raft.diskAdvice.unfitPeers.has(to))
+      return errorResult('invalid', `node ${to} cannot lead: its disk is slow or hangs, see its INFO`);
     if (raft.configuration.voters.includes(to)) return HANDING_OVER;
     return errorResult('invalid', `node ${to} is not a voter of this group: it cannot lead`);
   }

@@ -17,6 +17,9 @@ export interface OutboxOptions extends Pick<ReplicaOptions, 'send' | 'onFailure'
   readonly onReleased: () => void;
 }
 
+/** A save may hang for good while heartbeats keep coming. Later messages are dropped, as the network might drop them. */
+const HELD_BACK_MAX = 1000;
+
 export class Outbox {
   readonly #options: OutboxOptions;
   /** Set while a hard state is being written: messages made under it wait. */
@@ -43,7 +46,8 @@ export class Outbox {
     }
     if (this.#heldBack !== null) {
       if (this.#savesUnderWay > 1) sometimes('messages wait for more than one save');
-      for (const envelope of output.messages) this.#heldBack.push(envelope);
+      for (const envelope of output.messages)
+        if (this.#heldBack.length < HELD_BACK_MAX) this.#heldBack.push(envelope);
       return;
     }
     for (const { to, message } of output.messages) send(to, message);

@@ -10,6 +10,10 @@ export const LEADER_OUT_OF_SPACE = errorResult(
   'unavailable',
   'the disk of the leader has no space: see INFO, and make space; it goes on by itself then',
 );
+export const LEADER_DISK_HUNG = errorResult(
+  'unavailable',
+  'the disk of the leader hangs, and no other node can take over: see INFO',
+);
 export const BEING_REBUILT = errorResult(
   'unavailable',
   'what this node holds is being rebuilt from another node',

@@ -32,12 +32,13 @@ import type { NodeId } from '../raft/message.ts';
 import { Raft } from '../raft/raft.ts';
 import { Administrator } from './administrator.ts';
 import { Applier } from './applier.ts';
+import { DiskPolicy } from './disk_policy.ts';
 import { GroupTime } from './group_time.ts';
 import { configurationIfReadable } from './known_configuration.ts';
 import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
 import { LEADER_REBUILDS, MENDING, NOT_LEADER, Proposals } from './proposals.ts';
-import { LEADER_OUT_OF_SPACE, refusalResult } from './refusal.ts';
+import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, refusalResult } from './refusal.ts';
 import type { DivergenceRepair } from './repair/divergence_repair.ts';
 import { checkFit } from './repair/log_damage.ts';
 import type { StateComparison } from './repair/state_comparison.ts';
@@ -67,6 +68,7 @@ export class Replica {
   readonly #applier: Applier;
   readonly #administrator: Administrator;
   readonly #care: StateCare;
+  readonly #disks: DiskPolicy;
 
   /** Writes proposed; from there to the turn that applies them; applying, by turn. */
   readonly counts = { proposals: 0, commits: new Histogram(), applies: new Histogram() };
@@ -119,6 +121,12 @@ export class Replica {
       send: (to, message) => options.send(to, this.#time.stamp(message)),
       onReleased: planTurn,
       onFailure,
+    });
+    this.#disks = new DiskPolicy(options, {
+      raft,
+      outbox: this.#outbox,
+      abandonReads: () => this.#reads.expire(Number.POSITIVE_INFINITY),
+      abandonWrites: () => this.#proposals.expire(Number.POSITIVE_INFINITY),
     });
     this.#care = new StateCare({
       replica: options,
@@ -214,7 +222,7 @@ export class Replica {
   }
 
   get leader(): NodeId | null {
-    return this.#raft.leader;
+    return this.#disks.leader;
   }
 
   get isLeader(): boolean {
@@ -257,7 +265,7 @@ export class Replica {
   /** Reads that this node is asked for are better answered here than passed on: it knows whom to ask and keeps up. */
   get servesReads(): boolean {
     if (this.#canApplyNothing || this.#options.log.damagedCount > 0) return false;
-    if (this.#care.lacksSpace && !this.isLeader) return false;
+    if ((this.#care.lacksSpace || this.#disks.isSick) && !this.isLeader) return false;
     return this.#raft.leader !== null && this.#raft.commitIndex - this.appliedIndex <= SERVING_LAG_MAX;
   }
 
@@ -371,6 +379,8 @@ export class Replica {
   execute(run: Run, done: RunDone): void {
     const [first] = run;
     if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));
+    // As results, since the router would wait for another leader after a refusal.
+    else if (this.#disks.blocks(first)) done({ results: run.map(() => LEADER_DISK_HUNG), refusal: null });
     else if (isEvaluated(first)) this.#scripts.add(run as readonly Evaluated[], done);
     else if (isWrite(first)) this.#proposeRun(run as readonly Write[], done);
     else this.read(run as readonly Read[], done);
@@ -422,6 +432,7 @@ export class Replica {
     if (message.term >= this.#raft.term) this.#time.hear(message);
     if (message.type === 'append')
       this.#heardCommitIndex = Math.max(this.#heardCommitIndex, message.commitIndex);
+    this.#disks.onMessage(from, message);
     this.#raft.step(from, message, this.#options.clock.monotonicMs());
     this.#planTurn();
   }
@@ -479,6 +490,7 @@ export class Replica {
   #turn(): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
+    this.#disks.review(nowMs);
     if (nowMs >= this.#raft.deadlineMs) this.#raft.tick(nowMs);
     this.#administrator.expire(nowMs);
     this.#proposals.expire(nowMs);
@@ -486,6 +498,7 @@ export class Replica {
     this.#reads.ask(nowMs);
     const output = this.#raft.takeOutput();
     this.#care.takeOffer(output);
+    this.#disks.onOutput(output, nowMs);
     this.#outbox.persistAndSend(output);
     if (output.isUnfinished) this.#planTurn();
     this.#options.flush();

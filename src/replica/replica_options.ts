@@ -15,6 +15,7 @@ import type { RaftTiming } from '../raft/core.ts';
 import type { FlowLimits } from '../raft/flow.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
+import type { DiskStatus } from './disk_status.ts';
 import type { HardStateFile } from './hard_state_file.ts';
 import type { TimedMessage } from './message_codec.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
@@ -31,6 +32,7 @@ export interface ReplicaOptions {
   /** See `CoreOptions`. */
   readonly clockDriftPpmMax: number | null;
   readonly disk: Disk;
+  readonly diskStatus: () => DiskStatus;
   /** Where a fetched snapshot goes. */
   readonly directory: string;
   readonly snapshots: SnapshotLimits;
@@ -72,6 +74,8 @@ export type Done = (result: Result) => void;
 export type RaftView = Omit<
   Raft,
   | 'tick'
+  | 'postponeElection'
+  | 'setDiskAdvice'
   | 'propose'
   | 'readIndex'
   | 'onDurable'

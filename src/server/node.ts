@@ -34,6 +34,8 @@ import { decodeSnapshotMessage, encodeSnapshotMessage } from '../replica/transfe
 import { DEFAULT_SNAPSHOT_LIMITS, mendLog } from '../replica/transfer/snapshots.ts';
 import { luaInterpreter } from '../script/interpreter.ts';
 import { ConnectionLimit } from './connection_limit.ts';
+import { DiskMonitor } from './disk/disk_monitor.ts';
+import { decodeDiskReport, encodeDiskReport } from './disk/disk_report.ts';
 import { FrontDoor } from './front/front_door.ts';
 import { setUser } from './front/user_commands.ts';
 import type { GroupParts, HostedGroup } from './hosted_group.ts';
@@ -71,6 +73,7 @@ export class Node {
   readonly groupLog: GroupLog;
   readonly store: Store;
   readonly hardState: HardStateFile;
+  readonly diskMonitor: DiskMonitor;
   readonly #options: NodeOptions;
   readonly #log: Log;
   readonly #groups = new Map<GroupId, HostedGroup>();
@@ -92,27 +95,33 @@ export class Node {
   #stopped = false;
 
   /** Recovers and starts a node. `done` comes once it listens. */
-  static open(options: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
+  static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
+    const monitor = new DiskMonitor({ ...given, runBuilder: given.store?.runBuilder ?? undefined });
+    const { disk, runBuilder } = monitor;
+    const options = { ...given, disk, ...(runBuilder && { store: { ...given.store, runBuilder } }) };
     openParts(options, (parts) => {
       if (!parts.ok) {
+        monitor.stop();
         done(parts);
         return;
       }
       try {
-        const node = new Node(options, parts.value);
+        const node = new Node(options, parts.value, monitor);
         node.#start();
         done({ ok: true, value: node });
       } catch (error) {
+        monitor.stop();
         releaseParts(parts.value);
         done({ ok: false, error: toError(error) });
       }
     });
   }
 
-  private constructor(options: NodeOptions, { log, groups }: NodeParts) {
+  private constructor(options: NodeOptions, { log, groups }: NodeParts, diskMonitor: DiskMonitor) {
     // Throws before anything has started.
     memoryPlan(options);
     this.#options = options;
+    this.diskMonitor = diskMonitor;
     this.#connections = new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX);
     this.#log = log;
     this.#limits = options.limits ?? DEFAULT_LIMITS;
@@ -198,6 +207,7 @@ export class Node {
         this.#peers.send(to, { kind: 'raft', group, message: this.#encoder.encode(message) });
       },
       disk: options.disk,
+      diskStatus: () => this.diskMonitor.status,
       directory,
       snapshots: { ...DEFAULT_SNAPSHOT_LIMITS, ...options.snapshots },
       sendSnapshot: (to, message) => {
@@ -262,12 +272,14 @@ export class Node {
 
   /** What INFO shows: lined-up `name:value` pairs, flat. */
   status(): Record<string, string | number> {
-    return nodeStatus(this.#door, this.#peers, this.whyNotReady());
+    return nodeStatus(this.#door, this.#peers, this.diskMonitor, this.whyNotReady());
   }
 
   /** Empty: it is ready for clients. */
   whyNotReady(): NotReady[] {
-    return this.isStopped ? ['stopping'] : [...new Set([...this.#groups.values()].flatMap(whyNotReady))];
+    if (this.isStopped) return ['stopping'];
+    const { status } = this.diskMonitor;
+    return [...new Set([...this.#groups.values()].flatMap((group) => whyNotReady(group, status)))];
   }
 
   /** For the admin port; not a stable interface. */
@@ -330,6 +342,13 @@ export class Node {
       );
     if (this.#options.security !== undefined || this.needsLogin) this.#strangers.start();
     this.#peers.start();
+    this.diskMonitor.start({
+      configuration: () => this.replica.raft.configuration,
+      isUp: (peer) => this.#peers.isUp(peer),
+      isWriteStalled: () => [...this.#groups.values()].some(({ store }) => !store.writable),
+      send: (to, report) =>
+        this.#peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message: encodeDiskReport(report) }),
+    });
     const nodes = this.replica.raft.configuration.members.length;
     logger.log('info', 'node-started', { node: id, address: formatAddress(address), nodes });
   }
@@ -453,6 +472,8 @@ export class Node {
         this.#groups.get(frame.group)?.replica.step(from, decodeMessage(frame.message));
         return;
       case 'snapshot': {
+        const report = decodeDiskReport(frame.message);
+        if (report !== null) this.diskMonitor.onReport(from, report);
         const message = decodeSnapshotMessage(frame.message);
         if (message !== null) this.#groups.get(frame.group)?.replica.stepSnapshot(from, message);
         return;
@@ -505,6 +526,7 @@ export class Node {
     this.#farewell?.cancel();
     this.#closeListeners();
     this.#strangers.stop();
+    this.diskMonitor.stop();
     this.#door.logins.stop();
     this.#door.backups.stop();
     for (const { router, replica } of this.#groups.values()) {

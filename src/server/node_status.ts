@@ -1,12 +1,17 @@
 /** What INFO, /status and /readyz say of a node. */
 import { describeStored } from '../base/address.ts';
 import { memberOf } from '../raft/configuration.ts';
+import type { DiskStatus } from '../replica/disk_status.ts';
 import { describeMending } from '../replica/repair/log_damage.ts';
 import { SERVING_LAG_MAX } from '../replica/replica.ts';
 import { careStatus } from './care_status.ts';
+import type { DiskMonitor } from './disk/disk_monitor.ts';
 import type { FrontDoor } from './front/front_door.ts';
 import type { HostedGroup } from './hosted_group.ts';
+import type { ToldProblem } from './ongoing_problems.ts';
 import type { Peers } from './peers.ts';
+
+type Status = Record<string, string | number>;
 
 export const NOT_READY = [
   'stopping',
@@ -15,11 +20,13 @@ export const NOT_READY = [
   'catching up',
   'rebuilding',
   'disk full',
+  'disk slow',
+  'disk hung',
 ] as const;
 export type NotReady = (typeof NOT_READY)[number];
 
 /** Why clients are better served by another node. */
-export function whyNotReady({ replica, log, store }: HostedGroup): NotReady[] {
+export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStatus): NotReady[] {
   const { raft, mender } = replica;
   const reasons: Partial<Record<NotReady, boolean>> = {
     'no leader': raft.leader === null,
@@ -27,15 +34,26 @@ export function whyNotReady({ replica, log, store }: HostedGroup): NotReady[] {
     'catching up': replica.isFetchingSnapshot || replica.lag > SERVING_LAG_MAX,
     rebuilding: mender.mustRebuild || mender.isBlocked || log.damagedCount > 0,
     'disk full': (log.outOfSpace ?? store.outOfSpace) !== null,
+    'disk slow': disk.state === 'slow',
+    'disk hung': disk.state === 'hung',
   };
   return NOT_READY.filter((reason) => reasons[reason]);
+}
+
+/** Adds one to the problems that a status lists. */
+function withProblem(status: Status, problem: ToldProblem | null): Status {
+  if (problem === null) return status;
+  const { event, since, subject, why } = problem;
+  const problems = Number(status.problems) + 1;
+  return { ...status, problems, [`problem_${problems}`]: `${event} since ${since}: ${subject}: ${why}` };
 }
 
 export function nodeStatus(
   { node, memory }: FrontDoor,
   peers: Peers,
+  disk: DiskMonitor,
   notReady: readonly NotReady[],
-): Record<string, string | number> {
+): Status {
   const { replica, log, store } = node.first;
   const { raft } = replica;
   const { configuration } = raft;
@@ -59,10 +77,12 @@ export function nodeStatus(
     durable_index: log.durableIndex,
     flushed_index: store.flushedIndex,
     out_of_space: (log.outOfSpace ?? store.outOfSpace)?.message ?? 'no',
+    disk: disk.status.state,
+    disk_wait_ms: Math.round(disk.waitMs),
     ...careStatus(replica, store),
     clock_ahead_ms: replica.clockAheadMs,
     connections: node.connections.size,
-    ...peers.watch.status(),
+    ...withProblem(peers.watch.status(), disk.problem),
     ...describeMending(raft.mending, log),
     addresses: configuration.members.map(({ id, address }) => `${id}=${describeStored(address)}`).join(' '),
     ready: notReady.join(', ') || 'yes',

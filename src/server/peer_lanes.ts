@@ -9,6 +9,7 @@
  * `goodbye` rests. The receiver cannot tell the links apart, so earlier versions accept both.
  */
 import { maybe, sometimes } from '../base/rare.ts';
+import { DISK_REPORT_TYPE } from './disk/disk_report.ts';
 import { PeerLink, type PeerLinkOptions } from './peer_link.ts';
 import type { PeerFrame } from './peer_protocol.ts';
 
@@ -72,7 +73,8 @@ export class PeerLanes {
   }
 }
 
-/** Entries travel as a byte string. */
+/** Entries travel as a byte string. A late disk report would make the leader think that only its own disk is slow. */
 function isUrgent(frame: PeerFrame): boolean {
+  if (frame.kind === 'snapshot') return frame.message[0] === DISK_REPORT_TYPE;
   return frame.kind === 'raft' && !frame.message.some((field) => field instanceof Uint8Array);
 }

@@ -23,7 +23,7 @@ import {
 const PARTS = { rule: storedExpiry, compressions: nodeCompressions };
 const settings = workerData as WriterSettings;
 // Merges read each block once, in order.
-const disk = new NodeDisk({ reads: settings.reads, pageCacheBytes: 1024 * 1024 });
+const disk = new NodeDisk({ reads: settings.reads, pageCacheBytes: 1024 * 1024, poolThreads: 1 });
 
 /** Of so many turns that a compaction gets beside a flush it uses one. */
 const TURNS_PER_STEP = 4;

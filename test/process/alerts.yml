@@ -11,6 +11,10 @@ tests:
       - { series: 'envelopedb_disk_free_bytes{instance="ill"}', values: 10x20 }
       - { series: 'envelopedb_tls_expires_in_seconds{instance="well"}', values: 2592000x20 }
       - { series: 'envelopedb_tls_expires_in_seconds{instance="ill"}', values: 864000x20 }
+      - { series: 'envelopedb_not_ready{instance="well", reason="disk hung"}', values: 0x20 }
+      - { series: 'envelopedb_not_ready{instance="ill", reason="disk hung"}', values: 0x14 1x5 }
+      - { series: 'envelopedb_not_ready{instance="well", reason="disk slow"}', values: 0x20 }
+      - { series: 'envelopedb_not_ready{instance="ill", reason="disk slow"}', values: 0x10 1x3 0x5 }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -18,3 +22,5 @@ tests:
           - { labels: '{alertname="EnvelopeDBNoLeader", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBDiskFilling", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBCertificateExpires", instance="ill"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBDiskHung", instance="ill"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBDiskSlow", instance="ill"}', value: 1 }

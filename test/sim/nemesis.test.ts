@@ -86,6 +86,14 @@ describe('a class of faults', () => {
     expect(rounds).toBeLessThan(ROUNDS.max);
   });
 
+  it('lets disks hang, crawl and recover, one or all at a time', () => {
+    const strokes = storm({ sickDiskEveryMs: 500 }).filter(({ atUs }) => atUs < 1000 * STORM_MS);
+    const kinds = ['disk-hangs', 'disk-crawls', 'disk-recovers'] as const;
+    for (const kind of kinds) expect(count(strokes, kind)).toBeGreaterThan(0);
+    expect(count(strokes, ...kinds)).toBe(strokes.length);
+    expect(strokes.some(({ atUs }, at) => strokes[at + 2]?.atUs === atUs)).toBe(true);
+  });
+
   it('strikes half as often at twice the mean time', () => {
     const often = count(storm({ driftEveryMs: 100 }), 'drift');
     const seldom = count(storm({ driftEveryMs: 400 }), 'drift');

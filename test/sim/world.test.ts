@@ -61,7 +61,7 @@ describe('planted bugs', () => {
   // Of membership, and of what clients see: by whole clusters, without the trials of single parts.
   for (const [name, check] of [
     ['configuration-lost-with-restart', 'invariant'],
-    ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|feed)$/)],
+    ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|feed|service)$/)],
   ] as const) {
     it(`like ${name} are found by whole clusters`, async () => {
       expect(await hunt(name, 'none')).toMatchObject({ found: true, check });

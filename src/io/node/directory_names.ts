@@ -17,6 +17,7 @@ import { DiskError } from '../../base/errors.ts';
 import { PathSync, type SingleSync } from '../path_sync.ts';
 import type { Done } from './append_file.ts';
 import { toDiskError } from './disk_error.ts';
+import type { PoolShare } from './pool_share.ts';
 
 const OPERATION = 'syncDirectory';
 
@@ -64,8 +65,11 @@ const atOnce: SingleSync = {
 };
 
 /** On Node's thread pool. */
-export function makePathSync(): PathSync {
-  return new PathSync(later);
+export function makePathSync(pool: PoolShare): PathSync {
+  return new PathSync({
+    syncOne: (path, done) => pool.run((ended) => later.syncOne(path, ended), done),
+    parentOf,
+  });
 }
 
 /** The names in the directory, and its own path, are durable when it returns. @throws DiskError */

@@ -3,19 +3,30 @@
  * `mmap.ts` for what no longer changes, `preallocate.ts` for what will be written.
  *
  * Writes are in the page cache when `append` returns: the process may be killed then, but the machine may not. Only a
- * sync waits for the device, on Node's thread pool. On macOS Node's `fsync` and `fdatasync` flush the drive's own cache
+ * sync waits for the device, on Node's thread pool (`pool_share.ts`). On macOS Node's `fsync` and `fdatasync` flush the drive's own cache
  * as well (`F_FULLFSYNC`).
  */
-import { fstatSync, linkSync, mkdirSync, openSync, readdirSync, rmdirSync, statSync } from 'node:fs';
+import {
+  fdatasync,
+  fstatSync,
+  linkSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  rmdirSync,
+  statSync,
+} from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { DiskError } from '../../base/errors.ts';
 import type { Access, AppendFile, Disk, ReadFile } from '../disk.ts';
-import { type Done, NodeAppendFile } from './append_file.ts';
+import type { PathSync } from '../path_sync.ts';
+import { type Done, NodeAppendFile, type SyncCall } from './append_file.ts';
 import { closeQuietly } from './descriptor.ts';
 import { makePathSync } from './directory_names.ts';
 import { attempt, toDiskError } from './disk_error.ts';
 import { canMap } from './mmap.ts';
 import { PageCache } from './page_cache.ts';
+import { diskThreadsDefault, PoolShare } from './pool_share.ts';
 import { preallocateFile } from './preallocate.ts';
 import { openReadFile, type Reads } from './read_file.ts';
 import { removeFile } from './removal.ts';
@@ -25,18 +36,23 @@ export interface NodeDiskOptions {
   readonly reads: Reads;
   /** For `direct`: how much memory the pages of files may take, in bytes; 64 MiB unless said otherwise. */
   readonly pageCacheBytes?: number;
+  /** Threads of Node's pool that may wait for this disk at a time; all but two unless said otherwise. */
+  readonly poolThreads?: number;
 }
 
 const PAGE_CACHE_BYTES = 64 * 1024 * 1024;
 
 export class NodeDisk implements Disk {
   readonly #reads: Reads;
-  readonly #pathSync = makePathSync();
+  readonly #pool: PoolShare;
+  readonly #pathSync: PathSync;
   /** Null: the disk has none of its own. */
   readonly pageCache: PageCache | null;
 
   constructor(options: NodeDiskOptions) {
     this.#reads = options.reads;
+    this.#pool = new PoolShare(options.poolThreads ?? diskThreadsDefault());
+    this.#pathSync = makePathSync(this.#pool);
     this.pageCache =
       options.reads === 'direct' ? new PageCache(options.pageCacheBytes ?? PAGE_CACHE_BYTES) : null;
     // What maps files is loaded now: it would hold up the first flush for ten milliseconds and more.
@@ -70,7 +86,7 @@ export class NodeDisk implements Disk {
 
   create(path: string): AppendFile {
     const fd = attempt('create', path, () => openSync(path, 'wx+'));
-    return new NodeAppendFile(path, fd, 0, 0);
+    return new NodeAppendFile(path, fd, 0, 0, this.#syncCall);
   }
 
   openAppend(path: string, position: number): AppendFile {
@@ -81,7 +97,7 @@ export class NodeDisk implements Disk {
         const message = `position ${position} does not lie within ${size} bytes`;
         throw new DiskError('openAppend', path, 'EINVAL', message);
       }
-      return new NodeAppendFile(path, fd, position, size);
+      return new NodeAppendFile(path, fd, position, size, this.#syncCall);
     } catch (error) {
       closeQuietly(fd);
       throw toDiskError('openAppend', path, error);
@@ -89,7 +105,7 @@ export class NodeDisk implements Disk {
   }
 
   preallocate(path: string, bytes: number, done: Done): void {
-    preallocateFile(path, bytes, done);
+    this.#pool.run((ended) => preallocateFile(path, bytes, ended), done);
   }
 
   rename(from: string, to: string): void {
@@ -101,7 +117,7 @@ export class NodeDisk implements Disk {
   }
 
   remove(path: string): void {
-    attempt('remove', path, () => removeFile(path));
+    attempt('remove', path, () => removeFile(path, this.#pool));
   }
 
   link(from: string, to: string): void {
@@ -147,4 +163,6 @@ export class NodeDisk implements Disk {
   syncDirectory(path: string, done: Done): void {
     this.#pathSync.sync(path, done);
   }
+
+  readonly #syncCall: SyncCall = (fd, done) => this.#pool.run((ended) => fdatasync(fd, ended), done);
 }

@@ -7,20 +7,21 @@
  */
 import { close, constants, openSync, unlinkSync } from 'node:fs';
 import { Queue } from '../../base/queue.ts';
+import type { PoolShare } from './pool_share.ts';
 
 /** Removed files that are still open. */
 const REMOVED_MAX = 32;
 
-const removed = new Queue<number>();
+const removed = new Queue<{ readonly fd: number; readonly pool: PoolShare }>();
 
 /** @throws what `unlinkSync` does. */
-export function removeFile(path: string): void {
+export function removeFile(path: string, pool: PoolShare): void {
   const fd = openToRemove(path);
   try {
     unlinkSync(path);
   } finally {
     if (fd !== null) {
-      removed.push(fd);
+      removed.push({ fd, pool });
       if (removed.size === 1) closeFirst();
     }
   }
@@ -28,12 +29,14 @@ export function removeFile(path: string): void {
 
 /** It leaves the queue when it is closed. */
 function closeFirst(): void {
-  const fd = removed.first;
-  if (fd === null) return;
-  close(fd, () => {
-    removed.shift();
-    closeFirst();
-  });
+  const { first } = removed;
+  first?.pool.run(
+    (ended) => close(first.fd, ended),
+    () => {
+      removed.shift();
+      closeFirst();
+    },
+  );
 }
 
 /** Null: it cannot be opened, or is not to be, or the system keeps the name of a file that is open. */

@@ -1,0 +1,250 @@
+/**
+ * Judges this node's disk, logs the verdict and tells the other nodes. `replica/disk_policy.ts` acts on it.
+ *
+ * - `slow`: a sync has waited for a second, or syncs usually take 150 ms, and a majority of the voters without this node is at
+ *   least four times as fast. The comparison keeps leadership in place when all disks are slow.
+ * - `hung`: no sync has completed for three seconds, or one has waited for ten, whatever the other disks do.
+ *
+ * The comparison is cautious on both sides: a node is judged by its sustained waits, against the others' peaks. A node that
+ * sends no report counts as fast, which is true of a healthy one and assumed of an earlier version.
+ */
+import { rarely } from '../../base/rare.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
+import type { Disk } from '../../io/disk.ts';
+import type { Logger } from '../../io/logger.ts';
+import type { RunBuilder } from '../../lsm/run_builder.ts';
+import type { Configuration } from '../../raft/configuration.ts';
+import type { RaftTiming } from '../../raft/core.ts';
+import type { NodeId } from '../../raft/message.ts';
+import { isQuorum } from '../../raft/quorum.ts';
+import { type DiskStatus, HEALTHY_DISKS } from '../../replica/disk_status.ts';
+import type { ToldProblem } from '../ongoing_problems.ts';
+import { DiskProbe } from './disk_probe.ts';
+import type { DiskReport } from './disk_report.ts';
+import { MeteredBuilder } from './metered_builder.ts';
+import { MeteredDisk } from './metered_disk.ts';
+import { SyncMeter } from './sync_meter.ts';
+
+export interface DiskMonitorOptions {
+  readonly id: NodeId;
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly runBuilder: RunBuilder | undefined;
+  readonly timing?: RaftTiming;
+}
+
+/** What the monitor needs of the running node. */
+export interface MonitoredNode {
+  readonly configuration: () => Configuration;
+  readonly isUp: (peer: NodeId) => boolean;
+  /** A store holds writes up until a flush or a compaction ends. */
+  readonly isWriteStalled: () => boolean;
+  readonly send: (to: NodeId, report: DiskReport) => void;
+}
+
+const TICK_MS = 50;
+const CRAWL_MS = 150;
+/** Or the election timeout, if that is longer: an operator who raises it wants stalls to be waited out. */
+const STALL_MS = 1000;
+/** Background work that holds no write up may stall for longer. */
+const BACKGROUND_STALL_MS = 5000;
+const SLOWER_FACTOR = 4;
+const QUIET_MS = 3000;
+const HUNG_MS = 10_000;
+/** A disk stays `slow` for this long after it last was, so that the verdict does not change with every sync. */
+const RECOVERY_MS = 3000;
+const REPORT_EVERY_MS = 200;
+const REPORT_LIFE_MS = 1000;
+/** An idle disk is probed this often; more often while any disk is slow, so that comparisons are up to date. */
+const PROBE_EVERY_MS = 2000;
+const EAGER_PROBE_EVERY_MS = 250;
+
+export class DiskMonitor {
+  /** The node must use these two in place of those that it was given. */
+  readonly disk: Disk;
+  readonly runBuilder: MeteredBuilder | undefined;
+  /** As of the last tick. */
+  status: DiskStatus = HEALTHY_DISKS;
+  /** Null while the disk is `ok`. */
+  problem: ToldProblem | null = null;
+  /** How long the disk keeps this node waiting, as of the last tick. */
+  waitMs = 0;
+  readonly #options: DiskMonitorOptions;
+  readonly #meter = new SyncMeter(TICK_MS);
+  readonly #probe: DiskProbe;
+  readonly #reports = new Map<NodeId, DiskReport & { readonly untilMs: number }>();
+  /** Null while the node opens its files. */
+  #node: MonitoredNode | null = null;
+  /** For the next tick, or else for the next probe. */
+  #timer: Timer | null = null;
+  #isTicking = false;
+  #isStopped = false;
+  /** Counted in ticks, like the meter's time. */
+  #nowMs = 0;
+  #writeStallMs = 0;
+  #slowUntilMs = 0;
+  #nextReportMs = 0;
+  /** A change of this is reported at once. */
+  #reportedSick = false;
+  #nextProbeMs = 0;
+
+  constructor(options: DiskMonitorOptions) {
+    const { disk, directory, clock, runBuilder } = options;
+    this.#options = options;
+    this.disk = new MeteredDisk(disk, this.#meter, clock);
+    this.runBuilder = runBuilder && new MeteredBuilder(runBuilder, this.#meter);
+    this.#probe = new DiskProbe(this.disk, directory);
+    this.#meter.onBegin = () => this.#wake();
+  }
+
+  start(node: MonitoredNode): void {
+    this.#node = node;
+    this.#probe.open();
+    this.#wake();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#probe.close();
+  }
+
+  onReport(from: NodeId, report: DiskReport): void {
+    this.#reports.set(from, { ...report, untilMs: this.#nowMs + REPORT_LIFE_MS });
+    this.#wake();
+  }
+
+  #wake(): void {
+    if (this.#isTicking || this.#isStopped) return;
+    this.#isTicking = true;
+    this.#timer?.cancel();
+    const { clock } = this.#options;
+    // At the end of the turn: a process that was paused sees its timers before the syncs that have completed.
+    this.#timer = clock.after(TICK_MS, () => clock.later(this.#tick));
+  }
+
+  readonly #tick = (): void => {
+    if (this.#isStopped) return;
+    const meter = this.#meter;
+    this.#nowMs += TICK_MS;
+    meter.tick();
+    this.runBuilder?.poll();
+    for (const [peer, { untilMs }] of this.#reports) if (untilMs <= this.#nowMs) this.#reports.delete(peer);
+    const { peakMs } = meter;
+    this.#judge();
+    this.#report(peakMs);
+    const isSick = this.status.state !== 'ok';
+    const peaksMs = [peakMs, ...[...this.#reports.values()].map((report) => report.peakMs)];
+    const isEager = isSick || Math.max(...peaksMs) >= CRAWL_MS;
+    if (isEager && this.#nowMs >= this.#nextProbeMs) this.#runProbe();
+    this.#isTicking = false;
+    if (isEager || meter.isBusy || this.#reports.size > 0) this.#wake();
+    else this.#timer = this.#options.clock.after(PROBE_EVERY_MS, () => this.#onIdle());
+  };
+
+  #onIdle(): void {
+    this.#runProbe();
+    this.#wake();
+  }
+
+  #runProbe(): void {
+    this.#nextProbeMs = this.#nowMs + EAGER_PROBE_EVERY_MS;
+    if (this.#node !== null && !this.#meter.isSyncing) this.#probe.run();
+  }
+
+  #judge(): void {
+    const { syncWaitMs, backgroundWaitMs, usualMs, quietMs } = this.#meter;
+    this.#writeStallMs = this.#node?.isWriteStalled() === true ? this.#writeStallMs + TICK_MS : 0;
+    const pendingMs = Math.max(
+      syncWaitMs,
+      backgroundWaitMs >= BACKGROUND_STALL_MS
+        ? backgroundWaitMs
+        : Math.min(backgroundWaitMs, this.#writeStallMs),
+    );
+    this.waitMs = Math.max(pendingMs, usualMs);
+    const isStalled = pendingMs >= Math.max(STALL_MS, this.#options.timing?.electionTimeoutMs ?? 0);
+    const sustainedMs = isStalled ? this.waitMs : usualMs;
+    const isOutrun = sustainedMs >= CRAWL_MS && this.#isOutrun(sustainedMs);
+    if (isOutrun) this.#slowUntilMs = this.#nowMs + RECOVERY_MS;
+    const isHung = pendingMs >= HUNG_MS || Math.min(pendingMs, quietMs) >= QUIET_MS;
+    const state = isHung ? 'hung' : this.#nowMs < this.#slowUntilMs ? 'slow' : 'ok';
+    if (state !== this.status.state) this.#log(state);
+    this.status = {
+      state,
+      isStalled,
+      isOutrun,
+      majorityMs: this.#majorityMs(),
+      unfitPeers: this.#unfitPeers(isOutrun ? sustainedMs : Number.POSITIVE_INFINITY),
+    };
+  }
+
+  /** A majority could do without this node, and would be far faster. */
+  #isOutrun(ownMs: number): boolean {
+    return this.#isQuorum((id) => id !== this.#options.id && SLOWER_FACTOR * this.#peakOf(id) <= ownMs);
+  }
+
+  /** The peak that the fastest majority stays within; 0 if no majority is up. */
+  #majorityMs(): number {
+    const peaksMs = [this.#options.id, ...this.#reports.keys()].map((id) => this.#peakOf(id));
+    const ascending = [0, ...peaksMs].sort((a, b) => a - b);
+    return ascending.find((ms) => this.#isQuorum((id) => this.#peakOf(id) <= ms)) ?? 0;
+  }
+
+  /** Those that are sick themselves, or would be no gain over a disk that takes `ownMs`. */
+  #unfitPeers(ownMs: number): ReadonlySet<NodeId> {
+    const unfit = [...this.#reports].filter(
+      ([, { peakMs, isSick }]) => isSick || SLOWER_FACTOR * peakMs > ownMs,
+    );
+    return new Set(unfit.map(([peer]) => peer));
+  }
+
+  #peakOf(id: NodeId): number {
+    return id === this.#options.id ? this.#meter.peakMs : (this.#reports.get(id)?.peakMs ?? 0);
+  }
+
+  /** Counts only nodes that are up. */
+  #isQuorum(holds: (id: NodeId) => boolean): boolean {
+    const node = this.#node;
+    if (node === null) return false;
+    return isQuorum(node.configuration(), (id) => (id === this.#options.id || node.isUp(id)) && holds(id));
+  }
+
+  #report(peakMs: number): void {
+    const node = this.#node;
+    const isSick = this.status.state !== 'ok';
+    const isDue = (peakMs > 0 || isSick) && this.#nowMs >= this.#nextReportMs;
+    if (node === null || (!isDue && isSick === this.#reportedSick)) return;
+    this.#reportedSick = isSick;
+    this.#nextReportMs = this.#nowMs + REPORT_EVERY_MS;
+    for (const { id } of node.configuration().members)
+      if (id !== this.#options.id) node.send(id, { peakMs, isSick });
+  }
+
+  #log(state: DiskStatus['state']): void {
+    const { id: node, directory, clock, logger } = this.#options;
+    const since = this.problem?.since ?? new Date(Math.round(clock.wallMs() - this.waitMs)).toISOString();
+    const fields = { node, about: directory, since };
+    if (state === 'ok') {
+      this.problem = null;
+      logger.log('info', 'disk-recovered', fields);
+      return;
+    }
+    const problem = { endEvent: 'disk-recovered', subject: directory, since };
+    if (state === 'hung') {
+      rarely('a disk is found hung');
+      const why = 'a sync does not return: look at the device and the log of the kernel';
+      this.problem = { ...problem, event: 'disk-hung', why };
+      logger.log('error', 'disk-hung', { ...fields, why });
+    } else {
+      rarely('a disk is found slow');
+      const why =
+        'syncs take far longer than on most other nodes: look at the device and at what else uses it';
+      // A disk that hung is `slow` on its way back, which is no news.
+      const isNews = this.problem === null;
+      this.problem = { ...problem, event: 'disk-slow', why };
+      if (isNews) logger.log('warn', 'disk-slow', { ...fields, why });
+    }
+  }
+}

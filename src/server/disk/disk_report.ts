@@ -1,0 +1,35 @@
+/**
+ * What a node tells the others while its disk is not fast: `[32, peakMs, isSick]`. It travels in a snapshot frame, where all
+ * versions ignore a type that they do not know. See docs/formats.md, "Peer frames".
+ */
+import { EnvelopeError } from '../../base/errors.ts';
+
+export interface DiskReport {
+  /** See `SyncMeter.peakMs`. */
+  readonly peakMs: number;
+  /** The sender finds its disk slow or hung. */
+  readonly isSick: boolean;
+}
+
+/** Far above the types of `replica/transfer/codec.ts`. */
+export const DISK_REPORT_TYPE = 32;
+
+export function encodeDiskReport({ peakMs, isSick }: DiskReport): unknown[] {
+  return [DISK_REPORT_TYPE, Math.ceil(peakMs), isSick];
+}
+
+/**
+ * @returns null for any other message.
+ * @throws EnvelopeError `FORMAT`
+ */
+export function decodeDiskReport([type, peakMs, isSick]: readonly unknown[]): DiskReport | null {
+  if (type !== DISK_REPORT_TYPE) return null;
+  if (
+    typeof peakMs !== 'number' ||
+    !Number.isSafeInteger(peakMs) ||
+    peakMs < 0 ||
+    typeof isSick !== 'boolean'
+  )
+    throw new EnvelopeError('FORMAT', 'a disk report is malformed');
+  return { peakMs, isSick };
+}

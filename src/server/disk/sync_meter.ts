@@ -1,0 +1,140 @@
+/**
+ * Measures how long the disk keeps this node waiting: for syncs, and for work that goes on in the background.
+ *
+ * Time is counted in ticks, which the owner gives after the event loop has delivered what is complete. A process that is paused
+ * or busy gives few ticks, so its disk is not blamed. All times are lower bounds.
+ */
+
+/** A sync, or a step of background work, that has begun. */
+export interface Wait {
+  readonly sinceMs: number;
+  /** What a sound disk may need for its bytes. */
+  readonly allowanceMs: number;
+  /** Spent in the writes that it covers. */
+  readonly writeMs: number;
+}
+
+/** 50 MiB/s. A leader syncs larger batches than its followers, which must not make its disk look slower. */
+const ALLOWANCE_MS_PER_MIB = 20;
+const MIB = 1024 * 1024;
+/** A disk crawls if all of its latest syncs but one were slow. */
+const SAMPLES = 5;
+const PEAK_SAMPLES = 3;
+/** Background work comes in bursts, so its longest wait is remembered for a time. */
+const BACKGROUND_PEAK_MS = 3000;
+
+export class SyncMeter {
+  /** A wait has begun: ticks are needed until `isBusy` is false. */
+  onBegin: () => void = () => {};
+  readonly #tickMs: number;
+  #nowMs = 0;
+  /** Oldest first. */
+  readonly #syncs = new Set<Wait>();
+  readonly #background = new Set<Wait>();
+  /** The latest syncs, oldest first: their durations, and the same less their allowances. */
+  readonly #durationsMs: number[] = Array(PEAK_SAMPLES).fill(0);
+  readonly #excessesMs: number[] = Array(SAMPLES).fill(0);
+  #backgroundPeak = { ms: 0, untilMs: 0 };
+  #completedAtMs = 0;
+
+  constructor(tickMs: number) {
+    this.#tickMs = tickMs;
+  }
+
+  tick(): void {
+    this.#nowMs += this.#tickMs;
+  }
+
+  /** Something is pending, or remembered for a time. */
+  get isBusy(): boolean {
+    return this.isSyncing || this.#background.size > 0 || this.#backgroundPeakMs > 0;
+  }
+
+  get isSyncing(): boolean {
+    return this.#syncs.size > 0;
+  }
+
+  /** The longest that a pending sync has waited beyond its allowance. */
+  get syncWaitMs(): number {
+    return this.#longestOf(this.#syncs);
+  }
+
+  /** The same for a step of background work. */
+  get backgroundWaitMs(): number {
+    return this.#longestOf(this.#background);
+  }
+
+  /** Time since a sync last completed, as far as ticks were given. */
+  get quietMs(): number {
+    return this.#nowMs - this.#completedAtMs;
+  }
+
+  /** All of the latest syncs but one took at least this long, beyond their allowances. */
+  get usualMs(): number {
+    let [lowest, second] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+    for (const ms of this.#excessesMs) {
+      second = Math.min(second, Math.max(lowest, ms));
+      lowest = Math.min(lowest, ms);
+    }
+    return second;
+  }
+
+  /** The longest wait of any kind, pending or recent, without allowance. Other nodes compare their disks with this. */
+  get peakMs(): number {
+    let peakMs = Math.max(this.#backgroundPeakMs, ...this.#durationsMs);
+    for (const waits of [this.#syncs, this.#background])
+      for (const wait of waits) peakMs = Math.max(peakMs, this.#ageOf(wait));
+    return peakMs;
+  }
+
+  beginSync(bytes: number, writeMs: number): Wait {
+    return this.#begin(this.#syncs, bytes, writeMs);
+  }
+
+  endSync(wait: Wait): void {
+    this.#syncs.delete(wait);
+    this.#completedAtMs = this.#nowMs;
+    const ms = this.#ageOf(wait) + wait.writeMs;
+    this.#durationsMs.shift();
+    this.#durationsMs.push(ms);
+    this.#excessesMs.shift();
+    this.#excessesMs.push(Math.max(0, ms - wait.allowanceMs));
+  }
+
+  beginBackground(): Wait {
+    return this.#begin(this.#background, 0, 0);
+  }
+
+  endBackground(wait: Wait): void {
+    if (!this.#background.delete(wait)) return;
+    const ms = this.#ageOf(wait);
+    if (ms > 0 && ms >= this.#backgroundPeakMs)
+      this.#backgroundPeak = { ms, untilMs: this.#nowMs + BACKGROUND_PEAK_MS };
+  }
+
+  get #backgroundPeakMs(): number {
+    return this.#nowMs < this.#backgroundPeak.untilMs ? this.#backgroundPeak.ms : 0;
+  }
+
+  #begin(waits: Set<Wait>, bytes: number, writeMs: number): Wait {
+    // The next tick may come at once, so it does not count.
+    const wait = {
+      sinceMs: this.#nowMs + this.#tickMs,
+      allowanceMs: Math.floor(bytes / MIB) * ALLOWANCE_MS_PER_MIB,
+      writeMs,
+    };
+    waits.add(wait);
+    this.onBegin();
+    return wait;
+  }
+
+  #ageOf({ sinceMs }: Wait): number {
+    return Math.max(0, this.#nowMs - sinceMs);
+  }
+
+  #longestOf(waits: ReadonlySet<Wait>): number {
+    let longestMs = 0;
+    for (const wait of waits) longestMs = Math.max(longestMs, this.#ageOf(wait) - wait.allowanceMs);
+    return longestMs;
+  }
+}

@@ -1,0 +1,33 @@
+import { expect, it } from 'vitest';
+import { decodeSnapshotMessage } from '../../src/replica/transfer/codec.ts';
+import { decodeDiskReport, encodeDiskReport } from '../../src/server/disk/disk_report.ts';
+import { SyncMeter } from '../../src/server/disk/sync_meter.ts';
+
+const MIB = 1024 * 1024;
+
+function sync(meter: SyncMeter, ticks: number, bytes = 0): void {
+  const wait = meter.beginSync(bytes, 0);
+  for (let tick = 0; tick < ticks; tick++) meter.tick();
+  meter.endSync(wait);
+}
+
+it('takes a disk for crawling after four slow syncs of five, and no sooner', () => {
+  const meter = new SyncMeter(50);
+  for (const ticks of [7, 7, 0, 7]) sync(meter, ticks);
+  expect(meter.usualMs).toBe(0);
+  sync(meter, 7);
+  expect(meter.usualMs).toBe(300);
+});
+
+it('allows a large sync its time, but shows all of it to other nodes', () => {
+  const meter = new SyncMeter(50);
+  for (let n = 0; n < 5; n++) sync(meter, 21, 64 * MIB);
+  expect([meter.usualMs, meter.peakMs]).toEqual([0, 1000]);
+});
+
+it('sends reports that the decoder of earlier versions ignores', () => {
+  const fields = encodeDiskReport({ peakMs: 1200.5, isSick: true });
+  expect(decodeSnapshotMessage(fields)).toBeNull();
+  expect(decodeDiskReport(fields)).toEqual({ peakMs: 1201, isSick: true });
+  expect(() => decodeDiskReport([fields[0], -1, true])).toThrow('malformed');
+});
