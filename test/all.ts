@@ -34,6 +34,11 @@ const built = join(ROOT, 'node_modules/.cache/built');
 cpSync(join(ROOT, 'package.json'), join(built, 'package.json'));
 process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/main.js');
 
+/** Their nodes keep two cores busy and must meet default timeouts, so they run alone. */
+const TIMED = ['large_values', 'limits', 'long_scripts', 'sick_disk'].map(
+  (name) => `test/process/${name}.test.ts`,
+);
+
 const steps: readonly Step[] = [
   { name: 'lint', args: ['node_modules/@biomejs/biome/bin/biome', 'check', '.'], count: one },
   { name: 'types', args: ['node_modules/typescript/bin/tsc', '--noEmit'], count: one },
@@ -48,17 +53,11 @@ const steps: readonly Step[] = [
     ],
     count: one,
   },
-  {
-    name: 'tests',
-    args: [
-      'node_modules/vitest/vitest.mjs',
-      'run',
-      '--reporter=default',
-      '--reporter=json',
-      `--outputFile.json=${report}`,
-    ],
-    count: vitestCount,
-  },
+  vitest(
+    'tests',
+    TIMED.flatMap((file) => ['--exclude', file]),
+  ),
+  vitest('tests of timing', ['--maxWorkers', '1', ...TIMED]),
   {
     name: `simulation, ${SEEDS} seeds`,
     // It takes some 200 seeds to reach every mark.
@@ -104,6 +103,15 @@ process.stdout.write(`\nall steps took ${((performance.now() - startedAt) / 1000
 process.stdout.write(`${total.passed} passed, ${total.failed} failed\n`);
 process.exitCode = total.failed === 0 && total.passed > 0 ? 0 : 1;
 
+function vitest(name: string, options: readonly string[]): Step {
+  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
+  return {
+    name,
+    args: ['node_modules/vitest/vitest.mjs', 'run', ...reporters, ...options],
+    count: vitestCount,
+  };
+}
+
 function run(
   args: readonly string[],
   node: string = process.execPath,
@@ -136,6 +144,7 @@ function vitestCount(): Count {
       numFailedTests: number;
       numFailedTestSuites: number;
     };
+    rmSync(report);
     // A file that could not even be loaded has no failed tests, but it has failed.
     return { passed: numPassedTests, failed: numFailedTests > 0 ? numFailedTests : numFailedTestSuites };
   } catch {

@@ -541,8 +541,10 @@ export function bytesOfFields(part: unknown): number {
   // Short texts are names, for which the overhead of a command has room.
   if (typeof part === 'string') return part.length <= 16 ? part.length : utf8(part).length;
   if (typeof part !== 'object' || part === null) return 0;
-  let bytes = Array.isArray(part) ? ITEM_BYTES * part.length : 0;
-  for (const field of Array.isArray(part) ? part : Object.values(part)) bytes += bytesOfFields(field);
+  let bytes = 0;
+  if (Array.isArray(part)) for (const item of part) bytes += ITEM_BYTES + bytesOfFields(item);
+  // No list of the values is made: a transaction may have 100,000 parts.
+  else for (const name in part) bytes += bytesOfFields((part as Record<string, unknown>)[name]);
   return bytes;
 }
 

@@ -17,7 +17,7 @@ export function recordCost(keyBytes: number, valueBytes: number): number {
 /** Short commands return their result at once, and spare the generator. */
 export type ResultOrWork = Result | Work<Result>;
 
-export function isWork<T>(started: Result | null | Work<T>): started is Work<T> {
+export function isWork<T extends object | null>(started: T): started is Extract<T, Work<unknown>> {
   return started !== null && 'next' in started;
 }
 

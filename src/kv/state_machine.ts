@@ -70,6 +70,8 @@ const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-r
 /** `not-wanted` spares the lookups that only the answer needs. */
 type Wanted = 'wanted' | 'not-wanted';
 
+type Started = Result | null | Work<Result | null>;
+
 export class StateMachine {
   /** The store as it was handed in, and as writes reach it. */
   readonly #base: KeyValueStore;
@@ -230,19 +232,25 @@ export class StateMachine {
   }
 
   /** As `applyWrite`, but may return the rest as work. To spread that over turns, call `suspend` and `resume` between them. */
-  begin(
-    index: Index,
-    { timeMs, write, isErasing }: TimedWrite,
-    result: Wanted,
-  ): Result | null | Work<Result | null> {
-    this.#isErasing = isErasing === true;
-    const store = this.#store;
+  begin(index: Index, timed: TimedWrite | Work<TimedWrite>, result: Wanted): Started {
     const keys = this.#keys;
     this.#rememberState();
-    store.beginEntry(index);
+    this.#store.beginEntry(index);
     keys.revision = index;
     keys.asOfMs = 0;
     keys.touchedBytes = 0;
+    return isWork(timed) ? this.#decodeAndStart(timed, result) : this.#start(timed, result);
+  }
+
+  *#decodeAndStart(decoding: Work<TimedWrite>, result: Wanted): Work<Result | null> {
+    const started = this.#start(yield* decoding, result);
+    return isWork(started) ? yield* started : started;
+  }
+
+  #start({ timeMs, write, isErasing }: TimedWrite, result: Wanted): Started {
+    const store = this.#store;
+    const index = this.#keys.revision;
+    this.#isErasing = isErasing === true;
     this.#moveTime(timeMs, write);
     if (write.type === 'set') {
       const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);

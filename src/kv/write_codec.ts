@@ -10,19 +10,22 @@
  *   at once (`erase.ts`), and a tick counts large values against its limit and may prune the expiry index.
  */
 import { Decoder, Encoder } from '@msgpack/msgpack';
-import { EnvelopeError } from '../base/errors.ts';
+import { EnvelopeError, toError } from '../base/errors.ts';
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import { checkEdits } from './batch.ts';
+import { CHUNK_BYTES, decodeRequestInSlices, unpackInSlices } from './long_payloads.ts';
 import {
   BUCKET_BYTES_MAX,
   isAdministration,
   isEvaluated,
   isWrite,
+  type Request,
   TIME_MS_MAX,
   type Write,
 } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
+import type { Work } from './work.ts';
 
 const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5 } as const;
 /** Nodes before this peer revision cannot apply an erasing entry. */
@@ -124,8 +127,7 @@ function encode(
  */
 export function decodeWrite(bytes: Uint8Array): TimedWrite {
   const reader = new VarintReader(bytes, 1);
-  const timeMs = reader.read();
-  if (timeMs < 0 || timeMs > TIME_MS_MAX) throw malformed('its time is not one');
+  const timeMs = readTime(reader);
   switch (bytes[0]) {
     case OpCode.Set: {
       const bucket = readBucket(bytes, reader);
@@ -147,18 +149,44 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
       return { timeMs, write: { type: 'batch', edits } };
     }
     case OpCode.Other:
-    case OpCode.Erasing: {
-      const request = decodeRequest(unpack(bytes.subarray(reader.offset)));
-      if (!isWrite(request) || isAdministration(request) || isEvaluated(request))
-        throw malformed(`'${request.type}' is no write`);
-      if (request.type === 'batch') throw malformed('a batch has a form of its own');
-      if (bytes[0] === OpCode.Other) return { timeMs, write: request };
-      if (!mayErase(request)) throw malformed(`'${request.type}' erases nothing`);
-      return { timeMs, write: request, isErasing: true };
-    }
+    case OpCode.Erasing:
+      return timedOf(bytes[0], timeMs, decodeRequest(unpack(bytes.subarray(reader.offset))));
     default:
       throw malformed(`unknown operation ${bytes[0]}`);
   }
+}
+
+/** As `decodeWrite`. A long payload is returned as work. */
+export function decodeWriteInSlices(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
+  return bytes[0] === OpCode.Other && bytes.length > CHUNK_BYTES ? decodeLong(bytes) : decodeWrite(bytes);
+}
+
+function* decodeLong(bytes: Uint8Array): Work<TimedWrite> {
+  const reader = new VarintReader(bytes, 1);
+  const timeMs = readTime(reader);
+  let fields: unknown;
+  try {
+    fields = yield* unpackInSlices(bytes.subarray(reader.offset));
+  } catch (error) {
+    throw malformed(toError(error).message);
+  }
+  if (!Array.isArray(fields)) throw malformed('it is not a list');
+  return timedOf(bytes[0], timeMs, yield* decodeRequestInSlices(fields));
+}
+
+function readTime(reader: VarintReader): number {
+  const timeMs = reader.read();
+  if (timeMs < 0 || timeMs > TIME_MS_MAX) throw malformed('its time is not one');
+  return timeMs;
+}
+
+function timedOf(opCode: number, timeMs: number, request: Request): TimedWrite {
+  if (!isWrite(request) || isAdministration(request) || isEvaluated(request))
+    throw malformed(`'${request.type}' is no write`);
+  if (request.type === 'batch') throw malformed('a batch has a form of its own');
+  if (opCode === OpCode.Other) return { timeMs, write: request };
+  if (!mayErase(request)) throw malformed(`'${request.type}' erases nothing`);
+  return { timeMs, write: request, isErasing: true };
 }
 
 function mayErase(write: Write): boolean {

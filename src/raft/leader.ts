@@ -59,6 +59,7 @@ export class Leader {
   readonly #sinceMs: number;
   #nextHeartbeatMs: number;
   #nextQuorumCheckMs: number;
+  #mayPostponeCheck = true;
   /** The commit index at the last heartbeat: a learner that holds this much keeps up. Infinite without learners. */
   #beatCommitIndex = Number.POSITIVE_INFINITY;
   /** See `hasLeft`. */
@@ -192,6 +193,7 @@ export class Leader {
   /** Returns false when a majority has been silent for an election timeout: the leader must step down. */
   tick(): boolean {
     const core = this.#core;
+    this.#excuseOwnStall();
     if (core.nowMs >= this.#nextQuorumCheckMs) {
       if (!this.isSticky) return false;
       this.#nextQuorumCheckMs = core.nowMs + core.timing.electionTimeoutMs;
@@ -215,6 +217,20 @@ export class Leader {
       if (this.#transfer !== null) this.#transfer.isAsked = false;
     }
     return true;
+  }
+
+  /**
+   * A leader that was too busy to send heartbeats has had no answers, which says nothing about its followers. It postpones the
+   * next quorum check, but not again before it hears a majority. After two election timeouts they have campaigned anyway.
+   */
+  #excuseOwnStall(): void {
+    const { nowMs, timing } = this.#core;
+    const lateness = (nowMs - this.#nextHeartbeatMs) / timing.electionTimeoutMs;
+    if (this.#mayPostponeCheck && lateness >= 1 / 4 && lateness <= 2) {
+      this.#mayPostponeCheck = false;
+      this.#nextQuorumCheckMs = nowMs + timing.electionTimeoutMs;
+    }
+    this.#mayPostponeCheck ||= this.isSticky;
   }
 
   /** Appends are unanswered for an election timeout. */

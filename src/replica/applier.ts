@@ -10,7 +10,7 @@ import { rarely, sometimes } from '../base/rare.ts';
 import type { Result } from '../kv/request.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import { cancel } from '../kv/work.ts';
-import { decodeWrite } from '../kv/write_codec.ts';
+import { decodeWriteInSlices } from '../kv/write_codec.ts';
 import { type Entry, EntryKind } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Outbox } from './outbox.ts';
@@ -135,7 +135,7 @@ export class Applier {
     let slices = this.#resume()?.slices;
     if (slices === undefined) {
       const wanted = proposals.holds(entry) ? 'wanted' : 'not-wanted';
-      const started = stateMachine.begin(entry.index, decodeWrite(entry.payload), wanted);
+      const started = stateMachine.begin(entry.index, decodeWriteInSlices(entry.payload), wanted);
       this.#bytes += entry.payload.length;
       if (!isWork(started)) return started;
       slices = new Slices(started);

@@ -109,6 +109,8 @@ export class Session implements ConnectionHandler, Holder {
   /** The run is under way. */
   #isAsking = false;
   #isProceeding = false;
+  /** A full run was answered at once, such as commands after MULTI. The next one waits for a later turn. */
+  #isYielding = false;
   /** The next command, which does not travel with those before it. */
   #blocked: ClientCommand | null = null;
   /** The rights that the run was checked against. */
@@ -260,12 +262,24 @@ export class Session implements ConnectionHandler, Holder {
     return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
   }
 
+  get #isHeldUp(): boolean {
+    return this.#isAsking || this.#hasUnread || (this.#isYielding && !this.#isLeaving);
+  }
+
+  #yieldTurn(): void {
+    this.#isYielding = true;
+    this.#door.clock.later(() => {
+      this.#isYielding = false;
+      this.#proceed();
+    });
+  }
+
   /** Gathers runs and has them carried out, until one is under way or there is nothing to do. */
   #proceed(): void {
     if (this.#isProceeding) return;
     this.#isProceeding = true;
     try {
-      while (!this.#isAsking && !this.#hasClosed && !this.#hasUnread) {
+      while (!this.#isHeldUp && !this.#hasClosed) {
         if (this.#slots.length === 0) this.#gather();
         if (this.#slots.length > 0) this.#carryOut();
         else if (this.#blocked !== null && this.#ending === 'no') this.#confirmUsers();
@@ -370,8 +384,7 @@ export class Session implements ConnectionHandler, Holder {
   /** Stops reading from the client while it has too much waiting; starts again when that has gone down. */
   #regulate(): void {
     if (this.#hasClosed) return;
-    const isHeldUp = this.#isAsking || this.#hasUnread;
-    const isFull = isHeldUp && this.#parser.unreadBytes > WAITING_BYTES_MAX;
+    const isFull = this.#isHeldUp && this.#parser.unreadBytes > WAITING_BYTES_MAX;
     if (isFull === this.#paused) return;
     this.#paused = isFull;
     if (!isFull) this.#client.wait.onResume();
@@ -421,6 +434,7 @@ export class Session implements ConnectionHandler, Holder {
       return;
     }
     if (request === undefined || refusal !== null) {
+      if (this.#slots.length >= RUN_COMMANDS_MAX) this.#yieldTurn();
       this.#answer(refusal === null ? [] : this.#requests.map(() => refusal));
       return;
     }

@@ -1,7 +1,8 @@
 /** Four clients write and read values of the largest size on a cluster with default settings. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
-import { ProcessCluster } from './cluster.ts';
+import type { ProcessCluster } from './cluster.ts';
+import { inOneTerm, startWatched } from './steady_term.ts';
 
 const CLIENTS = [0, 1, 2, 3];
 const ROUNDS = 2;
@@ -9,37 +10,25 @@ const ROUNDS = 2;
 let cluster: ProcessCluster;
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start();
-  await cluster.allAnswer();
+  cluster = await startWatched();
 }, 60_000);
 
 afterAll(() => cluster.stop());
 
-async function terms(): Promise<(string | undefined)[]> {
-  return await Promise.all(cluster.ports.map(async (port) => (await cluster.info(port))?.get('term')));
-}
-
 it.each(['the leader', 'followers'])('values of 16 MiB through %s cost no term and no connection', {
   timeout: 120_000,
 }, async (way) => {
-  const leader = await cluster.leader();
-  const ports = cluster.ports.filter((port) => (port === leader) === (way === 'the leader'));
-  const clients = await Promise.all(CLIENTS.map((at) => cluster.connect(ports[at % ports.length])));
-  // Every node knows the term once it has served a write.
-  for (const port of cluster.ports) {
-    const client = await cluster.connect(port);
-    await client.set('ready', 'yes').finally(() => client.close());
-  }
-  const before = await terms();
-  cluster.log = '';
-  await Promise.all(
-    clients.map(async (client, at) => {
-      const value = Buffer.alloc(DEFAULT_LIMITS.valueBytes, `${way} ${at}`);
-      for (let round = 0; round < ROUNDS; round++) await client.set(`k${at}`, value);
-      expect(value.equals((await client.get(`k${at}`)) ?? Buffer.alloc(0))).toBe(true);
-      client.close();
-    }),
-  );
-  expect(await terms(), cluster.log).toEqual(before);
-  expect(cluster.log).not.toContain('unreachable');
+  await inOneTerm(cluster, async (leader) => {
+    const ports = cluster.ports.filter((port) => (port === leader) === (way === 'the leader'));
+    const clients = await Promise.all(CLIENTS.map((at) => cluster.connect(ports[at % ports.length])));
+    await Promise.all(
+      clients.map(async (client, at) => {
+        const value = Buffer.alloc(DEFAULT_LIMITS.valueBytes, `${way} ${at}`);
+        for (let round = 0; round < ROUNDS; round++) await client.set(`k${at}`, value);
+        expect(value.equals((await client.get(`k${at}`)) ?? Buffer.alloc(0))).toBe(true);
+        client.close();
+      }),
+    );
+    expect(cluster.log).not.toContain('unreachable');
+  });
 });

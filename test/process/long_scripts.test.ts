@@ -1,50 +1,40 @@
 /** Nothing that the limits of scripts allow keeps a node from its heartbeats. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.ts';
-import { eventually, ProcessCluster } from './cluster.ts';
+import type { ProcessCluster } from './cluster.ts';
+import { inOneTerm, startWatched } from './steady_term.ts';
 
 const STATEMENT = "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[1], 12) end\n";
 const LONGEST = STATEMENT.repeat(Math.floor((256 * 1024) / STATEMENT.length));
 const OUT_OF_STEPS = { text: expect.stringContaining('max script steps') };
 
 let cluster: ProcessCluster;
-let leader: number;
 let client: Client;
-let writer: Client;
 
-async function termOf(port: number): Promise<string> {
-  return await eventually('a term', 10_000, async () => (await cluster.info(port))?.get('term') ?? null);
-}
-
-/** Runs `task` while another client writes through a follower. No write may fail, and no node may see a new term. */
+/** Runs `task` with `client` at the leader, while another client writes through a follower. No write may fail. */
 async function withoutElection(task: () => Promise<void>): Promise<void> {
-  const term = await termOf(leader);
-  let isDone = false;
-  const write = async (): Promise<void> => {
-    while (!isDone) expect(await writer.command('INCR', 'beside')).toMatchObject({ type: 'integer' });
-  };
-  await Promise.all([
-    write(),
-    task().finally(() => {
+  await inOneTerm(cluster, async (leader) => {
+    client = await cluster.connect(leader);
+    const writer = await cluster.connect(cluster.ports.find((port) => port !== leader) ?? leader);
+    let isDone = false;
+    const write = async (): Promise<void> => {
+      while (!isDone) expect(await writer.command('INCR', 'beside')).toMatchObject({ type: 'integer' });
+    };
+    const run = task().finally(() => {
       isDone = true;
-    }),
-  ]);
-  for (const port of cluster.ports) expect(await termOf(port)).toBe(term);
+    });
+    await Promise.all([write(), run]).finally(() => {
+      client.close();
+      writer.close();
+    });
+  });
 }
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start();
-  await cluster.allAnswer();
-  leader = await cluster.leader();
-  client = await cluster.connect(leader);
-  writer = await cluster.connect(cluster.ports.find((port) => port !== leader) ?? leader);
+  cluster = await startWatched();
 }, 60_000);
 
-afterAll(async () => {
-  client.close();
-  writer.close();
-  await cluster.stop();
-});
+afterAll(async () => await cluster.stop());
 
 it.each([
   ["for i = 1, 5000 do redis.call('set', 'k' .. i, 'v') end return 1", { value: 1 }],

@@ -1,0 +1,111 @@
+/**
+ * Decodes a long entry in slices. All replicas decode it at the same moment, and in one piece the longest transaction would keep
+ * each of them from its peers for a good part of the election timeout.
+ *
+ * The library decodes only whole values. So the items of a long array are measured here, and handed to it in chunks.
+ */
+import { Decoder } from '@msgpack/msgpack';
+import type { Request } from './request.ts';
+import { decodeRequest } from './request_codec.ts';
+import type { Work } from './work.ts';
+
+export const CHUNK_BYTES = 64 * 1024;
+const CHUNK_COMMANDS = 1024;
+/** Microseconds for each item of an array. */
+const ITEM_COST = 1;
+
+const [FIXMAP, FIXARRAY, FIXSTR, NIL, NEGATIVE_FIXINT] = [0x80, 0x90, 0xa0, 0xc0, 0xe0];
+const [ARRAY_16, ARRAY_32] = [0xdc, 0xdd];
+/** By first byte: bytes of the length of a binary or a string. */
+const LENGTH_BYTES: Partial<Record<number, number>> = { 196: 1, 197: 2, 198: 4, 217: 1, 218: 2, 219: 4 };
+/** By first byte: bytes of a nil, a boolean or a number after it. */
+const SCALAR_BYTES: Partial<Record<number, number>> = {
+  192: 0,
+  194: 0,
+  195: 0,
+  202: 4,
+  203: 8,
+  204: 1,
+  205: 2,
+  206: 4,
+  207: 8,
+  208: 1,
+  209: 2,
+  210: 4,
+  211: 8,
+};
+
+const decoder = new Decoder();
+
+/** As `Decoder.decode`, for MessagePack without maps and extensions. @throws RangeError, DecodeError */
+export function* unpackInSlices(bytes: Uint8Array): Work<unknown> {
+  const array = bytes.length > CHUNK_BYTES ? arrayAt(bytes, 0) : null;
+  if (array === null) return decoder.decode(bytes);
+  const items: unknown[] = [];
+  for (let start = array.start; start < bytes.length; ) {
+    let [last, end] = [start, start];
+    while (end < bytes.length && end - start < CHUNK_BYTES) [last, end] = [end, endOfValue(bytes, end)];
+    const before = items.length;
+    for (const item of decoder.decodeMulti(bytes.subarray(start, last))) items.push(item);
+    yield ITEM_COST * (items.length - before);
+    // Only the last item of a chunk can be long.
+    items.push(yield* unpackInSlices(bytes.subarray(last, end)));
+    start = end;
+  }
+  if (items.length !== array.length)
+    throw new RangeError(`an array of ${array.length} has ${items.length} items`);
+  return items;
+}
+
+/** As `decodeRequest`. Only a transaction has so many parts that it needs pauses. */
+export function* decodeRequestInSlices(fields: readonly unknown[]): Work<Request> {
+  const [type, ...rest] = fields;
+  const inner = rest[2];
+  if (type === 'session-write' && Array.isArray(inner) && inner[0] === 'transaction') {
+    const write = yield* decodeRequestInSlices(inner);
+    return { ...decodeRequest(fields.with(3, ['transaction', [], [], []])), write } as Request;
+  }
+  if (type !== 'transaction' || rest.length !== 3 || !rest.every(Array.isArray)) return decodeRequest(fields);
+  const lists = { guards: [], success: [], failure: [] } as Record<string, unknown[]>;
+  for (let at = 0; rest.some((list) => at < list.length); at += CHUNK_COMMANDS) {
+    const chunk = decodeRequest([type, ...rest.map((list) => list.slice(at, at + CHUNK_COMMANDS))]);
+    for (const [name, list] of Object.entries(chunk)) lists[name]?.push(...list);
+    yield ITEM_COST * CHUNK_COMMANDS;
+  }
+  return { type, ...lists } as Request;
+}
+
+function arrayAt(bytes: Uint8Array, at: number): { length: number; start: number } | null {
+  const first = bytes[at];
+  if (first >= FIXARRAY && first < FIXSTR) return { length: first - FIXARRAY, start: at + 1 };
+  if (first !== ARRAY_16 && first !== ARRAY_32) return null;
+  const width = first === ARRAY_16 ? 2 : 4;
+  return { length: numberAt(bytes, at + 1, width), start: at + 1 + width };
+}
+
+function endOfValue(bytes: Uint8Array, start: number): number {
+  let at = start;
+  for (let left = 1; left > 0; left--) {
+    if (!(at < bytes.length)) throw new RangeError('a value is cut short');
+    const first = bytes[at];
+    if (first < FIXMAP || first >= NEGATIVE_FIXINT) at++;
+    else if (first >= FIXSTR && first < NIL) at += 1 + first - FIXSTR;
+    else {
+      const array = arrayAt(bytes, at);
+      const width = LENGTH_BYTES[first] ?? 0;
+      left += array?.length ?? 0;
+      // Any other first byte gives NaN.
+      at =
+        array?.start ??
+        at + 1 + (width > 0 ? width + numberAt(bytes, at + 1, width) : (SCALAR_BYTES[first] ?? Number.NaN));
+    }
+  }
+  if (!(at <= bytes.length)) throw new RangeError('a value is cut short');
+  return at;
+}
+
+function numberAt(bytes: Uint8Array, start: number, width: number): number {
+  let number = 0;
+  for (let at = start; at < start + width; at++) number = 256 * number + bytes[at];
+  return number;
+}

@@ -1,0 +1,51 @@
+/** No command that the limits allow costs the leader its term. The cluster has default settings. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { COMMAND_TABLE } from '../../src/protocol/commands.ts';
+import type { ProcessCluster } from './cluster.ts';
+import { extremesOf, LIMIT_CASES, type LimitCase } from './limit_cases.ts';
+import { RawConnection } from './raw_connection.ts';
+import { inOneTerm, startWatched } from './steady_term.ts';
+
+let cluster: ProcessCluster;
+let buckets = 0;
+
+beforeAll(async () => {
+  cluster = await startWatched();
+}, 60_000);
+
+afterAll(async () => await cluster?.stop());
+
+async function run({ pipelines, errors }: LimitCase, role: 'leader' | 'follower'): Promise<void> {
+  await inOneTerm(cluster, async (leader, check) => {
+    const port = role === 'leader' ? leader : (cluster.ports.find((other) => other !== leader) ?? 0);
+    const connection = await RawConnection.open(port);
+    try {
+      await connection.send([['USE', `b${buckets++}`]]);
+      for (const pipeline of pipelines()) {
+        const failures = (await connection.send(pipeline)).flatMap((reply) =>
+          reply.type === 'error' && errors?.test(reply.text) !== true ? [reply.text.slice(0, 200)] : [],
+        );
+        const verb = pipeline[0].slice(0, 1).toString();
+        await check(verb);
+        expect(failures.slice(0, 3), verb).toEqual([]);
+      }
+    } finally {
+      connection.close();
+    }
+  });
+}
+
+describe.each(LIMIT_CASES)('$name', { timeout: 180_000 }, (limitCase) => {
+  it('end no term at the leader', async () => await run(limitCase, 'leader'));
+  if (limitCase.isForwarded)
+    it('end no term through a follower', async () => await run(limitCase, 'follower'));
+});
+
+it('no command of the table ends a term with its most words or its longest word', {
+  timeout: 180_000,
+}, async () => {
+  const commands = COMMAND_TABLE.all.flatMap((command) => command.subcommands?.all ?? [command]);
+  // The words are arbitrary, so most commands refuse them. Only an error about the cluster fails the test.
+  const errors = /^(?!.*(unknown outcome|no leader|overloaded))/s;
+  await run({ name: 'table', pipelines: () => extremesOf(commands), errors }, 'leader');
+});
