@@ -25,7 +25,7 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
 /**
  * What a node understands beyond what every node of this version does. 0: nothing; the field is missing then. 1: answers to
  * its requests on the way back. 2: why it is turned away for now. 3: runs of requests. 4: the
- * cluster secret, and more requests (see `revisionNeeded`). 5: vectors. 6: see docs/formats.md. The dialling node states
+ * cluster secret, and more requests (see `revisionNeeded`). 5: vectors. 6: erasing entries. The dialling node states
  * its revision in the hello, and the accepting node in each pong.
  */
 export const PEER_REVISION = 6;

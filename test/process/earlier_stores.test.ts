@@ -12,6 +12,7 @@ import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
 import { allowedTo } from '../fixtures/rights.ts';
+import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
@@ -88,6 +89,7 @@ async function expectAnswers(client: Client, held: readonly (readonly [string, u
 it.each([
   ['with-users', 'edf57ac', [['PING', '!NOAUTH'], ['AUTH ann hers', 'OK'], ...HELD]],
   ['with-vectors', '5dfb6a2', VECTORS],
+  ['with-erased', '1f82e6c', ERASED],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
