@@ -14,6 +14,11 @@ export interface RunOutcome {
 
 export type RunDone = (outcome: RunOutcome) => void;
 
+/** The client of a run. Once it has given up, a write that is not proposed yet is dropped: the client may have sent it again. */
+export interface Caller {
+  readonly hasGivenUp: boolean;
+}
+
 /** It was certainly not carried out. */
 export function isUnavailable(result: Result): boolean {
   return result.type === 'error' && result.code === 'unavailable';

@@ -42,3 +42,5 @@ export function refusalResult(
       return unreachable(why);
   }
 }
+
+export const CALLER_GONE = errorResult('unavailable', 'the client has gone');

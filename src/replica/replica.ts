@@ -24,7 +24,7 @@ import {
   type Result,
   type Write,
 } from '../kv/request.ts';
-import { isUnavailable, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
+import { type Caller, isUnavailable, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
@@ -38,7 +38,7 @@ import { configurationIfReadable } from './known_configuration.ts';
 import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
 import { LEADER_REBUILDS, MENDING, NOT_LEADER, Proposals } from './proposals.ts';
-import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, refusalResult } from './refusal.ts';
+import { CALLER_GONE, LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, refusalResult } from './refusal.ts';
 import type { DivergenceRepair } from './repair/divergence_repair.ts';
 import { checkFit } from './repair/log_damage.ts';
 import type { StateComparison } from './repair/state_comparison.ts';
@@ -289,15 +289,23 @@ export class Replica {
    * certainly not executed; `unknown` when that cannot be told.
    */
   propose(write: Write, done: Done): void {
-    this.#proposeRun([write], ({ results, refusal }) => done(refusal ?? results[0]));
+    this.#proposeOrHold([write], ({ results, refusal }) => done(refusal ?? results[0]), null);
+  }
+
+  /** The effects of a running script must be the next entry. */
+  #proposeOrHold(writes: readonly Write[], done: RunDone, caller: Caller | null): void {
+    if (!this.#scripts.isRunning) {
+      this.#proposeRun(writes, done);
+      return;
+    }
+    this.#scripts.hold(() => {
+      if (caller?.hasGivenUp === true) done({ results: [], refusal: CALLER_GONE });
+      else this.#proposeRun(writes, done);
+    });
   }
 
   /** Appends an entry for each write, up to the first one that is refused. */
   #proposeRun(writes: readonly Write[], done: RunDone, atMs?: number): void {
-    if (this.#scripts.isRunning) {
-      this.#scripts.hold(() => this.#proposeRun(writes, done, atMs));
-      return;
-    }
     let refusal = this.#refusalToWrite();
     if (refusal !== null) {
       done({ results: [], refusal });
@@ -376,13 +384,13 @@ export class Replica {
   }
 
   /** Carries out a run, as far as this node can; `done` is called once, maybe before this returns. */
-  execute(run: Run, done: RunDone): void {
+  execute(run: Run, done: RunDone, caller: Caller | null = null): void {
     const [first] = run;
     if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));
     // As results, since the router would wait for another leader after a refusal.
     else if (this.#disks.blocks(first)) done({ results: run.map(() => LEADER_DISK_HUNG), refusal: null });
-    else if (isEvaluated(first)) this.#scripts.add(run as readonly Evaluated[], done);
-    else if (isWrite(first)) this.#proposeRun(run as readonly Write[], done);
+    else if (isEvaluated(first)) this.#scripts.add(run as readonly Evaluated[], done, caller);
+    else if (isWrite(first)) this.#proposeOrHold(run as readonly Write[], done, caller);
     else this.read(run as readonly Read[], done);
   }
 

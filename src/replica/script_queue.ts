@@ -11,12 +11,13 @@ import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
 import { type Effects, resultOfEffects } from '../kv/evaluation.ts';
 import { type Evaluated, errorResult, type Result, type Write } from '../kv/request.ts';
-import { answerBytes, outcomeOfOne, type RunDone, type RunOutcome } from '../kv/run.ts';
+import { answerBytes, type Caller, outcomeOfOne, type RunDone, type RunOutcome } from '../kv/run.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import { entryTimeOf } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { Forecast } from './forecast.ts';
 import { NOT_LEADER } from './proposals.ts';
+import { CALLER_GONE } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
 export interface ScriptQueueOptions extends ReplicaOptions {
@@ -30,6 +31,7 @@ export interface ScriptQueueOptions extends ReplicaOptions {
 /** A run, and how far it has come. */
 interface Job {
   readonly run: readonly Evaluated[];
+  readonly caller: Caller | null;
   readonly outcomes: OutcomesInOrder;
   /** It must have begun by then. */
   readonly deadlineMs: number;
@@ -84,11 +86,11 @@ export class ScriptQueue {
   }
 
   /** `done` as in `Replica.execute`. */
-  add(run: readonly Evaluated[], done: RunDone): void {
+  add(run: readonly Evaluated[], done: RunDone, caller: Caller | null): void {
     const { clock, answerTimeoutMs } = this.#options;
     const deadlineMs = clock.monotonicMs() + answerTimeoutMs / 2;
     const outcomes = new OutcomesInOrder(done);
-    this.#jobs.push({ run, outcomes, deadlineMs, count: 0, bytes: 0, firstSlice: 0 });
+    this.#jobs.push({ run, caller, outcomes, deadlineMs, count: 0, bytes: 0, firstSlice: 0 });
     if (!this.#isPlanned) clock.later(this.#slice);
     this.#isPlanned = true;
   }
@@ -172,6 +174,10 @@ export class ScriptQueue {
 
   #begin(job: Job): void {
     const { clock, log, refusal } = this.#options;
+    if (job.caller?.hasGivenUp === true) {
+      this.#endJob(job, CALLER_GONE);
+      return;
+    }
     if (job.count === 0) {
       job.firstSlice = this.#slices;
       if (clock.monotonicMs() > job.deadlineMs)

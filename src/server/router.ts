@@ -297,12 +297,12 @@ export class Router {
   }
 
   /** An entry that a member cannot apply would stop that member. */
-  #execute(run: Run, done: (outcome: RunOutcome) => void): void {
+  #execute(run: Run, done: (outcome: RunOutcome) => void, requester: Requester | null = null): void {
     const { replica, earliestMember } = this.#options;
     const earliest = isWrite(run[0]) ? earliestMember() : null;
     const refused = upgradeRefusal(run[0], earliest);
     if (refused !== null) done({ results: [refused], refusal: null });
-    else replica.execute(knownAt(earliest?.revision ?? PEER_REVISION, run), done);
+    else replica.execute(knownAt(earliest?.revision ?? PEER_REVISION, run), done, requester);
   }
 
   /** @throws EnvelopeError `FORMAT` */
@@ -389,10 +389,11 @@ export class Router {
   #executeHere(job: Job): void {
     const isProposal = isWriting(job);
     if (isProposal) this.#proposed.add(job);
-    this.#execute(job.run, (outcome) => {
+    const done = (outcome: RunOutcome): void => {
       // Otherwise it has been answered `unknown`.
       if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
-    });
+    };
+    this.#execute(job.run, done, job.requester);
   }
 
   /** False: it was certainly not sent, and is still to be answered. */

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { format } from '../../sim/dialect.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
 import type { Work } from '../../src/kv/work.ts';
 import type { LuaRunner } from '../../src/script/lua_runner.ts';
 import { ThreadLuaRunner } from '../../src/threads/thread_lua_runner.ts';
@@ -77,6 +78,22 @@ describe('a long script', { timeout: 120_000 }, () => {
     gate = 'open';
     expect([answerOf(client), answerOf(other), runs]).toEqual([':11', ':12', 1]);
     expect(rig.machine(leader).node?.replica.raft.term).toBe(term);
+  });
+
+  it('drops the writes and scripts that wait for it when their client has gone', () => {
+    stopAtGate(GATED);
+    const { router } = rig.machine(leader).node?.groups.get(1) ?? expect.unreachable();
+    const requester = { waitingSinceMs: rig.machine(leader).clock.monotonicMs(), hasGivenUp: false };
+    const source = utf8("return redis.call('incr', 'n')");
+    for (const request of [
+      { type: 'add', bucket: 'default', key: utf8('n'), by: 1n },
+      { type: 'script', bucket: 'default', keys: [], source, args: [], mode: 'write' },
+    ] as const)
+      router.route([request], () => {}, 'nearest', requester);
+    rig.run(100);
+    requester.hasGivenUp = true;
+    gate = 'open';
+    expect([answerOf(client), ask(other, 'GET', 'n')]).toEqual([':11', '$2\r\n11']);
   });
 
   it('is run again by the next leader, and so are the writes that waited', () => {
