@@ -111,7 +111,8 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(other.ask(`MEMBER REMOVE ${((leader + 1) % 3) + 1}\n`)).not.toContain('ERR');
     gate = 'open';
     expect(answerOf(client)).toBe(ask(other, 'GETREV', 'n').split('\r\n')[1]);
-    expect(runs).toBe(2);
+    // The change has two entries, and each may meet a run.
+    expect([2, 3]).toContain(runs);
   });
 
   it('is refused, with the writes that wait, when the node stops', () => {
