@@ -79,15 +79,12 @@ export class HistoryStream {
   }
 
   /**
-   * An open operation takes no effect from here on, whether it has done so before or not. False: what is held of its part
-   * has to be checked first.
+   * An open operation takes no effect from here on, whether it has done so before or not. False: it cannot be retired yet.
    */
   retire(call: Call): boolean {
     const [key] = keysOf(call.op);
     const part = this.#parts.get(key);
-    if (part !== undefined && part.held.length > 0) return false;
-    part?.retire(call);
-    return true;
+    return part?.retire(call) ?? true;
   }
 
   /** Could the key hold this value, for all that is known? */

@@ -6,7 +6,7 @@
  * searched for all its ends, and dropped. Operations of unknown outcome are carried on, until they have taken effect in
  * every order or are known to have taken effect.
  */
-import { Machine } from './machine.ts';
+import { IMPOSSIBLE, Machine } from './machine.ts';
 import type { Call } from './model.ts';
 import { type Order, type Problem, pose } from './problem.ts';
 import { type Limits, type Outcome, type Position, Search } from './search.ts';
@@ -38,6 +38,8 @@ export interface PartOptions extends Limits {
 
 /** More places are not carried on: the piece is kept, and tried again when it has grown. */
 const PLACES_MAX = 256;
+/** Each place is a start of the next search. */
+const RETIRED_PLACES_MAX = 16;
 
 /** The hardest piece may cost so many times as much as others. */
 const EFFORT_MAX = 16;
@@ -164,18 +166,32 @@ export class StreamPart {
   }
 
   /**
-   * It is of unknown outcome, and takes no effect from here on: each place says whether it has done so before. Of those
-   * that do the same it may have been another one: then that may do it again, which allows more than there was.
+   * An operation of unknown outcome can take effect no longer. It may have done so without being seen yet, which the search does
+   * not record: each place gets a twin in which it has. Returns false if that must wait, since operations are held or the places
+   * would be too many.
    */
-  retire(call: Call): void {
-    if (this.held.length > 0 || !this.#close(call)) return;
+  retire(call: Call): boolean {
+    if (this.held.length > 0) return false;
+    if (!this.open.some(({ id }) => id === call.id)) return true;
     const name = nameOf(call);
+    const machine = new Machine([...this.keys], null);
+    const action = machine.action(call.op, call.result);
     const byName = new Map<string, Place>();
     for (const place of this.#places) {
-      const used = withCount(place.used, name, (place.used.get(name) ?? 0) - 1);
-      byName.set(JSON.stringify([[...place.values], [...used], [...place.taken]]), { ...place, used });
+      const count = place.used.get(name) ?? 0;
+      // If one like it was used, that may have been another one. Counting it as this one only allows more.
+      const used = withCount(place.used, name, count - 1);
+      const before = machine.state(machine.keys.map((key) => place.values.get(key) ?? null));
+      const after = count < this.#openLike(name) ? machine.step(before, action) : IMPOSSIBLE;
+      for (const state of after === IMPOSSIBLE ? [before] : [before, after]) {
+        const twin = { ...place, values: valuesAt(machine, state), used };
+        byName.set(JSON.stringify([state, [...used], [...place.taken]]), twin);
+      }
     }
+    if (byName.size > Math.max(this.#places.length, RETIRED_PLACES_MAX)) return false;
+    this.#close(call);
     this.#places = [...byName.values()];
+    return true;
   }
 
   /** Could the key hold this value, for all that is known? Yes, where something is held that has not been checked. */
@@ -246,15 +262,19 @@ function withCount(counts: ReadonlyMap<string, number>, name: string, count: num
   return changed;
 }
 
-function placeOf({ machine, classes }: Problem, { state, used }: Position): Place {
+function valuesAt(machine: Machine, state: number): Map<string, string> {
   const values = new Map<string, string>();
   for (const [slot, value] of machine.valuesOf(state).entries()) {
     if (value !== null) values.set(machine.keys[slot], value);
   }
+  return values;
+}
+
+function placeOf({ machine, classes }: Problem, { state, used }: Position): Place {
   const counts = used.flatMap((count, at): [string, number][] =>
     count > 0 ? [[classes[at].name, count]] : [],
   );
-  return { values, used: new Map(counts), taken: new Set() };
+  return { values: valuesAt(machine, state), used: new Map(counts), taken: new Set() };
 }
 
 function merge(one: Place, two: Place): Place {

@@ -30,9 +30,9 @@ function run(seed: string, stormMs: number): Held {
 }
 
 describe('the history of a long run', () => {
-  it('takes no more memory after three minutes than after one', () => {
+  it('takes no more memory after six minutes than after one', () => {
     const short = run('3', 61_000);
-    const long = run('3', 200_000);
+    const long = run('3', 360_000);
     expect(long.operations).toBeGreaterThan(2 * short.operations);
     expect(long.operations).toBeGreaterThan(2000);
     for (const of of ['heldMax', 'objectsMax'] as const) {

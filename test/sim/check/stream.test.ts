@@ -172,3 +172,37 @@ describe('a history in pieces', () => {
     expect(settled('nothing').type).toBe('not linearizable');
   });
 });
+
+it('allows that a retired operation took effect before anybody saw it, but not after', () => {
+  const unknown = { type: 'unknown' } as const;
+  const lost: Call = {
+    id: 1,
+    process: -2,
+    call: 1,
+    return: null,
+    op: { type: 'write', key: 'k', value: 'v' },
+    result: unknown,
+  };
+  const verdictOf = (...seen: (string | null)[]): string => {
+    const stream = new HistoryStream({ ...CHECK_DEFAULTS, order: 'program', pieceMin: 1 });
+    stream.add(lost);
+    expect(stream.retire(lost)).toBe(true);
+    for (const [at, value] of seen.entries()) {
+      const call = 10 * (at + 1);
+      stream.add({
+        id: at + 2,
+        process: 1,
+        call,
+        return: call + 1,
+        op: { type: 'read', key: 'k' },
+        result: { type: 'ok', value },
+      });
+    }
+    return stream.finish().type;
+  };
+  expect([verdictOf('v'), verdictOf(null), verdictOf(null, 'v')]).toEqual([
+    'linearizable',
+    'linearizable',
+    'not linearizable',
+  ]);
+});
