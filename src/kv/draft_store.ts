@@ -142,12 +142,17 @@ class MergedIterator implements KeyValueIterator {
     return this.#change?.value ?? this.#heldValue ?? this.#under.value();
   }
 
-  /** Not for a reversed range. */
+  /** Reversed, it goes to the last key that is not above `key`. */
   seek(key: Uint8Array): void {
     this.#under.seek(key);
     this.#underState = 'more';
-    const from = compareBytes(key, this.#gte) < 0 ? this.#gte : key;
-    this.#nextChange = this.#ifInRange(itemAbove(this.#changes, from, 'inclusive'));
+    const [changes, lt] = [this.#changes, this.#lt];
+    let next: Change | null;
+    if (this.#direction === 1)
+      next = itemAbove(changes, compareBytes(key, this.#gte) < 0 ? this.#gte : key, 'inclusive');
+    else if (lt !== undefined && compareBytes(key, lt) >= 0) next = itemBelow(changes, lt);
+    else next = findIn(changes, key) ?? itemBelow(changes, key);
+    this.#nextChange = this.#ifInRange(next);
   }
 
   close(): void {
