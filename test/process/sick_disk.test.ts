@@ -34,7 +34,7 @@ async function start(nodes: number, flags: readonly string[] = [], earlier = 0):
     cluster.options = ['--admin-port', `${free[at]}`, ...flags];
     vi.stubEnv('LD_PRELOAD', `${library}/sick_disk.so`);
     vi.stubEnv('SICK_DISK', `${cluster.directory}/${port}.sick`);
-    cluster.start(port, at < nodes - earlier ? undefined : [EARLIER ?? '']);
+    cluster.start(port, at < nodes - earlier ? undefined : [`${EARLIER}/dist/src/cli/main.js`]);
     vi.unstubAllEnvs();
   }
   for (const port of cluster.ports)
