@@ -305,7 +305,7 @@ export class Session implements ConnectionHandler, Holder {
       if (isFull && this.#commandBytes > ALLOWANCE_BYTES) return;
       const command = this.#blocked ?? (isFull ? this.#nextShort() : this.#next());
       if (command === null) return;
-      if (this.#requests.length === 0) this.#client.wait.onRun(this.#parser.unreadBytes);
+      if (this.#slots.length === 0) this.#client.wait.onRun(this.#parser.unreadBytes);
       const kind = this.#kindOf(command);
       this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
       if (this.#blocked !== null) {

@@ -26,6 +26,12 @@ it('gives a later command its own wait', () => {
   expect(client.ask('', 200)).toBe(REFUSED);
 });
 
+it('does not keep a PING waiting for a command that came after it', () => {
+  const { client } = withoutLeader(1000);
+  expect(client.ask('DBSIZE\nPING\n', 1000)).toBe('');
+  expect(client.ask('GET x\n', noLeaderMs - 900)).toBe(`${REFUSED}+PONG\r\n${REFUSED}`);
+});
+
 it('counts the wait for input that the node could not read yet', () => {
   const { client } = withoutLeader(1000);
   const pair = `SET x ${'v'.repeat(10_000)}\nGET x\n`;
