@@ -18,7 +18,7 @@ const BYTES_PER_US = 512;
 const VALUE_BYTES = 128 * 1024;
 const READS = 1000;
 const START_MS = 1000;
-const POLL_MS = 10;
+const POLL_MS = 4;
 const ANSWER_MS = 5000;
 const SHORT_READ_MS = 150;
 
@@ -43,7 +43,7 @@ const LONG_WORK: readonly LongWork[] = [
   {
     name: 'a write of many long keys',
     lines: (round) => {
-      const pairs = Array.from({ length: 500 }, (_none, at) => `${at}${'k'.repeat(400)} v`);
+      const pairs = Array.from({ length: 2000 }, (_none, at) => `${at}${'k'.repeat(400)} v`);
       return [`MSET first ${round} ${pairs.join(' ')} last ${round}`];
     },
   },
@@ -94,7 +94,6 @@ class WorkTrial {
     this.#send('the first writes', [`SETRANGE long ${VALUE_BYTES - 1} x`, 'MSET first 0 last 0']);
     for (const [at, { name, lines }] of LONG_WORK.entries()) {
       this.#send(name, lines(at + 1));
-      group.advance(200);
       for (const { id, node } of group.machines) {
         if (node?.replica.raft.term !== term) throw new Error(`${name} has ended term ${term} on node ${id}`);
         if (node?.status().problems !== 0) throw new Error(`after ${name}, node ${id} reports a problem`);
@@ -111,7 +110,11 @@ class WorkTrial {
       asked: 0,
       atMs: 0,
     }));
-    for (const endMs = group.nowMs + ANSWER_MS; client.answers.length < lines.length; ) {
+    // A task's time is charged after it, so the reads go on for a while after the answer.
+    let untilMs = Number.POSITIVE_INFINITY;
+    for (const endMs = group.nowMs + ANSWER_MS; group.nowMs < untilMs; ) {
+      if (client.answers.length === lines.length)
+        untilMs = Math.min(untilMs, group.nowMs + 2 * SHORT_READ_MS);
       if (group.nowMs > endMs) throw new Error(`${name} is not answered within ${ANSWER_MS} ms`);
       for (const reader of readers) {
         if (reader.client.answers.length === reader.asked) {
