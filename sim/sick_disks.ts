@@ -13,7 +13,7 @@ import type { World } from './world.ts';
 
 /** The clients and checks of `service.ts`. */
 export interface ServiceView {
-  /** What was committed this long ago is applied on every sound node. */
+  /** Every healthy node applies a committed entry within this time. */
   readonly delayMs: number;
   /** Whom all members follow; null: nobody. */
   leader(): Machine | null;

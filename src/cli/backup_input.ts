@@ -83,7 +83,7 @@ function statOf(path: string) {
   try {
     return statSync(path);
   } catch {
-    // Whoever opens it next says why.
+    // Opening the path later reports the cause.
     return null;
   }
 }

@@ -48,7 +48,7 @@ interface LongFrame {
   readonly body: Uint8Array;
   readonly expected: number;
   filled: number;
-  /** Of the bytes filled in. */
+  /** The checksum of the bytes received so far. */
   crc: number;
 }
 

@@ -58,7 +58,7 @@ export interface Connection {
   readonly tls?: TlsIdentity | undefined;
   /** For people and logs: `host:port` of the other side. */
   readonly remote: string;
-  /** Of an accepted connection: the address of this machine that the other side dialled, without the port. */
+  /** The local address that the other side dialled, without the port. Only accepted connections have it. */
   readonly localHost?: string | undefined;
   handler: ConnectionHandler;
   /** Bytes accepted by `write` that have not left yet. */

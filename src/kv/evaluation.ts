@@ -65,7 +65,7 @@ export type Interpreter = (script: Script, store: ScriptStore, place: Place) => 
 export class TooLongInPlace {}
 
 export interface EvaluationOptions {
-  /** Of the entry that will hold the effects. */
+  /** The index of the entry that will hold the effects. */
   readonly index: Index;
   readonly timeMs: number;
   readonly interpret: Interpreter;

@@ -220,7 +220,7 @@ export interface Script extends OfKeys {
   readonly mode: 'read' | 'write';
   /** The rules of the user, which the script's commands obey; left out: it may do anything. */
   readonly rules?: readonly string[];
-  /** Whose scan cursors it uses. Nodes before peer revision 6 leave it out: see `script/script_cursors.ts`. */
+  /** The user who owns its scan cursors. Nodes before peer revision 6 leave it out: see `script/script_cursors.ts`. */
   readonly user?: string;
   /** The remembered cursors that its words name. */
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];
