@@ -7,13 +7,13 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import { count, UsageError } from '../sim/commands/arguments.ts';
-import { bundle, planting } from '../sim/compile.ts';
+import { count, UsageError } from '../sim/cli/arguments.ts';
+import { bundle, planting } from '../sim/cli/compile.ts';
+import type { WorkerAnswer, WorkerOrder } from '../sim/cli/worker.ts';
 import { findMutant } from '../sim/mutants/find.ts';
 import type { Mutant } from '../sim/mutants/mutant.ts';
 import { Hunter, type Hunt as MutantHunt } from '../sim/mutants/runner.ts';
 import { ROOT } from '../sim/root.ts';
-import type { WorkerAnswer, WorkerOrder } from '../sim/worker.ts';
 import { formatTable } from './table.ts';
 
 const USAGE = `Usage: npm run bench -- rig [BUG ...] [--against DIRECTORY] [--seconds S]
@@ -135,7 +135,7 @@ async function huntAnew(root: string, mutant: Mutant, seconds: number): Promise<
   const endMs = performance.now() + seconds * 1000;
   // Where hunts had a worker of their own, that of campaigns answered otherwise.
   const own = 'sim/mutants/worker.ts';
-  const entry = existsSync(join(root, own)) ? own : 'sim/worker.ts';
+  const entry = existsSync(join(root, own)) ? own : 'sim/cli/worker.ts';
   const worker = new Worker(await bundle(entry, planting(mutant, root), root), { eval: true });
   const hunt = { found: false, seeds: 0 };
   await new Promise<void>((done, reject) => {

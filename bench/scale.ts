@@ -1,7 +1,7 @@
 /** `npm run bench -- scale`: how the cost of SET and GET grows with keys, values, connections and nodes, one at a time. */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { count, UsageError } from '../sim/commands/arguments.ts';
+import { count, UsageError } from '../sim/cli/arguments.ts';
 import { DataSet } from './data_set.ts';
 import { withLoad } from './load.ts';
 import { writePlot } from './plot.ts';

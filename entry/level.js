@@ -1,4 +1,4 @@
-/** `src/level/index.ts` */
+/** `src/embedded/level/index.ts` */
 import { built } from './built.js';
 
-export const { EnvelopeLevel, LevelError } = await built('src/level/index.js');
+export const { EnvelopeLevel, LevelError } = await built('src/embedded/level/index.js');

@@ -18,8 +18,13 @@ export type { Call, Op, Result } from './check/model.ts';
 export type { Order } from './check/problem.ts';
 export { HistoryStream, type StreamVerdict } from './check/stream.ts';
 export type { PartOptions as StreamOptions } from './check/stream_part.ts';
-export { SimClock } from './clock.ts';
-export { SimDisk, type SimDiskOptions } from './disk.ts';
+export { SimClock } from './env/clock.ts';
+export { SimDisk, type SimDiskOptions } from './env/disk.ts';
+export { SimNetwork, type SimNetworkOptions } from './env/network.ts';
+export { SimProcess } from './env/process.ts';
+export { SimRandom } from './env/random.ts';
+export { Scheduler } from './env/scheduler.ts';
+export { Trace } from './env/trace.ts';
 export {
   type ClientEnvironment,
   type LabEnvironment,
@@ -29,10 +34,5 @@ export {
   type MachineEnvironment,
   runLab,
 } from './lab.ts';
-export { SimNetwork, type SimNetworkOptions } from './network.ts';
-export { SimProcess } from './process.ts';
-export { SimRandom } from './random.ts';
-export type { RunResult } from './result.ts';
-export { Scheduler } from './scheduler.ts';
-export { Trace } from './trace.ts';
-export { runScenario, runSeed } from './world.ts';
+export type { RunResult } from './world/result.ts';
+export { runScenario, runSeed } from './world/world.ts';

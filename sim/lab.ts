@@ -12,13 +12,13 @@ import type { Clock } from '../src/io/clock.ts';
 import type { Disk } from '../src/io/disk.ts';
 import type { Network } from '../src/io/network.ts';
 import type { Random } from '../src/io/random.ts';
-import { SimClock } from './clock.ts';
-import { SimDisk } from './disk.ts';
-import { SimNetwork } from './network.ts';
-import { SimProcess } from './process.ts';
-import { SimRandom } from './random.ts';
-import { Scheduler } from './scheduler.ts';
-import { Trace } from './trace.ts';
+import { SimClock } from './env/clock.ts';
+import { SimDisk } from './env/disk.ts';
+import { SimNetwork } from './env/network.ts';
+import { SimProcess } from './env/process.ts';
+import { SimRandom } from './env/random.ts';
+import { Scheduler } from './env/scheduler.ts';
+import { Trace } from './env/trace.ts';
 
 /** What code on a machine, or a client, may use of the world. Good for one life of its process. */
 export interface LabEnvironment {

@@ -6,10 +6,10 @@ import { readFileSync } from 'node:fs';
 import Module from 'node:module';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { bundle, compiled, planting } from './compile.ts';
+import { bundle, compiled, planting } from './cli/compile.ts';
 import { ROOT } from './root.ts';
 
-const ENTRY = 'sim/commands/main.ts';
+const ENTRY = 'sim/cli/main.ts';
 /** Without the name of a command it is `run`. */
 const TAKES_MUTANT = /^(run|shrink|replay|-.*)$/;
 

@@ -55,8 +55,6 @@ export type {
   VectorsOptions,
   VectorWorkOptions,
 } from './embedded/vectors.ts';
-export type { Damage, Verification } from './inspect/verify.ts';
-export { type VerifyOptions, verifyStore } from './inspect/verify_store.ts';
 export type { Clock, Timer } from './io/clock.ts';
 export type { AppendFile, Disk, ReadFile } from './io/disk.ts';
 export type { LogFields, Logger, LogLevel } from './io/logger.ts';
@@ -66,3 +64,5 @@ export type { Random } from './io/random.ts';
 export type { Secrets } from './io/secrets.ts';
 export { Node, type NodeOptions } from './server/node.ts';
 export type { SecurityOptions } from './server/security.ts';
+export type { Damage, Verification } from './tools/inspect/verify.ts';
+export { type VerifyOptions, verifyStore } from './tools/inspect/verify_store.ts';

@@ -1,7 +1,7 @@
 /** `npm run sim -- check FILE`: is the history in a file linearizable? */
 import { parseArgs } from 'node:util';
 import { EnvelopeError } from '../../src/base/errors.ts';
-import { readBytes, UsageError } from '../commands/arguments.ts';
+import { readBytes, UsageError } from '../cli/arguments.ts';
 import { checkCalls } from './check_calls.ts';
 import { explain } from './explain.ts';
 import { parseHistory } from './history_file.ts';

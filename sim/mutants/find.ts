@@ -1,4 +1,4 @@
-import { UsageError } from '../commands/arguments.ts';
+import { UsageError } from '../cli/arguments.ts';
 import { findGenerated } from './generated/candidates.ts';
 import { MUTANTS } from './index.ts';
 import type { Mutant } from './mutant.ts';

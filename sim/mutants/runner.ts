@@ -4,9 +4,9 @@
  * disk changes.
  */
 import { Worker } from 'node:worker_threads';
-import { bundle, planting, type SourceChange, THREAD_OPTIONS } from '../compile.ts';
-import { isOfTrial } from '../result.ts';
-import type { Shrunk, WorkerAnswer, WorkerOrder } from '../worker.ts';
+import { bundle, planting, type SourceChange, THREAD_OPTIONS } from '../cli/compile.ts';
+import type { Shrunk, WorkerAnswer, WorkerOrder } from '../cli/worker.ts';
+import { isOfTrial } from '../world/result.ts';
 import type { Mutant } from './mutant.ts';
 import { switchIn } from './switches.ts';
 
@@ -84,7 +84,7 @@ export class Hunter {
    */
   async hunt(mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
     const startedAt = performance.now();
-    this.#bundled ??= bundle('sim/worker.ts', this.#switching());
+    this.#bundled ??= bundle('sim/cli/worker.ts', this.#switching());
     const program = await this.#bundled;
     const number = this.#numbers.get(mutant.name);
     let outcome: Outcome | null = null;
@@ -115,7 +115,7 @@ export class Hunter {
   }
 
   async #huntAlone(mutant: Mutant, limits: HuntLimits): Promise<Outcome> {
-    const thread = new HuntThread(await bundle('sim/worker.ts', planting(mutant)));
+    const thread = new HuntThread(await bundle('sim/cli/worker.ts', planting(mutant)));
     try {
       return await runUntilFailure(thread, NO_BUG, limits);
     } finally {

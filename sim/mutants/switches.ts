@@ -3,7 +3,7 @@
  * and `$bug`, a global number, says which runs. So a thread that has grown fast with one bug is fast with the next.
  */
 import type { AnyNode } from 'acorn';
-import { plantIn } from '../model/planting.ts';
+import { plantIn } from '../model_check/planting.ts';
 import { parseSource, walk } from './generated/syntax.ts';
 import type { Mutant } from './mutant.ts';
 

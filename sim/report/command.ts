@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { formatHistory } from '../check/history_file.ts';
 import { toCalls } from '../check/linearizability.ts';
-import { expectWritable } from '../commands/arguments.ts';
-import type { RunResult } from '../result.ts';
-import type { Scenario } from '../scenario.ts';
-import { runScenario, runSeed } from '../world.ts';
+import { expectWritable } from '../cli/arguments.ts';
+import type { RunResult } from '../world/result.ts';
+import type { Scenario } from '../world/scenario.ts';
+import { runScenario, runSeed } from '../world/world.ts';
 import { readCommit } from './commit.ts';
 import { recordRun } from './record_run.ts';
 import { renderReport } from './render.ts';

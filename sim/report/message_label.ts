@@ -1,8 +1,10 @@
 /** What a message is and says, in words short enough for a picture. */
 import { unreachable } from '../../src/base/assert.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import type { Request, Result } from '../../src/kv/request.ts';
-import { decodeRequest, decodeResult } from '../../src/kv/request_codec.ts';
+import type { Request } from '../../src/kv/request.ts';
+import { decodeRequest } from '../../src/kv/request_codec.ts';
+import type { Result } from '../../src/kv/result.ts';
+import { decodeResult } from '../../src/kv/result_codec.ts';
 import { decodeWrite } from '../../src/kv/write_codec.ts';
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Message } from '../../src/raft/message.ts';

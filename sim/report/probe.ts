@@ -4,7 +4,7 @@
  * with it and without.
  */
 import type { Operation } from '../check/history.ts';
-import type { StrokeAction } from '../strokes.ts';
+import type { FaultAction } from '../world/faults/faults.ts';
 
 /** A node as far as the picture shows it. */
 export interface ObservedNode {
@@ -36,7 +36,7 @@ export interface TraceProbe {
 export interface Probe extends NetworkProbe, TraceProbe {
   /** Before all else. `nowUs` gives virtual time. */
   onStart(nowUs: () => number): void;
-  onStroke(stroke: StrokeAction): void;
+  onFault(stroke: FaultAction): void;
   /** A node's code has run. */
   onNode(id: number, node: ObservedNode): void;
   onUp(id: number): void;

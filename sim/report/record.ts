@@ -5,7 +5,7 @@
  * All times are virtual, in whole microseconds from the start of the run. Places are lanes, named by their position in
  * `lanes`. The lists are in order of their first time.
  */
-import type { WorldOptions } from '../options.ts';
+import type { WorldOptions } from '../world/options.ts';
 
 export const RECORD_FORMAT = 1;
 

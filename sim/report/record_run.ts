@@ -3,9 +3,9 @@
  * clients would pause for the history to be forgotten, which is kept here.
  */
 import type { Operation } from '../check/history.ts';
-import { type Failure, isOfTrial, type RunResult } from '../result.ts';
-import type { Scenario } from '../scenario.ts';
-import { World } from '../world.ts';
+import { type Failure, isOfTrial, type RunResult } from '../world/result.ts';
+import type { Scenario } from '../world/scenario.ts';
+import { World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
 import { Recorder } from './recorder.ts';
 

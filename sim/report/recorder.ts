@@ -3,8 +3,8 @@
  * added up is done here, from copies, and nothing flows back.
  */
 import type { Operation } from '../check/history.ts';
-import type { WorldOptions } from '../options.ts';
-import { describeStroke, type StrokeAction } from '../strokes.ts';
+import { describeFault, type FaultAction } from '../world/faults/faults.ts';
+import type { WorldOptions } from '../world/options.ts';
 import { DiskLog } from './disk_log.ts';
 import { MessageLog } from './message_log.ts';
 import { NodeLog } from './node_log.ts';
@@ -109,9 +109,9 @@ export class Recorder implements Probe {
     }
   }
 
-  onStroke(stroke: StrokeAction): void {
+  onFault(stroke: FaultAction): void {
     const lane = 'node' in stroke ? stroke.node : WORLD;
-    const text = describeStroke(stroke);
+    const text = describeFault(stroke);
     const isShownOtherwise = ['crash', 'kill', 'boot'].includes(stroke.kind);
     if (!isShownOtherwise) this.#mark(lane, 'fault', text);
     switch (stroke.kind) {

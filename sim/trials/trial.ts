@@ -1,10 +1,19 @@
 /** What all trials have in common: how one is run, and how what it comes by is told. */
 import { setRareProbe } from '../../src/base/rare.ts';
-import { InvariantViolation } from '../invariants.ts';
-import type { SimRandom } from '../random.ts';
+import { setTinySizes } from '../../src/base/sizes.ts';
+import type { SimRandom } from '../env/random.ts';
+import { InvariantViolation } from '../world/checks/invariants.ts';
 
 /** Told of each `sometimes` of `src/base/rare.ts` that is reached. */
 export type Mark = (name: string) => void;
+
+export interface Trial {
+  readonly name: string;
+  /** What went wrong, or null. */
+  readonly run: (random: SimRandom, mark: Mark) => string | null;
+  /** Of a thousand seeds, how many run it. Those of whole nodes take as long as a world. */
+  readonly permille: number;
+}
 
 const TAKEN_PERMILLE = 300;
 const EACH_PERMILLE = 200;
@@ -38,5 +47,6 @@ export function runTrial(
     return error instanceof Error ? (error.stack ?? error.message) : String(error);
   } finally {
     setRareProbe(null);
+    setTinySizes([]);
   }
 }

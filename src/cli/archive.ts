@@ -3,8 +3,8 @@ import { createReadStream, createWriteStream, existsSync, mkdirSync, renameSync 
 import { dirname, posix } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { create, extract } from 'tar';
-import { DIRECTORIES, LIST, storeFiles } from '../backup/paths.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
+import { DIRECTORIES, LIST, storeFiles } from '../embedded/backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { offlineDisk } from './store_directory.ts';
 

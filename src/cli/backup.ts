@@ -2,11 +2,11 @@
  * `envelopedb backup DIR TO` and `envelopedb restore FROM DIR`: copy the directory of a store that is not running, check
  * the copy, and let it appear as a whole.
  */
-import { runCopy } from '../backup/locked_target.ts';
-import { withoutSlash } from '../backup/paths.ts';
-import { copyStore, type StoreCopy } from '../inspect/store_copy.ts';
+import { runCopy } from '../embedded/backup/locked_target.ts';
+import { withoutSlash } from '../embedded/backup/paths.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
+import { copyStore, type StoreCopy } from '../tools/inspect/store_copy.ts';
 import { ARCHIVE, withInput } from './backup_input.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';

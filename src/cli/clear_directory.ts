@@ -4,7 +4,7 @@
  * could vote twice.
  */
 import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
-import { DIRECTORIES, INCOMPLETE, isOfAStore, isOfTheSystem, LIST } from '../backup/paths.ts';
+import { DIRECTORIES, INCOMPLETE, isOfAStore, isOfTheSystem, LIST } from '../embedded/backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;

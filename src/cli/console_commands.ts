@@ -49,7 +49,7 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
     },
     async run(values, [node]) {
       const address = addressOf(node, values);
-      const { runTop } = await import('../console/top/run_top.ts');
+      const { runTop } = await import('../tools/console/top/run_top.ts');
       await runTop(address, accessOf(values), Number(values['interval-ms']));
     },
   },
@@ -83,7 +83,7 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
         throw new UsageError(
           'an argument is not UTF-8, or holds U+FFFD; pipe the command in, with "\\xNN" for such bytes',
         );
-      const { runCli } = await import('../console/prompt/run_cli.ts');
+      const { runCli } = await import('../tools/console/prompt/run_cli.ts');
       await runCli({ address, access: accessOf(values), bucket: String(values.bucket).trim(), command });
     },
   },

@@ -1,6 +1,6 @@
 /** `envelopedb export` and `envelopedb import`. Both report on standard error: standard output is for data. */
 import { parseAddresses } from '../base/address.ts';
-import type { TransferOptions } from '../exchange/transfer.ts';
+import type { TransferOptions } from '../tools/exchange/transfer.ts';
 import type { Subcommand, Values } from './args.ts';
 import { given, givenPath } from './given.ts';
 import { describeBytes, Progress } from './progress.ts';
@@ -81,7 +81,7 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
 ];
 
 async function runExport(values: Values, [file = '-']: readonly string[]): Promise<void> {
-  const { exportBucket } = await import('../exchange/transfer.ts');
+  const { exportBucket } = await import('../tools/exchange/transfer.ts');
   const options = optionsOf(values, file);
   const format = values.format === 'redis' ? 'redis' : 'jsonl';
   const prefix = String(values.prefix);
@@ -92,7 +92,7 @@ async function runExport(values: Values, [file = '-']: readonly string[]): Promi
 }
 
 async function runImport(values: Values, [file]: readonly string[]): Promise<void> {
-  const { importBucket } = await import('../exchange/transfer.ts');
+  const { importBucket } = await import('../tools/exchange/transfer.ts');
   const options = optionsOf(values, file);
   const keyField = String(values.key) || null;
   const records = await withProgress('importing', (onProgress) =>

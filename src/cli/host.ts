@@ -5,10 +5,9 @@
 
 import { mkdirSync, statfsSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
-import type { AdminServer } from '../admin/admin_server.ts';
-import { assertComplete } from '../backup/paths.ts';
 import { parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
+import { assertComplete } from '../embedded/backup/paths.ts';
 import type { Logger, LogLevel } from '../io/logger.ts';
 import type { Address } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -20,6 +19,7 @@ import { openFilesMax } from '../io/node/open_files.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
 import type { NodeTls } from '../io/node/tls.ts';
+import type { AdminServer } from '../server/admin/admin_server.ts';
 import { Node, type NodeOptions } from '../server/node.ts';
 import { CONNECTIONS_MAX } from '../server/node_options.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
@@ -144,7 +144,7 @@ async function openAdminPort(
     host: given('--admin-host', parseHost(String(flags['admin-host']))),
     port: Number(flags['admin-port']),
   };
-  const { AdminServer } = await import('../admin/admin_server.ts');
+  const { AdminServer } = await import('../server/admin/admin_server.ts');
   const admin = new AdminServer(
     { version: version(), events: logger.counts, pageCache: disk.pageCache },
     tls,

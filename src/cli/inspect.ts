@@ -1,11 +1,11 @@
 /** `envelopedb inspect FILE`: prints what is in a file of a store, a line for each piece. */
 import { existsSync, statSync } from 'node:fs';
-import { LIST } from '../backup/paths.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import { inspect } from '../inspect/inspect.ts';
-import type { Field, Fields, Item } from '../inspect/item.ts';
+import { LIST } from '../embedded/backup/paths.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { NodeDisk } from '../io/node/disk.ts';
+import { inspect } from '../tools/inspect/inspect.ts';
+import type { Field, Fields, Item } from '../tools/inspect/item.ts';
 import { isArchive, splitMember, withInput } from './backup_input.ts';
 import { describeKey, describeText } from './describe.ts';
 import { Printer } from './printer.ts';

@@ -2,18 +2,18 @@
 
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { readList } from '../backup/file_list.ts';
-import { runCopy } from '../backup/locked_target.ts';
-import { Target } from '../backup/target.ts';
 import { parseAddress, parseAddresses } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { seamsFor } from '../client/seams.ts';
+import { readList } from '../embedded/backup/file_list.ts';
+import { runCopy } from '../embedded/backup/locked_target.ts';
+import { Target } from '../embedded/backup/target.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
-import { fetchBackup } from '../live_backup/fetch_backup.ts';
-import { type RestoreOptions, restoreNode } from '../live_backup/restore_node.ts';
+import { fetchBackup } from '../tools/live_backup/fetch_backup.ts';
+import { type RestoreOptions, restoreNode } from '../tools/live_backup/restore_node.ts';
 import { pack } from './archive.ts';
 import { UsageError, type Values } from './args.ts';
 import { runRestore } from './backup.ts';

@@ -11,7 +11,6 @@ import { type Address, formatAddress, type Parsed, parseAddresses, storedAddress
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
-import { nodeNumberOf } from '../inspect/node_number.ts';
 import type { Network } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
@@ -20,6 +19,7 @@ import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { Node } from '../server/node.ts';
+import { nodeNumberOf } from '../tools/inspect/node_number.ts';
 import { given } from './given.ts';
 import { founderIdentity, type Identity, readIdentity, writeIdentity } from './identity.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';

@@ -1,12 +1,13 @@
 /** `envelopedb repair DIR`: makes a new store of what can be read of a damaged one, and says what is lost. */
-import { runCopy } from '../backup/locked_target.ts';
-import { withoutSlash } from '../backup/paths.ts';
+
 import { EnvelopeError } from '../base/errors.ts';
-import type { KeySpan, Loss } from '../inspect/loss.ts';
-import { isNodeDirectory, type Repair, repairStore } from '../inspect/repair.ts';
+import { runCopy } from '../embedded/backup/locked_target.ts';
+import { withoutSlash } from '../embedded/backup/paths.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
+import type { KeySpan, Loss } from '../tools/inspect/loss.ts';
+import { isNodeDirectory, type Repair, repairStore } from '../tools/inspect/repair.ts';
 import { UsageError } from './args.ts';
 import { type Input, withInput } from './backup_input.ts';
 import { describeKey } from './describe.ts';

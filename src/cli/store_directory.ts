@@ -1,9 +1,9 @@
 /** What commands that work on a store's directory, offline, have in common. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { assertComplete } from '../backup/paths.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import { isStore } from '../inspect/verify.ts';
+import { assertComplete } from '../embedded/backup/paths.ts';
 import { NodeDisk } from '../io/node/disk.ts';
+import { isStore } from '../tools/inspect/verify.ts';
 
 /** Files are gone through once, and an error in reading one is an error, where a mapping would end the process. */
 export function offlineDisk(): NodeDisk {

@@ -1,6 +1,6 @@
 /** `envelopedb verify DIR`: reads all files of an archive, or of a store that nobody has open, and says what is damaged. */
-import type { Damage, Verification } from '../inspect/verify.ts';
-import { verifyStore } from '../inspect/verify_store.ts';
+import type { Damage, Verification } from '../tools/inspect/verify.ts';
+import { verifyStore } from '../tools/inspect/verify_store.ts';
 import { type Input, withInput } from './backup_input.ts';
 import { describeKey } from './describe.ts';
 import { Progress } from './progress.ts';

@@ -1,10 +1,10 @@
 /** Writes of any buckets that take effect together or not at all, and what must hold for that. */
 
 import { EnvelopeError, LimitError } from '../base/errors.ts';
+import type { VectorWrite } from '../kinds/vector_set/requests.ts';
 import { BatchWriter } from '../kv/batch.ts';
 import { holds } from '../kv/point_writes.ts';
 import { bytesOfFields, COMMAND_OVERHEAD_BYTES, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
-import type { VectorWrite } from '../kv/vectors/requests.ts';
 import {
   Bucket,
   type Check,

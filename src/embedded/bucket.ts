@@ -3,7 +3,8 @@ import { checkLongWork, told } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, type Outcome } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { bucketPrefix, bucketRange } from '../kv/key_space.ts';
-import { type Condition, type PointWrite, type Result, VALUE_BYTES_MAX } from '../kv/request.ts';
+import { type Condition, type PointWrite, VALUE_BYTES_MAX } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 import { NEVER, type StoredValue } from '../kv/stored_value.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import {

@@ -1,8 +1,5 @@
 /** Copies of a store that is open, as a user asks for them: `Database.checkpoint` and `Database.backup`. */
-import { type CopyProgress, copyLive, type LiveCopy } from '../backup/live_copy.ts';
-import { runCopy } from '../backup/locked_target.ts';
-import type { Steps } from '../backup/steps.ts';
-import type { Target } from '../backup/target.ts';
+
 import { checkDirectory, checkLongWork } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -10,6 +7,10 @@ import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { localPath } from '../io/node/local_path.ts';
+import { type CopyProgress, copyLive, type LiveCopy } from './backup/live_copy.ts';
+import { runCopy } from './backup/locked_target.ts';
+import type { Steps } from './backup/steps.ts';
+import type { Target } from './backup/target.ts';
 import { checkOptions } from './checks.ts';
 import type { Engine } from './engine.ts';
 

@@ -5,7 +5,6 @@
 
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { assertComplete } from '../backup/paths.ts';
 import { checkDirectory, checkFields, checkLongWork, checkObject } from '../base/arguments.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -23,6 +22,7 @@ import { DEFAULT_BUCKET } from '../kv/request.ts';
 import type { ReadSnapshot } from '../lsm/read_snapshot.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { VectorThreads } from '../threads/vector_threads.ts';
+import { assertComplete } from './backup/paths.ts';
 import { Batch } from './batch.ts';
 import { Bucket, type BucketReader, type WriteOptions } from './bucket.ts';
 import { bucketNames } from './bucket_names.ts';

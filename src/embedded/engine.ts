@@ -9,7 +9,6 @@
  * ahead, and the log begins anew behind them.
  */
 
-import type { HeldState } from '../backup/live_copy.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
@@ -18,15 +17,16 @@ import type { Clock, Timer } from '../io/clock.ts';
 import type { Compression } from '../io/compression.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
+import { VectorIndexes, type VectorTuning } from '../kinds/vector_set/indexes.ts';
+import type { Reading } from '../kinds/vector_set/reading.ts';
 import { ClockAlarm } from '../kv/clock_alarm.ts';
 import { NO_JOURNAL } from '../kv/journal.ts';
-import type { Result, Write } from '../kv/request.ts';
+import type { Write } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 import { StateMachine } from '../kv/state_machine.ts';
 import { SteadyTime } from '../kv/steady_time.ts';
 import { storedExpiry } from '../kv/stored_expiry.ts';
 import { decodeStored, decodeStoredAt, NEVER, type StoredValue } from '../kv/stored_value.ts';
-import { VectorIndexes, type VectorTuning } from '../kv/vectors/indexes.ts';
-import type { Reading } from '../kv/vectors/reading.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
 import { EntryKind, type Index } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
@@ -37,6 +37,7 @@ import type { IteratorRange } from '../lsm/iterator_range.ts';
 import { type AbandonMerge, type ReadSnapshot, Store, type StoreOptions } from '../lsm/store.ts';
 import { readState } from '../lsm/store_files.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
+import type { HeldState } from './backup/live_copy.ts';
 import { type DatabaseStatistics, databaseStatistics } from './database_statistics.ts';
 import { ownedWrite } from './owned_write.ts';
 import { WritePace } from './write_pace.ts';

@@ -4,15 +4,15 @@ import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { setTimeout } from '../io/node/timers.ts';
+import { type Collection, specOf } from '../kinds/vector_set/collection.ts';
+import { parseJson } from '../kinds/vector_set/document.ts';
+import type { IndexStatus } from '../kinds/vector_set/indexes.ts';
+import type { Reading } from '../kinds/vector_set/reading.ts';
+import type { Element, Settings, VectorWrite } from '../kinds/vector_set/requests.ts';
+import { type Accepts, type Hit, LOOKUP_WORK, Search } from '../kinds/vector_set/search.ts';
+import { findSet, settingsProblem } from '../kinds/vector_set/set_points.ts';
+import { byAttributes } from '../kinds/vector_set/set_scans.ts';
 import { bytesOfFields, type OfKey } from '../kv/request.ts';
-import { type Collection, specOf } from '../kv/vectors/collection.ts';
-import { parseJson } from '../kv/vectors/document.ts';
-import type { IndexStatus } from '../kv/vectors/indexes.ts';
-import type { Reading } from '../kv/vectors/reading.ts';
-import type { Element, Settings, VectorWrite } from '../kv/vectors/requests.ts';
-import { type Accepts, type Hit, LOOKUP_WORK, Search } from '../kv/vectors/search.ts';
-import { findSet, settingsProblem } from '../kv/vectors/set_points.ts';
-import { byAttributes } from '../kv/vectors/set_scans.ts';
 import { bytesOf, floatsOf, scoreOf } from '../vector/floats.ts';
 import {
   COUNT_MAX,

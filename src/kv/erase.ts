@@ -7,15 +7,15 @@
  * client key is left, and otherwise pruned later (`expiry_index.ts`).
  */
 import { sometimes } from '../base/rare.ts';
+import { keysIn } from '../kinds/vector_set/collection.ts';
+import { keyAfter } from '../kinds/vector_set/records.ts';
+import type { VectorUpkeep } from '../kinds/vector_set/upkeep.ts';
 import { clearExpiryIndex } from './expiry_index.ts';
 import { bucketOf, bucketRange, userRange } from './key_space.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { encodeStoredSet, NEVER } from './stored_value.ts';
 import { dropBucket, firstExpiry, storedBuckets } from './sweep.ts';
-import { keysIn } from './vectors/collection.ts';
-import { keyAfter } from './vectors/records.ts';
-import type { VectorUpkeep } from './vectors/upkeep.ts';
 
 /** One entry handles so many vector sets. The keys after the last of them are left to the sweep. */
 export const ERASED_SETS_MAX = 2048;

@@ -17,20 +17,19 @@ import {
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,
   type Evaluated,
-  errorResult,
   type Guard,
   isLongRead,
   isPointWrite,
   keysOf,
   type LongRead,
   type Point,
-  type Result,
   type Script,
   type Step,
   TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
   VALUE_BYTES_MAX,
 } from './request.ts';
+import { errorResult, type Result } from './result.ts';
 import { answerBytes } from './run.ts';
 import { finished, isWork } from './slices.ts';
 import type { StateMachine } from './state_machine.ts';

@@ -6,12 +6,12 @@
  */
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import { keysIn } from '../kinds/vector_set/collection.ts';
+import { keyAfter } from '../kinds/vector_set/records.ts';
 import { expiryRange, isUserKey, parseExpiryKey, sessionRange, userRange } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { decodeStored } from './stored_value.ts';
-import { keysIn } from './vectors/collection.ts';
-import { keyAfter } from './vectors/records.ts';
 
 /** One log entry looks at so many index entries, or ends after reading so many bytes of their values. */
 const PRUNED_ENTRIES_MAX = 1024;

@@ -12,7 +12,8 @@ import { nameOf } from './draft.ts';
 import { type Change, ChangeKind, type Journal } from './journal.ts';
 import { bucketPrefix } from './key_space.ts';
 import type { LiveKeys } from './live_keys.ts';
-import { ANSWER_BYTES_MAX, errorResult, ITEM_BYTES, type LongRead, type Result } from './request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from './request.ts';
+import { errorResult, type Result } from './result.ts';
 import { Visibility } from './visibility.ts';
 
 const NO_VALUE: Result = { type: 'value', value: null };

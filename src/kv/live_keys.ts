@@ -8,10 +8,11 @@
  * now (`metDue`); the leader then moves the time on by a log entry before it answers.
  */
 import { EnvelopeError } from '../base/errors.ts';
+import type { Catalogue } from '../kinds/vector_set/catalogue.ts';
 import type { Index } from '../log/entry.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
-import { errorResult, type Result } from './request.ts';
+import { errorResult, type Result } from './result.ts';
 import {
   decodeStored,
   encodeStored,
@@ -20,7 +21,6 @@ import {
   NEVER,
   type StoredValue,
 } from './stored_value.ts';
-import type { Catalogue } from './vectors/catalogue.ts';
 
 /** What the state machine knows beside the keys. All of it is in the store as well. */
 export interface MachineState {

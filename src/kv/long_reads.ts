@@ -16,10 +16,10 @@ import {
   DEFAULT_BUCKET,
   ITEM_BYTES,
   type LongRead,
-  type Result,
   SYSTEM_BUCKET,
   type VectorScan,
 } from './request.ts';
+import type { Result } from './result.ts';
 import { NEVER, type StoredValue } from './stored_value.ts';
 import { Visibility } from './visibility.ts';
 

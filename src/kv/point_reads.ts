@@ -2,20 +2,14 @@
 
 import { unreachable } from '../base/assert.ts';
 import { strictUtf8, utf8 } from '../codec/bytes.ts';
+import { jsonGet } from '../kinds/json/json_path.ts';
+import { readSet, vectorBytes } from '../kinds/vector_set/set_points.ts';
 import { parseInteger } from './integer.ts';
-import { jsonGet } from './json_path.ts';
 import { type LiveKeys, wrongTypeResult } from './live_keys.ts';
-import {
-  ANSWER_BYTES_MAX,
-  errorResult,
-  ITEM_BYTES,
-  MET_BYTES_MAX,
-  type PointRead,
-  type Result,
-} from './request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, MET_BYTES_MAX, type PointRead } from './request.ts';
+import { errorResult, type Result } from './result.ts';
 import { eachKey, type ResultOrWork } from './slices.ts';
 import { NEVER } from './stored_value.ts';
-import { readSet, vectorBytes } from './vectors/set_points.ts';
 import type { Work } from './work.ts';
 
 const NO_VALUE: Result = { type: 'value', value: null };

@@ -5,22 +5,15 @@
 
 import { unreachable } from '../base/assert.ts';
 import { concatBytes, equalBytes, strictUtf8, utf8 } from '../codec/bytes.ts';
+import { type Edit, jsonAdd, jsonDelete, jsonSet } from '../kinds/json/json_edit.ts';
+import { writeSet } from '../kinds/vector_set/set_points.ts';
 import { formatDecimal, parseDecimal } from './decimal.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from './integer.ts';
-import { type Edit, jsonAdd, jsonDelete, jsonSet } from './json_edit.ts';
 import { type LiveKeys, wrongTypeResult } from './live_keys.ts';
-import {
-  type Condition,
-  type Expiry,
-  errorResult,
-  type PointWrite,
-  type Result,
-  TIME_MS_MAX,
-  VALUE_BYTES_MAX,
-} from './request.ts';
+import { type Condition, type Expiry, type PointWrite, TIME_MS_MAX, VALUE_BYTES_MAX } from './request.ts';
+import { errorResult, type Result } from './result.ts';
 import { eachKey, type ResultOrWork } from './slices.ts';
 import { NEVER, type StoredValue } from './stored_value.ts';
-import { writeSet } from './vectors/set_points.ts';
 import type { Work } from './work.ts';
 
 const OK: Result = { type: 'ok' };

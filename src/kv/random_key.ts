@@ -4,7 +4,8 @@
  */
 import { fractions } from '../base/fractions.ts';
 import { sharedBytes } from '../codec/bytes.ts';
-import type { LongRead, Result } from './request.ts';
+import type { LongRead } from './request.ts';
+import type { Result } from './result.ts';
 
 type Range = Extract<LongRead, { type: 'range' }>;
 

@@ -1,17 +1,37 @@
 /**
- * Requests and results as plain arrays for MessagePack: `[type, ...fields]`, forwarded between nodes and, for writes
+ * Requests as plain arrays for MessagePack: `[type, ...fields]`, forwarded between nodes and, for writes
  * other than SET and DEL, in log entries.
  *
  * One table says which fields each type has, in order, and how each is written and checked: the compiler holds it
  * against the types.
  */
 
-import { EnvelopeError } from '../base/errors.ts';
+import type { Element } from '../kinds/vector_set/requests.ts';
 import { METRICS, QUANTIZATIONS } from '../vector/spec.ts';
 import { checkEdits } from './batch.ts';
 import {
+  bigInteger,
+  bytes,
+  bytesOrNull,
+  type Codec,
+  decodeBytes,
+  decodeList,
+  decodeNumber,
+  double,
+  list,
+  malformed,
+  nullable,
+  number,
+  numberOrNull,
+  oneOf,
+  optional,
+  type Table,
+  text,
+  type UnionCodec,
+  union,
+} from './field_codecs.ts';
+import {
   type Condition,
-  type ErrorCode,
   type Expiry,
   type ExpiryTime,
   type Guard,
@@ -19,56 +39,16 @@ import {
   isPoint,
   isStep,
   type Request,
-  type Result,
 } from './request.ts';
-import type { Element } from './vectors/requests.ts';
 
-interface Codec<T> {
-  readonly encode: (value: T) => unknown;
-  /** @throws EnvelopeError `FORMAT` */
-  readonly decode: (raw: unknown) => T;
-}
-
-interface UnionCodec<Union> extends Codec<Union> {
-  readonly encode: (value: Union) => unknown[];
-}
-
-/** What a union of `{ type, ...fields }` is written as. */
-type Table<Union extends { readonly type: string }> = {
-  readonly [Type in Union['type']]: FieldCodecs<Extract<Union, { readonly type: Type }>>;
-};
-type FieldCodecs<Variant> = {
-  // What a read is content with stays on the node that was asked: the leader may always promise more.
-  readonly [Name in Exclude<keyof Variant, 'type' | 'terms'>]-?: Codec<Variant[Name]>;
-};
-
-const text: Codec<string> = { encode: same, decode: decodeText };
-const bytes: Codec<Uint8Array> = { encode: same, decode: decodeBytes };
-const bytesOrNull = nullable(bytes);
 const edits: Codec<Uint8Array> = {
-  encode: same,
+  encode: bytes.encode,
   decode: (raw) => {
     const decoded = decodeBytes(raw);
     checkEdits(decoded);
     return decoded;
   },
 };
-const number: Codec<number> = { encode: same, decode: decodeNumber };
-const numberOrNull = nullable(number);
-const double: Codec<number> = {
-  encode: same,
-  decode: (raw) => (typeof raw === 'number' ? raw : decodeNumber(raw)),
-};
-const flag: Codec<boolean> = { encode: same, decode: (raw) => raw === true };
-/** As decimal text: MessagePack's integers of 64 bits would come back as floating point. */
-const bigInteger: Codec<bigint> = {
-  encode: (value) => value.toString(),
-  decode: (raw) => {
-    if (typeof raw !== 'string' || !/^-?\d{1,20}$/.test(raw)) throw malformed('a field is not an integer');
-    return BigInt(raw);
-  },
-};
-
 const ofKey = { bucket: text, key: bytes };
 const ofKeys = { bucket: text, keys: list(bytes) };
 
@@ -238,41 +218,6 @@ const request: UnionCodec<Request> = union<Request>(
   'request',
 );
 
-const CODES: Codec<ErrorCode> = oneOf(
-  'invalid',
-  'aborted',
-  'unavailable',
-  'overloaded',
-  'unknown',
-  'corruption',
-  'internal',
-);
-
-const someResult: Codec<Result> = {
-  encode: (value) => result.encode(value),
-  decode: (raw) => result.decode(raw),
-};
-
-const result = union<Result>(
-  {
-    ok: {},
-    value: { value: bytesOrNull },
-    count: { count: number },
-    integer: { value: bigInteger },
-    word: { word: text },
-    names: { names: list(text) },
-    list: { items: list(someResult) },
-    map: { items: list(someResult) },
-    double: { value: double },
-    flag: { value: flag },
-    nothing: {},
-    transaction: { branch: oneOf('success', 'failure'), results: list(someResult) },
-    'script-error': { message: text },
-    error: { code: CODES, message: text },
-  },
-  'result',
-);
-
 export function encodeRequest(value: Request): unknown[] {
   return request.encode(value);
 }
@@ -280,48 +225,6 @@ export function encodeRequest(value: Request): unknown[] {
 /** @throws EnvelopeError `FORMAT` when the fields are not a request. */
 export function decodeRequest(fields: readonly unknown[]): Request {
   return request.decode(fields);
-}
-
-export function encodeResult(value: Result): unknown[] {
-  return result.encode(value);
-}
-
-/** @throws EnvelopeError `FORMAT` when the fields are not a result. */
-export function decodeResult(fields: readonly unknown[]): Result {
-  return result.decode(fields);
-}
-
-/** @param name What one of them is called in an error. */
-function union<Union extends { readonly type: string }>(
-  table: Table<Union>,
-  name: string,
-): UnionCodec<Union> {
-  type Fields = readonly (readonly [string, Codec<unknown>])[];
-  const fieldsOf = new Map<unknown, Fields>(
-    Object.entries(table).map(([type, codecs]) => [type, Object.entries(codecs as object) as Fields]),
-  );
-  return {
-    encode: (value) => {
-      const array: unknown[] = [value.type];
-      const record = value as Record<string, unknown>;
-      for (const [field, codec] of fieldsOf.get(value.type) ?? []) array.push(codec.encode(record[field]));
-      // Optional fields come last, and take no room where they are missing.
-      while (array[array.length - 1] === undefined) array.pop();
-      return array;
-    },
-    decode: (raw) => {
-      const array = decodeList(raw);
-      const fields = fieldsOf.get(array[0]);
-      if (fields === undefined) throw malformed(`unknown ${name} ${String(array[0]).slice(0, 64)}`);
-      const record: Record<string, unknown> = { type: array[0] };
-      for (let at = 0; at < fields.length; at++) {
-        const [field, codec] = fields[at];
-        const decoded = codec.decode(array[at + 1]);
-        if (decoded !== undefined) record[field] = decoded;
-      }
-      return record as unknown as Union;
-    },
-  };
 }
 
 /** A request inside another one. */
@@ -334,64 +237,4 @@ function carried<T extends Request>(isAllowed: (value: Request) => value is T, p
       return decoded;
     },
   };
-}
-
-function nullable<T>(codec: Codec<T>): Codec<T | null> {
-  return {
-    encode: (value) => (value === null ? null : codec.encode(value)),
-    decode: (raw) => (raw === null ? null : codec.decode(raw)),
-  };
-}
-
-function optional<T>(codec: Codec<T>): Codec<T | undefined> {
-  return {
-    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
-    decode: (raw) => (raw === undefined || raw === null ? undefined : codec.decode(raw)),
-  };
-}
-
-function list<T>(item: Codec<T>): Codec<readonly T[]> {
-  return {
-    encode: (values) => values.map(item.encode),
-    decode: (raw) => decodeList(raw).map(item.decode),
-  };
-}
-
-function oneOf<T extends string>(...words: readonly T[]): Codec<T> {
-  return {
-    encode: same,
-    decode: (raw) => {
-      const word = words.find((known) => known === raw);
-      if (word === undefined) throw malformed(`unknown word ${String(raw).slice(0, 64)}`);
-      return word;
-    },
-  };
-}
-
-function same(value: unknown): unknown {
-  return value;
-}
-
-function decodeText(raw: unknown): string {
-  if (typeof raw !== 'string') throw malformed('a field is not a text');
-  return raw;
-}
-
-function decodeBytes(raw: unknown): Uint8Array {
-  if (!(raw instanceof Uint8Array)) throw malformed('a field is not a byte string');
-  return raw;
-}
-
-function decodeNumber(raw: unknown): number {
-  if (typeof raw !== 'number' || !Number.isSafeInteger(raw)) throw malformed('a field is not a number');
-  return raw;
-}
-
-function decodeList(raw: unknown): readonly unknown[] {
-  if (!Array.isArray(raw)) throw malformed('a field is not a list');
-  return raw;
-}
-
-function malformed(what: string): EnvelopeError {
-  return new EnvelopeError('FORMAT', `a message is malformed: ${what}`);
 }

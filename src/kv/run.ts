@@ -1,5 +1,6 @@
 /** Runs: requests of one client that travel together and take effect in their order. */
-import { bytesOfFields, ITEM_BYTES, isWrite, type Request, type Result } from './request.ts';
+import { bytesOfFields, ITEM_BYTES, isWrite, type Request } from './request.ts';
+import type { Result } from './result.ts';
 
 /** Writes, or reads of equal terms; a request of any other kind is alone. Never empty. */
 export type Run = readonly Request[];

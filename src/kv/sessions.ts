@@ -15,8 +15,9 @@ import { VarintReader, writeVarint } from '../codec/varint.ts';
 import { answerKey, sessionKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import type { LiveKeys } from './live_keys.ts';
-import { errorResult, type OnceWrite, type Result, TIME_MS_MAX, type Write } from './request.ts';
-import { decodeResult, encodeResult } from './request_codec.ts';
+import { type OnceWrite, TIME_MS_MAX, type Write } from './request.ts';
+import { errorResult, type Result } from './result.ts';
+import { decodeResult, encodeResult } from './result_codec.ts';
 import { decodeStored, encodeStored } from './stored_value.ts';
 import type { Work } from './work.ts';
 

@@ -4,7 +4,7 @@
  */
 import { maybe } from '../base/rare.ts';
 import type { LiveKeys } from './live_keys.ts';
-import type { Result } from './request.ts';
+import type { Result } from './result.ts';
 import { cancel, finish, type Work } from './work.ts';
 
 export const SLICE_COST = 8000;

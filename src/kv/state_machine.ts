@@ -10,6 +10,11 @@
 
 import { assert } from '../base/assert.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
+import { EMPTY_CATALOGUE } from '../kinds/vector_set/catalogue.ts';
+import type { VectorIndexes } from '../kinds/vector_set/indexes.ts';
+import { Reading, SteppedReading } from '../kinds/vector_set/reading.ts';
+import { scanVectors } from '../kinds/vector_set/scans.ts';
+import { VectorUpkeep } from '../kinds/vector_set/upkeep.ts';
 import type { Index } from '../log/entry.ts';
 import { expires } from './batch.ts';
 import { applyEdits } from './batch_apply.ts';
@@ -34,18 +39,17 @@ import { type SteppedRead, startLongRead } from './long_reads.ts';
 import { readPoint } from './point_reads.ts';
 import { writePoint } from './point_writes.ts';
 import {
-  errorResult,
   isPointWrite,
   isVectorScan,
   type LongRead,
   type OnceWrite,
   type Point,
   type PointRead,
-  type Result,
   SYSTEM_BUCKET,
   type Transaction,
   type Write,
 } from './request.ts';
+import { errorResult, type Result } from './result.ts';
 import { closeSession, openSession, writeOnce } from './sessions.ts';
 import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
@@ -53,11 +57,6 @@ import { type Guard, GuardedRead, PinnedRead } from './stepped_reads.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
 import { dropBucket, loadState, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './sweep.ts';
 import { bytesToChange, runTransaction } from './transaction.ts';
-import { EMPTY_CATALOGUE } from './vectors/catalogue.ts';
-import type { VectorIndexes } from './vectors/indexes.ts';
-import { Reading, SteppedReading } from './vectors/reading.ts';
-import { scanVectors } from './vectors/scans.ts';
-import { VectorUpkeep } from './vectors/upkeep.ts';
 import { finish, type Work } from './work.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 

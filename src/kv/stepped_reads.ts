@@ -1,9 +1,11 @@
 /** Wrappers that make a `SteppedRead`: of a long read of named keys, and of a read that may meet damage. */
+
+import type { Reading } from '../kinds/vector_set/reading.ts';
 import type { SteppedRead } from './long_reads.ts';
 import { readPoint } from './point_reads.ts';
-import type { PointRead, Result } from './request.ts';
+import type { PointRead } from './request.ts';
+import type { Result } from './result.ts';
 import { isWork, Slices } from './slices.ts';
-import type { Reading } from './vectors/reading.ts';
 import type { Work } from './work.ts';
 
 /** Reads named keys from a pinned state, a slice in each step. */

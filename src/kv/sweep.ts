@@ -6,6 +6,7 @@
  * behind. So the sweep looks at the key itself and removes it only if that says the same.
  */
 
+import { loadCatalogue } from '../kinds/vector_set/catalogue.ts';
 import type { Index } from '../log/entry.ts';
 import {
   bucketOf,
@@ -24,7 +25,6 @@ import type { LiveKeys, MachineState } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
 import { decodeStored, encodeStored, holdsSet, NEVER } from './stored_value.ts';
-import { loadCatalogue } from './vectors/catalogue.ts';
 
 const SWEPT_KEYS_MAX = 256;
 /** A vector set counts as so many keys: its records go in the same entry. */

@@ -7,15 +7,14 @@ import { answerTooLong, readPoint, tooMuchMet } from './point_reads.ts';
 import { writePoint } from './point_writes.ts';
 import {
   ANSWER_BYTES_MAX,
-  errorResult,
   type Guard,
   isPointWrite,
   MET_BYTES_MAX,
   type Point,
-  type Result,
   TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
 } from './request.ts';
+import { errorResult, type Result } from './result.ts';
 import { answerBytes } from './run.ts';
 import { isWork, recordCost } from './slices.ts';
 import type { Work } from './work.ts';

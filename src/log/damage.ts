@@ -14,7 +14,7 @@ export interface LogDamage {
   /** Of a damaged index: its entry may hold a configuration. */
   mayBeConfiguration(index: Index): boolean;
   /** Takes in a damaged entry, of the same index and term. It is damaged until that is durable. */
-  mend(entry: Entry): void;
+  repair(entry: Entry): void;
   /**
    * Drops the entries from `index` on, none of which is or will be committed. They may be there again after a crash, as
    * long as nothing has been appended in their place.
@@ -36,7 +36,7 @@ export const NO_DAMAGE: LogDamage = {
   isDamaged: () => false,
   damagedFrom: () => Number.POSITIVE_INFINITY,
   mayBeConfiguration: () => false,
-  mend: never,
+  repair: never,
   discard: never,
   fenceTerm: 0,
   isFenced: false,

@@ -102,7 +102,7 @@ export class GroupLog implements LogDamage {
   }
 
   /** Goes to the disk with the next `flush` of the log; the entry is damaged until that is durable. */
-  mend(entry: Entry): void {
+  repair(entry: Entry): void {
     this.#storage.mend(this.#state, entry);
   }
 

@@ -60,7 +60,7 @@ class Opening {
   readonly #done: Done;
   #file: AppendFile | null = null;
   #isOver = false;
-  #syncsUnderWay = 0;
+  #syncsInFlight = 0;
 
   constructor(options: OpeningOptions, done: Done) {
     this.#options = options;
@@ -167,12 +167,12 @@ class Opening {
     const { disk, directory } = this.#options;
     this.#file = file;
     const onSynced = this.#then(() => {
-      this.#syncsUnderWay--;
-      if (this.#syncsUnderWay > 0) return;
+      this.#syncsInFlight--;
+      if (this.#syncsInFlight > 0) return;
       this.#isOver = true;
       this.#done({ ok: true, value: { recovered, segment, file } });
     });
-    this.#syncsUnderWay = 2;
+    this.#syncsInFlight = 2;
     file.sync(onSynced);
     disk.syncDirectory(directory, onSynced);
   }

@@ -19,7 +19,7 @@ import type { IteratorRange } from './iterator_range.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
 import { PinnedState } from './pinned_state.ts';
-import { type MendPlace, RangeMending } from './range_mending.ts';
+import { RangeRepair, type RepairPlace } from './range_repair.ts';
 import { ReadCounters } from './read_counters.ts';
 import { ReadSnapshot, type SnapshotSource } from './read_snapshot.ts';
 import { type Reclaimed, Reclaimer, type ReclaimOwner } from './reclaimer.ts';
@@ -43,7 +43,7 @@ import { ValuePlace } from './value_place.ts';
 import type { Version } from './version.ts';
 import { compactionPressure } from './write_pressure.ts';
 
-export type { MendPlace } from './range_mending.ts';
+export type { RepairPlace } from './range_repair.ts';
 export type { ReadSnapshot } from './read_snapshot.ts';
 export type { StoreOptions, StoreStatistics, WritePressure } from './store_options.ts';
 
@@ -78,7 +78,7 @@ export class Store {
   readonly #compactor: Compactor;
   readonly #memtables: Memtables;
   readonly #flusher: Flusher;
-  readonly #mending: RangeMending;
+  readonly #mending: RangeRepair;
   readonly #scrubber: Scrubber | null;
   readonly #reclaimer: Reclaimer;
   #isBuilderPrepared = false;
@@ -150,7 +150,7 @@ export class Store {
     };
     this.#compactor = new Compactor(this.#options, this.#tables, host);
     this.#flusher = new Flusher(settings, this.#tables, this.#memtables, this.#flusherHost());
-    this.#mending = new RangeMending(settings, this.#tables, {
+    this.#mending = new RangeRepair(settings, this.#tables, {
       isUrgent: this.#isUrgent,
       flushApplied: (done) => {
         this.#closeApplied();
@@ -411,11 +411,11 @@ export class Store {
   }
 
   /**
-   * The first step to replace what the tables say of a range of keys. Nothing is compacted until `endMend`, and everything
-   * applied so far becomes tables; `done` comes then, later or at once, but not behind `endMend`. Until then what is applied
+   * The first step to replace what the tables say of a range of keys. Nothing is compacted until `endRepair`, and everything
+   * applied so far becomes tables; `done` comes then, later or at once, but not behind `endRepair`. Until then what is applied
    * further stays out of them.
    */
-  beginMend(done: (outcome: Outcome<MendPlace>) => void): void {
+  beginRepair(done: (outcome: Outcome<RepairPlace>) => void): void {
     const failed = (error: Error | null): void => {
       if (error !== null) done({ ok: false, error });
     };
@@ -430,7 +430,7 @@ export class Store {
    * entry `place.index`. `done` comes later, when that is durable; tables that are damaged and hold nothing else are
    * gone then. What was applied behind that entry stands before it. No snapshot of before that entry may be held.
    */
-  mend(borders: Borders, place: MendPlace, records: Cursor, done: Done): void {
+  replaceRange(borders: Borders, place: RepairPlace, records: Cursor, done: Done): void {
     if (!this.#isUsable(done)) return;
     assert(!this.#flusher.isInstalling, 'nothing is mended that a snapshot replaces', { index: place.index });
     this.#mending.mend(borders, place, records, (error) => {
@@ -439,8 +439,8 @@ export class Store {
     });
   }
 
-  /** What began with `beginMend` is over, well or not; what was being built is given up. */
-  endMend(): void {
+  /** What began with `beginRepair` is over, well or not; what was being built is given up. */
+  endRepair(): void {
     this.#mending.end();
   }
 

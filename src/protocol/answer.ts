@@ -3,7 +3,7 @@
 import { unreachable } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { WRONG_TYPE } from '../kv/live_keys.ts';
-import type { ErrorCode, Result } from '../kv/request.ts';
+import type { ErrorCode, Result } from '../kv/result.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
 import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_commands.ts';

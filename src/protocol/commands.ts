@@ -3,6 +3,8 @@
  * compile, and the test of the manual fails, until they know a new entry.
  */
 
+import { INDEX_COMMANDS } from '../kinds/vector_set/index_commands.ts';
+import { SET_COMMANDS } from '../kinds/vector_set/set_commands.ts';
 import { integerIn, invalid, isWord, parseName, printable, syntaxError } from './arguments.ts';
 import { refuseCarried } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext, type Description } from './command.ts';
@@ -20,8 +22,6 @@ import { keys, range, scan } from './scan_commands.ts';
 import { evaluate } from './script_commands.ts';
 import { session } from './session_commands.ts';
 import { transaction } from './transaction_commands.ts';
-import { INDEX_COMMANDS } from './vectors/index_commands.ts';
-import { SET_COMMANDS } from './vectors/set_commands.ts';
 
 const ANY = Number.POSITIVE_INFINITY;
 const READS_VALUE = { access: 'read', keys: 'first', categories: ['read', 'string'] } as const;

@@ -1,6 +1,6 @@
 /** What a session answers, before a dialect turns it into bytes. */
 import { utf8 } from '../codec/bytes.ts';
-import type { ErrorCode } from '../kv/request.ts';
+import type { ErrorCode } from '../kv/result.ts';
 
 export type Reply =
   | { readonly type: 'simple'; readonly text: string }

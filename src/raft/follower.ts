@@ -179,7 +179,7 @@ export class Follower {
       sometimes('an append repeats what the log holds');
       if (log.damage.isDamaged(entry.index)) {
         sometimes('a damaged entry comes with an append');
-        log.damage.mend(entry);
+        log.damage.repair(entry);
       }
       return;
     }

@@ -22,9 +22,9 @@ import { Core, type CoreOptions, type DiskAdvice } from './core.ts';
 import { Follower } from './follower.ts';
 import { type ChangeAnswer, Leader, type Refusal } from './leader.ts';
 import type { MembershipChange } from './membership_change.ts';
-import { Mending, type MendingStatus } from './mending.ts';
 import type { Message, NodeId, ReadBasis } from './message.ts';
 import type { HardState, Output } from './output.ts';
+import { Refetch, type RefetchStatus } from './refetch.ts';
 
 export interface RaftOptions extends CoreOptions {
   /** As last made durable; term 0 and no vote on a new node. */
@@ -36,7 +36,7 @@ export interface RaftOptions extends CoreOptions {
 
 export class Raft {
   readonly #core: Core;
-  readonly #mending: Mending;
+  readonly #mending: Refetch;
   #role: Follower | Candidate | Leader;
   /** When it was looked at last. */
   #firstDamaged: Index;
@@ -48,7 +48,7 @@ export class Raft {
     const term = behind ? log.lastTerm : hardState.term;
     this.#core = new Core(options, term, behind ? null : hardState.vote, options.appliedIndex);
     this.#core.nowMs = options.nowMs;
-    this.#mending = new Mending(this.#core);
+    this.#mending = new Refetch(this.#core);
     // Of the fence's term and those before, this node does not know what it has acknowledged. So a leader of such a term
     // must give way: it counts copies that are no more.
     const { fenceTerm, isFenced } = log.damage;
@@ -118,7 +118,7 @@ export class Raft {
   }
 
   /** What is damaged, and who is waited for; null: nothing is. */
-  get mending(): MendingStatus | null {
+  get refetchStatus(): RefetchStatus | null {
     return this.#mending.status;
   }
 

@@ -7,7 +7,7 @@
  */
 import { CorruptionError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
-import type { Result } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import { cancel } from '../kv/work.ts';
 import { decodeWriteInSlices } from '../kv/write_codec.ts';
@@ -15,7 +15,7 @@ import { type Entry, EntryKind } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Outbox } from './outbox.ts';
 import type { Proposals } from './proposals.ts';
-import type { TableMender } from './repair/table_mender.ts';
+import type { TableRepair } from './repair/table_repair.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import type { Snapshots } from './transfer/snapshots.ts';
 
@@ -24,7 +24,7 @@ export interface ApplierOptions extends Pick<ReplicaOptions, 'log' | 'store' | '
   readonly proposals: Proposals;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
   readonly snapshots: Pick<Snapshots, 'isInstalling'>;
-  readonly mender: Pick<TableMender, 'applyLimit' | 'block'>;
+  readonly tableRepair: Pick<TableRepair, 'applyLimit' | 'block'>;
   /** Nobody else holds what this node holds. */
   readonly isAlone: () => boolean;
   /** The configuration of this entry is applied. */
@@ -57,8 +57,8 @@ export class Applier {
 
   /** @throws CorruptionError when an entry depends on what is damaged and nobody has another copy. */
   apply(): void {
-    const { store, log, raft, mender, outbox, snapshots, planTurn } = this.#options;
-    const target = Math.min(raft.commitIndex, log.durableIndex, mender.applyLimit);
+    const { store, log, raft, tableRepair, outbox, snapshots, planTurn } = this.#options;
+    const target = Math.min(raft.commitIndex, log.durableIndex, tableRepair.applyLimit);
     if (snapshots.isInstalling || store.appliedIndex >= target) this.abandon();
     // In a group of one nobody else vouches for the hard state: nothing is decided before it is durable.
     if (outbox.isHoldingBack || snapshots.isInstalling) return;
@@ -106,14 +106,14 @@ export class Applier {
    * @throws CorruptionError when nobody has another copy.
    */
   #applyIfReadable(entry: Entry): boolean {
-    const { store, mender, isAlone } = this.#options;
+    const { store, tableRepair, isAlone } = this.#options;
     try {
       this.#applyEntry(entry);
       return true;
     } catch (error) {
       if (!(error instanceof CorruptionError) || isAlone() || !store.noteDamage(error)) throw error;
       this.#takeBack();
-      mender.block();
+      tableRepair.block();
       return false;
     }
   }

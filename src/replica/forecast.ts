@@ -9,7 +9,8 @@
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { type Effects, evaluate } from '../kv/evaluation.ts';
-import { type Evaluated, errorResult, type Result } from '../kv/request.ts';
+import type { Evaluated } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import { cancel, type Work } from '../kv/work.ts';

@@ -29,8 +29,8 @@ const Type = {
   ReadIndex: 11,
   ReadIndexReply: 12,
   SnapshotOffer: 13,
-  MendRequest: 14,
-  MendReply: 15,
+  RefetchRequest: 14,
+  RefetchReply: 15,
 } as const;
 
 export class MessageFormatError extends EnvelopeError {
@@ -81,12 +81,12 @@ export class MessageEncoder {
       case 'snapshot-offer':
         return [Type.SnapshotOffer, message.term, message.index, message.snapshotTerm];
       case 'mend-request':
-        return [Type.MendRequest, message.term, message.indices, message.terms];
+        return [Type.RefetchRequest, message.term, message.indices, message.terms];
       case 'mend-reply': {
         const { term, entries, absent, cannotSay, snapshotIndex, snapshotTerm } = message;
         const indices = entries.map(({ index }) => index);
         const packed = packEntries(entries);
-        return [Type.MendReply, term, indices, packed, absent, cannotSay, snapshotIndex, snapshotTerm];
+        return [Type.RefetchReply, term, indices, packed, absent, cannotSay, snapshotIndex, snapshotTerm];
       }
       case 'timeout-now':
         return [Type.TimeoutNow, message.term];
@@ -168,13 +168,13 @@ export function decodeMessage(fields: readonly unknown[]): TimedMessage {
       };
     case Type.SnapshotOffer:
       return { type: 'snapshot-offer', term, index: integer(fields, 2), snapshotTerm: integer(fields, 3) };
-    case Type.MendRequest: {
+    case Type.RefetchRequest: {
       const indices = integers(fields, 2);
       const terms = integers(fields, 3);
       if (terms.length !== indices.length) throw new MessageFormatError('not a term for each index');
       return { type: 'mend-request', term, indices, terms };
     }
-    case Type.MendReply: {
+    case Type.RefetchReply: {
       const indices = integers(fields, 2);
       const entries = unpackEntries(bytes(fields, 3), 0);
       if (entries.length !== indices.length) throw new MessageFormatError('not an index for each entry');

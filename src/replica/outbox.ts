@@ -24,7 +24,7 @@ export class Outbox {
   readonly #options: OutboxOptions;
   /** Set while a hard state is being written: messages made under it wait. */
   #heldBack: Envelope[] | null = null;
-  #savesUnderWay = 0;
+  #savesInFlight = 0;
   #stopped = false;
 
   constructor(options: OutboxOptions) {
@@ -40,12 +40,12 @@ export class Outbox {
     const { hardState, send } = this.#options;
     if (output.hardState !== null) {
       this.#heldBack ??= [];
-      this.#savesUnderWay++;
+      this.#savesInFlight++;
       const { term } = output.hardState;
       hardState.save(output.hardState, (error) => this.#onSaved(term, error));
     }
     if (this.#heldBack !== null) {
-      if (this.#savesUnderWay > 1) sometimes('messages wait for more than one save');
+      if (this.#savesInFlight > 1) sometimes('messages wait for more than one save');
       for (const envelope of output.messages)
         if (this.#heldBack.length < HELD_BACK_MAX) this.#heldBack.push(envelope);
       return;
@@ -65,9 +65,9 @@ export class Outbox {
       onFailure(error);
       return;
     }
-    this.#savesUnderWay--;
+    this.#savesInFlight--;
     raft.onHardStateDurable(term, clock.monotonicMs());
-    if (this.#savesUnderWay > 0 || this.#heldBack === null) return;
+    if (this.#savesInFlight > 0 || this.#heldBack === null) return;
     const messages = this.#heldBack;
     this.#heldBack = null;
     for (const { to, message } of messages) send(to, message);

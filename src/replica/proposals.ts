@@ -10,7 +10,7 @@
 import { assert } from '../base/assert.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely, sometimes } from '../base/rare.ts';
-import { errorResult, type Result } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import type { RunDone } from '../kv/run.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 

@@ -8,20 +8,13 @@
 import { Queue } from '../base/queue.ts';
 import type { Clock } from '../io/clock.ts';
 import { TurnShare } from '../io/turn_share.ts';
+import { itemsAsked } from '../kinds/vector_set/requests.ts';
 import type { SteppedRead } from '../kv/long_reads.ts';
-import {
-  answersValues,
-  errorResult,
-  isLongRead,
-  isVectorScan,
-  type PointRead,
-  type Read,
-  type Result,
-} from '../kv/request.ts';
+import { answersValues, isLongRead, isVectorScan, type PointRead, type Read } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
-import { itemsAsked } from '../kv/vectors/requests.ts';
 import type { GroupTime } from './group_time.ts';
 import { NOT_LEADER } from './proposals.ts';
 

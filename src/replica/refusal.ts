@@ -1,6 +1,6 @@
 /** What a client is told when consensus does not take what it asks for. */
 import { unreachable } from '../base/assert.ts';
-import { errorResult, type Result } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import type { Refusal } from '../raft/leader.ts';
 import { MENDING, NOT_LEADER } from './proposals.ts';
 import type { ReplicaOptions } from './replica_options.ts';

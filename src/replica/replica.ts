@@ -21,9 +21,9 @@ import {
   isMembershipChange,
   isWrite,
   type Read,
-  type Result,
   type Write,
 } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 import { type Caller, isUnavailable, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
@@ -35,6 +35,7 @@ import { Applier } from './applier.ts';
 import { DiskPolicy } from './disk_policy.ts';
 import { GroupTime } from './group_time.ts';
 import { configurationIfReadable } from './known_configuration.ts';
+import { Maintenance } from './maintenance.ts';
 import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
 import { LEADER_REBUILDS, MENDING, NOT_LEADER, Proposals } from './proposals.ts';
@@ -42,11 +43,10 @@ import { CALLER_GONE, LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, refusalResult } fro
 import type { DivergenceRepair } from './repair/divergence_repair.ts';
 import { checkFit } from './repair/log_damage.ts';
 import type { StateComparison } from './repair/state_comparison.ts';
-import type { TableMender } from './repair/table_mender.ts';
+import type { TableRepair } from './repair/table_repair.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { ScriptQueue } from './script_queue.ts';
-import { StateCare } from './state_care.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 
 /** Entries that a follower may have to apply and still answers reads itself. */
@@ -67,7 +67,7 @@ export class Replica {
   readonly #reads: ReplicaReads;
   readonly #applier: Applier;
   readonly #administrator: Administrator;
-  readonly #care: StateCare;
+  readonly #care: Maintenance;
   readonly #disks: DiskPolicy;
 
   /** Writes proposed; from there to the turn that applies them; applying, by turn. */
@@ -128,7 +128,7 @@ export class Replica {
       abandonReads: () => this.#reads.expire(Number.POSITIVE_INFINITY),
       abandonWrites: () => this.#proposals.expire(Number.POSITIVE_INFINITY),
     });
-    this.#care = new StateCare({
+    this.#care = new Maintenance({
       replica: options,
       raft,
       proposals: this.#proposals,
@@ -136,7 +136,7 @@ export class Replica {
       handOver: (to) => this.transferLeadership(to),
       planTurn,
     });
-    if (stateMachine.isUnreadable || known === UNKNOWN_CONFIGURATION) this.mender.rebuild();
+    if (stateMachine.isUnreadable || known === UNKNOWN_CONFIGURATION) this.tableRepair.rebuild();
     this.#time = new GroupTime({
       id: options.id,
       clock,
@@ -186,7 +186,7 @@ export class Replica {
       proposals: this.#proposals,
       outbox: this.#outbox,
       snapshots: this.#care.snapshots,
-      mender: this.mender,
+      tableRepair: this.tableRepair,
       isAlone: () => this.isAlone,
       onConfiguration: (entry) => this.#administrator.onConfiguration(entry),
       planTurn,
@@ -195,7 +195,7 @@ export class Replica {
       this.counts.commits.add(this.#turnAtMs + answerTimeoutMs - deadlineMs, last - first + 1);
     log.onDurable = (index) => this.#onDurable(index);
     store.onWritable = planTurn;
-    store.onDamage = () => this.mender.onDamage();
+    store.onDamage = () => this.tableRepair.onDamage();
     stateMachine.onDamage = (error) => {
       store.noteDamage(error);
     };
@@ -203,8 +203,8 @@ export class Replica {
   }
 
   /** What repairs this replica's tables, and gives out ranges to those who repair theirs. */
-  get mender(): TableMender {
-    return this.#care.mender;
+  get tableRepair(): TableRepair {
+    return this.#care.tableRepair;
   }
 
   /** Compares what is applied here with what others apply; null: without a digest of it. */
@@ -217,7 +217,7 @@ export class Replica {
     return this.#care.repair;
   }
 
-  get vectors(): StateCare['vectors'] {
+  get vectors(): Maintenance['vectors'] {
     return this.#care.vectors;
   }
 
@@ -270,7 +270,7 @@ export class Replica {
   }
 
   get #canApplyNothing(): boolean {
-    return this.mender.isBlocked || this.mender.mustRebuild;
+    return this.tableRepair.isBlocked || this.tableRepair.mustRebuild;
   }
 
   /** Nobody else holds what this node holds. */

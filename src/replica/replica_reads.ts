@@ -4,7 +4,8 @@
  * (`stale_reads.ts`) and end in the same place.
  */
 import { sometimes } from '../base/rare.ts';
-import { errorResult, type Read, type Result, type StaleTerms } from '../kv/request.ts';
+import type { Read, StaleTerms } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import type { RunDone } from '../kv/run.ts';
 import { SLICE_COST } from '../kv/slices.ts';
 import type { Index } from '../log/entry.ts';

@@ -16,7 +16,8 @@
  * were asked for: so one never sees less than another before it.
  */
 import { rarely } from '../base/rare.ts';
-import { errorResult, type Read, type Result, type StaleTerms } from '../kv/request.ts';
+import type { Read, StaleTerms } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import type { RunDone, RunOutcome } from '../kv/run.ts';
 import type { Index } from '../log/entry.ts';
 

@@ -1,6 +1,6 @@
 /** Between replies and Lua's values, by the rules that Redis has for RESP2. */
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
-import type { Result } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 import { itemsInResp2, type Reply } from '../protocol/reply.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
 

@@ -8,7 +8,8 @@
  * A node of an earlier version names no user in the request. Its scripts get the long cursors that it can read.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
-import type { Request, Result, Script } from '../kv/request.ts';
+import type { Request, Script } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 
 /** The cursors of a node. */
 export interface CursorMemory {

@@ -1,5 +1,6 @@
 /** What commands of one connection may travel together, and what they weigh. */
 
+import { itemsAsked } from '../kinds/vector_set/requests.ts';
 import {
   bytesOfFields,
   isPoint,
@@ -8,7 +9,6 @@ import {
   type Request,
   answersValues as requestAnswersValues,
 } from '../kv/request.ts';
-import { itemsAsked } from '../kv/vectors/requests.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 
 /** `local`: it is answered at once and only keeps its place among the answers; `alone`: nothing travels with it. */

@@ -7,7 +7,8 @@
  */
 import { Queue } from '../base/queue.ts';
 import type { Clock, Timer } from '../io/clock.ts';
-import { errorResult, isWrite, type Result } from '../kv/request.ts';
+import { isWrite } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import type { Run } from '../kv/run.ts';
 import { bytesOfRequest } from './command_kind.ts';
 

@@ -31,7 +31,7 @@ import { decodeMessage, MessageEncoder } from '../replica/message_codec.ts';
 import { dropCovered, fenceForgotten } from '../replica/repair/log_damage.ts';
 import { Replica } from '../replica/replica.ts';
 import { decodeSnapshotMessage, encodeSnapshotMessage } from '../replica/transfer/codec.ts';
-import { DEFAULT_SNAPSHOT_LIMITS, mendLog } from '../replica/transfer/snapshots.ts';
+import { DEFAULT_SNAPSHOT_LIMITS, finishInstall } from '../replica/transfer/snapshots.ts';
 import { luaInterpreter } from '../script/interpreter.ts';
 import { ConnectionLimit } from './connection_limit.ts';
 import { DiskMonitor } from './disk/disk_monitor.ts';
@@ -165,7 +165,7 @@ export class Node {
     const directory = directoryOf(options.directory, group);
     store.onFailure = (error) => this.#fail(error);
     fenceForgotten(groupLog, hardState.initial, logger);
-    mendLog(options.disk, directory, store, groupLog);
+    finishInstall(options.disk, directory, store, groupLog);
     dropCovered(groupLog, store);
     log.flush();
     const stateMachine = new StateMachine(

@@ -1,7 +1,8 @@
 /** What a node rests on is opened in this order: term and vote of each group, the log, the tables of each group. */
-import { assertComplete } from '../backup/paths.ts';
+
 import { assert } from '../base/assert.ts';
 import { CorruptionError, type Outcome, toError } from '../base/errors.ts';
+import { assertComplete } from '../embedded/backup/paths.ts';
 import type { GroupId } from '../log/entry.ts';
 import { Log } from '../log/log.ts';
 import { holdsLog } from '../log/log_presence.ts';

@@ -2,12 +2,12 @@
 import { describeStored } from '../base/address.ts';
 import { memberOf } from '../raft/configuration.ts';
 import type { DiskStatus } from '../replica/disk_status.ts';
-import { describeMending } from '../replica/repair/log_damage.ts';
+import { describeRefetch } from '../replica/repair/log_damage.ts';
 import { SERVING_LAG_MAX } from '../replica/replica.ts';
-import { careStatus } from './care_status.ts';
 import type { DiskMonitor } from './disk/disk_monitor.ts';
 import type { FrontDoor } from './front/front_door.ts';
 import type { HostedGroup } from './hosted_group.ts';
+import { maintenanceStatus } from './maintenance_status.ts';
 import type { ToldProblem } from './ongoing_problems.ts';
 import type { Peers } from './peers.ts';
 
@@ -27,12 +27,12 @@ export type NotReady = (typeof NOT_READY)[number];
 
 /** Why clients are better served by another node. */
 export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStatus): NotReady[] {
-  const { raft, mender } = replica;
+  const { raft, tableRepair } = replica;
   const reasons: Partial<Record<NotReady, boolean>> = {
     'no leader': raft.leader === null,
     'not a member': memberOf(raft.configuration, raft.id) === undefined,
     'catching up': replica.isFetchingSnapshot || replica.lag > SERVING_LAG_MAX,
-    rebuilding: mender.mustRebuild || mender.isBlocked || log.damagedCount > 0,
+    rebuilding: tableRepair.mustRebuild || tableRepair.isBlocked || log.damagedCount > 0,
     'disk full': (log.outOfSpace ?? store.outOfSpace) !== null,
     'disk slow': disk.state === 'slow',
     'disk hung': disk.state === 'hung',
@@ -79,11 +79,11 @@ export function nodeStatus(
     out_of_space: (log.outOfSpace ?? store.outOfSpace)?.message ?? 'no',
     disk: disk.status.state,
     disk_wait_ms: Math.round(disk.waitMs),
-    ...careStatus(replica, store),
+    ...maintenanceStatus(replica, store),
     clock_ahead_ms: replica.clockAheadMs,
     connections: node.connections.size,
     ...withProblem(peers.watch.status(), disk.problem),
-    ...describeMending(raft.mending, log),
+    ...describeRefetch(raft.refetchStatus, log),
     addresses: configuration.members.map(({ id, address }) => `${id}=${describeStored(address)}`).join(' '),
     ready: notReady.join(', ') || 'yes',
     ...(space && { disk_free_bytes: space.freeBytes, disk_total_bytes: space.totalBytes }),

@@ -1,5 +1,6 @@
 /** What the router keeps of a run until it is answered. */
-import { isWrite, type Request, type Result, revisionNeeded } from '../kv/request.ts';
+import { isWrite, type Request, revisionNeeded } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 import type { Run } from '../kv/run.ts';
 import type { NodeId } from '../raft/message.ts';
 import { PEER_REVISION } from './peer_protocol.ts';

@@ -3,8 +3,10 @@
  * first one of a run, and asked for the next when that is answered.
  */
 import { EnvelopeError } from '../base/errors.ts';
-import { errorResult, type Request, type Result, revisionNeeded } from '../kv/request.ts';
-import { decodeRequest, decodeResult, encodeRequest, encodeResult } from '../kv/request_codec.ts';
+import { type Request, revisionNeeded } from '../kv/request.ts';
+import { decodeRequest, encodeRequest } from '../kv/request_codec.ts';
+import { errorResult, type Result } from '../kv/result.ts';
+import { decodeResult, encodeResult } from '../kv/result_codec.ts';
 import { outcomeOfOne, type Run, type RunOutcome, valueBytes } from '../kv/run.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { PeerFrame } from './peer_protocol.ts';

@@ -16,14 +16,13 @@ import { joinInSlab } from '../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../io/network.ts';
 import {
   bytesOfFields,
-  errorResult,
   isLongRead,
   isWrite,
   type ReadTerms,
   type Request,
-  type Result,
   sameTerms,
 } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import { answerBytes, isUnavailable } from '../kv/run.ts';
 import { type Dialect, plainAnswer } from '../protocol/answer.ts';
 import { fatal } from '../protocol/arguments.ts';

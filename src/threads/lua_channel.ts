@@ -3,7 +3,7 @@
  * `redis.call` must return its answer, the main thread because a turn of its loop for each call would take far longer than the call.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import type { Result } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
 import type { LuaEnding, LuaJob } from '../script/lua.ts';
 import type { Piece } from './pieces.ts';
 

@@ -1,7 +1,7 @@
 /** Categories against those recorded from Redis, and stored rules against the way in which 86155f7 reads them. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { allows, leavesOf } from '../../src/access/command_rules.ts';
 import { applyRules, changeUser, problemWith, shownUser, type User } from '../../src/access/user.ts';
 import { COMMAND_TABLE } from '../../src/protocol/commands.ts';

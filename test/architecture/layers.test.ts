@@ -15,14 +15,16 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   raft: ['base', 'io', 'codec', 'log'],
   lsm: ['base', 'io', 'codec', 'log'],
   vector: ['base', 'io', 'codec'],
-  kv: ['vector', 'base', 'io', 'codec', 'log', 'lsm'],
-  protocol: ['vector', 'base', 'codec', 'kv'],
-  replica: ['base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
-  threads: ['vector', 'script', 'base', 'io', 'io/node', 'lsm', 'kv'],
+  kinds: ['vector', 'base', 'io', 'codec', 'log', 'lsm', 'kv', 'protocol'],
+  kv: ['kinds', 'vector', 'base', 'io', 'codec', 'log', 'lsm'],
+  protocol: ['kinds', 'vector', 'base', 'codec', 'kv'],
+  replica: ['kinds', 'base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
+  threads: ['kinds', 'vector', 'script', 'base', 'io', 'io/node', 'lsm', 'kv'],
   access: ['base', 'io', 'codec', 'kv', 'protocol'],
   script: ['base', 'codec', 'kv', 'protocol', 'access'],
   server: [
-    'backup',
+    'kinds',
+    'embedded/backup',
     'access',
     'script',
     'base',
@@ -36,21 +38,57 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'replica',
   ],
   client: ['base', 'io', 'io/node', 'codec'],
-  backup: ['base', 'io', 'io/node', 'codec', 'log', 'lsm'],
-  embedded: ['vector', 'base', 'io', 'io/node', 'codec', 'log', 'lsm', 'kv', 'threads', 'backup'],
-  level: ['base', 'codec', 'embedded'],
-  inspect: ['base', 'io', 'io/node', 'codec', 'log', 'lsm', 'kv', 'replica', 'backup'],
-  console: ['base', 'codec', 'protocol', 'client'],
-  exchange: ['base', 'codec', 'protocol', 'client'],
-  live_backup: ['base', 'io', 'codec', 'log', 'lsm', 'kv', 'raft', 'replica', 'client', 'backup', 'inspect'],
-  admin: ['access', 'protocol', 'base', 'io', 'io/node', 'codec', 'lsm', 'server'],
-  cli: [
+  'embedded/backup': ['base', 'io', 'io/node', 'codec', 'log', 'lsm'],
+  embedded: [
+    'kinds',
     'vector',
-    'admin',
-    'live_backup',
+    'base',
+    'io',
+    'io/node',
+    'codec',
     'log',
-    'console',
-    'exchange',
+    'lsm',
+    'kv',
+    'threads',
+    'embedded/backup',
+  ],
+  'embedded/level': ['base', 'codec', 'embedded'],
+  'tools/inspect': [
+    'kinds',
+    'base',
+    'io',
+    'io/node',
+    'codec',
+    'log',
+    'lsm',
+    'kv',
+    'replica',
+    'embedded/backup',
+  ],
+  'tools/console': ['base', 'codec', 'protocol', 'client'],
+  'tools/exchange': ['base', 'codec', 'protocol', 'client'],
+  'tools/live_backup': [
+    'base',
+    'io',
+    'codec',
+    'log',
+    'lsm',
+    'kv',
+    'raft',
+    'replica',
+    'client',
+    'embedded/backup',
+    'tools/inspect',
+  ],
+  'server/admin': ['access', 'protocol', 'base', 'io', 'io/node', 'codec', 'lsm', 'server'],
+  cli: [
+    'kinds',
+    'vector',
+    'server/admin',
+    'tools/live_backup',
+    'log',
+    'tools/console',
+    'tools/exchange',
     'lsm',
     'raft',
     'replica',
@@ -63,8 +101,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'kv',
     'client',
     'server',
-    'inspect',
-    'backup',
+    'tools/inspect',
+    'embedded/backup',
     'threads',
   ],
 };
@@ -78,9 +116,10 @@ const CORE = [
   'raft',
   'replica',
   'kv',
+  'kinds',
   'protocol',
   'access',
-  'live_backup',
+  'tools/live_backup',
 ];
 
 interface SourceFile {
@@ -101,7 +140,9 @@ const files: SourceFile[] = readdirSync(SRC, { recursive: true, encoding: 'utf8'
   });
 
 function layerOf(path: string): string {
-  return path.startsWith('io/node/') ? 'io/node' : path.includes('/') ? (path.split('/')[0] ?? '') : 'index';
+  const [first = '', second] = path.split('/');
+  if (second === undefined) return 'index';
+  return `${first}/${second}` in ALLOWED ? `${first}/${second}` : first;
 }
 
 describe('the layers', () => {

@@ -1,15 +1,15 @@
 /** Copies of a store that is open: what is in them, and what a crash leaves. */
 import { describe, expect, it } from 'vitest';
-import { runLength } from '../../sim/run_length.ts';
-import { readList } from '../../src/backup/file_list.ts';
-import { type CopyProgress, copyLive, type LiveCopy } from '../../src/backup/live_copy.ts';
-import { runSteps } from '../../src/backup/steps.ts';
-import { Target } from '../../src/backup/target.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import { CorruptionError, DiskError, type Outcome } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { readList } from '../../src/embedded/backup/file_list.ts';
+import { type CopyProgress, copyLive, type LiveCopy } from '../../src/embedded/backup/live_copy.ts';
+import { runSteps } from '../../src/embedded/backup/steps.ts';
+import { Target } from '../../src/embedded/backup/target.ts';
 import type { Engine, EngineOptions } from '../../src/embedded/engine.ts';
-import { verify } from '../../src/inspect/verify.ts';
 import type { Disk } from '../../src/io/disk.ts';
+import { verify } from '../../src/tools/inspect/verify.ts';
 import { EngineRig } from '../embedded/rig.ts';
 import { IS_LONG } from '../long.ts';
 import { FailingDisk } from '../lsm/failing_disk.ts';

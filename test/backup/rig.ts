@@ -1,8 +1,8 @@
 /** Copies of simulated stores: what is in a store, and how a task of the backup layer runs in a simulated process. */
-import { runLength } from '../../sim/run_length.ts';
-import { runSteps, type Steps } from '../../src/backup/steps.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { runSteps, type Steps } from '../../src/embedded/backup/steps.ts';
 import { Engine } from '../../src/embedded/engine.ts';
 import { userKeyOf, userRange } from '../../src/kv/key_space.ts';
 import { decodeStored } from '../../src/kv/stored_value.ts';

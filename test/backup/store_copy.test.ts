@@ -1,12 +1,12 @@
 /** Backups and restored stores, made of stores that nobody has open. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { CopiedFile } from '../../src/backup/file_copy.ts';
-import { decodeList, encodeList } from '../../src/backup/file_list.ts';
-import { INCOMPLETE } from '../../src/backup/paths.ts';
-import { Target } from '../../src/backup/target.ts';
 import { CorruptionError, type Outcome } from '../../src/base/errors.ts';
-import { copyStore, type StoreCopy } from '../../src/inspect/store_copy.ts';
+import type { CopiedFile } from '../../src/embedded/backup/file_copy.ts';
+import { decodeList, encodeList } from '../../src/embedded/backup/file_list.ts';
+import { INCOMPLETE } from '../../src/embedded/backup/paths.ts';
+import { Target } from '../../src/embedded/backup/target.ts';
+import { copyStore, type StoreCopy } from '../../src/tools/inspect/store_copy.ts';
 import type { EngineRig } from '../embedded/rig.ts';
 import { flip, makeStore } from '../inspect/store_rig.ts';
 import { IS_LONG, runs } from '../long.ts';

@@ -2,7 +2,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { OnceClient } from '../../src/client/once_client.ts';
-import type { Result } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import { LEADER_REBUILDS, MENDING } from '../../src/replica/proposals.ts';
 import { BEING_REBUILT, ODD_ONE_OUT } from '../../src/replica/refusal.ts';
 

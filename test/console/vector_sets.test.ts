@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { splitLine } from '../../src/console/prompt/split_line.ts';
-import { deleteKey, editKey } from '../../src/console/top/key_changes.ts';
-import type { Ask } from '../../src/console/top/link.ts';
-import type { Ui } from '../../src/console/top/screen.ts';
-import { readValue, ValuePane } from '../../src/console/top/value_pane.ts';
+import { splitLine } from '../../src/tools/console/prompt/split_line.ts';
+import { deleteKey, editKey } from '../../src/tools/console/top/key_changes.ts';
+import type { Ask } from '../../src/tools/console/top/link.ts';
+import type { Ui } from '../../src/tools/console/top/screen.ts';
+import { readValue, ValuePane } from '../../src/tools/console/top/value_pane.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';
 

@@ -1,6 +1,6 @@
 /** An embedded store without space: writes wait, reads go on, and all goes on by itself when there is some. */
 import { describe, expect, it } from 'vitest';
-import type { SimDisk } from '../../sim/disk.ts';
+import type { SimDisk } from '../../sim/env/disk.ts';
 import { type Outcome, toError } from '../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';

@@ -1,10 +1,10 @@
 /** An engine over a simulated disk, for tests that crash it. */
-import { SimClock } from '../../sim/clock.ts';
-import { type CrashShapes, SimDisk } from '../../sim/disk.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { Trace } from '../../sim/trace.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { type CrashShapes, SimDisk } from '../../sim/env/disk.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import { Engine, type EngineOptions } from '../../src/embedded/engine.ts';
 
 const OPENING_US = 60_000_000;

@@ -4,11 +4,11 @@ import { type AddressInfo, createServer } from 'node:net';
 import { Readable } from 'node:stream';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
-import { BucketLink } from '../../src/exchange/bucket_link.ts';
-import { Importer } from '../../src/exchange/importer.ts';
-import { readBucket } from '../../src/exchange/read_bucket.ts';
-import { readWrites } from '../../src/exchange/read_writes.ts';
-import { bulkOf, itemsOf } from '../../src/exchange/replies.ts';
+import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
+import { Importer } from '../../src/tools/exchange/importer.ts';
+import { readBucket } from '../../src/tools/exchange/read_bucket.ts';
+import { readWrites } from '../../src/tools/exchange/read_writes.ts';
+import { bulkOf, itemsOf } from '../../src/tools/exchange/replies.ts';
 
 const TIMEOUT_MS = 600_000;
 const BATCH = 'TXN THEN 2 INCR a 2 INCR b';

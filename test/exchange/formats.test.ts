@@ -1,10 +1,10 @@
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatJson } from '../../src/exchange/json_format.ts';
-import { readWrites } from '../../src/exchange/read_writes.ts';
-import { RecordError, setCommand, type Write } from '../../src/exchange/record.ts';
-import { formatRedis } from '../../src/exchange/redis_format.ts';
+import { formatJson } from '../../src/tools/exchange/json_format.ts';
+import { readWrites } from '../../src/tools/exchange/read_writes.ts';
+import { RecordError, setCommand, type Write } from '../../src/tools/exchange/record.ts';
+import { formatRedis } from '../../src/tools/exchange/redis_format.ts';
 
 const RUNS = { seed: 1, numRuns: 100 };
 const bytes = fc

@@ -3,12 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { itemAsJson, itemAsText } from '../../src/cli/inspect.ts';
 import { writeFrame } from '../../src/codec/frame.ts';
-import { inspect } from '../../src/inspect/inspect.ts';
-import type { InspectOptions, Item } from '../../src/inspect/item.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import { HardStateFile } from '../../src/replica/hard_state_file.ts';
 import { SnapshotFileWriter } from '../../src/replica/transfer/snapshot_file.ts';
 import { IdentityRegistry } from '../../src/server/identity_registry.ts';
+import { inspect } from '../../src/tools/inspect/inspect.ts';
+import type { InspectOptions, Item } from '../../src/tools/inspect/item.ts';
 import type { EngineRig } from '../embedded/rig.ts';
 import { flip, makeStore, replace } from './store_rig.ts';
 

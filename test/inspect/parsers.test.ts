@@ -5,15 +5,11 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Target } from '../../src/backup/target.ts';
 import { AssertionError, EnvelopeError } from '../../src/base/errors.ts';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import { crc32 } from '../../src/codec/crc32.ts';
 import { writeFrame } from '../../src/codec/frame.ts';
-import { inspect } from '../../src/inspect/inspect.ts';
-import { type Repair, repairStore } from '../../src/inspect/repair.ts';
-import { salvageLog } from '../../src/inspect/salvage_log.ts';
-import { verify } from '../../src/inspect/verify.ts';
+import { Target } from '../../src/embedded/backup/target.ts';
 import { BatchReader, checkEdits } from '../../src/kv/batch.ts';
 import { decodeStored } from '../../src/kv/stored_value.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
@@ -25,6 +21,10 @@ import { decodeEdit } from '../../src/lsm/manifest.ts';
 import { damageInVotes, HardStateFile, readVotes } from '../../src/replica/hard_state_file.ts';
 import { RecordUnpacker } from '../../src/replica/transfer/codec.ts';
 import { readSnapshotIdentity, SnapshotFileCursor } from '../../src/replica/transfer/snapshot_file.ts';
+import { inspect } from '../../src/tools/inspect/inspect.ts';
+import { type Repair, repairStore } from '../../src/tools/inspect/repair.ts';
+import { salvageLog } from '../../src/tools/inspect/salvage_log.ts';
+import { verify } from '../../src/tools/inspect/verify.ts';
 import { contentsIn, run } from '../backup/rig.ts';
 import type { EngineRig } from '../embedded/rig.ts';
 import { log as writes } from '../kv/arbitrary_writes.ts';

@@ -1,12 +1,12 @@
 /** What is repaired is right, or said to be lost or uncertain: never silently wrong. */
 import { describe, expect, it } from 'vitest';
-import { runLength } from '../../sim/run_length.ts';
-import { Target } from '../../src/backup/target.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import { compareBytes, utf8 } from '../../src/codec/bytes.ts';
-import type { Loss } from '../../src/inspect/loss.ts';
-import { type Repair, type RepairOptions, repairStore } from '../../src/inspect/repair.ts';
-import { verify } from '../../src/inspect/verify.ts';
+import { Target } from '../../src/embedded/backup/target.ts';
 import { storeKey } from '../../src/kv/key_space.ts';
+import type { Loss } from '../../src/tools/inspect/loss.ts';
+import { type Repair, type RepairOptions, repairStore } from '../../src/tools/inspect/repair.ts';
+import { verify } from '../../src/tools/inspect/verify.ts';
 import { contentsIn, run } from '../backup/rig.ts';
 import { EngineRig } from '../embedded/rig.ts';
 import { IS_LONG } from '../long.ts';

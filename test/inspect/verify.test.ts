@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { runLength } from '../../sim/run_length.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import { describeVerification } from '../../src/cli/verify.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { crc32 } from '../../src/codec/crc32.ts';
 import type { EngineOptions } from '../../src/embedded/engine.ts';
-import { isStore, type Verification, verify } from '../../src/inspect/verify.ts';
 import { writeUint32 } from '../../src/lsm/bytes.ts';
 import { placeSeed } from '../../src/lsm/table_format.ts';
 import { openTable } from '../../src/lsm/table_reader.ts';
+import { isStore, type Verification, verify } from '../../src/tools/inspect/verify.ts';
 import { EngineRig } from '../embedded/rig.ts';
 
 const TUNING = {

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { describeVerification } from '../../src/cli/verify.ts';
 import { writeFrame } from '../../src/codec/frame.ts';
 import { open } from '../../src/index.ts';
-import { isStore, type Verification, verify } from '../../src/inspect/verify.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 import { SnapshotFileWriter } from '../../src/replica/transfer/snapshot_file.ts';
+import { isStore, type Verification, verify } from '../../src/tools/inspect/verify.ts';
 
 const disk = new NodeDisk({ reads: 'pread' });
 let root = '';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runLength } from '../../sim/run_length.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import { nodeCompressions } from '../../src/io/node/compression.ts';
 import { compressionCompliance } from './compression_compliance.ts';
 

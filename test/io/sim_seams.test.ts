@@ -1,11 +1,11 @@
 /** The simulated seams under the suites that the real ones pass: what holds in the simulator holds outside of it. */
-import { SimClock } from '../../sim/clock.ts';
-import { SimDisk } from '../../sim/disk.ts';
-import { SimNetwork } from '../../sim/network.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { Trace } from '../../sim/trace.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { SimDisk } from '../../sim/env/disk.ts';
+import { SimNetwork } from '../../sim/env/network.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import { describeClock } from './clock_compliance.ts';
 import { describeDisk } from './disk_compliance.ts';
 import { describeNetwork } from './network_compliance.ts';

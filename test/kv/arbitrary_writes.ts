@@ -1,6 +1,6 @@
 /** Random logs: every kind of write, over few keys and short times, so that they meet each other. */
 import fc from 'fast-check';
-import type { Edit } from '../../sim/reference/model.ts';
+import type { Edit } from '../../sim/spec/model.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { BatchWriter } from '../../src/kv/batch.ts';
 import type { Guard, LongRead, OnceWrite, PointRead, PointWrite, Write } from '../../src/kv/request.ts';

@@ -1,10 +1,11 @@
 /** The state machine against a model of plain maps. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Answer, answerOfResult } from '../../sim/reference/answer.ts';
-import { ReferenceModel } from '../../sim/reference/model.ts';
+import { type Answer, answerOfResult } from '../../sim/spec/answer.ts';
+import { ReferenceModel } from '../../sim/spec/model.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import type { LongRead, PointRead, Result } from '../../src/kv/request.ts';
+import type { LongRead, PointRead } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { encodeWrite } from '../../src/kv/write_codec.ts';
 import { runs } from '../long.ts';

@@ -1,13 +1,14 @@
 /** Erasing entries: drops that cost by tables, and ticks that prune the expiry index. */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { loadCatalogue } from '../../src/kinds/vector_set/catalogue.ts';
+import { Collection, keysIn } from '../../src/kinds/vector_set/collection.ts';
 import { ERASED_SETS_MAX } from '../../src/kv/erase.ts';
 import { expiryRange, Owner, sessionRange, systemKey, userRange } from '../../src/kv/key_space.ts';
 import type { KeyRange } from '../../src/kv/key_value_store.ts';
-import { type LongRead, type Result, SYSTEM_BUCKET, type Write } from '../../src/kv/request.ts';
+import { type LongRead, SYSTEM_BUCKET, type Write } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
-import { loadCatalogue } from '../../src/kv/vectors/catalogue.ts';
-import { Collection, keysIn } from '../../src/kv/vectors/collection.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
 import { ExpiryPruner } from '../../src/replica/expiry_pruner.ts';
 import { bytesOf } from '../../src/vector/floats.ts';

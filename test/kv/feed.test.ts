@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { type Change, ChangeKind, Journal } from '../../src/kv/journal.ts';
-import type { Result } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { encodeWrite } from '../../src/kv/write_codec.ts';
 import { runs } from '../long.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { matchesGlob } from '../../sim/reference/glob.ts';
+import { matchesGlob } from '../../sim/spec/glob.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { Glob } from '../../src/kv/glob.ts';
 import { runs } from '../long.ts';

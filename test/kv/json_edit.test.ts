@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Edit } from '../../src/kv/json_edit.ts';
-import * as edits from '../../src/kv/json_edit.ts';
+import type { Edit } from '../../src/kinds/json/json_edit.ts';
+import * as edits from '../../src/kinds/json/json_edit.ts';
 import { finish } from '../../src/kv/work.ts';
 import { runs } from '../long.ts';
 

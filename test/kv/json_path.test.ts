@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { jsonGet, parsePath } from '../../src/kv/json_path.ts';
+import { jsonGet, parsePath } from '../../src/kinds/json/json_path.ts';
 import { finish } from '../../src/kv/work.ts';
 import { runs } from '../long.ts';
 

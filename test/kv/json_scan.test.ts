@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { compact, scanJson } from '../../src/kv/json_scan.ts';
+import { compact, scanJson } from '../../src/kinds/json/json_scan.ts';
 import { SLICE_COST } from '../../src/kv/slices.ts';
 import { finish, type Work } from '../../src/kv/work.ts';
 import { runs } from '../long.ts';

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import type { OnceWrite, Result, Write } from '../../src/kv/request.ts';
+import type { OnceWrite, Write } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import { WINDOW } from '../../src/kv/sessions.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { encodeWrite } from '../../src/kv/write_codec.ts';

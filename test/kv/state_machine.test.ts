@@ -1,8 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { isLongRead, type PointWrite, type Read, type Request, type Result } from '../../src/kv/request.ts';
-import { decodeRequest, decodeResult, encodeRequest, encodeResult } from '../../src/kv/request_codec.ts';
+import { isLongRead, type PointWrite, type Read, type Request } from '../../src/kv/request.ts';
+import { decodeRequest, encodeRequest } from '../../src/kv/request_codec.ts';
+import type { Result } from '../../src/kv/result.ts';
+import { decodeResult, encodeResult } from '../../src/kv/result_codec.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
 import { runs } from '../long.ts';

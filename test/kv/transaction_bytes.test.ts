@@ -1,7 +1,8 @@
 /** A transaction is applied in one turn on all replicas: how long the values may be that it goes through. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Guard, Point, Result, Write } from '../../src/kv/request.ts';
+import type { Guard, Point, Write } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { encodeWrite } from '../../src/kv/write_codec.ts';
 import { Rig, TINY } from '../lsm/rig.ts';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { EntryStream } from 'level-read-stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Database } from '../../src/embedded/database.ts';
+import { EnvelopeLevel } from '../../src/embedded/level/index.ts';
 import { open } from '../../src/index.ts';
-import { EnvelopeLevel } from '../../src/level/index.ts';
 import { EngineRig } from '../embedded/rig.ts';
 
 /** Arrays, numbers and texts as keys that are in order as bytes: an encoding of the Level ecosystem. */

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Database } from '../../src/embedded/database.ts';
+import { EnvelopeLevel } from '../../src/embedded/level/index.ts';
 import type { OpenOptions } from '../../src/embedded/open_options.ts';
-import { EnvelopeLevel } from '../../src/level/index.ts';
 import { EngineRig } from '../embedded/rig.ts';
 import { TapeTests } from './tape.ts';
 

@@ -150,7 +150,7 @@ function mend(log: Log, histories: Map<number, History>): void {
       found.fence(found.lastTerm);
       continue;
     }
-    for (const one of history.entries) if (found.isDamaged(one.index)) found.mend(one);
+    for (const one of history.entries) if (found.isDamaged(one.index)) found.repair(one);
   }
   log.flush();
 }

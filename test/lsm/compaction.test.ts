@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Store, StoreOptions } from '../../src/lsm/store.ts';
 import { contents, get, put, Rig } from './rig.ts';

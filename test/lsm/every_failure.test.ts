@@ -3,7 +3,7 @@
  * short at every so manieth.
  */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { DiskError } from '../../src/base/errors.ts';
 import type { StoreOptions } from '../../src/lsm/store.ts';
 import { EngineRun, type Step, type Write } from './engine_run.ts';

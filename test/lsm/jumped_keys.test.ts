@@ -4,7 +4,7 @@
  * written, deleted and taken back with their entry, expire, and are flushed and merged.
  */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { ReadSnapshot, Store } from '../../src/lsm/store.ts';
 import type { StoreIterator } from '../../src/lsm/store_iterator.ts';

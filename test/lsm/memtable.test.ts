@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { AssertionError } from '../../src/base/errors.ts';
 import { compareBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { Memtable, MemtableCursor } from '../../src/lsm/memtable.ts';

@@ -1,7 +1,7 @@
 /** A range of keys is replaced by what another replica holds of it, while the store goes on. */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
-import { type Model, ModelCursor, tryRanges } from '../../sim/trials/range_trial.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { type Model, ModelCursor, tryRanges } from '../../sim/trials/storage/range_trial.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Store, StoreOptions } from '../../src/lsm/store.ts';
 import type { Borders } from '../../src/lsm/table.ts';
@@ -98,9 +98,9 @@ describe('a store that mends a range', () => {
       const range = damageOne(rig, store, random);
       if (range === null) throw new Error('no table to damage');
       const asOf = new Map(writer.model);
-      store.beginMend((outcome) => {
+      store.beginRepair((outcome) => {
         if (!outcome.ok) throw outcome.error;
-        store.mend(range, outcome.value, new ModelCursor(asOf, range), () => store.endMend());
+        store.replaceRange(range, outcome.value, new ModelCursor(asOf, range), () => store.endRepair());
       });
       rig.steps(steps);
       rig.crash();
@@ -135,28 +135,28 @@ describe('a store that mends a range', () => {
     const files = rig.disk.files().length;
     const range = damageOne(rig, store, random);
     if (range === null) throw new Error('no table to damage');
-    store.beginMend((outcome) => {
+    store.beginRepair((outcome) => {
       if (!outcome.ok) throw outcome.error;
-      store.mend(range, outcome.value, new ModelCursor(writer.model, range), () => {
+      store.replaceRange(range, outcome.value, new ModelCursor(writer.model, range), () => {
         throw new Error('it was given up');
       });
     });
     rig.steps(6);
-    store.endMend();
+    store.endRepair();
     rig.settle();
     expect(store.quarantined.length).toBe(1);
     expect(rig.disk.files().length).toBeLessThanOrEqual(files + 1);
     // And can be begun anew.
     let isOver = false;
-    store.beginMend((outcome) => {
+    store.beginRepair((outcome) => {
       if (!outcome.ok) throw outcome.error;
-      store.mend(range, outcome.value, new ModelCursor(writer.model, range), (error) => {
+      store.replaceRange(range, outcome.value, new ModelCursor(writer.model, range), (error) => {
         expect(error).toBe(null);
         isOver = true;
       });
     });
     rig.settle();
-    store.endMend();
+    store.endRepair();
     expect(isOver).toBe(true);
     expect(contents(store)).toEqual(writer.sorted);
   });

@@ -1,7 +1,7 @@
 /** The same operations under other options give the same answers: options are about speed and space alone. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runLength } from '../../sim/run_length.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import { nodeCompressions } from '../../src/io/node/compression.ts';
 import type { StoreOptions } from '../../src/lsm/store.ts';
 import { EngineRun, type Step, step } from './engine_run.ts';

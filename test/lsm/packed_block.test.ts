@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runLength } from '../../sim/run_length.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import { CorruptionError, EnvelopeError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { crc32 } from '../../src/codec/crc32.ts';

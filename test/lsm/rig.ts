@@ -1,12 +1,12 @@
 /** A machine with a simulated disk and clock on which a store is opened, used and crashed. */
 
-import { SimClock } from '../../sim/clock.ts';
-import { type DiskFaults, NO_DISK_FAULTS } from '../../sim/disk/faults.ts';
-import { SimDisk } from '../../sim/disk.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { Trace } from '../../sim/trace.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { type DiskFaults, NO_DISK_FAULTS } from '../../sim/env/disk/faults.ts';
+import { SimDisk } from '../../sim/env/disk.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { silentLogger } from '../../src/io/logger.ts';

@@ -82,7 +82,7 @@ it('answers a waiting flush when the store closes', () => {
 
 it('is abandoned when a repair begins', () => {
   const { rig, store } = suspended();
-  store.beginMend(() => {});
+  store.beginRepair(() => {});
   rig.settle();
   expect([store.appliedIndex, store.flushedIndex, contents(store)]).toEqual([1, 1, BEFORE]);
 });

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { runLength } from '../../sim/run_length.ts';
+import { runLength } from '../../sim/env/run_length.ts';
 import { AssertionError, CorruptionError } from '../../src/base/errors.ts';
 import { compareBytes, utf8 } from '../../src/codec/bytes.ts';
 import { crc32 } from '../../src/codec/crc32.ts';

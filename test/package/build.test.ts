@@ -30,7 +30,7 @@ describe('the built package', () => {
 
   it.each([
     ['index', 'src/index'],
-    ['level', 'src/level/index'],
+    ['level', 'src/embedded/level/index'],
     ['sim', 'sim/index'],
   ])('gives the same by entry/%s.js, which leads to it', async (entry, module) => {
     const names = async (path: string): Promise<string[]> =>

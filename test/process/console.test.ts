@@ -6,11 +6,11 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { version } from '../../src/cli/version.ts';
 import type { Client } from '../../src/client/client.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { formatReply } from '../../src/console/prompt/format_reply.ts';
-import { Session } from '../../src/console/prompt/session.ts';
-import { bytesOf, numberOf, textOf } from '../../src/console/replies.ts';
-import { readKeyPage } from '../../src/console/top/key_page.ts';
-import type { Ask } from '../../src/console/top/link.ts';
+import { formatReply } from '../../src/tools/console/prompt/format_reply.ts';
+import { Session } from '../../src/tools/console/prompt/session.ts';
+import { bytesOf, numberOf, textOf } from '../../src/tools/console/replies.ts';
+import { readKeyPage } from '../../src/tools/console/top/key_page.ts';
+import type { Ask } from '../../src/tools/console/top/link.ts';
 import { PROGRAM } from '../loader.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { ConsoleTerminal, HAS_PTY } from './console_terminal.ts';

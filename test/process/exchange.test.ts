@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { BucketLink } from '../../src/exchange/bucket_link.ts';
-import { formatRedis } from '../../src/exchange/redis_format.ts';
-import { exportBucket, importBucket } from '../../src/exchange/transfer.ts';
+import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
+import { formatRedis } from '../../src/tools/exchange/redis_format.ts';
+import { exportBucket, importBucket } from '../../src/tools/exchange/transfer.ts';
 import { runCli, startCli } from '../cli/run_cli.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 

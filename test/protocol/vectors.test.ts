@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { parseComponent, parseDouble } from '../../src/kinds/vector_set/components.ts';
 import { decodeRequest, encodeRequest } from '../../src/kv/request_codec.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
 import { cutPhrases } from '../../src/protocol/text_phrases.ts';
-import { parseComponent, parseDouble } from '../../src/protocol/vectors/components.ts';
 import { CONTEXT } from './readable.ts';
 
 const SEEDED = { seed: 26, numRuns: 3000 };

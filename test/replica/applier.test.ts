@@ -36,7 +36,7 @@ function applied(entries: number, touchedBytes: number): number[] {
       },
     },
     raft: { commitIndex: entries },
-    mender: { applyLimit: Number.POSITIVE_INFINITY },
+    tableRepair: { applyLimit: Number.POSITIVE_INFINITY },
     outbox: { isHoldingBack: false },
     snapshots: { isInstalling: false },
     proposals: { holds: () => false, onApplied: () => {} },

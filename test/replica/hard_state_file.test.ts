@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SimClock } from '../../sim/clock.ts';
-import type { DiskFaults } from '../../sim/disk/faults.ts';
-import { SimDisk } from '../../sim/disk.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { Trace } from '../../sim/trace.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import type { DiskFaults } from '../../sim/env/disk/faults.ts';
+import { SimDisk } from '../../sim/env/disk.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { HardStateFile } from '../../src/replica/hard_state_file.ts';
 

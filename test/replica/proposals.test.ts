@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Result } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import { EntryKind } from '../../src/log/entry.ts';
 import { NOT_LEADER, Proposals } from '../../src/replica/proposals.ts';
 

@@ -1,6 +1,6 @@
 /** What a replica gives out of its state, also to nodes that ask as earlier versions do. */
 import { describe, expect, it } from 'vitest';
-import { SimClock } from '../../sim/clock.ts';
+import { SimClock } from '../../sim/env/clock.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Store } from '../../src/lsm/store.ts';
 import { RecordUnpacker } from '../../src/replica/transfer/codec.ts';

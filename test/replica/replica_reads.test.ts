@@ -1,9 +1,9 @@
 /** Long reads of a replica that stops in the middle of them. */
 import { expect, it } from 'vitest';
-import { SimClock } from '../../sim/clock.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import type { Result } from '../../src/kv/request.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import type { Result } from '../../src/kv/result.ts';
 import type { GroupTime } from '../../src/replica/group_time.ts';
 import { ReplicaReads } from '../../src/replica/replica_reads.ts';
 

@@ -1,11 +1,11 @@
 import { decode, encode } from '@msgpack/msgpack';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SimDisk } from '../../sim/disk.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { Trace } from '../../sim/trace.ts';
+import { SimDisk } from '../../sim/env/disk.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import { compareBytes } from '../../src/codec/bytes.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import { type Cursor, RecordKind } from '../../src/lsm/record.ts';

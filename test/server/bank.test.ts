@@ -1,6 +1,6 @@
 /** Transfers between accounts, by WATCH and MULTI and by TXN, while nodes crash: no money is made or lost, ever. */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const NODES = 3;

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { STORE_COMMANDS } from '../../sim/explorer/commands.ts';
-import { Draws } from '../../sim/explorer/draws.ts';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { STORE_COMMANDS } from '../../sim/world/explorer/commands.ts';
+import { Draws } from '../../sim/world/explorer/draws.ts';
 import { leavesOf } from '../../src/access/command_rules.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { isPoint, isWrite, keysOf } from '../../src/kv/request.ts';

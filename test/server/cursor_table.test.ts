@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { CursorTable } from '../../src/server/cursor_table.ts';
 
 describe('remembered cursors', () => {

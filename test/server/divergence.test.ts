@@ -1,6 +1,6 @@
 /** Three nodes, one of which comes to hold something else: written into its tables past its state machine. */
 import { describe, expect, it } from 'vitest';
-import { compareReplicas } from '../../sim/replica_equality.ts';
+import { compareReplicas } from '../../sim/world/checks/replica_equality.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { writeFrame } from '../../src/codec/frame.ts';
 import type { LogFields, Logger } from '../../src/io/logger.ts';

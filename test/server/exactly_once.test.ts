@@ -1,6 +1,6 @@
 /** Numbered writes under crashes: repeated until they are answered, each counts once. */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const NODES = 3;

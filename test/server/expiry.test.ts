@@ -1,7 +1,7 @@
 /** Expiry where the nodes' clocks disagree by seconds and leadership moves between them. */
 
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { storeKey } from '../../src/kv/key_space.ts';
 import { ServerRig } from './rig.ts';

@@ -1,5 +1,5 @@
 /** The records of a machine's log, read by the format's description alone, to damage them. */
-import { SimProcess } from '../../sim/process.ts';
+import { SimProcess } from '../../sim/env/process.ts';
 import type { ServerRig, TestMachine } from './rig.ts';
 
 const SEGMENT_HEADER_BYTES = 32;

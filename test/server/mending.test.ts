@@ -374,9 +374,11 @@ describe('a node with damaged tables', () => {
 
 it('gives nothing of a state that must be rebuilt to another node, or to a backup', () => {
   const { rig, leader, follower } = filled();
-  const [one, other] = [follower, 6 - leader - follower].map((id) => rig.machine(id).node?.replica.mender);
+  const [one, other] = [follower, 6 - leader - follower].map(
+    (id) => rig.machine(id).node?.replica.tableRepair,
+  );
   rig.crash(leader);
-  for (const mender of [one, other]) mender?.rebuild();
+  for (const tableRepair of [one, other]) tableRepair?.rebuild();
   rig.run(10_000);
   expect([one?.mustRebuild, other?.mustRebuild]).toEqual([true, true]);
   expect(rig.connect(follower).ask('BACKUP OPEN\n', 5000)).toMatch(/^-ERR/);

@@ -1,12 +1,12 @@
 /** A link and the acceptor at its other end, over a simulated network: what the one sends, and how far the other has read. */
 import { encode } from '@msgpack/msgpack';
 import { describe, expect, it } from 'vitest';
-import { SimClock } from '../../sim/clock.ts';
-import { SimNetwork } from '../../sim/network.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { Trace } from '../../sim/trace.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { SimNetwork } from '../../sim/env/network.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import { FrameReader } from '../../src/codec/frame.ts';
 import { silentLogger } from '../../src/io/logger.ts';

@@ -1,14 +1,14 @@
 /** Nodes over simulated seams, in virtual time, and a client that sends bytes and collects what comes back. */
 
-import { SimClock } from '../../sim/clock.ts';
-import { SimDisk } from '../../sim/disk.ts';
-import { Endpoint } from '../../sim/network/endpoint.ts';
-import { SimNetwork } from '../../sim/network.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { simSecrets } from '../../sim/secrets.ts';
-import { Trace } from '../../sim/trace.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { SimDisk } from '../../sim/env/disk.ts';
+import { Endpoint } from '../../sim/env/network/endpoint.ts';
+import { SimNetwork } from '../../sim/env/network.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { simSecrets } from '../../sim/env/secrets.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import { assert } from '../../src/base/assert.ts';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';

@@ -1,13 +1,15 @@
 /** What a router does with requests on their way to a peer that goes. */
 import { describe, expect, it } from 'vitest';
-import { SimClock } from '../../sim/clock.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { errorResult, type Request, type Result } from '../../src/kv/request.ts';
-import { encodeRequest, encodeResult } from '../../src/kv/request_codec.ts';
+import type { Request } from '../../src/kv/request.ts';
+import { encodeRequest } from '../../src/kv/request_codec.ts';
+import { errorResult, type Result } from '../../src/kv/result.ts';
+import { encodeResult } from '../../src/kv/result_codec.ts';
 import type { Run, RunDone, RunOutcome } from '../../src/kv/run.ts';
 import { LEADER_OUT_OF_SPACE } from '../../src/replica/refusal.ts';
 import { NONE_READ } from '../../src/server/last_read.ts';

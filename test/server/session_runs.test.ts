@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import type { Result } from '../../src/kv/request.ts';
+import type { Result } from '../../src/kv/result.ts';
 import type { Run } from '../../src/kv/run.ts';
 import { Session } from '../../src/server/session.ts';
 import { loneDoor } from './lone_door.ts';

@@ -1,6 +1,6 @@
 /** Whole nodes with default timing over simulated disks that hang or crawl. */
 import { describe, expect, it } from 'vitest';
-import type { SyncKind } from '../../sim/disk.ts';
+import type { SyncKind } from '../../sim/env/disk.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const OK = '+OK\r\n';

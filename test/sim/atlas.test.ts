@@ -1,9 +1,9 @@
 /** Which damage a run allows, and which failures of nodes it excuses. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Atlas, type AtlasMode, costOf } from '../../sim/atlas.ts';
-import type { Injury, InjuryKind } from '../../sim/disk/injury.ts';
-import { SimRandom } from '../../sim/random.ts';
+import type { Injury, InjuryKind } from '../../sim/env/disk/injury.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Atlas, type AtlasMode, costOf } from '../../sim/world/faults/atlas.ts';
 import { CorruptionError, DiskError } from '../../src/base/errors.ts';
 
 const SEGMENTS = ['/data/log/000001.log', '/data/log/000002.log', '/data/log/spare.tmp'];

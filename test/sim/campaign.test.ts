@@ -1,10 +1,10 @@
 /** What a campaign does beside running seeds. */
 import { describe, expect, it } from 'vitest';
-import { Campaign, type CampaignSummary, formatSummary } from '../../sim/campaign.ts';
-import { describeRun } from '../../sim/commands/run.ts';
-import { ProgressLine } from '../../sim/progress_line.ts';
-import type { RunResult } from '../../sim/result.ts';
-import { runSeed } from '../../sim/world.ts';
+import { Campaign, type CampaignSummary, formatSummary } from '../../sim/cli/campaign.ts';
+import { ProgressLine } from '../../sim/cli/progress_line.ts';
+import { describeRun } from '../../sim/cli/run.ts';
+import type { RunResult } from '../../sim/world/result.ts';
+import { runSeed } from '../../sim/world/world.ts';
 
 const OPTIONS = {
   first: 1,

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SimClock } from '../../sim/clock.ts';
+import { SimClock } from '../../sim/env/clock.ts';
 import { runs } from '../long.ts';
 import { Rig } from './rig.ts';
 

@@ -4,14 +4,14 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Campaign, type CampaignOptions } from '../../sim/campaign.ts';
 import { checkCommand } from '../../sim/check/command.ts';
-import { UsageError } from '../../sim/commands/arguments.ts';
-import { mutantsCommand } from '../../sim/commands/mutants.ts';
-import { replayCommand } from '../../sim/commands/replay.ts';
-import { runCommand } from '../../sim/commands/run.ts';
-import { shrinkCommand } from '../../sim/commands/shrink.ts';
-import { FailureStore } from '../../sim/failure_store.ts';
+import { UsageError } from '../../sim/cli/arguments.ts';
+import { Campaign, type CampaignOptions } from '../../sim/cli/campaign.ts';
+import { FailureStore } from '../../sim/cli/failure_store.ts';
+import { mutantsCommand } from '../../sim/cli/mutants.ts';
+import { replayCommand } from '../../sim/cli/replay.ts';
+import { runCommand } from '../../sim/cli/run.ts';
+import { shrinkCommand } from '../../sim/cli/shrink.ts';
 
 /** A planted bug, and three requests at which clients see it. */
 const UNASKED = ['--mutant', 'reads-of-a-follower-unasked'];

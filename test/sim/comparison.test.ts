@@ -1,6 +1,6 @@
 /** What `npm run sim -- --seed S --twice` says of two runs. */
 import { describe, expect, it } from 'vitest';
-import { Comparison } from '../../sim/commands/comparison.ts';
+import { Comparison } from '../../sim/cli/comparison.ts';
 
 function differenceOf(first: readonly string[], second: readonly string[]): string | null {
   const comparison = new Comparison();

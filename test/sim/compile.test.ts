@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
-import { bundle, THREAD_OPTIONS } from '../../sim/compile.ts';
+import { bundle, THREAD_OPTIONS } from '../../sim/cli/compile.ts';
 
 it('names files and lines of the sources when it fails in a thread', async () => {
-  const program = await bundle('sim/random.ts', {
+  const program = await bundle('sim/env/random.ts', {
     filter: /sim[\\/]random\.ts$/,
     change: (_file, text) => `${text}\nnew SimRandom('seed').below(0);\n`,
   });
@@ -16,9 +16,9 @@ it('names files and lines of the sources when it fails in a thread', async () =>
     writeFileSync(file, program);
     const thread = new Worker(file, THREAD_OPTIONS);
     const error = await new Promise<Error>((resolve) => thread.once('error', resolve));
-    const lines = readFileSync('sim/random.ts', 'utf8').split('\n');
+    const lines = readFileSync('sim/env/random.ts', 'utf8').split('\n');
     const line = lines.findIndex((text) => text.includes("assert(false, 'a bound is")) + 1;
-    expect(error.stack).toContain(`sim/random.ts:${line}:`);
+    expect(error.stack).toContain(`sim/env/random.ts:${line}:`);
   } finally {
     rmSync(file, { force: true });
   }

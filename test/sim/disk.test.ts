@@ -1,6 +1,6 @@
 /** The faults of a simulated disk other than crashes of the machine, and what the world can do to it. */
 import { describe, expect, it } from 'vitest';
-import type { SimProcess } from '../../sim/process.ts';
+import type { SimProcess } from '../../sim/env/process.ts';
 import { DiskError } from '../../src/base/errors.ts';
 import { Rig } from './rig.ts';
 

@@ -1,7 +1,7 @@
 /** What a crash may take from a simulated disk, and what it may not. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { SimDisk } from '../../sim/disk.ts';
+import type { SimDisk } from '../../sim/env/disk.ts';
 import type { AppendFile, Disk } from '../../src/io/disk.ts';
 import { runs } from '../long.ts';
 import { Rig } from './rig.ts';

@@ -1,10 +1,10 @@
 /** What the nemesis does to disks: who may be struck, and what a run written down keeps of it. */
 import { describe, expect, it } from 'vitest';
-import type { DiskStroke } from '../../sim/disk_strokes.ts';
-import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/options.ts';
-import { describeScenario, encodeScenario, parseScenario, type Scenario } from '../../sim/scenario.ts';
-import type { Stroke } from '../../sim/strokes.ts';
-import { recordSeed, runScenario } from '../../sim/world.ts';
+import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
+import type { TimedFault } from '../../sim/world/faults/faults.ts';
+import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/world/options.ts';
+import { describeScenario, encodeScenario, parseScenario, type Scenario } from '../../sim/world/scenario.ts';
+import { recordSeed, runScenario } from '../../sim/world/world.ts';
 
 const STORM_MS = 3000;
 const plain: Scenario = withoutFaults(recordSeed('disks', STORM_MS).scenario);
@@ -28,11 +28,11 @@ function withoutFaults(scenario: Scenario): Scenario {
   };
 }
 
-function strokes(...actions: readonly DiskStroke[]): Stroke[] {
+function strokes(...actions: readonly DiskFaultAction[]): TimedFault[] {
   return actions.map((action, at) => ({ atUs: 1_500_000 + at, ...action }));
 }
 
-function rot(node: number): DiskStroke {
+function rot(node: number): DiskFaultAction {
   return { kind: 'damage', node, how: 'rot', file: 'log', which: 0, where: 900 };
 }
 
@@ -43,7 +43,7 @@ describe('strokes at disks', () => {
   });
 
   it('harm any machine where the run need not recover, and the cluster then waits rightly', () => {
-    const lost = [1, 2].map((node): DiskStroke => ({ kind: 'disk-lost', node }));
+    const lost = [1, 2].map((node): DiskFaultAction => ({ kind: 'disk-lost', node }));
     const options = { ...plain.options, damage: 'unrecoverable' } as const;
     const result = runScenario({ ...plain, options, strokes: strokes(...lost) });
     expect(result).toMatchObject({ failure: null, machinesLost: 2, waited: 1 });
@@ -51,7 +51,7 @@ describe('strokes at disks', () => {
 
   it('that only pass may hit any machine, and cost none', () => {
     const errors = [1, 2, 3].map(
-      (node): DiskStroke => ({
+      (node): DiskFaultAction => ({
         kind: 'disk-error',
         node,
         operation: 'write',

@@ -1,9 +1,9 @@
 /** What the clients of a long run saw is checked while it goes on, and forgotten. */
 import { describe, expect, it } from 'vitest';
 import { History } from '../../sim/check/history.ts';
-import { HistoryWatch } from '../../sim/history_watch.ts';
-import { Invariants } from '../../sim/invariants.ts';
-import { World } from '../../sim/world.ts';
+import { HistoryWatch } from '../../sim/world/checks/history_watch.ts';
+import { Invariants } from '../../sim/world/checks/invariants.ts';
+import { World } from '../../sim/world/world.ts';
 
 const { workload } = new World('3', null, null).options;
 const US_PER_S = 1_000_000;

@@ -1,6 +1,6 @@
 /** Which configuration may follow another, and what MEMBER LIST may say of one. */
 import { describe, expect, it } from 'vitest';
-import { isListOf, wrongConfiguration } from '../../sim/member_rules.ts';
+import { isListOf, wrongConfiguration } from '../../sim/world/checks/member_rules.ts';
 import { type Configuration, configurationOf } from '../../src/raft/configuration.ts';
 
 function group(

@@ -1,12 +1,12 @@
 /** Groups of the main world whose members change: what may be asked for, and that schedules with it can be played. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Atlas } from '../../sim/atlas.ts';
-import { drawOptions } from '../../sim/options.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { encodeScenario, parseScenario, type Scenario } from '../../sim/scenario.ts';
-import { withoutNode } from '../../sim/shrink.ts';
-import { recordSeed, runScenario } from '../../sim/world.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Atlas } from '../../sim/world/faults/atlas.ts';
+import { drawOptions } from '../../sim/world/options.ts';
+import { encodeScenario, parseScenario, type Scenario } from '../../sim/world/scenario.ts';
+import { withoutNode } from '../../sim/world/shrink.ts';
+import { recordSeed, runScenario } from '../../sim/world/world.ts';
 import { runs } from '../long.ts';
 
 const STORM_MS = 6000;

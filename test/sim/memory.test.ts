@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { World } from '../../sim/world.ts';
+import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 500;
 const SEEDS = ['1', '2'];

@@ -1,6 +1,8 @@
 /** Each class of faults alone: what it does to a cluster, and how often. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { SimRandom } from '../../sim/env/random.ts';
+import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
 import {
   drawOptions,
   type FaultMix,
@@ -8,10 +10,8 @@ import {
   PLAIN_SURROUNDINGS,
   PLAIN_TUNING,
   type WorldOptions,
-} from '../../sim/options.ts';
-import { SimRandom } from '../../sim/random.ts';
-import type { Stroke, StrokeAction } from '../../sim/strokes.ts';
-import { World } from '../../sim/world.ts';
+} from '../../sim/world/options.ts';
+import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 8000;
 const EVERY_MS = 200;
@@ -31,7 +31,7 @@ const [SEED] = seedsWith(false, 1);
 const [SEED_WITH_SPARES] = seedsWith(true, 1);
 
 /** The strokes of a cluster of three that suffers nothing but this. Its checks must hold. */
-function storm(faults: Partial<FaultMix>, seed = SEED): readonly Stroke[] {
+function storm(faults: Partial<FaultMix>, seed = SEED): readonly TimedFault[] {
   const world = new World(seed, null, null);
   const { options } = world;
   const quiet: WorldOptions = {
@@ -48,7 +48,7 @@ function storm(faults: Partial<FaultMix>, seed = SEED): readonly Stroke[] {
   return world.scenario(STORM_MS).strokes;
 }
 
-function count(strokes: readonly Stroke[], ...kinds: readonly StrokeAction['kind'][]): number {
+function count(strokes: readonly TimedFault[], ...kinds: readonly FaultAction['kind'][]): number {
   return strokes.filter(({ kind }) => kinds.includes(kind)).length;
 }
 
@@ -60,7 +60,7 @@ describe('without faults', () => {
 
 describe('a class of faults', () => {
   /** Strokes that it begins with, those that undo them, and how many of the former are one round. */
-  const classes: [keyof FaultMix, StrokeAction['kind'][], StrokeAction['kind'][], number][] = [
+  const classes: [keyof FaultMix, FaultAction['kind'][], FaultAction['kind'][], number][] = [
     ['crashInsideEveryMs', ['crash-inside'], ['boot'], 1],
     ['pauseEveryMs', ['pause'], ['resume'], 1],
     ['slowCpuEveryMs', ['slow-cpu'], [], 2],

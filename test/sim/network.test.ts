@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { NetworkFaults } from '../../sim/network/faults.ts';
-import type { SimNetwork } from '../../sim/network.ts';
-import type { SimProcess } from '../../sim/process.ts';
+import type { NetworkFaults } from '../../sim/env/network/faults.ts';
+import type { SimNetwork } from '../../sim/env/network.ts';
+import type { SimProcess } from '../../sim/env/process.ts';
 import type { Connection, Network } from '../../src/io/network.ts';
 import { runs } from '../long.ts';
 import { Recorder, Rig } from './rig.ts';

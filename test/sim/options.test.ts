@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { drawOptions, NO_FAULTS, type WorldOptions } from '../../sim/options.ts';
-import { optionsProblem } from '../../sim/options_shape.ts';
-import { SimRandom } from '../../sim/random.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { drawOptions, NO_FAULTS, type WorldOptions } from '../../sim/world/options.ts';
+import { optionsProblem } from '../../sim/world/options_shape.ts';
 
 /** As many as a short campaign runs. */
 const SEEDS = 1500;

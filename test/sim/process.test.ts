@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { SimClock } from '../../sim/clock.ts';
-import { SimCrash } from '../../sim/process.ts';
+import { SimClock } from '../../sim/env/clock.ts';
+import { SimCrash } from '../../sim/env/process.ts';
 import { Rig } from './rig.ts';
 
 describe('a simulated process', () => {

@@ -1,6 +1,6 @@
 /** How long work of the simulator says how far it is. */
 import { describe, expect, it } from 'vitest';
-import { ProgressLine } from '../../sim/progress_line.ts';
+import { ProgressLine } from '../../sim/cli/progress_line.ts';
 
 function shown(isTTY: boolean, untilMs: number, everyMs: number): { written: string[]; line: ProgressLine } {
   const written: string[] = [];

@@ -1,13 +1,13 @@
 /** A bare simulated world: time, a trace, and seams to ask for. */
 
-import type { DiskFaults } from '../../sim/disk/faults.ts';
-import { SimDisk } from '../../sim/disk.ts';
-import type { NetworkFaults } from '../../sim/network/faults.ts';
-import { SimNetwork } from '../../sim/network.ts';
-import { SimProcess } from '../../sim/process.ts';
-import { SimRandom } from '../../sim/random.ts';
-import { Scheduler } from '../../sim/scheduler.ts';
-import { Trace } from '../../sim/trace.ts';
+import type { DiskFaults } from '../../sim/env/disk/faults.ts';
+import { SimDisk } from '../../sim/env/disk.ts';
+import type { NetworkFaults } from '../../sim/env/network/faults.ts';
+import { SimNetwork } from '../../sim/env/network.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import type { Connection, ConnectionHandler } from '../../src/io/network.ts';
 
 export class Rig {

@@ -2,15 +2,15 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { describeScenario, encodeScenario, eventCount, parseScenario } from '../../sim/scenario.ts';
-import { withoutNode } from '../../sim/shrink.ts';
-import type { Stroke, StrokeAction } from '../../sim/strokes.ts';
-import { recordSeed, runScenario } from '../../sim/world.ts';
+import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
+import { describeScenario, encodeScenario, eventCount, parseScenario } from '../../sim/world/scenario.ts';
+import { withoutNode } from '../../sim/world/shrink.ts';
+import { recordSeed, runScenario } from '../../sim/world/world.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { runs } from '../long.ts';
 
 /** One of those that a short storm seldom has. */
-const ALL_STROKES: readonly Stroke[] = (
+const ALL_STROKES: readonly TimedFault[] = (
   [
     { kind: 'slow-cpu', node: 1, taskUs: 100 },
     { kind: 'cut', routes: [[1, 2]] },
@@ -29,7 +29,7 @@ const ALL_STROKES: readonly Stroke[] = (
     { kind: 'stray-write', node: 1, file: 'log', after: 1, goes: 'nowhere', seen: 'at-crash' },
     { kind: 'disk-full', node: 1, leftBytes: 0 },
     { kind: 'damage', node: 1, how: 'rot', file: 'log', which: 5, where: 5 },
-  ] as const satisfies readonly StrokeAction[]
+  ] as const satisfies readonly FaultAction[]
 ).map((action) => ({ atUs: 5, ...action }));
 
 const SCENARIOS = fileURLToPath(new URL('scenarios', import.meta.url));

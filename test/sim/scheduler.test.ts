@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Scheduler } from '../../sim/scheduler.ts';
+import { Scheduler } from '../../sim/env/scheduler.ts';
 import { runs } from '../long.ts';
 
 describe('the scheduler', () => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { RunResult } from '../../sim/result.ts';
-import { eventCount, type Scenario } from '../../sim/scenario.ts';
-import { Shrinker, withoutNode } from '../../sim/shrink.ts';
-import type { OperatorCommand } from '../../sim/strokes.ts';
-import { recordSeed } from '../../sim/world.ts';
+import type { OperatorCommand } from '../../sim/world/faults/faults.ts';
+import type { RunResult } from '../../sim/world/result.ts';
+import { eventCount, type Scenario } from '../../sim/world/scenario.ts';
+import { Shrinker, withoutNode } from '../../sim/world/shrink.ts';
+import { recordSeed } from '../../sim/world/world.ts';
 
 const { scenario, result } = recordSeed('7', 3000);
 

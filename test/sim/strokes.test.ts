@@ -1,11 +1,11 @@
 /** What each stroke does to a world, at the moment at which it is struck. How that breaks things, the seams' tests say. */
 import { describe, expect, it, vi } from 'vitest';
-import type { DiskStroke } from '../../sim/disk_strokes.ts';
-import type { Machine } from '../../sim/machine.ts';
-import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/options.ts';
-import type { Scenario } from '../../sim/scenario.ts';
-import type { StrokeAction } from '../../sim/strokes.ts';
-import { recordSeed, World } from '../../sim/world.ts';
+import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
+import type { FaultAction } from '../../sim/world/faults/faults.ts';
+import type { Machine } from '../../sim/world/machine.ts';
+import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/world/options.ts';
+import type { Scenario } from '../../sim/world/scenario.ts';
+import { recordSeed, World } from '../../sim/world/world.ts';
 
 const STORM_MS = 3000;
 const plain: Scenario = withoutFaults(recordSeed('strokes', STORM_MS).scenario);
@@ -50,7 +50,7 @@ class Storm {
     return this;
   }
 
-  strike(ms: number, stroke: (node: number) => StrokeAction): this {
+  strike(ms: number, stroke: (node: number) => FaultAction): this {
     return this.at(ms, ({ id }) => this.world.strike(stroke(id)));
   }
 
@@ -136,7 +136,7 @@ describe('a stroke at a process', () => {
 
 describe('a stroke at a clock', () => {
   /** By how much monotonic and wall time go on in 100 ms behind the stroke. */
-  function pace(stroke: (node: number) => StrokeAction): [number, number] {
+  function pace(stroke: (node: number) => FaultAction): [number, number] {
     const shown: [number, number][] = [];
     const look = ({ clock }: Machine): unknown => shown.push([clock.monotonicMs(), clock.wallMs()]);
     new Storm().at(1500, look).strike(1500, stroke).at(1600, look).run();
@@ -225,7 +225,7 @@ describe('a stroke at a disk', () => {
   const arms = { node: 0, file: 'log', after: 2, seen: 'at-once' } as const;
   const harms = { node: 0, kind: 'damage', file: 'log', which: 0, where: 500 } as const;
   const path = expect.stringMatching(/\.log$/);
-  const cases: [DiskStroke, keyof Machine['disk'], unknown[]][] = [
+  const cases: [DiskFaultAction, keyof Machine['disk'], unknown[]][] = [
     [{ ...arms, kind: 'disk-error', operation: 'read' }, 'failRead', [{ after: 2, kind: 'log' }]],
     [{ ...arms, kind: 'disk-error', operation: 'write' }, 'failWrite', [{ after: 2, kind: 'log' }]],
     [

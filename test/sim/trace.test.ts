@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Trace } from '../../sim/trace.ts';
+import { Trace } from '../../sim/env/trace.ts';
 import { runs } from '../long.ts';
 
 const event = fc.record({

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { MUTANTS } from '../../sim/mutants/index.ts';
 import { type Hunt, huntMutant } from '../../sim/mutants/runner.ts';
-import { runSeed } from '../../sim/world.ts';
+import { runSeed } from '../../sim/world/world.ts';
 
 const STORM_MS = 5000;
 

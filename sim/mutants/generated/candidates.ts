@@ -1,7 +1,7 @@
 /** The generated bugs that there are in the sources that the simulator runs. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { UsageError } from '../../commands/arguments.ts';
+import { UsageError } from '../../cli/arguments.ts';
 import { ROOT } from '../../root.ts';
 import { EQUIVALENT, type Equivalent } from '../equivalent.ts';
 import { cached, stateOf } from './cache.ts';

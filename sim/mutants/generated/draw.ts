@@ -1,5 +1,5 @@
 /** Draws generated bugs: as many of each folder, any line of it, and lines that the simulator runs more often. */
-import { SimRandom } from '../../random.ts';
+import { SimRandom } from '../../env/random.ts';
 import type { GeneratedMutant } from './generate.ts';
 
 /** A line that no seed has reached is a gap of the rig as well, so it is drawn too. */

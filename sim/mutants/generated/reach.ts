@@ -1,6 +1,6 @@
 /** What the simulator and each test reach, piece by piece of the sources. */
 import { Worker } from 'node:worker_threads';
-import { bundle } from '../../compile.ts';
+import { bundle } from '../../cli/compile.ts';
 import { cached } from './cache.ts';
 import { type Counts, instrument } from './regions.ts';
 import { parseSource } from './syntax.ts';

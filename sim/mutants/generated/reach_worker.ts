@@ -1,6 +1,6 @@
 /** What an instrumented bundle begins with: runs some seeds, and tells what they reached. */
 import { parentPort } from 'node:worker_threads';
-import { runSeed } from '../../world.ts';
+import { runSeed } from '../../world/world.ts';
 import { COUNTS, type Counts } from './regions.ts';
 
 const SEEDS = ['1', '2', '3', '4'];

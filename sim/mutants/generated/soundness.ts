@@ -7,7 +7,7 @@ import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
-import { plantIn } from '../../model/planting.ts';
+import { plantIn } from '../../model_check/planting.ts';
 import { ROOT } from '../../root.ts';
 import type { GeneratedMutant } from './generate.ts';
 

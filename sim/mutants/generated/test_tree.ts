@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
-import { plantIn } from '../../model/planting.ts';
+import { plantIn } from '../../model_check/planting.ts';
 import { ROOT } from '../../root.ts';
 import type { Mutant } from '../mutant.ts';
 import { MEMORY_BYTES_MAX } from '../runner.ts';

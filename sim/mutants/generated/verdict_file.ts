@@ -1,7 +1,7 @@
 /** Verdicts in a file, a line each, so that a draw that was cut off goes on where it was. */
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { messageOf, UsageError } from '../../commands/arguments.ts';
+import { messageOf, UsageError } from '../../cli/arguments.ts';
 import type { Verdict } from './verdict.ts';
 
 /** Of each line. */

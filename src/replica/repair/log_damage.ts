@@ -9,9 +9,9 @@ import type { LogDamage } from '../../log/damage.ts';
 import type { Index } from '../../log/entry.ts';
 import type { GroupLog } from '../../log/group_log.ts';
 import type { Store } from '../../lsm/store.ts';
-import type { MendingStatus } from '../../raft/mending.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HardState } from '../../raft/output.ts';
+import type { RefetchStatus } from '../../raft/refetch.ts';
 
 /** How often a line says what is waited for. */
 const REPORT_MS = 10_000;
@@ -72,7 +72,7 @@ export class DamageReport {
     this.#logger = logger;
   }
 
-  review(status: MendingStatus | null, damage: LogDamage, nowMs: number): void {
+  review(status: RefetchStatus | null, damage: LogDamage, nowMs: number): void {
     if (status === null) {
       if (this.#damaged === 0) return;
       this.#logger.log('info', 'log-whole', { node: this.#node });
@@ -82,13 +82,13 @@ export class DamageReport {
     if (this.#damaged > 0 && nowMs - this.#reportedAtMs < REPORT_MS) return;
     this.#damaged = status.damaged;
     this.#reportedAtMs = nowMs;
-    this.#logger.log('warn', 'log-mending', { node: this.#node, ...describeMending(status, damage) });
+    this.#logger.log('warn', 'log-mending', { node: this.#node, ...describeRefetch(status, damage) });
   }
 }
 
 /** Flat, as INFO and the node's log show it. */
-export function describeMending(
-  status: MendingStatus | null,
+export function describeRefetch(
+  status: RefetchStatus | null,
   { isFenced, fenceTerm }: LogDamage,
 ): Record<string, string | number> {
   const fence = isFenced ? { fenced_term: fenceTerm } : {};

@@ -4,7 +4,7 @@
  * An installation is safe at every step. The fetched file is durable before anything else. The store changes over with
  * one durable edit of its manifest; until then the old state counts. Then the log begins anew behind the snapshot's index;
  * should power fail in between, the next start finds tables that reach beyond the log, the file says with which term,
- * and `mendLog` does the rest. So the file stays until the log durably goes on there: no other is fetched before.
+ * and `finishInstall` does the rest. So the file stays until the log durably goes on there: no other is fetched before.
  */
 import { DiskError } from '../../base/errors.ts';
 import { maybe, rarely } from '../../base/rare.ts';
@@ -244,7 +244,7 @@ export class Snapshots {
  * For the start, before the replica is made: a crash may have come between the store's change and the log's.
  * @returns whether the log was changed and is to be flushed.
  */
-export function mendLog(disk: Disk, directory: string, store: Store, log: GroupLog): boolean {
+export function finishInstall(disk: Disk, directory: string, store: Store, log: GroupLog): boolean {
   const path = snapshotPath(directory);
   const identity = readSnapshotIdentity(disk, path);
   if (identity === null || identity.index !== store.flushedIndex) {

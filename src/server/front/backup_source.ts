@@ -2,8 +2,14 @@
  * BACKUP: hands the tables of this node to a client. OPEN waits until everything acknowledged is applied here, flushes, and holds the
  * tables, which then are the whole state at one index. They stay until the connection closes or falls silent.
  */
-import { encodeOffer, type OfferedTable, PIECE_BYTES_MAX, pieceDigest } from '../../backup/table_transfer.ts';
+
 import { DiskError } from '../../base/errors.ts';
+import {
+  encodeOffer,
+  type OfferedTable,
+  PIECE_BYTES_MAX,
+  pieceDigest,
+} from '../../embedded/backup/table_transfer.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { ReadFile } from '../../io/disk.ts';
 import { SYSTEM_BUCKET } from '../../kv/request.ts';
@@ -143,5 +149,5 @@ export class BackupSource {
 }
 
 function isSound({ replica, store }: HostedGroup): boolean {
-  return !replica.isInstalling && !replica.mender.mustRebuild && store.quarantined.length === 0;
+  return !replica.isInstalling && !replica.tableRepair.mustRebuild && store.quarantined.length === 0;
 }

@@ -4,14 +4,8 @@
  */
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
-import {
-  DEFAULT_BUCKET,
-  isRequestType,
-  isStep,
-  isWrite,
-  type Request,
-  type Result,
-} from '../../kv/request.ts';
+import { DEFAULT_BUCKET, isRequestType, isStep, isWrite, type Request } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
 import { answer, type Dialect } from '../../protocol/answer.ts';
 import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
 import { formatTerms, keepTo } from '../../protocol/read_terms.ts';

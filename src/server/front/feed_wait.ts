@@ -3,7 +3,8 @@
  * node has applied something more, and now and then in any case. So a group that has nothing new is hardly asked.
  */
 import type { Clock } from '../../io/clock.ts';
-import type { LongRead, Result } from '../../kv/request.ts';
+import type { LongRead } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { Pause } from '../router.ts';
 import type { Requester } from '../router_job.ts';

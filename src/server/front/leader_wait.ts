@@ -9,7 +9,7 @@
  */
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { Result } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
 import type { Requester } from '../router_job.ts';
 
 /** Input that arrives within this time shares one record. */

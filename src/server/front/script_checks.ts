@@ -2,7 +2,7 @@
 import { toError } from '../../base/errors.ts';
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { Result } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { IN_PLACE_SOURCE_BYTES } from '../../script/interpreter.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLua } from '../../script/lua.ts';

@@ -17,7 +17,8 @@ import {
 } from '../../access/user.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
-import { errorResult, type Result, SYSTEM_BUCKET } from '../../kv/request.ts';
+import { SYSTEM_BUCKET } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { Requester } from '../router_job.ts';
 

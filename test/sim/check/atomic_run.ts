@@ -1,6 +1,6 @@
 /** Histories of many processes at one store: each operation takes effect at a moment between its call and its return. */
 import { type Call, type KeyOp, perform, type Result } from '../../../sim/check/model.ts';
-import { SimRandom } from '../../../sim/random.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
 import { MapStore } from './random_calls.ts';
 
 export interface Mix {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkWith } from '../../../sim/check/command.ts';
-import { UsageError } from '../../../sim/commands/arguments.ts';
+import { UsageError } from '../../../sim/cli/arguments.ts';
 
 const STALE = [
   { process: 0, call: 0, return: 4, op: { type: 'write', key: 'k', value: '1' }, result: { type: 'ok' } },

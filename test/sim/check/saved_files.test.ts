@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { checkCommand, checkWith } from '../../../sim/check/command.ts';
 import { parseHistory } from '../../../sim/check/history_file.ts';
-import { readInput } from '../../../sim/commands/arguments.ts';
+import { readInput } from '../../../sim/cli/arguments.ts';
 
 const WRITE = { process: 0, call: 0, return: 4, op: { type: 'write', key: 'k', value: '1 é ☃ 🗝' } };
 const READ = { process: 1, call: 5, return: 9, op: { type: 'read', key: 'k' } };

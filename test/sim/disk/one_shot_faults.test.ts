@@ -1,8 +1,8 @@
 /** Faults that strike once: what each takes from a simulated disk, and what it must leave. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Injury, SimDisk } from '../../../sim/disk.ts';
-import type { SimProcess } from '../../../sim/process.ts';
+import { type Injury, SimDisk } from '../../../sim/env/disk.ts';
+import type { SimProcess } from '../../../sim/env/process.ts';
 import { DiskError } from '../../../src/base/errors.ts';
 import type { AppendFile, Disk } from '../../../src/io/disk.ts';
 import { runs } from '../../long.ts';

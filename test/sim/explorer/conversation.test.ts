@@ -1,9 +1,9 @@
 /** An explorer's conversation with a state machine that stands in for a server: what is right passes, what is not is told. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ownBuckets } from '../../../sim/explorer/buckets.ts';
-import { Conversation } from '../../../sim/explorer/conversation.ts';
-import { EntryLog } from '../../../sim/explorer/entry_log.ts';
-import { Judge } from '../../../sim/explorer/judge.ts';
+import { ownBuckets } from '../../../sim/world/explorer/buckets.ts';
+import { Conversation } from '../../../sim/world/explorer/conversation.ts';
+import { EntryLog } from '../../../sim/world/explorer/entry_log.ts';
+import { Judge } from '../../../sim/world/explorer/judge.ts';
 import { ReplyReader } from '../../../src/client/reply_reader.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Write } from '../../../src/kv/request.ts';

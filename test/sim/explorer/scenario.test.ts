@@ -5,9 +5,14 @@ import {
   PLAIN_TUNING,
   PLAIN_WORKLOAD,
   type WorldOptions,
-} from '../../../sim/options.ts';
-import { describeScenario, encodeScenario, parseScenario, type Scenario } from '../../../sim/scenario.ts';
-import { runScenario } from '../../../sim/world.ts';
+} from '../../../sim/world/options.ts';
+import {
+  describeScenario,
+  encodeScenario,
+  parseScenario,
+  type Scenario,
+} from '../../../sim/world/scenario.ts';
+import { runScenario } from '../../../sim/world/world.ts';
 
 const OPTIONS: WorldOptions = {
   nodes: 1,
@@ -23,6 +28,7 @@ const OPTIONS: WorldOptions = {
   damage: 'recoverable',
   powerCutPermille: 0,
   maybes: {},
+  tinySizes: [],
 };
 
 it('of explorers is words, and is played like that of other clients', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { plantIn } from '../../../sim/model/planting.ts';
+import { plantIn } from '../../../sim/model_check/planting.ts';
 import { readSource } from '../../../sim/mutants/generated/candidates.ts';
 import { drawMutants } from '../../../sim/mutants/generated/draw.ts';
 import {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RunRecord } from '../../../sim/report/record.ts';
 import { type RecordedRun, recordRun } from '../../../sim/report/record_run.ts';
-import { recordSeed, runScenario, runSeed } from '../../../sim/world.ts';
+import { recordSeed, runScenario, runSeed } from '../../../sim/world/world.ts';
 
 const STORM_MS = 4000;
 const SEEDS = ['1', '7', '12', 'a talk'];

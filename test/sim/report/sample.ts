@@ -1,12 +1,13 @@
 /** A small record, made by hand, for tests of what is made of records. */
-import { drawOptions } from '../../../sim/options.ts';
-import { SimRandom } from '../../../sim/random.ts';
+
+import { SimRandom } from '../../../sim/env/random.ts';
 import {
   type MessageRecord,
   type OperationRecord,
   RECORD_FORMAT,
   type RunRecord,
 } from '../../../sim/report/record.ts';
+import { drawOptions } from '../../../sim/world/options.ts';
 
 export const APPEND: MessageRecord = {
   from: 1,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryBulk } from '../../../sim/trials/bulk_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryBulk } from '../../../sim/trials/cluster/bulk_trial.ts';
 import { runs } from '../../long.ts';
 
 it('thousands of keys are as a map says on each node, whatever the seed', { timeout: 120_000 }, () => {

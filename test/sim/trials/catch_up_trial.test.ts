@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryCatchingUp } from '../../../sim/trials/catch_up_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryCatchingUp } from '../../../sim/trials/cluster/catch_up_trial.ts';
 import { runs } from '../../long.ts';
 
 it('a node that was away catches up while writes go on, however little of the log is kept', {

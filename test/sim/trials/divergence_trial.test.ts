@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryDivergence } from '../../../sim/trials/divergence_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryDivergence } from '../../../sim/trials/cluster/divergence_trial.ts';
 
 /** What it is for. */
 const REACHED = [

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryHanging } from '../../../sim/trials/hang_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryHanging } from '../../../sim/trials/cluster/hang_trial.ts';
 
 it('a leader that stands still keeps nobody waiting for long, whatever the seed', {
   timeout: 120_000,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryLostDisk } from '../../../sim/trials/lost_disk_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryLostDisk } from '../../../sim/trials/cluster/lost_disk_trial.ts';
 
 it('a founding node that comes back with an empty disk is turned away, whatever the seed', {
   timeout: 120_000,

@@ -1,7 +1,7 @@
 /** A few seeds of what takes long; many more are tried by the simulator. */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryMembers } from '../../../sim/trials/member_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryMembers } from '../../../sim/trials/cluster/member_trial.ts';
 import { limitMs, runs } from '../../long.ts';
 
 /** From one on that meets all of it. */

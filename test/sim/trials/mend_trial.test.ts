@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryMending } from '../../../sim/trials/mend_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryMending } from '../../../sim/trials/cluster/mend_trial.ts';
 
 /** What it is for. */
 const REACHED = [

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryRetries } from '../../../sim/trials/retry_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryRetries } from '../../../sim/trials/cluster/retry_trial.ts';
 
 it('clients that retry are answered in time and count once', { timeout: 120_000 }, () => {
   const reached = new Set<string>();

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { trySlowLink } from '../../../sim/trials/slow_link_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { trySlowLink } from '../../../sim/trials/cluster/slow_link_trial.ts';
 
 it('large values on a slow link cost no term and no connection', { timeout: 120_000 }, () => {
   const reached = new Set<string>();

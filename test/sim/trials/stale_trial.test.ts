@@ -1,7 +1,7 @@
 /** A few seeds of what takes long; many more are tried by the simulator. */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryStaleReads } from '../../../sim/trials/stale_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryStaleReads } from '../../../sim/trials/cluster/stale_trial.ts';
 import { limitMs, runs } from '../../long.ts';
 
 const SEEDS_MIN = runs(3);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryVectors } from '../../../sim/trials/vector_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryVectors } from '../../../sim/trials/cluster/vector_trial.ts';
 import { limitMs, runs } from '../../long.ts';
 
 const REACHED = [

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/random.ts';
-import { tryLongWork } from '../../../sim/trials/work_trial.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { tryLongWork } from '../../../sim/trials/cluster/work_trial.ts';
 
 it('long commands end no term and are never seen in part', { timeout: 120_000 }, () => {
   const reached = new Set<string>();

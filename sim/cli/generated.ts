@@ -1,0 +1,102 @@
+/** `npm run mutants -- --generated N`: plants bugs that nobody thought of, and tells which nothing finds. */
+
+import { cachePath } from '../mutants/generated/cache.ts';
+import { drawFromSources, findGenerated, isEquivalent } from '../mutants/generated/candidates.ts';
+import type { GeneratedMutant } from '../mutants/generated/generate.ts';
+import { testReach } from '../mutants/generated/reach.ts';
+import { formatScoreboard, formatVerdict } from '../mutants/generated/scoreboard.ts';
+import { TestTree } from '../mutants/generated/test_tree.ts';
+import { isForTests, judgeBySimulator, judgeByTests, type Verdict } from '../mutants/generated/verdict.ts';
+import { VerdictFile } from '../mutants/generated/verdict_file.ts';
+import { Hunter, type HuntLimits } from '../mutants/runner.ts';
+import { ProgressLine } from './progress_line.ts';
+
+export interface GeneratedOptions {
+  /** Names of single ones, or how many of which draw. */
+  readonly choice: readonly string[] | { readonly count: number; readonly draw: string };
+  readonly limits: HuntLimits;
+  readonly jobs: number;
+  /** Verdicts are kept there; undefined: beside the installed packages, for this state of the sources. */
+  readonly results: string | undefined;
+  readonly isJson: boolean;
+}
+
+export async function generatedCommand(options: GeneratedOptions): Promise<number> {
+  // By this the copies of the project go, and tests that still run in them.
+  process.once('SIGINT', () => process.exit(130));
+  process.once('SIGTERM', () => process.exit(143));
+  const { jobs, limits, isJson } = options;
+  const mutants = await choose(options.choice);
+  const hunted = mutants.filter((mutant) => !isEquivalent(mutant));
+  const verdicts = new VerdictFile(resultsPath(options));
+  const progress = new ProgressLine();
+  const add = (verdict: Verdict): void => {
+    verdicts.add(verdict);
+    progress.end();
+    if (!isJson) process.stdout.write(`${formatVerdict(verdict)}\n`);
+    progress.show(() => describeProgress(hunted, verdicts));
+  };
+
+  const unseen = hunted.filter(({ name }) => verdicts.of(name) === undefined);
+  const hunter = new Hunter(unseen);
+  await share(unseen, jobs, async (mutant) => add(await judgeBySimulator(mutant, hunter, limits)));
+  hunter.end();
+
+  const left = hunted.flatMap((mutant) => {
+    const verdict = verdicts.of(mutant.name);
+    return verdict !== undefined && isForTests(verdict) ? [{ mutant, verdict }] : [];
+  });
+  if (left.length > 0) {
+    const reach = await testReach();
+    const trees: TestTree[] = [];
+    await share(left, jobs, async ({ mutant, verdict }, job) => {
+      trees[job] ??= new TestTree();
+      const options = { tree: trees[job], reach, seconds: limits.seconds };
+      add(await judgeByTests(mutant, verdict, options));
+    });
+    for (const tree of trees) tree.remove();
+  }
+
+  const judged = hunted.flatMap((mutant) => {
+    const verdict = verdicts.of(mutant.name);
+    return verdict === undefined ? [] : [{ mutant, verdict }];
+  });
+  process.stdout.write(
+    isJson
+      ? `${JSON.stringify(judged, null, 2)}\n`
+      : `\n${formatScoreboard(judged, mutants.length - hunted.length)}`,
+  );
+  return judged.every(({ verdict }) => verdict.killedBy !== null) ? 0 : 1;
+}
+
+async function choose(choice: GeneratedOptions['choice']): Promise<readonly GeneratedMutant[]> {
+  if (!('count' in choice)) return choice.map((name) => findGenerated(name)).filter((one) => one !== null);
+  return drawFromSources(choice.count, choice.draw);
+}
+
+/** Hands out the items, each to a job that is free. */
+async function share<T>(
+  items: readonly T[],
+  jobs: number,
+  work: (item: T, job: number) => Promise<void>,
+): Promise<void> {
+  let next = 0;
+  const run = async (_none: unknown, job: number): Promise<void> => {
+    while (next < items.length) await work(items[next++], job);
+  };
+  await Promise.all(Array.from({ length: Math.min(jobs, items.length) }, run));
+}
+
+/** Single ones are hunted again each time. */
+function resultsPath({ choice, limits, results }: GeneratedOptions): string | null {
+  if (results !== undefined) return results;
+  if (!('count' in choice)) return null;
+  return cachePath(`verdicts-${limits.seeds}-${limits.seconds}-${limits.stormMs}-${limits.trials}.jsonl`);
+}
+
+function describeProgress(hunted: readonly GeneratedMutant[], verdicts: VerdictFile): string {
+  const all = hunted.map(({ name }) => verdicts.of(name)).filter((verdict) => verdict !== undefined);
+  const found = all.filter(({ killedBy }) => killedBy !== null).length;
+  const left = all.filter(isForTests).length;
+  return `${all.length} of ${hunted.length} generated bugs hunted: ${found} found, ${left} left to the tests`;
+}

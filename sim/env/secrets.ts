@@ -1,0 +1,17 @@
+/** The cryptography seam from the seed: stretching takes virtual time and no processor time. */
+import type { Clock } from '../../src/io/clock.ts';
+import { nodeSecrets } from '../../src/io/node/secrets.ts';
+import type { Random } from '../../src/io/random.ts';
+import type { Secrets } from '../../src/io/secrets.ts';
+
+const STRETCH_MS_MAX = 40;
+
+export function simSecrets(clock: Clock, random: Random): Secrets {
+  return {
+    ...nodeSecrets,
+    random: (bytes) => Array.from({ length: 2 * bytes }, () => random.below(16).toString(16)).join(''),
+    stretch: (secret, salt, done) => {
+      clock.after(random.below(STRETCH_MS_MAX), () => done(nodeSecrets.sign(salt, secret)));
+    },
+  };
+}

@@ -1,0 +1,306 @@
+/** Planted bugs in `src/replica`. */
+import type { Mutant } from '../mutant.ts';
+
+export const REPLICA_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'votes-made-beside-a-log',
+    what: 'a node that has lost term and vote takes itself for a new one, although it has a log',
+    file: 'src/replica/hard_state_file.ts',
+    find: '      if (newest === null) options.assertMayBeNew?.();\n',
+    replace: '',
+  },
+  {
+    name: 'unsynced-vote',
+    what: 'messages leave before the term and vote that they were made under are durable',
+    file: 'src/replica/outbox.ts',
+    find: '    if (this.#heldBack !== null) {\n      if (this.#savesInFlight > 1)',
+    replace:
+      '    if (this.#heldBack !== null && this.#savesInFlight < 0) {\n      if (this.#savesInFlight > 1)',
+  },
+  {
+    name: 'vote-never-synced',
+    what: 'term and vote are written but their sync is not waited for',
+    file: 'src/replica/hard_state_file.ts',
+    find: '        if (error !== null) {\n          this.#onError(error, copy, record, done);\n          return;\n        }\n        this.#ends[copy] = this.#files[copy].position;\n        this.#write(copy + 1, record, done);\n      });\n',
+    replace: '        error?.toString();\n      });\n      this.#write(copy + 1, record, done);\n',
+  },
+  {
+    name: 'read-before-applied',
+    what: 'a read is answered before the entries that it must see are applied',
+    file: 'src/replica/replica_reads.ts',
+    find: '      if (index > store.appliedIndex) {\n',
+    replace: '      if (index > this.#options.raft.commitIndex) {\n',
+  },
+  {
+    name: 'apply-before-durable',
+    what: 'entries are applied that are not durable on this node',
+    file: 'src/replica/applier.ts',
+    find: 'Math.min(raft.commitIndex, log.durableIndex, tableRepair.applyLimit)',
+    replace: 'Math.min(raft.commitIndex, tableRepair.applyLimit)',
+  },
+  {
+    name: 'superseded-is-refused',
+    what: 'a write whose place another leader has taken is said not to have been executed',
+    file: 'src/replica/proposals.ts',
+    find: 'this.#giveUp(old, SUPERSEDED);',
+    replace: 'this.#answer(old, NOT_LEADER);',
+  },
+  {
+    name: 'another-terms-answer',
+    what: 'a proposal is answered with the result of the entry that replaced it',
+    file: 'src/replica/proposals.ts',
+    find: ' && oldest.term === term;',
+    replace: ' && term > 0;',
+  },
+  {
+    name: 'compaction-beyond-tables',
+    what: 'the log is shortened by entries that tables do not cover',
+    file: 'src/replica/log_retention.ts',
+    find: 'Math.min(store.flushedIndex, log.durableIndex)',
+    replace: 'Math.min(store.appliedIndex, log.durableIndex)',
+  },
+  {
+    name: 'chunk-border-twice',
+    what: 'a chunk of a snapshot begins behind the record that it should begin with',
+    file: 'src/replica/transfer/range_source.ts',
+    find: 'if (number > 0 && records.isValid && equalBytes(records.key, after)) records.next();',
+    replace:
+      'for (let i = 0; number > 0 && i < 2 && records.isValid; i++) records.next();\n      equalBytes(after, after);',
+  },
+  {
+    name: 'applied-while-installing',
+    what: 'entries are applied while a snapshot replaces the store',
+    file: 'src/replica/applier.ts',
+    find: 'outbox.isHoldingBack || snapshots.isInstalling',
+    replace: 'outbox.isHoldingBack',
+  },
+  {
+    name: 'snapshot-not-synced',
+    what: 'a fetched snapshot is installed before its file is durable, and the log cannot be mended',
+    file: 'src/replica/transfer/range_fetcher.ts',
+    find: '    file.sync((error) => {\n      if',
+    replace: '    ((use: (error: Error | null) => void) => use(null))((error) => {\n      if',
+  },
+  {
+    name: 'snapshot-replaced-too-early',
+    what: 'the next snapshot is fetched into the file of one whose log does not durably begin behind it yet',
+    file: 'src/replica/transfer/snapshots.ts',
+    find: '    return !log.isResetDurable || log.durableIndex < store.flushedIndex;\n',
+    replace: '    return log.durableIndex < store.flushedIndex;\n',
+  },
+  {
+    name: 'snapshot-replaced-before-its-entry',
+    what: 'the same where the log holds the entry that the snapshot ends with, and not durably yet',
+    file: 'src/replica/transfer/snapshots.ts',
+    find: '    return !log.isResetDurable || log.durableIndex < store.flushedIndex;\n',
+    replace: '    return !log.isResetDurable;\n',
+  },
+  {
+    name: 'timer-left',
+    what: 'a stopped replica leaves its timer running',
+    file: 'src/replica/replica.ts',
+    find: '    this.#stopped = true;\n    this.#timer?.cancel();\n',
+    replace: '    this.#stopped = true;\n',
+  },
+  {
+    name: 'votes-written-together',
+    what: 'both copies of term and vote are written before the first is durable',
+    file: 'src/replica/hard_state_file.ts',
+    find: '      this.#files[copy].append(record);\n',
+    replace: '      if (copy === 0) for (const file of this.#files) file.append(record);\n',
+  },
+  {
+    name: 'one-vote-copy-enough',
+    what: 'a start takes the last intact record of a damaged copy of the vote for the newest',
+    file: 'src/replica/hard_state_file.ts',
+    find: '      if (!a.lastIsIntact && !b.lastIsIntact) {\n',
+    replace: '      if (a.state === null && b.state === null && !a.isWhole && !b.isWhole) {\n',
+  },
+  {
+    name: 'failed-vote-sync-ignored',
+    what: 'a vote counts as durable although the sync of a copy has failed',
+    file: 'src/replica/hard_state_file.ts',
+    find: '        if (error !== null) {\n          this.#onError(error, copy, record, done);\n          return;\n        }\n',
+    replace: '        error?.toString();\n',
+  },
+  {
+    name: 'leader-with-a-time-of-its-own',
+    what: 'a new leader goes by its own wall clock, not by the time of its group',
+    file: 'src/replica/group_time.ts',
+    find: '    this.#steady.hear(time);\n',
+    replace: '',
+  },
+  {
+    name: 'proof-dated-by-its-answer',
+    what: 'a node takes its state for complete as of when a read index came, not of when it asked',
+    file: 'src/replica/stale_reads.ts',
+    find: 'if (index !== null) this.onProof(atMs, index, nowMs);',
+    replace: 'if (index !== null) this.onProof(Math.max(atMs, nowMs), index, nowMs);',
+  },
+  {
+    name: 'proof-not-applied',
+    what: 'a node takes its state for complete before it has applied what proves it',
+    file: 'src/replica/stale_reads.ts',
+    find: '      if (proof.index > index) break;\n',
+    replace: '',
+  },
+  {
+    name: 'heartbeat-for-a-proof',
+    what: 'a node that knows a leader takes what it knows to be committed for all there is',
+    file: 'src/replica/replica_reads.ts',
+    find: "    raft.readIndex(id, 'round', nowMs);\n    planTurn();\n    return id;\n",
+    replace:
+      "    raft.readIndex(id, 'round', nowMs);\n    if (raft.leader !== null) this.#stale.onProof(nowMs, raft.commitIndex, nowMs);\n    planTurn();\n    return id;\n",
+  },
+  {
+    name: 'minimum-revision-ignored',
+    what: 'a stale read is answered below the revision that it must show',
+    file: 'src/replica/stale_reads.ts',
+    find: 'if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {',
+    replace: 'if (neededMs <= this.#provenAtMs) {',
+  },
+  {
+    name: 'mended-as-of-another-entry',
+    what: 'applying does not stop at the entry as of which a range is fetched',
+    file: 'src/replica/repair/table_repair.ts',
+    find: '    return attempt.index ?? attempt.askedAt;\n',
+    replace: '    return UNLIMITED;\n',
+  },
+  {
+    name: 'failed-entry-skipped',
+    what: 'an entry that depends on damaged keys is passed over',
+    file: 'src/replica/applier.ts',
+    find: '      this.#takeBack();\n      tableRepair.block();\n      return false;\n',
+    replace: '      return true;\n',
+  },
+  {
+    name: 'damaged-identity-forgotten',
+    what: 'a log that has lost the name of an entry ends before it, and says nothing',
+    file: 'src/replica/repair/log_damage.ts',
+    find: '  if (!log.isOpen) return;\n',
+    replace: '  if (!log.isOpen || term >= 0) return;\n',
+  },
+  {
+    name: 'another-window-compared',
+    what: "a window's digest is compared with that of another window",
+    file: 'src/replica/repair/state_comparison.ts',
+    find: 'digests.windows.find(({ index }) => index === own.index);',
+    replace: 'digests.windows.find(({ index }) => index >= own.index);',
+  },
+  {
+    name: 'odd-by-one-vote',
+    what: 'a replica takes itself for the odd one as soon as one other has done something else',
+    file: 'src/replica/repair/digest_poll.ts',
+    find: 'isQuorum(configuration, (id) => this.#digestOf(id) === digest)',
+    replace: 'configuration.voters.some((id) => this.#digestOf(id) === digest)',
+  },
+  {
+    name: 'odd-state-shown',
+    what: 'a replica that knows itself to be the odd one goes on answering from its own state',
+    file: 'src/replica/maintenance.ts',
+    find: 'if (!this.tableRepair.mustRebuild) return null;',
+    replace: 'if (!this.tableRepair.mustRebuild || this.repair.isOdd) return null;',
+  },
+  {
+    name: 'odd-one-forgotten',
+    what: 'a process that starts anew does not look whether the one before it was the odd one',
+    file: 'src/replica/repair/divergence_repair.ts',
+    find: '    if (!disk.exists(this.#path)) return;\n    if (isAlone) {',
+    replace: '    if (!disk.exists(this.#path) || !isAlone) return;\n    if (isAlone) {',
+  },
+  {
+    name: 'writes-behind-a-refused-one',
+    what: 'a write is proposed although one before it in its run was refused',
+    file: 'src/replica/replica.ts',
+    find: 'if (refusal !== null) break;',
+    replace: 'if (refusal !== null) continue;',
+  },
+  {
+    name: 'reads-of-a-run-without-those-before',
+    what: 'a read is answered although one before it in its run still waits for the time, and will see more',
+    file: 'src/replica/read_runs.ts',
+    find: "      if (result === 'due') {\n",
+    replace:
+      "      if (result === 'due' && results.length + 1 < reads.length) {\n" +
+      '        const [late, ...others] = reads.slice(results.length);\n' +
+      '        this.run(others, run.groupMs, (after) =>\n' +
+      '          this.run([late], run.groupMs, (first) =>\n' +
+      '            run.done({ results: [...results, ...first.results, ...after.results], refusal: null })));\n' +
+      '        return;\n' +
+      '      }\n' +
+      "      if (result === 'due') {\n",
+  },
+  {
+    name: 'removal-told-while-joint',
+    what: 'an operator is told that a member is removed when that one still has a say',
+    file: 'src/replica/administrator.ts',
+    find: 'index < change.index || isJoint(decodeConfiguration(payload))',
+    replace: 'index < change.index || decodeConfiguration(payload).voters.length === 0',
+  },
+  {
+    name: 'leaving-members-unlisted',
+    what: 'MEMBER LIST leaves out those who are about to leave and still vote',
+    file: 'src/replica/administrator.ts',
+    find: '    const lines = members.map(({ id, address }) => {\n',
+    replace:
+      '    const staying = members.filter(({ id }) => voters.includes(id) || learners.includes(id));\n' +
+      '    const lines = staying.map(({ id, address }) => {\n',
+  },
+  {
+    name: 'log-ahead-of-the-snapshot',
+    what: 'the log does not wait for who fetches a snapshot: under load it needs one after the other',
+    file: 'src/replica/log_retention.ts',
+    find: 'Math.min(index, this.#neededIndex ?? index)',
+    replace: 'index',
+  },
+  {
+    name: 'leader-leaves-again-and-again',
+    what: 'a leader hands over whenever it has applied fifty more entries',
+    file: 'src/replica/replica.ts',
+    find: "    if (maybe('unasked-transfer')) this.transferLeadership(null);\n",
+    replace:
+      "    if (maybe('unasked-transfer') || this.appliedIndex % 50 === 0) this.transferLeadership(null);\n",
+  },
+  {
+    name: 'hung-leader-stays',
+    what: 'a leader whose disk hangs keeps its leadership',
+    file: 'src/replica/disk_policy.ts',
+    find: 'if (isOutrun) this.#handOver(nowMs);',
+    replace: '',
+  },
+  {
+    name: 'elections-outrun-slow-disks',
+    what: 'the election timeout does not wait for term files, so slow disks never elect a leader',
+    file: 'src/replica/disk_policy.ts',
+    find: 'raft.postponeElection(nowMs);',
+    replace: '{}',
+  },
+  {
+    name: 'writes-starve-long-script',
+    what: 'writes do not wait for a long script, which has to begin again after each',
+    file: 'src/replica/script_queue.ts',
+    find: '    return this.#running !== null;',
+    replace: '    return false;',
+  },
+  {
+    name: 'long-entry-in-one-turn',
+    what: 'a long entry is applied in one turn, and costs the leader its term',
+    file: 'src/replica/applier.ts',
+    find: '    const result = slices.next();\n',
+    replace: "    let result = slices.next();\n    while (result === 'unfinished') result = slices.next();\n",
+  },
+  {
+    name: 'short-answers-cost-nothing',
+    what: 'a pipeline of reads with short answers runs in one turn, however long their values are',
+    file: 'src/replica/read_runs.ts',
+    find: ' && run.cost < SLICE_COST',
+    replace: '',
+  },
+  {
+    name: 'script-misses-pending-writes',
+    what: 'scripts run on the applied state, and starve each other',
+    file: 'src/replica/forecast.ts',
+    find: 'kind === EntryKind.Command ? fork',
+    replace: 'kind === EntryKind.Command && index < 0 ? fork',
+  },
+];

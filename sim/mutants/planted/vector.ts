@@ -1,0 +1,40 @@
+/** Planted bugs in `src/vector`. */
+import type { Mutant } from '../mutant.ts';
+
+export const VECTOR_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'vector-graph-depends-on-threads',
+    what: 'a node sees only the batch mates of its own thread, so the graphs of replicas differ',
+    file: 'src/vector/graph_build.ts',
+    find: 'walk.scan(from, node, level)',
+    replace: 'walk.scan(nodes[0], node, level)',
+  },
+  {
+    name: 'vector-estimate-ignores-removal',
+    what: 'a search without re-ranking finds an element whose removal is not built yet',
+    file: 'src/vector/graph_walk.ts',
+    find: 'const skipped = walk.removed;',
+    replace: 'const skipped = new Set();',
+  },
+  {
+    name: 'vector-checkpoint-unchecked',
+    what: 'a damaged checkpoint is used',
+    file: 'src/vector/checkpoint.ts',
+    find: 'stored === crc',
+    replace: 'true',
+  },
+  {
+    name: 'vector-checkpoint-of-old-generation',
+    what: 'the checkpoint of an earlier generation is used',
+    file: 'src/vector/checkpoint.ts',
+    find: ' || !fits([base, baseChain, built, chain])',
+    replace: '',
+  },
+  {
+    name: 'vector-checkpoint-unsynced',
+    what: 'a checkpoint gets its name before it is durable',
+    file: 'src/vector/checkpoint.ts',
+    find: 'file.sync(finish)',
+    replace: 'finish()',
+  },
+];

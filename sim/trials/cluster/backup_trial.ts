@@ -1,0 +1,283 @@
+/**
+ * A cluster under load is backed up, in full and then against that backup, while the node that is asked lags or crashes, answers are
+ * damaged, and the machine that takes the backup crashes. The last backup is restored on other machines. The new cluster must hold
+ * exactly what the old log says up to the backup's index, and that must include what was acknowledged before the backup began.
+ */
+
+import { assert } from '../../../src/base/assert.ts';
+import type { Outcome } from '../../../src/base/errors.ts';
+import { fromUtf8 } from '../../../src/codec/bytes.ts';
+import { runSteps, type Steps } from '../../../src/embedded/backup/steps.ts';
+import { Target } from '../../../src/embedded/backup/target.ts';
+import type { Disk } from '../../../src/io/disk.ts';
+import type { Network } from '../../../src/io/network.ts';
+import { nodeSecrets } from '../../../src/io/node/secrets.ts';
+import { decodeWrite } from '../../../src/kv/write_codec.ts';
+import { EntryKind } from '../../../src/log/entry.ts';
+import { readState } from '../../../src/lsm/store_files.ts';
+import type { NodeOptions } from '../../../src/server/node.ts';
+import { verify } from '../../../src/tools/inspect/verify.ts';
+import { fetchBackup } from '../../../src/tools/live_backup/fetch_backup.ts';
+import { restoreNode } from '../../../src/tools/live_backup/restore_node.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { type Mark, runTrial } from '../trial.ts';
+import { Caller, settle, waitFor } from './caller.ts';
+import { type GroupMachine, NODE_PORT, NodeGroup } from './node_group.ts';
+
+const OLD = 3;
+const KEYS = 80;
+const STEP_MS = 20;
+const STEPS_MAX = 5000;
+const BYTES_PER_SECOND = 20_000;
+const QUIET = { secrets: nodeSecrets, compressions: [], onProgress: () => {}, onRetry: () => {} };
+
+export function tryBackups(random: SimRandom, mark: Mark = () => {}): string | null {
+  return runTrial(random, mark, [], () => new BackupTrial(random).run());
+}
+
+class BackupTrial {
+  readonly #random: SimRandom;
+  readonly #group: NodeGroup;
+  readonly #outside: Network;
+  readonly #old: readonly GroupMachine[];
+  /** The first takes the backups. */
+  readonly #new: readonly GroupMachine[];
+  #writer: Caller | null = null;
+  #writes = 0;
+  /** Faults that may still be injected into the backup at hand. */
+  #faults = 0;
+  /** Each may leave a half-open connection. */
+  #interruptions = 0;
+
+  constructor(random: SimRandom) {
+    this.#random = random;
+    const store = {
+      memtableBytes: 2048,
+      tableBytes: 1024,
+      blockBytes: 256,
+      mergeAtTables: 2,
+      compaction: random.pick(['levelled', 'size-tiered'] as const),
+    };
+    this.#group = new NodeGroup({
+      random,
+      machines: OLD + random.between(1, 2),
+      founders: OLD,
+      nodeOptions: (machine) => ({
+        store,
+        snapshots: { logTailEntries: null },
+        ...(machine.id > OLD && restoredPlace(machine)),
+      }),
+    });
+    this.#outside = this.#group.attachOutside('clients');
+    this.#old = this.#group.machines.slice(0, OLD);
+    this.#new = this.#group.machines.slice(OLD);
+  }
+
+  run(): void {
+    const group = this.#group;
+    for (const machine of this.#old) group.boot(machine);
+    const operator = this.#atLeader();
+    // From here on the tables name the members.
+    if (this.#random.chance(700)) operator.expect(['MEMBER', 'ADD', 'nowhere:1'], OLD + 1);
+    this.#writer = operator;
+    for (let n = this.#random.below(KEYS); n > 0; n--) this.#write();
+    this.#backUp('/backups/full', null);
+    const { disk } = this.#new[0];
+    const tables = disk.files().filter((path) => path.startsWith('/backups/full/tables/table-'));
+    if (this.#random.chance(500)) disk.flipByte(this.#random.pick(tables), 5);
+    const index = this.#backUp('/backups/next', '/backups/full');
+    this.#writer = null;
+    settle(group);
+    const state = this.#stateAt(index);
+    for (const machine of this.#old) group.crash(machine);
+    this.#restore('/backups/next', state);
+  }
+
+  #atLeader(): Caller {
+    settle(this.#group);
+    const [{ host }] = this.#group.machines.filter(({ node }) => node === this.#group.leader);
+    return new Caller(this.#group, this.#outside, host);
+  }
+
+  #write(): void {
+    const key = `k${this.#random.below(KEYS)}`;
+    this.#writer?.send(
+      this.#random.chance(200) ? ['DEL', key] : ['SET', key, String(++this.#writes).padEnd(60, '.')],
+    );
+  }
+
+  /** Returns the index of the backup. */
+  #backUp(path: string, base: string | null): number {
+    const [random, group, target] = [this.#random, this.#group, this.#new[0]];
+    const source = random.pick(this.#old);
+    const caller = this.#atLeader();
+    if (source.node !== group.leader && random.chance(500)) {
+      // Only its peers are blocked: the request for the backup must reach it while it lags.
+      for (const peer of this.#old) if (peer !== source) group.network.block(peer.host, source.host);
+      source.clock.after(random.between(20, 140), () => group.network.healAll());
+    }
+    const acknowledged = caller.ask('SET', 'last', path, 'REV');
+    this.#writer = new Caller(group, this.#outside, this.#old[source.id % OLD].host);
+    this.#faults = random.below(Math.min(3, 4 - this.#interruptions));
+    // So that entries are applied while it flushes.
+    source.disk.setSlowness(random.pick([1, 8]));
+    const fetch = (disk: Disk): Steps<unknown> =>
+      fetchBackup(new Target(disk, path), {
+        ...QUIET,
+        disk,
+        clock: target.clock,
+        network: this.#damaging(group.network.attach(target.process, target.host)),
+        from: { host: source.host, port: NODE_PORT },
+        base,
+        bytesPerSecond: BYTES_PER_SECOND,
+      });
+    this.#make(target, path, fetch, () => {
+      if (!this.#isFaultDue(40)) return;
+      group.crash(source);
+      group.network.healAll();
+      group.boot(source);
+    });
+    const index = readState(target.disk.attach(target.process), `${path}/tables`).flushedIndex;
+    assert(
+      typeof acknowledged !== 'number' || index >= acknowledged,
+      'a backup has what was acknowledged before it',
+      { index, acknowledged: String(acknowledged) },
+    );
+    waitFor(
+      group,
+      'a node that lets go of its tables',
+      () => source.node !== null && source.node.internals.door.backups.size <= this.#interruptions,
+    );
+    return index;
+  }
+
+  #isFaultDue(permille: number): boolean {
+    return this.#random.chance(permille) && this.#faults-- > 0;
+  }
+
+  #damaging(network: Network): Pick<Network, 'connect'> {
+    let flips = 2;
+    // Far enough from the start of an answer to spare its lengths: a wrong one only costs a long wait.
+    const damaged = (bytes: Uint8Array): Uint8Array =>
+      bytes.length > 200 && this.#random.chance(100) && flips-- > 0 ? bytes.with(150, bytes[150] ^ 1) : bytes;
+    return {
+      connect: (address, handler) =>
+        network.connect(address, { ...handler, onData: (bytes) => handler.onData(damaged(bytes)) }),
+    };
+  }
+
+  /** Runs a task again after each crash of its machine, until `path` is there. Then cuts the power, and checks `path`. */
+  #make(
+    machine: GroupMachine,
+    path: string,
+    task: (disk: Disk) => Steps<unknown>,
+    onStep = (): void => {},
+  ): void {
+    const { process, disk, clock } = machine;
+    const random = this.#random;
+    const restart = (how: 'power' | 'process'): Disk => {
+      process.crash();
+      if (how === 'power') disk.crash();
+      process.restart();
+      return disk.attach(process);
+    };
+    for (let files = disk.attach(process), isMade = false; !isMade; ) {
+      const ends: (Outcome<unknown> | 'crashed')[] = [];
+      process.onCrashInside = () => ends.push('crashed');
+      if (this.#isFaultDue(500)) disk.crashInsideAfter(random.between(1, 70));
+      process.run(() =>
+        runSteps(
+          task(files),
+          clock,
+          () => null,
+          (outcome) => ends.push(outcome),
+        ),
+      );
+      for (let step = 0; ends.length === 0; step++) {
+        assert(step < STEPS_MAX, 'a copy ends', { path });
+        this.#write();
+        onStep();
+        this.#group.advance(STEP_MS);
+        const isNamed = disk.files().some((file) => file.startsWith(`${path}/`));
+        if (!isNamed && this.#isFaultDue(20)) break;
+      }
+      // A task that a crash unwinds reports that first.
+      const end = ends.at(-1);
+      if (typeof end === 'object' && !end.ok) throw end.error;
+      if (typeof end !== 'object') this.#interruptions++;
+      disk.heal();
+      files = restart(end === undefined ? 'process' : 'power');
+      isMade = files.exists(path);
+      assert(isMade || typeof end !== 'object', 'a copy that has ended is durable', { path });
+    }
+    const [damage] = verify(disk.attach(process), path).damage;
+    assert(damage === undefined, 'a copy that has its name is whole', {
+      path: damage?.path,
+      what: damage?.what,
+    });
+  }
+
+  #stateAt(index: number): Map<string, string> {
+    const state = new Map<string, string>();
+    for (const { kind, payload } of this.#group.leader?.groupLog.entries(
+      1,
+      index + 1,
+      Number.MAX_SAFE_INTEGER,
+    ) ?? []) {
+      const write = kind === EntryKind.Command ? decodeWrite(payload).write : null;
+      if (write?.type === 'set' || write?.type === 'set-if')
+        state.set(fromUtf8(write.key), fromUtf8(write.value));
+      else if (write?.type === 'delete') state.delete(fromUtf8(write.keys[0]));
+    }
+    return state;
+  }
+
+  #restore(backup: string, state: Map<string, string>): void {
+    const peers = this.#new.map(({ host }) => ({ host, port: NODE_PORT }));
+    const isServer = peers.length === 1 && this.#random.chance(500);
+    const [first] = this.#new;
+    for (const [at, machine] of this.#new.entries()) {
+      const member = isServer ? null : { peers, node: at + 1, identity: machine.id };
+      this.#faults = machine === first ? 2 : 0;
+      this.#make(machine, '/data', (disk) => {
+        if (machine !== first) carry(first, backup, disk);
+        return restoreNode(backup, new Target(disk, '/data'), {
+          ...QUIET,
+          disk,
+          clock: machine.clock,
+          member,
+        });
+      });
+    }
+    for (const life of ['first', 'second']) {
+      for (const machine of this.#new) this.#group.boot(machine);
+      const caller = this.#atLeader();
+      const entries = [...state].sort(([a], [b]) => (a < b ? -1 : 1)).flat();
+      for (const { host, node } of this.#new) {
+        assert(node?.status().nodes === peers.length, 'a restored cluster has the members that it was given');
+        new Caller(this.#group, this.#outside, host).expect(['RANGE', '-', '+'], [null, entries]);
+      }
+      caller.expect(['SET', 'last', life], 'OK');
+      caller.expect(['MERGE'], 'OK');
+      state.set('last', life);
+      for (const machine of this.#new) this.#group.crash(machine);
+    }
+  }
+}
+
+/** As `envelopedb node` and `envelopedb server` start it. */
+function restoredPlace({ disk, host }: GroupMachine): Partial<NodeOptions> {
+  const listen = { host, port: NODE_PORT };
+  if (!disk.files().includes('/data/identity.json')) return { id: 1, members: [listen] };
+  const { node: id, cluster, identity } = JSON.parse(fromUtf8(disk.readRaw('/data/identity.json')));
+  return { id, cluster, identity, members: [], listen };
+}
+
+function carry({ disk: from }: GroupMachine, directory: string, to: Disk): void {
+  for (const path of from.files().filter((one) => one.startsWith(`${directory}/`))) {
+    to.makeDirectory(path.slice(0, path.lastIndexOf('/')));
+    const file = to.create(path);
+    file.append(from.readRaw(path));
+    file.close();
+  }
+}

@@ -1,0 +1,338 @@
+/**
+ * The client library against nodes that do whatever a node may do to a connection: nobody listens, nobody answers, the
+ * connection ends before or after the command was carried out, an answer makes no sense. Each command must be told its end,
+ * once, within its time and with the documented code. Those of the once writer take effect once, or never if they were
+ * refused, and in their order.
+ */
+import { type Address, parseAddresses } from '../../../src/base/address.ts';
+import type { Outcome } from '../../../src/base/errors.ts';
+import { ClientError } from '../../../src/client/client_error.ts';
+import { CommandConnection } from '../../../src/client/command_connection.ts';
+import { OnceWriter } from '../../../src/client/once_writer.ts';
+import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { SimClock } from '../../env/clock.ts';
+import { SimNetwork } from '../../env/network.ts';
+import { SimProcess } from '../../env/process.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { Scheduler } from '../../env/scheduler.ts';
+import { Trace } from '../../env/trace.ts';
+import { type Mark, runTrial } from '../trial.ts';
+import { BABBLE, FakeCluster, MOODS, type Mood } from './fake_node.ts';
+import { drawReply, writeReply } from './reply_draws.ts';
+
+const NODES = 'node1:7001, [2001:db8::2]:7001\nNode3:65535';
+const TIMEOUT_MS = 6000;
+const OPENING_MS = 1000;
+/** The client gives up a connection, or an answer, after this. */
+const ATTEMPT_MS = 5000;
+const ROUNDS_MAX = 12;
+const WRITES_MAX = 3;
+const CONNECTIONS = 4;
+const REPLIES = 12;
+/** All is answered or given up by then. */
+const PATIENCE_MS = ROUNDS_MAX * WRITES_MAX * (TIMEOUT_MS + 2 * ATTEMPT_MS);
+/** What nodes do changes within this. */
+const CHANGES_MS = 3000;
+const US_PER_MS = 1000;
+
+/** What went wrong, or null. */
+export function tryDialling(random: SimRandom, mark?: Mark): string | null {
+  return runTrial(random, mark, [], () => {
+    tryReplies(random);
+    tryNoReplies();
+    new DialTrial(random).run();
+  });
+}
+
+/** What is no reply ends a stream. */
+function tryNoReplies(): void {
+  for (const text of BABBLE) {
+    const reader = new ReplyReader();
+    reader.push(utf8(text));
+    let found: ClientReply | null = null;
+    try {
+      found = reader.next();
+    } catch {
+      continue;
+    }
+    throw new Error(`${JSON.stringify(text)} is read as ${JSON.stringify(found)}`);
+  }
+}
+
+/** Read as they were meant, wherever the bytes are cut. */
+function tryReplies(random: SimRandom): void {
+  const replies = Array.from({ length: REPLIES }, () => drawReply(random, 0));
+  const bytes = utf8(replies.map(writeReply).join(''));
+  const reader = new ReplyReader();
+  const found: ClientReply[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + random.between(1, random.pick([1, 20, bytes.length]));
+    reader.push(bytes.slice(at, end));
+    at = end;
+    for (let reply = reader.next(); reply !== null; reply = reader.next()) found.push(reply);
+  }
+  const [expected, read] = [replies, found].map((list) => list.map(writeReply).join(''));
+  if (read !== expected) throw new Error(`${JSON.stringify(expected)} is read as ${JSON.stringify(read)}`);
+}
+
+interface Asked {
+  readonly word: string;
+  /** `none`: it never had an effect; `unknown`: it may have had one. */
+  state: 'asked' | 'done' | 'none' | 'unknown';
+}
+
+class DialTrial {
+  readonly #random: SimRandom;
+  readonly #scheduler = new Scheduler();
+  readonly #network: SimNetwork;
+  readonly #cluster: FakeCluster;
+  readonly #process: SimProcess;
+  readonly #clock: SimClock;
+  readonly #addresses: readonly Address[];
+  readonly #moods = new Map<string, Mood>();
+  readonly #asked: Asked[] = [];
+  #failure: Error | null = null;
+
+  constructor(random: SimRandom) {
+    this.#random = random;
+    const scheduler = this.#scheduler;
+    this.#network = new SimNetwork({
+      scheduler,
+      random: random.fork('network'),
+      trace: new Trace(),
+      faults: { fragmentPermille: 300, refusePermille: random.pick([0, 300]) },
+    });
+    this.#cluster = new FakeCluster(random.fork('cluster'));
+    this.#process = this.#makeProcess('client');
+    this.#clock = new SimClock(scheduler, this.#process, { offsetMs: 0, driftPpm: 0 });
+    const addresses = parseAddresses(NODES);
+    if (!addresses.ok) throw new Error(addresses.why);
+    this.#addresses = addresses.value;
+    for (const address of this.#addresses) this.#listen(address);
+  }
+
+  run(): void {
+    for (let count = 0; count < CONNECTIONS; count++) this.#tryConnection();
+    this.#tryWriter();
+    this.#checkWords();
+    const { connections, timers } = this.#process.holdings;
+    if (connections + timers > 0)
+      throw new Error(`clients that are closed keep ${connections} connections and ${timers} timers`);
+  }
+
+  #makeProcess(name: string): SimProcess {
+    const process = new SimProcess(name, this.#scheduler);
+    process.onPanic = (error) => this.#fail(error);
+    return process;
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error;
+  }
+
+  #pass(ms: number, isEnough: () => boolean = () => false): void {
+    const end = this.#scheduler.nowUs + ms * US_PER_MS;
+    while (!isEnough() && this.#failure === null && this.#scheduler.stepUntil(end)) {
+      // Until then.
+    }
+    if (this.#failure !== null) throw this.#failure;
+  }
+
+  #listen({ host, port }: Address): void {
+    const network = this.#network.attach(this.#makeProcess(host), host);
+    const serve = (): Mood => this.#moods.get(host) ?? 'serves';
+    network.listen(
+      { host, port },
+      (connection) => this.#cluster.serve(connection, serve),
+      (error) => this.#fail(error),
+    );
+  }
+
+  #drawMoods(): void {
+    const random = this.#random;
+    for (const { host } of this.#addresses) {
+      this.#moods.set(host, random.pick(MOODS));
+      if (random.chance(100)) this.#network.block('client', host);
+      else this.#network.unblock('client', host);
+    }
+  }
+
+  #isCut({ host }: Address): boolean {
+    return this.#network.isBlocked('client', host) === 'blocked';
+  }
+
+  #calm(): void {
+    this.#moods.clear();
+    this.#network.healAll();
+    this.#network.setFaults({ refusePermille: 0 });
+  }
+
+  #ask(word: string): Asked {
+    const asked: Asked = { word, state: 'asked' };
+    this.#asked.push(asked);
+    return asked;
+  }
+
+  /** One connection, a few commands, and a `close` at any time. */
+  #tryConnection(): void {
+    const random = this.#random;
+    const isCalm = random.chance(400);
+    if (isCalm) this.#calm();
+    else this.#drawMoods();
+    const address = random.pick(this.#addresses);
+    let opened: ClientError | null | undefined;
+    const seams = { network: this.#network.attach(this.#process, 'client'), clock: this.#clock };
+    const connection = new CommandConnection(seams, address, OPENING_MS, (error) => {
+      if (opened !== undefined) this.#fail(new Error('a connection is told twice to be open, or not to be'));
+      opened = error;
+      if (error === null) return;
+      checkError(error, 'CONNECTION');
+      if (!error.message.includes(address.host))
+        throw new Error(`${error.message} does not name ${address.host}`);
+    });
+    const asked: Asked[] = [];
+    let isClosed = false;
+    const ask = (): void => {
+      const one = this.#ask(`c${this.#asked.length}`);
+      asked.push(one);
+      const mustRefuse = isClosed;
+      connection.ask(['APPEND', random.chance(500) ? 'k' : utf8('k'), one.word], (outcome) => {
+        const earlier = asked.slice(0, asked.indexOf(one)).find(({ state }) => state === 'asked');
+        if (earlier !== undefined) throw new Error(`${one.word} is answered before ${earlier.word}`);
+        this.#onOutcome(one, outcome);
+        if (mustRefuse && (outcome.ok || (outcome.error as ClientError).code !== 'CLOSED'))
+          throw new Error(`${one.word} is sent over a connection that was closed`);
+      });
+    };
+    for (let count = random.between(0, WRITES_MAX); count > 0; count--) ask();
+    this.#pass(random.pick([0, 1, 100, OPENING_MS]));
+    if (!isClosed && random.chance(500)) ask();
+    // Some nodes never answer: who asked them closes.
+    this.#pass(OPENING_MS + 1);
+    if (opened === undefined) throw new Error(`nobody is told whether ${address.host} can be reached`);
+    const isSilent =
+      this.#moods.get(address.host) === 'says nothing' || opened !== null || this.#isCut(address);
+    const waiting = isSilent ? undefined : asked.find(({ state }) => state === 'asked');
+    const undone = isCalm ? asked.find(({ state }) => state !== 'done') : waiting;
+    if (undone !== undefined) throw new Error(`${undone.word} is ${undone.state}, and its node has answered`);
+    connection.close();
+    isClosed = true;
+    ask();
+    connection.close();
+    const untold = asked.find(({ state }) => state === 'asked');
+    if (untold !== undefined) throw new Error(`${untold.word} is not told that its connection was closed`);
+    this.#pass(1);
+  }
+
+  #onOutcome(asked: Asked, outcome: Outcome<ClientReply>): void {
+    const { word } = asked;
+    if (asked.state !== 'asked') throw new Error(`${word} is told its end twice`);
+    if (outcome.ok) {
+      const reply = outcome.value;
+      if (reply.type === 'integer') {
+        asked.state = 'done';
+        if (this.#cluster.words[reply.value - 1] !== word)
+          throw new Error(`${word} gets the answer of another command`);
+      } else if (reply.type !== 'error') throw new Error(`${word} is answered ${writeReply(reply)}`);
+      else asked.state = reply.text.startsWith('ERR unknown outcome') ? 'unknown' : 'none';
+      return;
+    }
+    const { error } = outcome;
+    const code = error instanceof ClientError ? error.code : 'none';
+    // The once writer gets no session.
+    const isDenied = code === 'REPLY' && error.message === 'ERR not allowed';
+    if (!isDenied) checkError(error, code === 'CLOSED' ? 'CLOSED' : 'CONNECTION');
+    asked.state = code === 'CLOSED' || isDenied ? 'none' : 'unknown';
+  }
+
+  /** Its writes take effect once, whatever the nodes do. */
+  #tryWriter(): void {
+    const random = this.#random;
+    const seams = { network: this.#network.attach(this.#process, 'client'), clock: this.#clock };
+    const idleMs = random.pick([1000, 1_000_000]);
+    const writer = new OnceWriter({ addresses: this.#addresses, timeoutMs: TIMEOUT_MS, idleMs }, seams);
+    const write = (isClosed: boolean): void => {
+      const isWrong = random.chance(100);
+      const one = this.#ask(`${isWrong ? 'wrong' : 'w'}${this.#asked.length}`);
+      writer.write(['APPEND', 'k', one.word], (outcome) => {
+        this.#onOutcome(one, outcome);
+        if (isWrong && one.state === 'done') throw new Error(`${one.word} is refused, and told to be done`);
+        if (isClosed !== (!outcome.ok && (outcome.error as ClientError).code === 'CLOSED'))
+          throw new Error(
+            `${one.word} is ${isClosed ? 'taken after' : 'refused before'} the client was closed`,
+          );
+      });
+    };
+    const isAnswered = (): boolean => this.#asked.every(({ state }) => state !== 'asked');
+    for (let rounds = random.between(1, ROUNDS_MAX); rounds > 0; rounds--) {
+      if (random.chance(500)) this.#drawMoods();
+      else this.#calm();
+      this.#planChanges();
+      const writes = random.between(1, WRITES_MAX);
+      for (let count = writes; count > 0; count--) write(false);
+      if (random.chance(700)) this.#pass(writes * (TIMEOUT_MS + 2 * ATTEMPT_MS), isAnswered);
+      else this.#pass(random.below(1000));
+    }
+    this.#pass(PATIENCE_MS, isAnswered);
+    this.#pass(CHANGES_MS);
+    this.#calm();
+    let opened = 0;
+    // The first may find a connection that has ended, and the second that its session was not used for long.
+    for (let writes = 0; writes < 3; writes++) {
+      opened = this.#cluster.opened;
+      write(false);
+      this.#pass(PATIENCE_MS, isAnswered);
+    }
+    if (this.#cluster.opened > opened) throw new Error('each write opens a session of its own');
+    const last = this.#asked.at(-1);
+    if (last?.state !== (last?.word.startsWith('wrong') ? 'none' : 'done'))
+      throw new Error(`${last?.word} is ${last?.state}, and nothing is in its way`);
+    let closed = 0;
+    for (const _call of [1, 2]) writer.close(() => closed++);
+    write(true);
+    this.#pass(PATIENCE_MS, () => closed > 0);
+    // Not the one opened last: a request of an abandoned connection may have arrived late.
+    if (this.#cluster.sessions.has(this.#cluster.sessionOf.get(last.word) ?? 0))
+      throw new Error('a client that is closed leaves its session');
+    const untold = this.#asked.find(({ state }) => state === 'asked');
+    if (untold !== undefined) throw new Error(`${untold.word} is neither answered nor given up`);
+    if (closed !== 2) throw new Error(`of 2 who close the client ${closed} are told`);
+    this.#pass(1);
+  }
+
+  /** In the middle of what is asked next. */
+  #planChanges(): void {
+    const random = this.#random;
+    for (let count = random.below(4); count > 0; count--) {
+      const change = random.pick([
+        () => this.#drawMoods(),
+        () => this.#calm(),
+        // They have expired.
+        () => this.#cluster.sessions.clear(),
+      ]);
+      this.#scheduler.after(random.below(random.pick([10, 300, CHANGES_MS])) * US_PER_MS, change);
+    }
+  }
+
+  #checkWords(): void {
+    const { words } = this.#cluster;
+    let last = -1;
+    for (const { word, state } of this.#asked) {
+      const at = words.indexOf(word);
+      if (words.indexOf(word, at + 1) > at && at >= 0) throw new Error(`${word} took effect twice`);
+      if (state === 'done' && at < 0) throw new Error(`${word} is told to be done, and is not`);
+      if (state === 'none' && at >= 0) throw new Error(`${word} is told to have no effect, and has one`);
+      if (state !== 'done') continue;
+      if (at < last) throw new Error(`${word} took effect before what was asked earlier`);
+      last = at;
+    }
+  }
+}
+
+function checkError(error: Error, code: string): void {
+  const isDocumented = error instanceof ClientError && error.code === code && error.name === 'ClientError';
+  const isReadable = / /.test(error.message) && !/undefined|null|\[object/.test(error.message);
+  const isUnsent = error.message.startsWith('not sent: ');
+  if (!isDocumented || !isReadable || isUnsent !== (code === 'CLOSED')) throw error;
+}

@@ -1,0 +1,215 @@
+/**
+ * Three whole nodes, one of which goes wrong once, in any way that a bug or a bit of memory may have it: it carries out an
+ * entry as if that said something else (another key, another bucket, another expiry), or the right thing and another one is
+ * stored (a write or a delete that is lost, another revision, another expiry). There is no other trouble.
+ *
+ * The first must always be found out, since that node does not do what the others do. The second must be as soon as
+ * something depends on it; until then it may be written over. So writes of all kinds go on until all nodes hold the same.
+ */
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { isUserKey } from '../../../src/kv/key_space.ts';
+import type { Write } from '../../../src/kv/request.ts';
+import { decodeStored, encodeStored } from '../../../src/kv/stored_value.ts';
+import { decodeWrite, encodeWrite } from '../../../src/kv/write_codec.ts';
+import { type Entry, EntryKind, type Index } from '../../../src/log/entry.ts';
+import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { compareReplicas } from '../../world/checks/replica_equality.ts';
+import { type Mark, runTrial } from '../trial.ts';
+import { type GroupMachine, NodeGroup } from './node_group.ts';
+
+const NODES = 3;
+const KEYS = 4;
+const BUCKETS = ['b', 'c'] as const;
+const STEP_MS = 20;
+const START_MS = 1200;
+/** Of writes, until all must hold the same. */
+const ROUNDS_MAX = 600;
+/** Of writes that depend on nothing, until who has carried out an entry otherwise must know. */
+const QUIET_ROUNDS_MAX = 100;
+const HOUR_MS = 3_600_000;
+
+/** An entry is carried out otherwise. */
+const MISREAD = ['another key', 'another bucket', 'another expiry', 'another key deleted'] as const;
+const MISSTORED = [
+  'a lost write',
+  'a lost delete',
+  'another revision stored',
+  'another expiry stored',
+] as const;
+type Drift = (typeof MISREAD | typeof MISSTORED)[number];
+
+/** What went wrong, or null. */
+export function tryDrifts(random: SimRandom, mark?: Mark): string | null {
+  return runTrial(random, mark, [], () => new DriftTrial(random).run());
+}
+
+class DriftTrial {
+  readonly #random: SimRandom;
+  readonly #group: NodeGroup;
+  readonly #drift: Drift;
+  /** Who goes wrong; null: nobody yet. */
+  #victim: GroupMachine | null = null;
+  #hasDrifted = false;
+  #isFoundOut = false;
+  #writes = 0;
+  /** By bucket and key, as the last write of it that told it. */
+  readonly #revisions = new Map<string, number>();
+
+  constructor(random: SimRandom) {
+    this.#random = random;
+    this.#drift = random.pick<Drift>([...MISREAD, ...MISSTORED]);
+    const digestWindowEntries = random.between(1, 5);
+    this.#group = new NodeGroup({
+      random,
+      machines: NODES,
+      nodeOptions: (machine) => ({
+        digestWindowEntries,
+        logger: { log: (_level, event) => this.#onEvent(machine, event) },
+      }),
+    });
+  }
+
+  run(): void {
+    for (const machine of this.#group.machines) this.#group.boot(machine);
+    this.#group.advance(START_MS);
+    for (let round = 0; round < 40; round++) this.#write();
+    const followers = this.#group.machines.filter(({ node }) => node !== null && !node.replica.isLeader);
+    this.#victim = this.#random.pick(followers);
+    this.#plant(this.#victim);
+    while (!this.#hasDrifted) this.#write();
+    const isMisread = MISREAD.some((drift) => drift === this.#drift);
+    for (let round = 0; isMisread && !this.#isFoundOut; round++) {
+      if (round === QUIET_ROUNDS_MAX) throw new Error(`${this.#drift}: ${this.#describe()}`);
+      this.#ask({ type: 'set', bucket: 'd', key: utf8('k'), value: utf8(`${round}`) });
+    }
+    for (let round = 0; !this.#isOver; round++) {
+      if (round === ROUNDS_MAX) throw new Error(`${this.#drift}: ${this.#describe()}`);
+      this.#write();
+    }
+  }
+
+  /** All are whole, and hold the same. */
+  get #isOver(): boolean {
+    const nodes = this.#group.machines.map(({ node }) => node);
+    const applied = nodes.map((node) => node?.replica.appliedIndex);
+    const isWhole = nodes.every((node) => node?.replica.repair.isOdd === false);
+    if (!isWhole || applied.some((index) => index !== applied[0])) return false;
+    return compareReplicas(this.#group.machines) === null;
+  }
+
+  #onEvent({ id }: GroupMachine, event: string): void {
+    if (event !== 'state-odd-one-out') return;
+    if (id === this.#victim?.id && this.#hasDrifted) this.#isFoundOut = true;
+    else this.#group.fail(new Error(`${this.#drift}: node ${id} takes itself for the odd one`));
+  }
+
+  #write(): void {
+    this.#ask(this.#drawWrite());
+  }
+
+  /** By way of any node but the one that goes wrong: what it answers meanwhile may be wrong. */
+  #ask(request: Write): void {
+    const able = this.#group.machines.filter((machine) => machine !== this.#victim);
+    const { node, process } = this.#random.pick(able);
+    process.run(() =>
+      node?.groups.get(FIRST_GROUP)?.router.route([request], ([result]) => {
+        if (result.type === 'count' && request.type === 'set-if')
+          this.#revisions.set(`${request.bucket} ${String(request.key)}`, result.count);
+      }),
+    );
+    this.#group.advance(STEP_MS);
+  }
+
+  #drawWrite(): Write {
+    const random = this.#random;
+    const bucket = random.pick(BUCKETS);
+    const key = utf8(`k${random.below(KEYS)}`);
+    const value = utf8(`${++this.#writes}`);
+    const revision = this.#revisions.get(`${bucket} ${String(key)}`) ?? 0;
+    const expiry = { type: 'after', ms: random.between(1, 4) * HOUR_MS } as const;
+    return random.pick<Write>([
+      { type: 'set', bucket, key, value },
+      { type: 'append', bucket, key, value },
+      { type: 'append', bucket, key, value },
+      { type: 'delete', bucket, keys: [key] },
+      { type: 'persist', bucket, key },
+      { type: 'set-if', bucket, key, value, condition: { type: 'always' }, expiry, answer: 'revision' },
+      {
+        type: 'set-if',
+        bucket,
+        key,
+        value,
+        condition: { type: 'revision', revision },
+        expiry: { type: 'keep' },
+        answer: 'revision',
+      },
+    ]);
+  }
+
+  #plant({ node }: GroupMachine): void {
+    if (node === null) throw new Error('the follower has gone');
+    const { store, groupLog } = node;
+    const put = store.put.bind(store);
+    const remove = store.delete.bind(store);
+    const entries = groupLog.entries.bind(groupLog);
+    groupLog.entries = (from: Index, to: Index, bytesMax: number) => {
+      const read = entries(from, to, bytesMax);
+      // What is read to be applied, not to be sent.
+      return from === store.appliedIndex + 1 ? read.map((entry) => this.#misread(entry)) : read;
+    };
+    store.delete = (key) => {
+      if (this.#goesWrong('a lost delete') && isUserKey(key) && store.has(key)) this.#hasDrifted = true;
+      else remove(key);
+    };
+    store.put = (key, value) => {
+      if (!isUserKey(key)) put(key, value);
+      else if (this.#goesWrong('a lost write')) this.#hasDrifted = true;
+      else put(key, this.#misstore(value));
+    };
+  }
+
+  #goesWrong(drift: Drift): boolean {
+    return this.#drift === drift && !this.#hasDrifted;
+  }
+
+  #misread(entry: Entry): Entry {
+    if (this.#hasDrifted || entry.kind !== EntryKind.Command) return entry;
+    const { timeMs, write } = decodeWrite(entry.payload);
+    const wrong = this.#misreadWrite(write);
+    if (wrong === null) return entry;
+    this.#hasDrifted = true;
+    return { ...entry, payload: encodeWrite(wrong, timeMs) };
+  }
+
+  #misreadWrite(write: Write): Write | null {
+    if (this.#drift === 'another expiry') {
+      const isExpiring = write.type === 'set-if' && write.expiry.type === 'after';
+      return isExpiring ? { ...write, expiry: { type: 'after', ms: 5 * HOUR_MS } } : null;
+    }
+    if (this.#drift === 'another key deleted')
+      return write.type === 'delete' ? { ...write, keys: [utf8(`k${KEYS}`)] } : null;
+    if (write.type !== 'set' && write.type !== 'append') return null;
+    if (this.#drift === 'another key') return { ...write, key: utf8(`k${KEYS}`) };
+    return this.#drift === 'another bucket' ? { ...write, bucket: write.bucket === 'b' ? 'c' : 'b' } : null;
+  }
+
+  #misstore(bytes: Uint8Array): Uint8Array {
+    const isRevision = this.#goesWrong('another revision stored');
+    if (!isRevision && !this.#goesWrong('another expiry stored')) return bytes;
+    this.#hasDrifted = true;
+    const { revision, expiresAtMs } = decodeStored(bytes);
+    const value = decodeStored(bytes).copy();
+    return isRevision
+      ? encodeStored(value, revision - 1, expiresAtMs)
+      : encodeStored(value, revision, expiresAtMs + 5e12);
+  }
+
+  #describe(): string {
+    const nodes = this.#group.machines.map(({ id, node }) => {
+      return `${id} has applied ${node?.replica.appliedIndex}, odd: ${node?.replica.repair.phase}`;
+    });
+    const what = this.#isFoundOut ? 'was found out' : 'was not found out';
+    return `on node ${this.#victim?.id} ${what}; ${nodes.join('; ')}; ${compareReplicas(this.#group.machines) ?? 'all hold the same'}`;
+  }
+}

@@ -1,0 +1,47 @@
+/** A connection by which some text is sent at once; the answers are gathered. */
+import { assert } from '../../../src/base/assert.ts';
+import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import type { Connection, Network } from '../../../src/io/network.ts';
+import { Endpoint } from '../../env/network/endpoint.ts';
+import { NODE_PORT } from './node_group.ts';
+
+export class LineClient {
+  readonly answers: ClientReply[] = [];
+  /** By the node. */
+  isClosed = false;
+  readonly #connection: Connection;
+
+  constructor(network: Network, host: string, text: string) {
+    const reader = new ReplyReader();
+    const close = (): void => {
+      this.isClosed = true;
+      this.leave();
+    };
+    const address = { host, port: NODE_PORT };
+    this.#connection = network.connect(address, {
+      onData: (bytes) => {
+        reader.push(bytes);
+        for (let reply = reader.next(); reply !== null; reply = reader.next()) this.answers.push(reply);
+      },
+      onEnd: close,
+      onClose: close,
+    });
+    this.send(text);
+  }
+
+  send(text: string): void {
+    this.#connection.write(utf8(text));
+  }
+
+  /** It sends no more, and still reads. */
+  endSending(): void {
+    assert(this.#connection instanceof Endpoint, 'the connection is simulated');
+    this.#connection.endSending();
+  }
+
+  /** Whatever it waits for. */
+  leave(): void {
+    this.#connection.destroy();
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Clients at three nodes count on one key, by pipelined scripts that read and write it and by INCR. Every count is told once, none is
+ * lost, and no script is refused or run twice, unless the leader is cut off meanwhile. Some scripts are long: one that cannot pause must leave
+ * the event loop, and no write may make it begin again. Then a watched key changes under a transaction with a script, and a scan passes its
+ * cursor between scripts and plain commands.
+ */
+import { fromUtf8 } from '../../../src/codec/bytes.ts';
+import { type LuaRunner, SAME_THREAD } from '../../../src/script/lua_runner.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { describeAnswer } from '../../spec/answer.ts';
+import { type Mark, runTrial } from '../trial.ts';
+import { Caller, settle } from './caller.ts';
+import { NodeGroup } from './node_group.ts';
+
+const COUNT = [
+  'EVAL',
+  "local n = (redis.call('GET', KEYS[1]) or 0) + 1 redis.call('SET', KEYS[1], n) return n",
+  '1',
+  'n',
+];
+/** The first pauses between its read and its write. The second cannot: it loops in a callback. */
+const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 25000 do end'));
+const LONG_COUNT = COUNT.with(1, `string.gsub('a', '.', function() for i = 1, 31000 do end end) ${COUNT[1]}`);
+const SCAN_PAGE = "return redis.call('SCAN', tostring(tonumber(ARGV[1])), 'MATCH', 'user:*', 'COUNT', 1)";
+const USERS = ['user:1', 'user:18', 'user:19', 'user:190'];
+const ROUNDS = 4;
+const NOT_DONE = /^!(ERR|TRYAGAIN|CLUSTERDOWN) no leader$/;
+
+export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | null {
+  return runTrial(random, mark, ['slow-script'], () => {
+    let longRuns = 0;
+    const luaRunner: LuaRunner = {
+      run: (job, call) => {
+        if (fromUtf8(job.source) === LONG_COUNT[1]) longRuns++;
+        return SAME_THREAD.run(job, call);
+      },
+    };
+    const group = new NodeGroup({ random, machines: 3, nodeOptions: () => ({ luaRunner }) });
+    for (const machine of group.machines) group.boot(machine);
+    settle(group);
+    const network = group.attachOutside('clients');
+    const callers = [...group.hosts, ...group.hosts].map((host) => new Caller(group, network, host));
+    for (const caller of callers) caller.ask('HELLO', random.pick(['2', '3']));
+    const counts = new Set<number>();
+    let unknown = 0;
+    for (let round = 1; round <= ROUNDS; round++) {
+      const before = group.leader?.groupLog.lastIndex ?? 0;
+      longRuns = 0;
+      const sent = callers.map((caller) => {
+        const commands = Array.from({ length: random.between(1, 4) }, () =>
+          random.chance(700)
+            ? random.chance(120)
+              ? random.pick([SLICED_COUNT, LONG_COUNT])
+              : COUNT
+            : ['INCR', 'n'],
+        );
+        caller.send(...commands);
+        group.advance(random.below(2));
+        return commands;
+      });
+      const lost =
+        round === ROUNDS && random.chance(500)
+          ? group.machines.find(({ node }) => node === group.leader)
+          : undefined;
+      if (lost !== undefined) {
+        group.cutOff(lost);
+        group.advance(random.between(200, 1200));
+        group.network.healAll();
+      }
+      for (const [at, caller] of callers.entries()) {
+        let last = 0;
+        for (const told of sent[at].map(() => caller.next())) {
+          if (typeof told === 'number' && told > last && !counts.has(told)) {
+            counts.add(told);
+            last = told;
+          } else if (lost !== undefined && String(told).startsWith('!ERR unknown outcome')) unknown++;
+          else if (lost === undefined || !NOT_DONE.test(String(told)))
+            throw new Error(`counting after ${last} was answered ${describeAnswer(told)}`);
+        }
+      }
+      settle(group);
+      const entries = (group.leader?.groupLog.lastIndex ?? 0) - before;
+      if (lost === undefined && entries !== sent.flat().length)
+        throw new Error(`${sent.flat().length} commands have taken ${entries} entries`);
+      const long = sent.flat().filter((command) => command === LONG_COUNT).length;
+      if (lost === undefined && longRuns !== long)
+        throw new Error(`${long} long scripts were run ${longRuns} times off the event loop`);
+    }
+    const [one, other] = [0, 1].map(() => new Caller(group, network, `node${group.leader?.replica.leader}`));
+    one.expect(['GET', 'n'], (told) =>
+      Number(told) >= Math.max(...counts) && Number(told) <= counts.size + unknown
+        ? told
+        : String(counts.size),
+    );
+    one.expect(['WATCH', 'w'], 'OK');
+    other.expect(['SET', 'w', '7'], 'OK');
+    one.expect(['MULTI'], 'OK');
+    one.expect(COUNT.with(-1, 'w'), 'QUEUED');
+    one.expect(['EXEC'], null);
+    other.expect(['GET', 'w'], '7');
+    scanByTurns(random.pick(callers), random);
+  });
+}
+
+/** Each page is read by a script or by a plain SCAN. */
+function scanByTurns(caller: Caller, random: SimRandom): void {
+  caller.expect(['MSET', ...USERS.flatMap((key) => [key, 'v'])], 'OK');
+  let cursor = '0';
+  for (const key of USERS) {
+    // `tostring` keeps 14 digits, and the cursors of RESP have more.
+    const script = cursor.length > 14 ? SCAN_PAGE.replace('tostring', '') : SCAN_PAGE;
+    const words = random.chance(500)
+      ? ['EVAL', script, '0', cursor]
+      : ['SCAN', cursor, 'MATCH', 'user:*', 'COUNT', '1'];
+    caller.expect(words, (told) => {
+      cursor = Array.isArray(told) ? String(told[0]) : '';
+      return [key === USERS.at(-1) ? '0' : cursor, [key]];
+    });
+  }
+}

@@ -1,0 +1,220 @@
+/**
+ * Vector sets and indexes over JSON values on three nodes, over the wire and under faults. Every answer is checked against a model.
+ * Afterwards all indexes must catch up unasked, agree byte for byte, and leave nothing behind.
+ *
+ * The parts are in `vectors/`: the `model`, the `writes` and `queries` drawn for it, the `clients` that send and check them, the
+ * `cluster` with its faults, and the checks `at_rest`.
+ */
+import { assert } from '../../../src/base/assert.ts';
+import { rarely } from '../../../src/base/rare.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { type Mark, runTrial } from '../trial.ts';
+import { settle } from './caller.ts';
+import { checkAtRest, checkNothingPinned } from './vectors/at_rest.ts';
+import { Link, Reader, Timeline, Writer } from './vectors/clients.ts';
+import { Cluster } from './vectors/cluster.ts';
+import { copyOf, type State } from './vectors/model.ts';
+import { Queries, type Query } from './vectors/queries.ts';
+import { type Command, command, INDEX_NAMES, SET_KEYS, Writes } from './vectors/writes.ts';
+
+const MAYBES = ['short-append', 'needless-snapshot', 'slow-install'];
+const LEVELS = ['LINEARIZABLE', 'LEASE', 'STALE', 'STALE'] as const;
+/** Reads beside one write, at most: an outage would otherwise cost hundreds. */
+const READS_PER_WRITE = 4;
+/** A key that expires together with so many lower keys outlasts the first sweep. */
+const SWEPT_AT_ONCE = 256;
+/** Searches may miss this share of the true neighbours, and so many more. */
+const MISSED_SHARE = 0.25;
+const MISSED_SPARE = 15;
+
+/** Returns the failure, or null. */
+export function tryVectors(random: SimRandom, mark?: Mark): string | null {
+  return runTrial(random, mark, MAYBES, () => new VectorTrial(random).run());
+}
+
+class VectorTrial {
+  readonly #random: SimRandom;
+  readonly #cluster: Cluster;
+  readonly #timeline = new Timeline();
+  readonly #writes: Writes;
+  readonly #queries: Queries;
+  readonly #writer: Writer;
+  readonly #readers: readonly Reader[];
+  #readsLeft = 0;
+
+  constructor(random: SimRandom) {
+    this.#random = random;
+    this.#cluster = new Cluster(random);
+    this.#writes = new Writes(random.fork('writes'));
+    this.#queries = new Queries(random.fork('queries'), this.#writes);
+    const { group } = this.#cluster;
+    const network = group.attachOutside('clients');
+    const connect = (): Link[] => group.machines.map((machine) => new Link(group, network, machine));
+    const links = connect();
+    this.#readers = [...connect(), ...connect()].map((link) => new Reader(link, this.#timeline));
+    this.#writer = new Writer({
+      random,
+      group,
+      links: () => links.filter(({ machine }) => machine.node !== null && machine !== this.#cluster.impaired),
+      tick: () => this.#tick(),
+    });
+  }
+
+  run(): void {
+    const [random, cluster] = [this.#random, this.#cluster];
+    settle(cluster.group);
+    const steps = random.between(12, 40);
+    const indexAt = random.pick([0, random.below(steps)]);
+    const churnAt = random.chance(50) ? random.below(steps) : -1;
+    for (let step = 0; step < steps; step++) {
+      if (random.chance(300)) cluster.strike();
+      if (step === indexAt) this.#single((state) => this.#writes.ofIndex(state, INDEX_NAMES[0]));
+      if (step === churnAt) this.#churn();
+      this.#step();
+    }
+    // Some leave in the middle of a search.
+    for (const { link } of this.#readers) link.close();
+    this.#readsLeft = 0;
+    cluster.heal();
+    checkAtRest(cluster, this.#timeline.latest);
+    this.#searchAll();
+    checkNothingPinned(cluster.group);
+    // No write follows this start, so nothing but the node itself can open its indexes.
+    if (random.chance(200)) {
+      cluster.restartOne();
+      checkAtRest(cluster, this.#timeline.latest);
+    }
+    const { wanted, found } = this.#queries.recall;
+    assert(wanted - found <= MISSED_SHARE * wanted + MISSED_SPARE, 'searches find most neighbours', {
+      wanted,
+      found,
+    });
+  }
+
+  #tick(): void {
+    const random = this.#random;
+    for (
+      let reader = random.pick(this.#readers);
+      this.#readsLeft > 0 && reader.isIdle && random.chance(300);
+      reader = random.pick(this.#readers)
+    ) {
+      this.#readsLeft--;
+      reader.ask(this.#queries.any(), random.pick(LEVELS));
+    }
+    this.#cluster.tick();
+    for (const reader of this.#readers) reader.poll();
+  }
+
+  #step(): void {
+    const [random, writes] = [this.#random, this.#writes];
+    const draw = random.below(100);
+    if (draw < 50) this.#batch('multi', (state) => this.#mixed(state, random.between(2, 30)));
+    else if (draw < 58) this.#batch('script', (state) => this.#mixed(state, random.between(1, 6)));
+    else if (draw < 78) this.#single((state) => writes.small(state));
+    else if (draw < 86) this.#single((state) => writes.large(state));
+    else if (draw < 90) this.#single((state) => writes.ofIndex(state, random.pick(INDEX_NAMES)));
+    else if (draw < 96) this.#expire();
+    else {
+      const commands = [...this.#mixed(copyOf(this.#timeline.latest), 4), writes.failing()];
+      assert(
+        this.#writer.batch(commands, random.pick(['multi', 'script'])) !== null,
+        'a failing command undoes its batch',
+      );
+    }
+  }
+
+  /** Writes, and a few reads that must see the writes before them. */
+  #mixed(state: State, length: number): Command[] {
+    const random = this.#random;
+    const readPermille = random.pick([0, 0, 200]);
+    return Array.from({ length }, () => {
+      if (random.chance(readPermille)) {
+        const { words, fits } = this.#queries.ofSet();
+        const then = copyOf(state);
+        // An error would undo the batch.
+        if (typeof state.sets.get(words[1]) === 'object' && !words.includes('ELE'))
+          return { words, accepts: (answer) => fits(then, answer) };
+      }
+      return random.chance(8) ? this.#writes.large(state) : this.#writes.small(state);
+    });
+  }
+
+  /** So many changes in one entry that a range tombstone erases the generation, or the set. */
+  #churn(): void {
+    rarely('one entry changes a vector set a thousand times');
+    this.#batch('multi', (state) => {
+      const commands = Array.from({ length: 1000 }, () => this.#writes.ofElement(state));
+      const key = this.#writes.setKey();
+      return this.#random.chance(500)
+        ? commands
+        : [...commands, command(['DEL', key], Number(state.sets.delete(key)))];
+    });
+  }
+
+  /** Lets a key expire, and searches for it until it is gone. */
+  #expire(): void {
+    const [random, timeline, queries] = [this.#random, this.#timeline, this.#queries];
+    const state = copyOf(timeline.latest);
+    const isSet = state.documents.size === 0 || random.chance(200);
+    const key = random.pick(isSet ? SET_KEYS : [...state.documents.keys()]);
+    const terms = queries.terms(state.documents.get(key)?.vector);
+    const query = isSet ? queries.searchSet(key, terms) : queries.searchIndex(INDEX_NAMES[0], terms);
+    const existed = state.sets.delete(key) || state.documents.delete(key);
+    timeline.states.push(state);
+    const ms = random.between(1, 15);
+    const expire = command(['PEXPIRE', key, ms], Number(existed));
+    if (random.chance(850)) this.#writer.single(expire);
+    else {
+      const crowd = Array.from({ length: SWEPT_AT_ONCE }, (_none, at) =>
+        command(['SET', `a${at}`, '', 'PX', ms], 'OK'),
+      );
+      this.#writer.batch([...crowd, expire], 'multi');
+    }
+    for (let tries = 0; timeline.seen < timeline.states.length - 1; tries++) {
+      assert(tries < 1000, 'a key expires', { key });
+      const { seen } = timeline;
+      const [exists, answer] = this.#writer.ask(['EXISTS', key], query.words);
+      if (exists === 0) timeline.seen = timeline.states.length - 1;
+      timeline.place(query, answer, exists === 0 ? timeline.seen : seen, `while ${key} expires`);
+    }
+  }
+
+  #single(draw: (state: State) => Command): void {
+    const { words, fits } = this.#queries.any();
+    this.#commit((state) =>
+      this.#writer.single(draw(state), { words, accepts: (answer) => fits(state, answer) }),
+    );
+  }
+
+  #batch(form: 'multi' | 'script', draw: (state: State) => Command[]): void {
+    this.#commit((state) => {
+      const refusal = this.#writer.batch(draw(state), form);
+      assert(refusal === null, 'a valid batch is carried out', { form, refusal });
+    });
+  }
+
+  /** @param write Changes the next state of the model, then the cluster. */
+  #commit(write: (state: State) => void): void {
+    const timeline = this.#timeline;
+    const position = timeline.states.push(copyOf(timeline.latest)) - 1;
+    this.#readsLeft = READS_PER_WRITE;
+    write(timeline.latest);
+    timeline.seen = position;
+    const ends = this.#cluster.group.machines.flatMap(({ node }) => node?.groupLog.lastIndex ?? []);
+    // Any majority has the entry.
+    if (ends.length > 1) timeline.commits.push({ index: Math.max(...ends), position });
+  }
+
+  /** Reads every collection whole, and searches its finished index. */
+  #searchAll(): void {
+    const [timeline, queries] = [this.#timeline, this.#queries];
+    const { sets, indexes } = timeline.latest;
+    const whole = { ...queries.terms(), count: 1000, below: null };
+    const all: Query[] = [whole, queries.terms(), queries.terms()].flatMap((terms) => [
+      ...[...sets.keys()].map((key) => queries.searchSet(key, terms)),
+      ...[...indexes.keys()].map((name) => queries.searchIndex(name, terms)),
+    ]);
+    for (const query of all)
+      timeline.place(query, this.#writer.ask(query.words)[0], timeline.seen, 'at rest');
+  }
+}

@@ -1,0 +1,142 @@
+/** The state that the nodes of the vector trial must reach by themselves once faults and clients have stopped. */
+import { assert } from '../../../../src/base/assert.ts';
+import { CorruptionError } from '../../../../src/base/errors.ts';
+import { sometimes } from '../../../../src/base/rare.ts';
+import { equalBytes } from '../../../../src/codec/bytes.ts';
+import { loadCatalogue } from '../../../../src/kinds/vector_set/catalogue.ts';
+import { Collection, keysIn } from '../../../../src/kinds/vector_set/collection.ts';
+import { headerRange, lastNumberOf } from '../../../../src/kinds/vector_set/records.ts';
+import { Owner, systemKey } from '../../../../src/kv/key_space.ts';
+import type { Node } from '../../../../src/server/node.ts';
+import { bytesOf } from '../../../../src/vector/floats.ts';
+import { uselessTables } from '../../../world/checks/leftovers.ts';
+import { compareReplicas } from '../../../world/checks/replica_equality.ts';
+import { settle } from '../caller.ts';
+import type { GroupMachine, NodeGroup } from '../node_group.ts';
+import type { Cluster } from './cluster.ts';
+import { documentsUnder, type State } from './model.ts';
+
+/** A failed index is retried after ten seconds. */
+const PATIENCE_MS = 40_000;
+const PAUSE_MS_MAX = 1000;
+
+export function checkAtRest(cluster: Cluster, state: State): void {
+  const { group } = cluster;
+  settle(group);
+  waitForAll(group, damageProblem);
+  waitForAll(group, (node) => recordProblem(node, state));
+  settle(group);
+  waitForAll(group, indexProblem);
+  const difference = compareReplicas(group.machines);
+  if (difference !== null) throw new Error(difference);
+  compareIndexes(group);
+  waitForAll(group, (node, machine) => {
+    const open = collectionsOf(node).map(
+      (collection) => node.replica.vectors.best(collection)?.structure?.arena,
+    );
+    const held = [...(cluster.workers.get(machine)?.held ?? [])];
+    return held.every((arena) => open.includes(arena)) ? null : 'workers hold the arena of a closed index';
+  });
+}
+
+/** A merge replaces the tables. Those that stay on disk are pinned by a read that has not let go. */
+export function checkNothingPinned(group: NodeGroup): void {
+  const merged = new Set<Node>();
+  for (const { node, process } of group.machines)
+    process.run(() => node?.store.merge(() => merged.add(node)));
+  waitForAll(group, (node, { disk }) => {
+    if (!merged.has(node)) return 'a merge does not end';
+    const [pinned] = uselessTables(disk, '/data/tables');
+    return pinned === undefined ? null : `${pinned} is still pinned`;
+  });
+}
+
+function waitForAll(group: NodeGroup, problemOf: (node: Node, machine: GroupMachine) => string | null): void {
+  const endMs = group.nowMs + PATIENCE_MS;
+  for (const machine of group.machines) {
+    for (let pauseMs = 20; ; pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs)) {
+      const problem = machine.node === null ? 'it is down' : problemOf(machine.node, machine);
+      if (problem === null) break;
+      if (group.nowMs > endMs) throw new Error(`${machine.host} at rest: ${problem}`);
+      group.advance(pauseMs);
+    }
+  }
+}
+
+/** Reports rot that nothing has met yet, as the scrubber would. */
+function damageProblem({ store, replica }: Node, { process }: GroupMachine): string | null {
+  if (store.quarantined.length > 0 || replica.tableRepair.phase !== 'idle') return 'tables are not repaired';
+  try {
+    keysIn(store, {});
+    return null;
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error;
+    process.run(() => store.noteDamage(error));
+    return error.message;
+  }
+}
+
+/** The store holds the model's collections, and no record of a destroyed one or of an old generation. */
+function recordProblem(node: Node, state: State): string | null {
+  const { store } = node;
+  const collections = collectionsOf(node);
+  const catalogue = loadCatalogue(store);
+  if (catalogue.indexes.some(({ backlog }) => backlog !== null))
+    return 'an index has not read its older keys';
+  const sets = [...state.sets.values()].flatMap((set) => (set === 'string' ? [] : [set.elements.size]));
+  const indexes = [...state.indexes.values()].map(({ prefix }) => documentsUnder(state, prefix).size);
+  const [found, expected] = [collections.map(({ size }) => size), [...sets, ...indexes]].map((sizes) =>
+    sizes.sort().join(),
+  );
+  if (found !== expected) return `collections have the sizes [${found}], expected [${expected}]`;
+  const count = (owner: number): number =>
+    keysIn(store, { gte: systemKey(owner, 1), lt: systemKey(owner + 1, 0) }).length;
+  if (catalogue.sets !== sets.length || count(Owner.Catalogue) !== sets.length)
+    return 'the catalogue miscounts the sets';
+  // An element has a name and an addition. A removal is kept with the addition that it undid.
+  const extra = collections.reduce(
+    (left, { size, removals }) => left - 2 * (size + removals),
+    count(Owner.Vectors),
+  );
+  return extra === 0 ? null : `${extra} vector records belong to no current generation`;
+}
+
+/** Uses `statusOf` alone, which wakes no index. */
+function indexProblem(node: Node, { disk }: GroupMachine): string | null {
+  const needed = new Set<string>();
+  let unusedBytes = node.replica.vectors.totals.memoryBytes;
+  for (const collection of collectionsOf(node)) {
+    const { pending, isBusy, failure, memoryBytes } = node.replica.vectors.statusOf(collection);
+    if (failure !== null) return `index ${collection.id} has not recovered from: ${failure.message}`;
+    if (pending > 0 || isBusy) return `index ${collection.id} is ${pending} changes behind`;
+    if (memoryBytes > 0) needed.add(`vectors-${collection.id}`);
+    unusedBytes -= memoryBytes;
+  }
+  if (unusedBytes !== 0) return 'the index of a destroyed collection is still in memory';
+  const orphan = disk
+    .files()
+    .find((path) => path.includes('/vectors-') && !needed.has(path.slice(path.lastIndexOf('/') + 1)));
+  return orphan === undefined ? null : `${orphan} belongs to no index`;
+}
+
+function compareIndexes(group: NodeGroup): void {
+  const firsts = new Map<number, Uint8Array>();
+  for (const { node, host } of group.machines) {
+    assert(node !== null, 'all nodes are up');
+    for (const collection of collectionsOf(node)) {
+      const { id, base } = collection;
+      const generation = node.replica.vectors.best(collection);
+      if (!generation?.structure) continue;
+      assert(generation.history.base === base, 'an overtaken generation is closed', { host, id });
+      const { arena, builtEnd } = generation.structure;
+      const bytes = bytesOf(arena.words.subarray(arena.start, builtEnd));
+      assert(equalBytes(bytes, firsts.get(id) ?? bytes), 'replicas build equal indexes', { host, id });
+      if (firsts.has(id) && base > 0) sometimes('replicas agree on a later generation of a vector index');
+      firsts.set(id, bytes);
+    }
+  }
+}
+
+function collectionsOf({ store }: Node): Collection[] {
+  return keysIn(store, headerRange(0)).flatMap((key) => Collection.find(store, lastNumberOf(key)) ?? []);
+}

@@ -1,0 +1,214 @@
+/**
+ * The clients of the vector trial. One writer makes each write take effect exactly once, so the states form one known sequence.
+ * Readers run beside it. A read is linearizable if it fits a state between the latest that anybody had seen when it was sent and
+ * the latest that the writer had begun when it was answered. A stale read may go back to what its node had applied.
+ */
+import type { Network } from '../../../../src/io/network.ts';
+import type { SimRandom } from '../../../env/random.ts';
+import { type Answer, answerOfReply, describeAnswer, isRefusal } from '../../../spec/answer.ts';
+import { format } from '../../../world/clients/dialect.ts';
+import { LineClient } from '../line_client.ts';
+import type { GroupMachine, NodeGroup } from '../node_group.ts';
+import { emptyState, type State } from './model.ts';
+import type { Query } from './queries.ts';
+import type { Command } from './writes.ts';
+
+type Words = readonly string[];
+
+const PATIENCE_MS = 200;
+const RETRY_MS = 20;
+const GIVE_UP_MS = 30_000;
+/** Errors that faults explain. */
+const TRANSIENT = /^!(UNAVAILABLE|OVERLOADED|UNKNOWN|CORRUPTION)\b|too stale/;
+/** Runs a batch unless the key `batch` in bucket 1 says that it has run. */
+const SCRIPT = `redis.call('SELECT', 1)
+if tonumber(redis.call('GET', 'batch') or 0) >= tonumber(ARGV[1]) then return 'repeated' end
+redis.call('SET', 'batch', ARGV[1])
+redis.call('SELECT', 0)
+local answers = {}
+for at, words in ipairs(cjson.decode(ARGV[2])) do answers[at] = redis.call(unpack(words)) end
+return answers`;
+
+export class Timeline {
+  readonly states: State[] = [emptyState()];
+  /** The position of the latest state that a client has seen. */
+  seen = 0;
+  /** A node that has applied `index` has reached the state at `position`. */
+  readonly commits = [{ index: 0, position: 0 }];
+
+  get latest(): State {
+    return this.states[this.states.length - 1];
+  }
+
+  /** The first position from `from` on whose state explains the answer. */
+  place(query: Query, answer: Answer, from: number, reader: string): number {
+    for (let at = from; at < this.states.length; at++) if (query.fits(this.states[at], answer)) return at;
+    throw new Error(
+      `${reader}: no state from ${from} to ${this.states.length - 1} answers ${query.words.join(' ')} with ${describeAnswer(answer)}`,
+    );
+  }
+}
+
+/** A connection to one node, with one pipeline under way. It reconnects after a failure. */
+export class Link {
+  readonly machine: GroupMachine;
+  readonly #group: NodeGroup;
+  readonly #network: Network;
+  #client: LineClient | null = null;
+  #sent = 0;
+  #deadlineMs = 0;
+
+  constructor(group: NodeGroup, network: Network, machine: GroupMachine) {
+    this.#group = group;
+    this.#network = network;
+    this.machine = machine;
+  }
+
+  send(commands: readonly Words[]): void {
+    if (this.#client === null) {
+      this.#client = new LineClient(this.#network, this.machine.host, format(['ERRORS', 'CODES'], 'resp'));
+    }
+    this.#client.send(commands.map((words) => format(words, 'resp')).join(''));
+    this.#sent = commands.length;
+    this.#deadlineMs = this.#group.nowMs + PATIENCE_MS;
+  }
+
+  poll(): Answer[] | 'waiting' | 'failed' {
+    const client = this.#client;
+    if (client === null) return 'failed';
+    // The answer to ERRORS CODES stays in front.
+    if (client.answers.length > this.#sent) {
+      const answers = client.answers.splice(1).map(answerOfReply);
+      if (!answers.some((answer) => isRefusal(answer) && TRANSIENT.test(answer))) return answers;
+    } else if (!client.isClosed && this.#group.nowMs < this.#deadlineMs) return 'waiting';
+    this.close();
+    return 'failed';
+  }
+
+  close(): void {
+    this.#client?.leave();
+    this.#client = null;
+  }
+}
+
+export class Reader {
+  readonly link: Link;
+  readonly #timeline: Timeline;
+  #asked: { readonly query: Query; readonly level: string; readonly from: number } | null = null;
+
+  constructor(link: Link, timeline: Timeline) {
+    this.link = link;
+    this.#timeline = timeline;
+  }
+
+  get isIdle(): boolean {
+    return this.#asked === null;
+  }
+
+  ask(query: Query, level: 'LINEARIZABLE' | 'LEASE' | 'STALE'): void {
+    const { seen, commits } = this.#timeline;
+    const { node } = this.link.machine;
+    if (node === null) return;
+    const applied = commits.findLast(({ index }) => index <= node.replica.appliedIndex)?.position ?? 0;
+    this.#asked = { query, level, from: level === 'STALE' ? applied : seen };
+    this.link.send([['READ', level, ...query.words]]);
+  }
+
+  /** Checks the answer, if it has come. */
+  poll(): void {
+    if (this.#asked === null) return;
+    const answers = this.link.poll();
+    if (answers === 'waiting') return;
+    const { query, level, from } = this.#asked;
+    this.#asked = null;
+    if (answers === 'failed') return;
+    const timeline = this.#timeline;
+    const position = timeline.place(query, answers[0], from, `${level} at ${this.link.machine.host}`);
+    if (level !== 'STALE') timeline.seen = Math.max(timeline.seen, position);
+  }
+}
+
+export interface WriterOptions {
+  readonly random: SimRandom;
+  readonly group: NodeGroup;
+  /** Those worth trying now. */
+  readonly links: () => readonly Link[];
+  /** Lets a little time pass. */
+  readonly tick: () => void;
+}
+
+/** Its methods return when the commands have taken effect, and check the answers that were not lost. */
+export class Writer {
+  readonly #options: WriterOptions;
+  #session: string | null = null;
+  #requests = 0;
+  #batches = 0;
+
+  constructor(options: WriterOptions) {
+    this.#options = options;
+  }
+
+  /** For commands that may be repeated. */
+  ask(...commands: readonly Words[]): Answer[] {
+    return this.#retry((link) => this.#exchange(link, commands));
+  }
+
+  /** `reads` follow in the same pipeline, before a tick can sweep or index anything. */
+  single(write: Command, ...reads: readonly Command[]): void {
+    this.#session ??= String(this.ask(['SESSION', 'OPEN'])[0]);
+    const once = ['SESSION', 'DO', this.#session, `${++this.#requests}`, ...write.words];
+    check([write, ...reads], this.ask(once, ...reads.map(({ words }) => words)));
+  }
+
+  /** Returns the refusal, if a command has undone the batch. */
+  batch(commands: readonly Command[], form: 'multi' | 'script'): string | null {
+    const number = `${++this.#batches}`;
+    const lines = commands.map(({ words }) => words);
+    const answer =
+      form === 'script'
+        ? this.ask(['EVAL', SCRIPT, '0', number, JSON.stringify(lines)])[0]
+        : this.#retry((link) => this.#transact(link, number, lines));
+    if (Array.isArray(answer)) check(commands, answer);
+    return Array.isArray(answer) || answer === 'repeated' ? null : describeAnswer(answer);
+  }
+
+  /** Null: try again. */
+  #transact(link: Link, number: string, lines: readonly Words[]): Answer {
+    const aside = (...commands: Words[]): Words[] => [['SELECT', '1'], ...commands, ['SELECT', '0']];
+    const watched = this.#exchange(link, aside(['WATCH', 'batch'], ['GET', 'batch']));
+    if (watched === null) return null;
+    if (watched[2] === number) {
+      link.close();
+      return 'repeated';
+    }
+    return (
+      this.#exchange(link, [['MULTI'], ...lines, ...aside(['SET', 'batch', number]), ['EXEC']])?.at(-1) ??
+      null
+    );
+  }
+
+  #retry<T>(attempt: (link: Link) => T | null): T {
+    const { random, group, links, tick } = this.#options;
+    for (const endMs = group.nowMs + GIVE_UP_MS; group.nowMs < endMs; ) {
+      const outcome = links().length === 0 ? null : attempt(random.pick(links()));
+      if (outcome !== null) return outcome;
+      for (const untilMs = group.nowMs + RETRY_MS; group.nowMs < untilMs; ) tick();
+    }
+    throw new Error(`the writer was not served within ${GIVE_UP_MS} ms`);
+  }
+
+  #exchange(link: Link, commands: readonly Words[]): Answer[] | null {
+    link.send(commands);
+    for (;;) {
+      this.#options.tick();
+      const answers = link.poll();
+      if (answers !== 'waiting') return answers === 'failed' ? null : answers;
+    }
+  }
+}
+
+function check(commands: readonly Command[], answers: readonly Answer[]): void {
+  for (const [at, { words, accepts }] of commands.entries())
+    if (!accepts(answers[at]))
+      throw new Error(`${words.join(' ')} was answered ${describeAnswer(answers[at])}`);
+}

@@ -1,0 +1,215 @@
+/** The three nodes of the vector trial, tuned differently at each start, and the faults that strike them. */
+import { sometimes } from '../../../../src/base/rare.ts';
+import type { LogFields } from '../../../../src/io/logger.ts';
+import type { NodeOptions } from '../../../../src/server/node.ts';
+import type { SimRandom } from '../../../env/random.ts';
+import { type GroupMachine, NodeGroup } from '../node_group.ts';
+import { SimWorkers, WORKER_FAILURE } from './sim_workers.ts';
+
+const FAULTS = [
+  'crash',
+  'crash-building',
+  'crash-saving',
+  'partition',
+  'checkpoint-rot',
+  'table-rot',
+  'full-disk',
+  'worker',
+] as const;
+type Fault = (typeof FAULTS)[number];
+
+/** A table tries a read so often before it reports damage. */
+const READ_ATTEMPTS = 5;
+const CHECKPOINT = /\/vectors-\d+$/;
+const TICK_MS = 2;
+const US_PER_MS = 1000;
+/** How long a crash waits for its moment. */
+const AMBUSH_MS = 150;
+
+export class Cluster {
+  readonly group: NodeGroup;
+  /** One for each machine; a restart replaces it. */
+  readonly workers = new Map<GroupMachine, SimWorkers>();
+  /** The machine that is cut off or has a full disk. */
+  impaired: GroupMachine | null = null;
+  readonly #random: SimRandom;
+  readonly #faults: readonly Fault[];
+  /** Only one machine's tables rot, so that the others can repair them. */
+  #rotting: GroupMachine | null = null;
+  readonly #withRottenCheckpoint = new Set<GroupMachine>();
+  readonly #onceFull = new Set<GroupMachine>();
+  #ambush: { readonly machine: GroupMachine; readonly fault: Fault } | null = null;
+  /** When the current fault ends; null: there is none. */
+  #healAtMs: number | null = null;
+  #onOpen = (): void => {};
+
+  constructor(random: SimRandom) {
+    this.#random = random.fork('faults');
+    this.#faults = FAULTS.filter((fault) =>
+      this.#random.chance(fault === 'worker' || fault === 'table-rot' ? 250 : 600),
+    );
+    this.group = new NodeGroup({
+      random,
+      machines: 3,
+      nodeOptions: (machine) => this.#nodeOptions(machine),
+      onOpen: () => this.#onOpen(),
+    });
+    this.heal();
+  }
+
+  tick(): void {
+    const { scheduler } = this.group;
+    const untilUs = scheduler.nowUs + TICK_MS * US_PER_MS;
+    while (this.#ambush !== null && scheduler.stepUntil(untilUs))
+      this.#crashIfDue(this.#ambush.machine, this.#ambush.fault);
+    scheduler.runUntil(untilUs);
+    this.group.advance(0);
+    if (this.#healAtMs !== null && this.group.nowMs >= this.#healAtMs) this.heal();
+  }
+
+  /** Injects a fault, unless one still lasts. */
+  strike(): void {
+    const [random, group] = [this.#random, this.group];
+    const machine = random.pick(group.machines);
+    if (this.#healAtMs !== null || this.#faults.length === 0 || group.hosts.length < group.machines.length)
+      return;
+    const fault = random.pick(this.#faults);
+    switch (fault) {
+      case 'crash':
+        for (const victim of random.chance(150) ? group.machines : [machine]) this.#crash(victim);
+        break;
+      case 'crash-building':
+      case 'crash-saving':
+        this.#ambush = { machine, fault };
+        this.#healAtMs = group.nowMs + AMBUSH_MS;
+        break;
+      case 'partition':
+      case 'full-disk':
+        this.#impair(machine, fault);
+        break;
+      case 'checkpoint-rot':
+        if (!this.#rot(machine, CHECKPOINT)) break;
+        this.#withRottenCheckpoint.add(machine);
+        this.#crash(machine);
+        break;
+      case 'table-rot':
+        this.#rotting ??= machine;
+        this.#rot(this.#rotting, /\/table-\d+$/);
+        // A restart makes the indexes read the tables.
+        if (random.chance(500)) this.#crash(this.#rotting);
+        break;
+      case 'worker': {
+        const workers = this.workers.get(machine);
+        if (workers !== undefined) workers.failures = random.between(1, 3);
+      }
+    }
+  }
+
+  /** It finds a rotten checkpoint, or its first read of a table fails. */
+  restartOne(): void {
+    const { group } = this;
+    const machine = this.#rotting ?? this.#random.pick(group.machines);
+    group.crash(machine);
+    group.boot(machine);
+    if (this.#random.chance(600)) {
+      if (this.#rot(machine, CHECKPOINT)) this.#withRottenCheckpoint.add(machine);
+      return;
+    }
+    this.#rotting = machine;
+    this.#onOpen = () => {
+      for (let after = 1; after <= READ_ATTEMPTS; after++) machine.disk.failRead({ kind: 'table', after });
+    };
+  }
+
+  heal(): void {
+    this.#healAtMs = null;
+    this.#ambush = null;
+    this.impaired = null;
+    this.group.network.healAll();
+    for (const workers of this.workers.values()) workers.failures = 0;
+    for (const machine of this.group.machines) {
+      machine.disk.heal();
+      if (!machine.isUp) this.group.boot(machine);
+    }
+  }
+
+  #impair(machine: GroupMachine, fault: Fault): void {
+    this.impaired = machine;
+    this.#healAtMs = this.group.nowMs + this.#random.between(50, 400);
+    if (fault === 'partition') this.group.cutOff(machine);
+    else {
+      this.#onceFull.add(machine);
+      machine.disk.fill(this.#random.below(4000));
+    }
+  }
+
+  #crash(machine: GroupMachine): void {
+    this.#ambush = null;
+    this.group.crash(machine);
+    this.#healAtMs = this.group.nowMs + this.#random.pick([10, 30, 150]);
+  }
+
+  #crashIfDue(machine: GroupMachine, fault: Fault): void {
+    const { process, node, disk } = machine;
+    if (!process.hasRun || node === null) return;
+    process.hasRun = false;
+    if (!this.#random.chance(300)) return;
+    if (fault === 'crash-building') {
+      const { pending, memoryBytes } = node.replica.vectors.totals;
+      if (pending === 0 || memoryBytes === 0) return;
+      sometimes('a node crashes while it builds a vector index');
+    } else {
+      if (!disk.files().some((path) => /\/vectors-\d+\.new$/.test(path))) return;
+      sometimes('a node crashes while it writes a vector checkpoint');
+    }
+    this.#crash(machine);
+  }
+
+  /** False: there is no such file. */
+  #rot({ disk }: GroupMachine, pattern: RegExp): boolean {
+    const paths = disk.files().filter((path) => pattern.test(path) && disk.sizeOf(path) > 0);
+    if (paths.length === 0) return false;
+    const path = this.#random.pick(paths);
+    const at = this.#random.below(disk.sizeOf(path));
+    if (this.#random.chance(200)) disk.breakSector(path, at);
+    else disk.flipByte(path, at);
+    return true;
+  }
+
+  #nodeOptions(machine: GroupMachine): Partial<NodeOptions> {
+    const random = this.#random;
+    const workers = new SimWorkers(random, machine.clock);
+    this.workers.set(machine, workers);
+    return {
+      logger: { log: (_level, event, fields) => this.#onEvent(machine, event, fields) },
+      store: { memtableBytes: random.pick([1 << 13, 1 << 14, 1 << 15]), blockBytes: 1024 },
+      log: { segmentBytes: 1 << 13, cacheBytes: 1 << 14 },
+      snapshots: { logTailEntries: random.pick([1, 1, 20]) },
+      vectors: {
+        kernel: random.chance(650) ? 'simd' : 'scalar',
+        workers: random.chance(750) ? workers : undefined,
+        indexedFrom: random.pick([1, 16, 40]),
+        checkpointChanges: random.pick([4, 16, 48]),
+        inlineWorkMax: random.pick([0, 0, 750_000]),
+      },
+    };
+  }
+
+  /** Indexes swallow their errors, failed assertions too. So each one that they log needs an injected cause. */
+  #onEvent(machine: GroupMachine, event: string, fields: LogFields = {}): void {
+    const why = String(fields.why);
+    let isExplained = event !== 'state-diverged';
+    if (event === 'vector-index-failed') {
+      sometimes('a vector index fails');
+      isExplained = why === WORKER_FAILURE || (machine === this.#rotting && /table-\d+/.test(why));
+    } else if (event === 'vector-checkpoint-ignored') {
+      sometimes('a damaged vector checkpoint is ignored');
+      isExplained =
+        this.#withRottenCheckpoint.has(machine) || (machine === this.#rotting && /table-\d+/.test(why));
+    } else if (event === 'vector-checkpoint-failed') {
+      sometimes('a vector checkpoint meets a full disk');
+      isExplained = this.#onceFull.has(machine);
+    } else if (event === 'snapshot-installed') sometimes('a raft snapshot brings vectors');
+    if (!isExplained) this.group.fail(new Error(`${machine.host} logged ${event} ${JSON.stringify(fields)}`));
+  }
+}

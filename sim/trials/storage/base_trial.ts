@@ -1,0 +1,167 @@
+/** What all folders stand on, each thing by itself: queues, errors, reads that are tried again, and arguments that are refused. */
+import {
+  checkDirectory,
+  checkFields,
+  checkLongWork,
+  checkObject,
+  told,
+} from '../../../src/base/arguments.ts';
+import {
+  AssertionError,
+  CorruptionError,
+  DiskError,
+  EnvelopeError,
+  LimitError,
+  toError,
+} from '../../../src/base/errors.ts';
+import { Queue } from '../../../src/base/queue.ts';
+import { isReadError, readStubbornly } from '../../../src/base/read_error.ts';
+import { isShortage } from '../../../src/base/shortage.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { type Mark, runTrial } from '../trial.ts';
+
+const STEPS = 200;
+/** A read that goes on failing is given up soon. */
+const TRIES_MAX = 16;
+
+/** What went wrong, or null. */
+export function tryBase(random: SimRandom, mark?: Mark): string | null {
+  return runTrial(random, mark, [], () => {
+    tryQueue(random);
+    tryErrors();
+    tryReads();
+    tryArguments();
+  });
+}
+
+/** Against an array. */
+function tryQueue(random: SimRandom): void {
+  const queue = new Queue<number>();
+  let model: number[] = [];
+  // Most grow over several lengths, and shrink again.
+  for (let step = 0; step < STEPS; step++) {
+    const draw = random.below(1000);
+    if (draw < (step < STEPS / 2 ? 600 : 300)) {
+      queue.push(step);
+      model.push(step);
+    } else if (draw < 970) expectSame('shift', queue.shift(), model.shift() ?? null);
+    else if (draw < 995) {
+      const size = random.between(0, model.length);
+      queue.truncate(size);
+      model = model.slice(0, size);
+    } else {
+      queue.clear();
+      model = [];
+    }
+    expectSame('size', queue.size, model.length);
+    expectSame('first', queue.first, model[0] ?? null);
+    const at = random.between(0, model.length);
+    expectSame(`at(${at})`, queue.at(at), model[at] ?? null);
+  }
+  while (model.length > 0) expectSame('shift', queue.shift(), model.shift() ?? null);
+  expectSame('shift', queue.shift(), null);
+}
+
+/** Programs go by codes and fields, people by messages. */
+function tryErrors(): void {
+  const details = { at: 7n };
+  const errors: readonly (readonly [EnvelopeError, string, string, object])[] = [
+    [new EnvelopeError('CLOSED', 'it is closed'), 'CLOSED', 'it is closed', {}],
+    [new LimitError('keyBytes', 'too long'), 'LIMIT', 'too long', { limit: 'keyBytes' }],
+    [
+      new CorruptionError('/a', 7, 'no sum'),
+      'CORRUPTION',
+      '/a at offset 7: no sum',
+      { path: '/a', offset: 7 },
+    ],
+    [
+      new DiskError('read', '/a', 'EIO', 'i/o error'),
+      'DISK',
+      'read /a: EIO: i/o error',
+      { operation: 'read', path: '/a', errno: 'EIO' },
+    ],
+    [new AssertionError('all is well', details), 'ASSERTION', 'all is well {"at":"7"}', { details }],
+    [new AssertionError('all is well'), 'ASSERTION', 'does not hold: all is well', {}],
+  ];
+  for (const [error, code, message, fields] of errors) {
+    expectSame('the code of an error', error.code, code);
+    expectSame(`what ${error.message} ends with`, error.message.slice(-message.length), message);
+    for (const [name, value] of Object.entries(fields))
+      expectSame(`${name} of ${error.message}`, (error as unknown as Record<string, unknown>)[name], value);
+    expectSame('an error as an error', toError(error), error);
+  }
+  expectSame('a text as an error', toError('thrown').message, 'thrown');
+  for (const errno of ['ENOSPC', 'EDQUOT', 'EMFILE', 'ENFILE', 'EIO']) {
+    const error = new DiskError('write', '/a', errno, '');
+    expectSame(`${errno} is a shortage`, isShortage(error), errno !== 'EIO');
+    expectSame(`${errno} is a failed read`, isReadError(error), errno === 'EIO');
+  }
+  expectSame('any error is a shortage', isShortage(new Error('ENOSPC')), false);
+  expectSame('any error is a failed read', isReadError(new Error('EIO')), false);
+}
+
+function tryReads(): void {
+  const readFailing = (
+    times: number,
+    errno: string,
+  ): { readonly outcome: string; readonly tries: number } => {
+    let tries = 0;
+    const read = (): string => {
+      if (++tries <= times) throw new DiskError('read', '/a', errno, '');
+      return 'read';
+    };
+    try {
+      return { outcome: readStubbornly(read), tries };
+    } catch (error) {
+      return { outcome: error instanceof DiskError ? error.errno : String(error), tries };
+    }
+  };
+  for (const times of [0, 1, 2]) {
+    const { outcome, tries } = readFailing(times, 'EIO');
+    expectSame(`a read that fails ${times} times`, `${outcome} at try ${tries}`, `read at try ${times + 1}`);
+  }
+  expectSame('a read that always fails', readFailing(TRIES_MAX, 'EIO').outcome, 'EIO');
+  const { outcome, tries } = readFailing(1, 'ENOENT');
+  expectSame('a read of what is not there', `${outcome} at try ${tries}`, 'ENOENT at try 1');
+}
+
+function tryArguments(): void {
+  const signal = new AbortController().signal;
+  const { aborted, throwIfAborted, addEventListener, removeEventListener } = signal;
+  const parts = { aborted, throwIfAborted, addEventListener, removeEventListener };
+  const without = (name: keyof typeof parts): object => ({ ...parts, [name]: undefined });
+  for (const good of [{}, { signal }, { signal: parts, onProgress: () => {} }]) checkLongWork(good);
+  for (const wrong of [null, 5, {}, ...Object.keys(parts).map((name) => without(name as keyof typeof parts))])
+    expectInvalid(() => checkLongWork({ signal: wrong }), `signal is an AbortSignal, not ${told(wrong)}`);
+  expectInvalid(() => checkLongWork({ onProgress: 5 }), 'onProgress is a function, not 5');
+  checkDirectory('/a');
+  for (const wrong of ['', 'a\0b', 5])
+    expectInvalid(() => checkDirectory(wrong as string), `a string that is not empty, not ${told(wrong)}`);
+  checkObject('it is', {});
+  for (const wrong of [null, 5])
+    expectInvalid(() => checkObject('it is', wrong), `it is an object, not ${wrong}`);
+  checkFields('it', { a: 1 }, new Set(['a', 'b']));
+  expectInvalid(
+    () => checkFields('it', { a: 1, c: 1 }, new Set(['a', 'b'])),
+    "it has no 'c': there are a, b",
+  );
+  const [short, long] = ['x'.repeat(40), 'x'.repeat(41)];
+  const values = [short, long, null, {}, () => {}, undefined, 5];
+  const expected = [`'${short}'`, `'${short}...'`, 'null', 'an object', 'a function', 'undefined', '5'];
+  for (const [at, value] of values.entries())
+    expectSame('what is told of a value', told(value), expected[at]);
+}
+
+function expectSame(what: string, found: unknown, expected: unknown): void {
+  if (found !== expected) throw new Error(`${what}: ${String(found)}, and not ${String(expected)}`);
+}
+
+function expectInvalid(check: () => void, message: string): void {
+  try {
+    check();
+  } catch (error) {
+    if (error instanceof EnvelopeError && error.code === 'INVALID' && error.message.endsWith(message)) return;
+    throw error;
+  }
+  throw new Error(`taken, and not refused: ${message}`);
+}

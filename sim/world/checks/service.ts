@@ -1,0 +1,225 @@
+/**
+ * What an operator demands of a group whose faults are over: every member follows one leader, is not far behind it, and
+ * serves whoever asks it, while writes go on; leaders do not change any more; and a follower that is started anew is soon
+ * as good as before.
+ *
+ * So a client at each member writes and reads, one after the other, at a pace that any follower can keep up with.
+ */
+import { rarely, sometimes } from '../../../src/base/rare.ts';
+import type { Network } from '../../../src/io/network.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { MemberClient } from '../../trials/cluster/member_client.ts';
+import { SickDisks } from '../faults/sick_disks.ts';
+import type { Machine } from '../machine.ts';
+import type { World } from '../world.ts';
+
+const BUCKET = 'service';
+const STEP_MS = 10;
+/** A sync may take so long without any fault. */
+const SLOW_SYNC_MS = 500;
+/** All must be well for so long, in election timeouts, without a break. */
+const STEADY_TIMEOUTS = 3;
+/** Leadership is handed over in so many of a thousand runs. */
+const TRANSFER_PERMILLE = 400;
+/** For that a follower needs no election timeout to run out. */
+const TRANSFER_TIMEOUTS = 1;
+const TRANSFER_ATTEMPTS = 3;
+/** By then a follower that was started anew serves again. */
+const RESTART_TIMEOUTS = 20;
+
+interface Commit {
+  readonly atMs: number;
+  readonly index: number;
+}
+
+export class Service {
+  readonly #world: World;
+  readonly #random: SimRandom;
+  readonly #network: Network;
+  readonly #clients = new Map<Machine, MemberClient>();
+  /** Between two requests, of different clients. */
+  readonly #paceMs: number;
+  /** What was committed so long ago is applied everywhere, and who asked so long ago has been answered. */
+  readonly #delayMs: number;
+  readonly #tripMs: number;
+  #nextAskMs = 0;
+  #asked = 0;
+  #commits: Commit[] = [];
+
+  constructor(world: World, network: Network) {
+    const { surroundings, timing } = world.options;
+    this.#world = world;
+    this.#network = network;
+    this.#random = world.random.fork('service');
+    const tripMs = 2 * surroundings.networkDelayMsMax + surroundings.syncMsMax;
+    this.#tripMs = tripMs;
+    this.#paceMs = 20 + 2 * tripMs;
+    const slowMs = surroundings.slowSyncPermille > 0 ? SLOW_SYNC_MS : 0;
+    this.#delayMs = timing.electionTimeoutMs + 3 * (tripMs + slowMs);
+  }
+
+  /** @param restart Brings back a node that gives up over what came before. */
+  run(boundMs: number, restart: () => void): void {
+    if (!this.#settle('after the faults', boundMs, restart)) return;
+    if (this.#random.chance(TRANSFER_PERMILLE) && !this.#handOver()) return;
+    const follower = this.#pickFollower();
+    if (follower !== null) {
+      sometimes('a follower is started anew in the calm');
+      // It may need a snapshot, whose chunks hold a single record in some worlds.
+      const snapshotMs = (follower.node?.store.statistics().entries ?? 0) * this.#tripMs;
+      this.#world.lifecycle.kill(follower);
+      this.#world.lifecycle.boot(follower);
+      const { electionTimeoutMs } = this.#world.options.timing;
+      const restartMs = RESTART_TIMEOUTS * electionTimeoutMs + 5 * this.#delayMs + snapshotMs;
+      this.#settle(`after node ${follower.id} was started anew`, restartMs, () => {});
+    }
+    if (this.#world.options.faults.sickDiskEveryMs > 0 && !this.#world.failed) this.#sickenDisks();
+    for (const client of this.#clients.values()) client.end();
+  }
+
+  #sickenDisks(): void {
+    new SickDisks(this.#world, {
+      delayMs: this.#delayMs,
+      leader: () => this.#leader(),
+      isSpared: (machine) => this.#isSpared(machine),
+      serveUntil: (boundMs, holds) => this.#serveUntil(boundMs, holds),
+      settle: (when, boundMs, sick) => this.#settle(when, boundMs, () => {}, sick),
+    }).run();
+  }
+
+  #serveUntil(boundMs: number, holds: () => boolean): boolean {
+    for (let waitedMs = 0; waitedMs <= boundMs && !this.#world.failed; waitedMs += STEP_MS) {
+      if (holds()) return true;
+      this.#ask(this.#world.scheduler.nowUs / 1000);
+      this.#world.advance(STEP_MS);
+    }
+    return false;
+  }
+
+  /** An operator names the next leader, as before work on a machine: that one must lead soon, and all must be well. */
+  #handOver(): boolean {
+    const before = this.#leader();
+    const follower = this.#pickFollower();
+    if (before === null || follower === null) return true;
+    sometimes('leadership is handed over in the calm');
+    const { timing, surroundings } = this.#world.options;
+    const boundMs = TRANSFER_TIMEOUTS * timing.electionTimeoutMs + this.#delayMs;
+    const leads = (): boolean => follower.node?.replica.isLeader === true;
+    // A transfer is rightly given up when a sync outlasts the election timeout: the operator asks again.
+    for (
+      let attempts = surroundings.slowSyncPermille > 0 ? TRANSFER_ATTEMPTS : 1;
+      attempts > 0 && !leads();
+      attempts--
+    ) {
+      this.#world.operate(before.id, `MEMBER TRANSFER ${follower.id}`);
+      for (let waitedMs = 0; !leads() && waitedMs <= boundMs; waitedMs += STEP_MS)
+        this.#world.advance(STEP_MS);
+      if (this.#world.failed) return false;
+    }
+    if (!leads()) {
+      const what = `node ${follower.id} was to lead after node ${before.id}`;
+      this.#world.fail('service', `${what}, and does not within ${Math.round(boundMs)} ms`);
+      return false;
+    }
+    return this.#settle(`after node ${before.id} handed over`, 5 * this.#delayMs + boundMs, () => {});
+  }
+
+  /**
+   * Waits until all has been well for a while. Returns false when the run has failed.
+   * @param sick Its disk is: it must serve its client, but need not keep up.
+   */
+  #settle(when: string, boundMs: number, restart: () => void, sick?: Machine): boolean {
+    const { scheduler, options } = this.#world;
+    const steadyMs = STEADY_TIMEOUTS * options.timing.electionTimeoutMs;
+    const startMs = scheduler.nowUs / 1000;
+    let wellSinceMs = startMs;
+    let leadership = '';
+    for (let nowMs = startMs; nowMs < startMs + boundMs + steadyMs; nowMs = scheduler.nowUs / 1000) {
+      restart();
+      this.#ask(nowMs);
+      this.#world.advance(STEP_MS);
+      if (this.#world.failed) return false;
+      const leader = this.#leader();
+      const { id = 0, node = null } = leader ?? {};
+      const now = `${id} in term ${node?.replica.raft.term}`;
+      if (now !== leadership || this.#problem(leader, nowMs, sick) !== null) wellSinceMs = nowMs;
+      leadership = now;
+      if (nowMs - wellSinceMs >= steadyMs) return true;
+    }
+    const problem = this.#problem(this.#leader(), scheduler.nowUs / 1000, sick) ?? 'leaders go on changing';
+    this.#world.fail(
+      'service',
+      `${Math.round(boundMs)} ms ${when}: ${problem}; ${this.#world.members.describe()}`,
+    );
+    return false;
+  }
+
+  /** What an operator would complain about; null: nothing. */
+  #problem(leader: Machine | null, nowMs: number, sick?: Machine): string | null {
+    if (leader === null) return 'nobody leads whom all members follow';
+    const commitIndex = leader.node?.replica.raft.commitIndex ?? 0;
+    if (commitIndex > (this.#commits.at(-1)?.index ?? 0))
+      this.#commits.push({ atMs: nowMs, index: commitIndex });
+    while ((this.#commits[1]?.atMs ?? nowMs) < nowMs - this.#delayMs) this.#commits.shift();
+    const [oldest] = this.#commits;
+    const due = oldest !== undefined && oldest.atMs < nowMs - this.#delayMs ? oldest.index : 0;
+    // Some of what it asks are reads.
+    const servedSinceMs = nowMs - this.#delayMs - 4 * this.#clients.size * this.#paceMs;
+    for (const machine of this.#world.inService()) {
+      const { id, node } = machine;
+      const applied = node?.replica.appliedIndex ?? 0;
+      if (machine !== sick && node?.diskMonitor.status.state !== 'ok')
+        return `node ${id} finds its disk sick`;
+      if (machine !== sick && applied < due)
+        return `node ${id} has applied ${applied}, and ${due} was committed long ago`;
+      const client = this.#clients.get(machine);
+      if (client === undefined || client.wroteAtMs < servedSinceMs)
+        return `node ${id} does not serve its client`;
+    }
+    return null;
+  }
+
+  /** Whom all members in service follow in its term. */
+  #leader(): Machine | null {
+    const members = this.#world.inService();
+    const leader = members.find(({ node }) => node?.replica.isLeader === true);
+    const isFollower = ({ node }: Machine): boolean =>
+      node !== null &&
+      node.replica.leader === leader?.id &&
+      node.replica.raft.term === leader.node?.replica.raft.term;
+    return leader !== undefined && members.every(isFollower) ? leader : null;
+  }
+
+  /** The next client in turn goes on. */
+  #ask(nowMs: number): void {
+    if (nowMs < this.#nextAskMs) return;
+    this.#nextAskMs = nowMs + this.#paceMs;
+    const members = this.#world.inService();
+    const machine = members[this.#asked++ % members.length];
+    if (machine === undefined) return;
+    let client = this.#clients.get(machine);
+    if (client === undefined) {
+      const key = `${machine.id}`;
+      client = new MemberClient(key, this.#network, this.#random.fork(key), BUCKET);
+      this.#clients.set(machine, client);
+    }
+    client.step(nowMs, [machine.host]);
+    if (client.problem !== null)
+      this.#world.fail('service', `client at node ${machine.id}: ${client.problem}`);
+  }
+
+  /** The others can do without it, and its disk has not been harmed. */
+  #isSpared({ id }: Machine): boolean {
+    const { atlas, members } = this.#world;
+    const isUp = new Set(this.#world.inService().map((machine) => machine.id));
+    return members.isMajority((other) => other !== id && isUp.has(other)) && !atlas.isInjured(id);
+  }
+
+  #pickFollower(): Machine | null {
+    const able = this.#world
+      .inService()
+      .filter((machine) => machine.node?.replica.isLeader === false && this.#isSpared(machine));
+    if (able.length === 0) rarely('no follower can be spared in the calm');
+    return able.length === 0 ? null : this.#random.pick(able);
+  }
+}

@@ -1,0 +1,452 @@
+/**
+ * One connection of an explorer: takes its commands in turn, each with its reply, keeps the connection's state (bucket,
+ * watches, queued commands, terms, cursors) and lets the judge compare.
+ */
+
+import type { ClientReply } from '../../../src/client/reply_reader.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import type { Guard, OnceWrite, Point, Read, Write } from '../../../src/kv/request.ts';
+import {
+  type Answer,
+  answerOfReply,
+  describeAnswer,
+  isRefusal,
+  refused,
+  sameAnswer,
+} from '../../spec/answer.ts';
+import type { ModelStep } from '../../spec/model.ts';
+import type { Dialect } from '../clients/dialect.ts';
+import type { OwnBuckets } from './buckets.ts';
+import { patternOf } from './commands.ts';
+import { type AnyMeaning, meaningOf, type Terms } from './connection_commands.ts';
+import { anyOf, type Form, type Judge, PLAIN, type Watched, type Window } from './judge.ts';
+import { bind, isPoint, isRead, isSaid, says as saying } from './meaning.ts';
+import { isMistake } from './mistakes.ts';
+import { scriptForm } from './scripts.ts';
+
+/** A command as it was sent. */
+export interface Sent {
+  readonly as: Dialect;
+  readonly words: readonly string[];
+}
+
+/** A command between MULTI and EXEC: it is asked of the store, or has this answer. */
+type Queued = { readonly step: ModelStep; readonly form: (as: Dialect) => Form } | { readonly says: Answer };
+
+/** How the reply to a command is judged. */
+type Step =
+  | { readonly type: 'says'; readonly answer: Answer }
+  | { readonly type: 'write'; readonly meantFor: (found: Write | null) => Write; readonly form: Form }
+  | { readonly type: 'read'; readonly read: Read; readonly terms: Terms; readonly form: Form }
+  | {
+      readonly type: 'evaluated';
+      readonly watched: readonly Watched[];
+      readonly steps: readonly ModelStep[];
+      readonly form: Form;
+    }
+  | { readonly type: 'hello'; readonly protocol: number }
+  | { readonly type: 'watch'; readonly keys: readonly Uint8Array[] };
+
+function says(answer: Answer): Step {
+  return { type: 'says', answer };
+}
+
+/** Any error: which of several mistakes is told is the server's choice. */
+const REFUSED = '!';
+
+const LINEARIZABLE: Terms = ['LINEARIZABLE'];
+const REMEMBERED_CURSORS = 2n ** 52n;
+/** Clients of Redis keep a cursor in a double. */
+const NARROW_CURSORS = 2n ** 53n;
+
+export class Conversation {
+  readonly #judge: Judge;
+  readonly #buckets: OwnBuckets;
+  #bucket = 'default';
+  #watched: Watched[] = [];
+  /** Null: not between MULTI and EXEC. */
+  #queue: Queued[] | null = null;
+  /** The bucket of the next queued command; it stays in use if EXEC succeeds. */
+  #queuedBucket = '';
+  #isBroken = false;
+  #terms = LINEARIZABLE;
+  /** Keys that the node remembers under a number. */
+  readonly #cursors = new Map<string, string>();
+  #cursor = '0';
+  /** Where the last page of a range ended. */
+  #page = '-';
+  #session = 0;
+  #number = 0;
+  /** Up to where the last feed has told all, and the oldest revision that one may begin at. */
+  #told = 0;
+  #oldest = 0;
+
+  constructor(judge: Judge, buckets: OwnBuckets) {
+    this.#judge = judge;
+    this.#buckets = buckets;
+  }
+
+  /** The bucket in use is one of its own. */
+  get isAtHome(): boolean {
+    return this.#isOwn(this.#bucket);
+  }
+
+  get isQueueing(): boolean {
+    return this.#queue !== null;
+  }
+
+  /** The word that is to be sent for one in angle brackets. */
+  resolve(word: string): string {
+    const [, name, argument = ''] = /^<(\w+):?([^>]*)>$/.exec(word) ?? [];
+    const nowMs = this.#judge.model.nowMs;
+    const of = { bucket: this.#bucket, key: utf8(argument) };
+    switch (name) {
+      case 'main':
+        return this.#buckets.main;
+      case 'side':
+        return this.#buckets.side;
+      case 'database':
+        return /^db(\d+)$/.exec(this.#buckets.side)?.[1] ?? '16';
+      case 'revision':
+        return String(this.#judge.model.find(of)?.revision ?? 0);
+      case 'value':
+        // As one word, in text too.
+        return /^\S+$/.exec(this.#judge.model.find(of)?.text ?? '')?.[0] ?? 'none';
+      case 'ms':
+        return String(Math.floor(nowMs) + Number(argument));
+      case 'seconds':
+        return String(Math.floor(nowMs / 1000) + Number(argument));
+      case 'written':
+        return String(this.#judge.writtenAt);
+      case 'session':
+        return String(Math.max(1, this.#session));
+      case 'number': {
+        const number = Math.max(1, this.#number + Number(argument));
+        this.#number = Math.max(this.#number, number);
+        return String(number);
+      }
+      case 'cursor':
+        return this.#cursor;
+      case 'page':
+        return this.#page;
+      case 'told':
+        return String(this.#told);
+      case 'oldest':
+        return String(this.#oldest);
+      default:
+        return word;
+    }
+  }
+
+  /**
+   * @param excuse A damaged or leaderless world may answer so: the command was not carried out.
+   * @returns what is wrong with the reply; null: nothing.
+   */
+  take({ as, words }: Sent, reply: ClientReply, window: Window, excuse: 'none' | 'not done'): string | null {
+    const isWrong = isMistake(words, as);
+    const wasQueueing = this.isQueueing;
+    const step = this.#stepOf(isWrong ? saying(REFUSED) : meaningOf(words, as), as);
+    // After a WATCH that failed, EXEC must refuse: a client may have sent it without waiting for the answer.
+    if (isWrong && words[0] === 'WATCH') this.#isBroken = true;
+    const told = answerOfReply(reply);
+    if (wasQueueing && !this.isQueueing && Array.isArray(told)) this.#bucket = this.#queuedBucket;
+    if (excuse === 'not done') {
+      if (step.type === 'watch') this.#isBroken = true;
+      return step.type === 'says' ? `was answered ${describeAnswer(told)}` : null;
+    }
+    switch (step.type) {
+      case 'says':
+        if (step.answer === REFUSED && isRefusal(told)) return null;
+        if (describeAnswer(step.answer) === describeAnswer(told)) return null;
+        return `was answered ${describeAnswer(told)}, and not ${describeAnswer(step.answer)}`;
+      case 'write': {
+        const problem = this.#judge.write(step.meantFor, told, step.form);
+        if (words[0] === 'SESSION' && words[1] === 'OPEN' && typeof told === 'number') {
+          this.#session = told;
+          this.#number = 0;
+        }
+        return problem;
+      }
+      case 'evaluated':
+        return this.#judge.evaluated(step.watched, step.steps, told, step.form);
+      case 'hello':
+        return Array.isArray(told) && told[told.indexOf('proto') + 1] === step.protocol
+          ? null
+          : `was answered ${describeAnswer(told)}`;
+      case 'watch': {
+        if (told !== 'OK') return `was answered ${describeAnswer(told)}`;
+        const revisions = this.#judge.revisions(this.#bucket, step.keys, window);
+        for (const [at, key] of step.keys.entries())
+          this.#watched.push({ bucket: this.#bucket, key, revisions: revisions[at] });
+        return null;
+      }
+      case 'read':
+        return this.#takeRead(step, reply, window);
+    }
+  }
+
+  #stepOf(meaning: AnyMeaning, as: Dialect): Step {
+    const isExec =
+      'does' in meaning &&
+      (meaning.does === 'exec' || (meaning.does === 'once' && isExecIn(meaning.carried)));
+    const isOfQueue = 'does' in meaning && ['multi', 'discard'].includes(meaning.does);
+    if (this.#queue !== null && !isExec && !isOfQueue) return says(this.#enqueue(this.#queue, meaning));
+    if (isSaid(meaning)) return says(meaning.says);
+    if ('does' in meaning) return this.#do(meaning, as);
+    const request = bind(meaning, this.#bucket);
+    if (isRead(request))
+      return { type: 'read', read: request, terms: this.#terms, form: this.#formOf(request) };
+    // A person wants to hear that the key is gone.
+    const isShort = request.type === 'delete' && as === 'text';
+    return { type: 'write', meantFor: () => request, form: isShort ? () => 'OK' : PLAIN };
+  }
+
+  #do(meaning: Extract<AnyMeaning, { does: string }>, as: Dialect): Step {
+    switch (meaning.does) {
+      case 'multi':
+        if (this.#queue !== null) return says(refused('MULTI calls can not be nested'));
+        this.#queue = [];
+        this.#queuedBucket = this.#bucket;
+        return says('OK');
+      case 'exec':
+        return this.#exec(as);
+      case 'discard':
+        if (this.#queue === null) return says(refused('without MULTI'));
+        this.#endTransaction();
+        return says('OK');
+      case 'unwatch':
+        this.#watched = [];
+        this.#isBroken = false;
+        return says('OK');
+      case 'watch':
+        return { type: 'watch', keys: meaning.keys };
+      case 'use':
+        this.#bucket = meaning.bucket;
+        return says('OK');
+      case 'group':
+        if (meaning.group !== 1) return says(refused('does not host group'));
+        return says(this.#watched.length === 0 ? 'OK' : refused('UNWATCH first'));
+      case 'consistency':
+        if (meaning.terms === null) return says(this.#terms.join(' ').replace(' MINREV 0', ''));
+        this.#terms = meaning.terms;
+        return says('OK');
+      case 'scan': {
+        const read = this.#scan(meaning, this.#bucket);
+        return { type: 'read', read, terms: this.#terms, form: (...page) => this.#pageForm(as, ...page) };
+      }
+      case 'read': {
+        const { carried, terms } = meaning;
+        const step = isSaid(carried) ? says(null) : this.#stepOf(carried, as);
+        return step.type === 'read' ? { ...step, terms } : says(refused('READ takes a read'));
+      }
+      case 'script': {
+        const steps = meaning.calls.map((call) => bind(call, this.#bucket) as Point);
+        return { type: 'evaluated', watched: [], steps, form: scriptForm };
+      }
+      case 'hello':
+        return { type: 'hello', protocol: meaning.protocol };
+      case 'once':
+        return this.#once(meaning, as);
+    }
+  }
+
+  #once({ session, number, carried }: Extract<AnyMeaning, { does: 'once' }>, as: Dialect): Step {
+    const step = isSaid(carried) ? says(null) : this.#stepOf(carried, as);
+    if (step.type === 'says' && isExecIn(carried)) return step;
+    const isOnce = step.type === 'write' && !step.meantFor(null).type.startsWith('session-');
+    if (!isOnce) return says(refused('SESSION DO takes a write'));
+    return {
+      type: 'write',
+      meantFor: (found) => {
+        const inner = found?.type === 'session-write' ? found.write : null;
+        return { type: 'session-write', session, number, write: step.meantFor(inner) as OnceWrite };
+      },
+      // The number may be that of another command, whose answer then comes again.
+      form: (right, told) => (sameAnswer(right, told) ? told : step.form(right, told)),
+    };
+  }
+
+  #exec(as: Dialect): Step {
+    const [queue, watched, isBroken] = [this.#queue, this.#watched, this.#isBroken];
+    if (queue === null) return says(refused('without MULTI'));
+    this.#endTransaction();
+    if (isBroken) return says(refused('Transaction discarded'));
+    const steps = queue.flatMap((queued) => ('step' in queued ? [queued.step] : []));
+    const form: Form = (right, told) => {
+      if (!Array.isArray(right) || right.length !== steps.length || !Array.isArray(told)) return right;
+      const answers = [...right];
+      return queue.map((queued, at) =>
+        'says' in queued ? queued.says : queued.form(as)(answers.shift(), told[at]),
+      );
+    };
+    if (steps.some((step) => step.type === 'calls' || !isPoint(step)))
+      return { type: 'evaluated', watched, steps, form };
+    return {
+      type: 'write',
+      meantFor: (found) => {
+        const noted = found?.type === 'transaction' ? found.guards : [];
+        const guards = watched.map(({ bucket, key, revisions }, at): Guard => {
+          const guard = noted[at];
+          const seen =
+            guard?.type === 'revision' && revisions.includes(guard.revision) ? guard.revision : revisions[0];
+          return { type: 'revision', bucket, key, is: '=', revision: seen };
+        });
+        return { type: 'transaction', guards, success: steps as Point[], failure: [] };
+      },
+      form: (answer, told) =>
+        Array.isArray(answer) ? (answer[0] === 1 ? form(answer[1], told) : null) : answer,
+    };
+  }
+
+  #endTransaction(): void {
+    this.#queue = null;
+    this.#watched = [];
+    this.#isBroken = false;
+  }
+
+  /** The answer to a command behind MULTI. */
+  #enqueue(queue: Queued[], meaning: AnyMeaning): Answer {
+    const queued = this.#queuedOf(meaning);
+    if (queued !== null) {
+      queue.push(queued);
+      return 'QUEUED';
+    }
+    this.#isBroken = true;
+    if (isSaid(meaning) && isRefusal(meaning.says)) return meaning.says;
+    if ('does' in meaning && (meaning.does === 'read' || meaning.does === 'once')) {
+      const { does, carried } = meaning;
+      if (does === 'read' && !this.#isRead(carried)) return refused('READ takes a read');
+      if (does === 'once' && !this.#isOnceWrite(carried)) return refused('SESSION DO takes a write');
+    }
+    return refused('is not allowed in a transaction');
+  }
+
+  /** Null: it is refused. */
+  #queuedOf(meaning: AnyMeaning): Queued | null {
+    const bucket = this.#queuedBucket;
+    if (isSaid(meaning)) return isRefusal(meaning.says) ? null : meaning;
+    if ('type' in meaning) {
+      const step = bind(meaning, bucket);
+      return /^(feed|transaction|session-)/.test(step.type)
+        ? null
+        : { step: step as ModelStep, form: () => this.#formOf(step) };
+    }
+    if (meaning.does === 'use') this.#queuedBucket = meaning.bucket;
+    if (meaning.does === 'use' || meaning.does === 'unwatch') return { says: 'OK' };
+    if (meaning.does === 'scan')
+      return {
+        step: this.#scan(meaning, bucket),
+        form:
+          (as) =>
+          (...page) =>
+            this.#pageForm(as, ...page),
+      };
+    if (meaning.does !== 'script') return null;
+    return {
+      step: { type: 'calls', steps: meaning.calls.map((call) => bind(call, bucket) as Point) },
+      form: () => scriptForm,
+    };
+  }
+
+  #formOf({ type }: Read | Write): Form {
+    if (type === 'random-key') return anyOf;
+    return type === 'list-buckets' ? this.#listForm : PLAIN;
+  }
+
+  #isRead(meaning: AnyMeaning): boolean {
+    if (isSaid(meaning)) return false;
+    return 'does' in meaning ? meaning.does === 'scan' : isRead(bind(meaning, this.#bucket));
+  }
+
+  #isOnceWrite(meaning: AnyMeaning): boolean {
+    if (isSaid(meaning) || 'does' in meaning) return false;
+    const request = bind(meaning, this.#bucket);
+    return !isRead(request) && !request.type.startsWith('session-');
+  }
+
+  #scan({ cursor, pattern, limit }: Extract<AnyMeaning, { does: 'scan' }>, bucket: string): Read & ModelStep {
+    const from = this.#cursors.get(cursor) ?? keyOfCursor(cursor);
+    const of = { bucket, from: utf8(from), to: null, ...patternOf(pattern), limit };
+    return { type: 'range', answer: 'keys', order: 'ascending', ...of };
+  }
+
+  /** Buckets of others may be in the list as well. */
+  readonly #listForm: Form = (right, told) => {
+    const names = typeof told === 'string' ? told.split(' ') : told;
+    if (!Array.isArray(names) || !Array.isArray(right)) return right;
+    const isKnown = (name: Answer): boolean => right.includes(name) || this.#isOwn(String(name));
+    return sameAnswer(names.filter(isKnown), right) ? told : right;
+  };
+
+  /** A page of keys with the cursor in place of the key to go on at. */
+  #pageForm(as: Dialect, right: Answer, told: Answer): Answer {
+    const [next, keys] = right as [string | null, Answer];
+    const cursor = Array.isArray(told) ? String(told[0]) : '';
+    if (next === null) return ['0', keys];
+    if (as === 'text' || next.length <= SHORT_KEY) return [cursorOf(next), keys];
+    const number = BigInt(cursor);
+    if (number < REMEMBERED_CURSORS || number >= NARROW_CURSORS) return [`a cursor for ${next}`, keys];
+    this.#cursors.set(cursor, next);
+    return [cursor, keys];
+  }
+
+  #isOwn(bucket: string): boolean {
+    return Object.values(this.#buckets).includes(bucket);
+  }
+
+  #takeRead(
+    { read, terms, form }: Extract<Step, { type: 'read' }>,
+    reply: ClientReply,
+    window: Window,
+  ): string | null {
+    const least = terms[0] === 'STALE' ? Number(terms[4]) : null;
+    if (read.type === 'feed' && reply.type === 'error')
+      return this.#takeRefusal(read.since, reply.text, least ?? window.askedAt);
+    let told = answerOfReply(reply);
+    if (terms.includes('REV') && read.type !== 'feed' && reply.type === 'array') {
+      const [revision, answer] = (told ?? []) as Answer[];
+      if (typeof revision !== 'number' || revision < Number(least) || revision > window.answeredAt)
+        return `was answered ${describeAnswer(told)}`;
+      told = answer;
+    }
+    const problem =
+      least === null
+        ? this.#judge.read(read, told, window, form)
+        : this.#judge.readStale(read, told, window, form, least);
+    if (problem !== null || !Array.isArray(told)) return problem;
+    if (read.type === 'feed') this.#told = Number(told[0]);
+    else if (read.type === 'range' && read.answer === 'entries') this.#page = String(told[0] ?? '-');
+    else if (read.type === 'range') this.#goOnAt(String(told[0]));
+    return null;
+  }
+
+  /** What a remembered cursor stands for is not known when its page was not compared. */
+  #goOnAt(cursor: string): void {
+    if (BigInt(cursor) < REMEMBERED_CURSORS || this.#cursors.has(cursor)) this.#cursor = cursor;
+  }
+
+  /** A feed may refuse `since`: its changes are not kept any more, or have not come yet. @param least It is known to hold so much. */
+  #takeRefusal(since: number | null, message: string, least: number): string | null {
+    const oldest = Number(/are not kept any more, only those behind (\d+):/.exec(message)?.[1] ?? 0);
+    this.#oldest = Math.max(this.#oldest, oldest);
+    if (since !== null && since < oldest) return null;
+    if (since !== null && since > least && message.includes('is in the future')) return null;
+    return `was answered '-${message}'`;
+  }
+}
+
+/** Keys that are longer make no cursor below 2^53. */
+const SHORT_KEY = 6;
+
+function isExecIn(meaning: AnyMeaning): boolean {
+  return 'does' in meaning && meaning.does === 'exec';
+}
+
+/** The bytes behind a 1, as a decimal number. */
+function cursorOf(key: string): string {
+  return String(BigInt(`0x01${Buffer.from(key).toString('hex')}`));
+}
+
+function keyOfCursor(cursor: string): string {
+  return cursor === '0' ? '' : Buffer.from(BigInt(cursor).toString(16).slice(1), 'hex').toString();
+}

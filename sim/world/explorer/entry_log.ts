@@ -1,0 +1,90 @@
+/**
+ * The committed entries as explorers look at them: the writes to their buckets, and the time of the state machine behind each
+ * entry. Entries are taken down when a log shows them first, and count once they are committed.
+ */
+import type { Write } from '../../../src/kv/request.ts';
+import { decodeWrite, type TimedWrite } from '../../../src/kv/write_codec.ts';
+import { isOfExplorer } from './buckets.ts';
+
+export interface CommittedWrite {
+  readonly index: number;
+  readonly write: Write;
+}
+
+/** What an entry says of the time, and what it writes if explorers care for it. */
+interface Noted {
+  readonly timeMs: number;
+  readonly isTimeless: boolean;
+  readonly write: Write | null;
+}
+
+const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-range']);
+
+export class EntryLog {
+  readonly #committedTermAt: (index: number) => number | null;
+  /** By index and term. */
+  readonly #noted = new Map<string, Noted>();
+  /** Of the state machine behind each committed entry; position 0 is unused. */
+  readonly #times: number[] = [0];
+  readonly #writes: CommittedWrite[] = [];
+
+  /** @param committedTermAt Null: nothing is committed there. */
+  constructor(committedTermAt: (index: number) => number | null) {
+    this.#committedTermAt = committedTermAt;
+  }
+
+  /** An entry has appeared in some log. @param payload A view, valid for now. */
+  note(index: number, term: number, payload: Uint8Array, { timeMs, write }: TimedWrite): void {
+    const buckets = bucketsOf(write);
+    const isOwned = buckets.some(isOfExplorer) || (buckets.length === 0 && write.type !== 'tick');
+    const isTimeless = TIMELESS.has(write.type);
+    const kept = isOwned ? decodeWrite(payload.slice()).write : null;
+    this.#noted.set(`${index}/${term}`, { timeMs, isTimeless, write: kept });
+  }
+
+  /** Of the last committed entry. */
+  get lastIndex(): number {
+    this.#settle();
+    return this.#times.length - 1;
+  }
+
+  /** The time of the state machine when it has applied so much. */
+  timeAt(index: number): number {
+    return this.#times[Math.min(index, this.lastIndex)];
+  }
+
+  /** The first committed write behind `index` that is one of these; null: there is none yet. */
+  next(index: number, isMeant: (committed: CommittedWrite) => boolean): CommittedWrite | null {
+    this.#settle();
+    let first = this.#writes.length;
+    while (first > 0 && this.#writes[first - 1].index > index) first--;
+    return this.#writes.slice(first).find(isMeant) ?? null;
+  }
+
+  /** Looks at what has been committed since the last time. */
+  #settle(): void {
+    for (let index = this.#times.length; ; index++) {
+      const term = this.#committedTermAt(index);
+      if (term === null) return;
+      const name = `${index}/${term}`;
+      const noted = this.#noted.get(name);
+      this.#noted.delete(name);
+      const before = this.#times[index - 1];
+      const isMoved = noted !== undefined && (before > 0 || !noted.isTimeless);
+      this.#times.push(isMoved ? Math.max(before, noted.timeMs) : before);
+      if (noted !== undefined && noted.write !== null) this.#writes.push({ index, write: noted.write });
+    }
+  }
+}
+
+/** Those that a write names. */
+export function bucketsOf(write: Write): string[] {
+  switch (write.type) {
+    case 'transaction':
+      return [...write.guards, ...write.success, ...write.failure].map(({ bucket }) => bucket);
+    case 'session-write':
+      return bucketsOf(write.write);
+    default:
+      return 'bucket' in write ? [write.bucket] : [];
+  }
+}

@@ -1,0 +1,209 @@
+/**
+ * The directory that receives a copy of a store. Whatever crashes, it holds the whole copy or nothing that opens as a store.
+ * The next attempt removes what an earlier one has left.
+ *
+ * - A new directory is built as `NAME.partial`, made durable, and then renamed.
+ * - An existing one is filled in place. It may be a mount point or a symbolic link, its parent may be read-only, and its owner
+ *   and mode must stay. It holds the marker `INCOMPLETE` from before the first file is made until the last is durable.
+ */
+import { assert } from '../../base/assert.ts';
+import { DiskError, EnvelopeError } from '../../base/errors.ts';
+import { rarely } from '../../base/rare.ts';
+import type { Disk } from '../../io/disk.ts';
+import {
+  DIRECTORIES,
+  INCOMPLETE,
+  isDirectory,
+  isOfTheSystem,
+  LIST,
+  parentOf,
+  storeFiles,
+  withoutSlash,
+} from './paths.ts';
+import type { Steps } from './steps.ts';
+
+type Leftovers = 'remove' | 'keep-tables';
+
+/** The lock of the directory, and a draft of the marker. */
+const BOOKKEEPING = new RegExp(`^(LOCK(\\..*)?|${INCOMPLETE}\\.new)$`);
+
+export class Target {
+  readonly path: string;
+  readonly #disk: Disk;
+  readonly #marker: string;
+  #isInPlace: boolean | null = null;
+  /** `named`: it looks whole to others, but a crash may undo that. */
+  #state: 'new' | 'begun' | 'named' | 'durable' = 'new';
+
+  constructor(disk: Disk, path: string) {
+    this.#disk = disk;
+    this.path = withoutSlash(path);
+    this.#marker = `${this.path}/${INCOMPLETE}`;
+  }
+
+  /** Decided at the first call. @throws DiskError */
+  get isInPlace(): boolean {
+    this.#isInPlace ??= this.#disk.exists(this.path);
+    return this.#isInPlace;
+  }
+
+  /** Where the files are written. @throws DiskError */
+  get partial(): string {
+    return this.isInPlace ? this.path : `${this.path}.partial`;
+  }
+
+  /** @throws EnvelopeError `EXISTS` when the name is taken by more than an unfinished copy; DiskError */
+  assertFree(): void {
+    const { path } = this;
+    const disk = this.#disk;
+    if (!disk.exists(path)) return;
+    if (!isDirectory(disk, path)) throw new EnvelopeError('EXISTS', `${path} is a file`);
+    const names = disk.exists(this.#marker)
+      ? storeFiles(disk, path).unknown
+      : // `log` and `tables` may be mount points or links themselves.
+        disk.list(path).flatMap((name) => {
+          const isPart = DIRECTORIES.some((part) => part === name) && isDirectory(disk, `${path}/${name}`);
+          return isPart ? disk.list(`${path}/${name}`).map((inner) => `${name}/${inner}`) : [name];
+        });
+    const first = names.find(isInTheWay);
+    if (first !== undefined) {
+      throw new EnvelopeError('EXISTS', `${path} is not empty: ${first} is in it; name a new directory`);
+    }
+  }
+
+  /**
+   * Makes the directories.
+   * @param earlier What becomes of the files of an earlier attempt.
+   * @throws EnvelopeError `EXISTS`, DiskError
+   */
+  *begin(earlier: Leftovers = 'remove'): Steps<void> {
+    this.assertFree();
+    const disk = this.#disk;
+    if (this.isInPlace) {
+      yield* this.#mark();
+      this.#clear(earlier);
+    } else if (disk.exists(this.partial)) {
+      rarely('what an earlier copy has left is removed');
+      // It may have had the other name, see `discard`: no crash may bring that back with a part of the files.
+      yield (done) => disk.syncDirectory(parentOf(this.path), done);
+      this.#clear(earlier);
+    }
+    this.#state = 'begun';
+    for (const name of DIRECTORIES) disk.makeDirectory(`${this.partial}/${name}`);
+  }
+
+  /** Writes the marker even if there is one: its sync may have failed. */
+  *#mark(): Steps<void> {
+    const disk = this.#disk;
+    const draft = `${this.#marker}.new`;
+    if (disk.exists(draft)) disk.remove(draft);
+    disk.create(draft).close();
+    disk.rename(draft, this.#marker);
+    yield (done) =>
+      disk.syncDirectory(this.path, (error) => {
+        if (error === null) this.#state = 'begun';
+        done(error);
+      });
+  }
+
+  /** All files in it are whole and synced: makes their names durable, and then the directory itself. */
+  *commit(): Steps<void> {
+    assert(this.#state === 'begun', 'a copy is made before it is named', { path: this.path });
+    const disk = this.#disk;
+    for (const name of DIRECTORIES) {
+      const directory = `${this.partial}/${name}`;
+      yield (done) => disk.syncDirectory(directory, done);
+    }
+    yield (done) => disk.syncDirectory(this.partial, done);
+    if (this.isInPlace) disk.remove(this.#marker);
+    else disk.renameDirectory(this.partial, this.path);
+    this.#state = 'named';
+    yield* this.#syncDespiteStop(this.isInPlace ? this.path : parentOf(this.path));
+    this.#state = 'durable';
+  }
+
+  /** Ignores a request to stop that comes with the end of the sync: the copy is there by then, or is being removed. */
+  *#syncDespiteStop(directory: string): Steps<void> {
+    const sync = { hasSucceeded: false };
+    try {
+      yield (done) =>
+        this.#disk.syncDirectory(directory, (error) => {
+          sync.hasSucceeded = error === null;
+          done(error);
+        });
+    } catch (error) {
+      if (!sync.hasSucceeded) throw error;
+    }
+  }
+
+  /** Removes what was made, unless that is durable under its name. What cannot be removed the next attempt removes. */
+  *discard(): Steps<void> {
+    if (this.#state === 'new' || this.#state === 'durable') return;
+    try {
+      if (this.isInPlace) yield* this.#discardInPlace();
+      else this.#discardBeside();
+    } catch (error) {
+      // The caller reports the failure that led here.
+      if (!(error instanceof EnvelopeError)) throw error;
+    }
+  }
+
+  #discardBeside(): void {
+    if (this.#state === 'named') {
+      // Nobody knows which name a crash would leave it: so it must stay whole for now.
+      this.#disk.renameDirectory(this.path, this.partial);
+      return;
+    }
+    this.#clear('remove');
+    for (const name of DIRECTORIES) this.#disk.removeDirectory(`${this.partial}/${name}`);
+    // Unless somebody has it locked; then it is theirs to remove.
+    if (this.#disk.list(this.partial).length === 0) this.#disk.removeDirectory(this.partial);
+  }
+
+  /** The marker goes last, once no crash can bring a file back. */
+  *#discardInPlace(): Steps<void> {
+    const disk = this.#disk;
+    if (this.#state === 'named') yield* this.#mark();
+    this.#clear('remove');
+    for (const name of DIRECTORIES) {
+      const directory = `${this.path}/${name}`;
+      if (!disk.exists(directory)) continue;
+      yield* this.#syncDespiteStop(directory);
+      try {
+        disk.removeDirectory(directory);
+      } catch (error) {
+        // A mount point or a link stays.
+        if (!(error instanceof DiskError)) throw error;
+      }
+    }
+    yield* this.#syncDespiteStop(this.path);
+    disk.remove(this.#marker);
+  }
+
+  /** @throws EnvelopeError `EXISTS` when there is something else than such a copy in it: it is not ours to remove. */
+  #clear(leftovers: Leftovers): void {
+    const { files, unknown } = storeFiles(this.#disk, this.partial);
+    const foreign = unknown.find(isInTheWay);
+    if (foreign !== undefined) {
+      const what = `${foreign} is in it, which no copy of a store has left there`;
+      throw new EnvelopeError('EXISTS', `${this.partial} is in the way: ${what}`);
+    }
+    const passing = DIRECTORIES.flatMap((name) => {
+      const directory = `${this.partial}/${name}`;
+      if (!this.#disk.exists(directory)) return [];
+      return this.#disk
+        .list(directory)
+        .filter((inner) => !isOfTheSystem(inner))
+        .map((inner) => `${name}/${inner}`);
+    });
+    const list = this.#disk.exists(`${this.partial}/${LIST}`) ? [LIST] : [];
+    for (const name of new Set([...files, ...passing, ...list]))
+      if (leftovers === 'remove' || !/^tables\/table-\d+$/.test(name))
+        this.#disk.remove(`${this.partial}/${name}`);
+  }
+}
+
+/** @param path Relative to the target. */
+function isInTheWay(path: string): boolean {
+  return !BOOKKEEPING.test(path) && !isOfTheSystem(path.slice(path.lastIndexOf('/') + 1));
+}

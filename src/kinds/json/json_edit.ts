@@ -1,0 +1,116 @@
+/**
+ * Changes a part of a JSON document by path. Only the text of that part changes: everything else keeps its bytes, so
+ * numbers keep digits that JavaScript would lose. Paths are those of `json_path.ts`.
+ */
+
+import type { Work } from '../../kv/work.ts';
+import { parsePath } from './json_path.ts';
+import { compact, type Range, type Scan, type Step, scanJson } from './json_scan.ts';
+
+export type Edit =
+  | { readonly type: 'absent' }
+  /** `part`: the text of the part that was changed, where the caller wants to know it. */
+  | { readonly type: 'document'; readonly text: string; readonly part?: string }
+  | { readonly type: 'error'; readonly message: string };
+
+/** So that no replica's stack decides what is a document. */
+const DEPTH_MAX = 512;
+const DIGITS_MAX = 400;
+/** Starts and ends of cuts that are made without a pause. */
+const CHUNK_CUTS = 2048;
+
+/**
+ * Replaces the part at `path`, or adds it: a member to an object, an element at the end of an array. What it is to be
+ * added to must be there. `$` replaces all.
+ */
+export function* jsonSet(document: Edit, path: string, json: string): Work<Edit> {
+  if (document.type === 'error') return document;
+  if ((yield* scanWithin(json, [])) === null) return failed('invalid JSON value');
+  const value = yield* compact(json);
+  const steps = yield* parsePath(path);
+  if (steps === null) return invalidPath(path);
+  const last = steps[steps.length - 1];
+  if (last === undefined) return { type: 'document', text: value };
+  if (document.type === 'absent')
+    return failed("there is no such key: set all of it first, with the path '$'");
+  const { text } = document;
+  const scan = yield* scanWithin(text, steps);
+  if (scan === null) return failed('invalid JSON');
+  const { part, parent } = scan;
+  if (part !== null) return replaced(text, part, value);
+  const isMember = typeof last === 'string';
+  if (parent === null || text[parent.start] !== (isMember ? '{' : '[')) return failed('field not found');
+  const { items, itemsEnd } = parent;
+  if (!isMember && last > items) return failed(`index ${last} is behind the end of an array of ${items}`);
+  const item = isMember ? `${JSON.stringify(last)}:${value}` : value;
+  return replaced(text, { start: itemsEnd, end: itemsEnd }, items === 0 ? item : `,${item}`);
+}
+
+/** Null when there is no such part. All members of its name go: otherwise an earlier one would take its place. */
+export function* jsonDelete(document: Edit, path: string): Work<Edit | null> {
+  if (document.type !== 'document') return document;
+  const steps = yield* parsePath(path);
+  if (steps === null) return invalidPath(path);
+  if (steps.length === 0) return failed('a whole value is deleted with DEL');
+  const scan = yield* scanWithin(document.text, steps);
+  if (scan === null) return failed('invalid JSON');
+  if (scan.part === null || scan.parent === null) return null;
+  return { type: 'document', text: yield* without(document.text, scan.parent.cuts) };
+}
+
+/** Adds to a number: exactly, where both are written as integers, else as JavaScript adds. `part` is the sum. */
+export function* jsonAdd(document: Edit, path: string, by: string): Work<Edit> {
+  if (document.type !== 'document') return document;
+  const steps = yield* parsePath(path);
+  if (steps === null) return invalidPath(path);
+  if (!isNumber(by)) return failed('increment is not a number');
+  const { text } = document;
+  const scan = yield* scanWithin(text, steps);
+  if (scan === null) return failed('invalid JSON');
+  const { part } = scan;
+  if (part === null) return failed('field not found');
+  const before = text.slice(part.start, part.end);
+  if (!isNumber(before)) return failed('value is not a number');
+  const sum = add(before, by);
+  return sum === null ? failed('increment would overflow') : { ...replaced(text, part, sum), part: sum };
+}
+
+/** Null: the text is not JSON, or is nested too deeply. */
+function* scanWithin(text: string, steps: readonly Step[]): Work<Scan | null> {
+  const scan = yield* scanJson(text, steps);
+  return scan !== null && scan.depth <= DEPTH_MAX ? scan : null;
+}
+
+function replaced(text: string, range: Range, value: string): { type: 'document'; text: string } {
+  return { type: 'document', text: text.slice(0, range.start) + value + text.slice(range.end) };
+}
+
+function* without(text: string, cuts: readonly number[]): Work<string> {
+  const chunks: string[] = [];
+  for (let at = 0; at <= cuts.length; ) {
+    const pieces: string[] = [];
+    for (const until = Math.min(cuts.length + 1, at + CHUNK_CUTS); at < until; at += 2)
+      pieces.push(text.slice(at === 0 ? 0 : cuts[at - 1], cuts[at]));
+    chunks.push(pieces.join(''));
+    yield pieces.length / 8;
+  }
+  return chunks.join('');
+}
+
+function add(a: string, b: string): string | null {
+  if (/^-?\d+$/.test(a) && /^-?\d+$/.test(b)) return (BigInt(a) + BigInt(b)).toString();
+  const sum = Number(a) + Number(b);
+  return Number.isFinite(sum) ? String(sum) : null;
+}
+
+function isNumber(text: string): boolean {
+  return text.length <= DIGITS_MAX && /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/.test(text);
+}
+
+function failed(message: string): Edit {
+  return { type: 'error', message };
+}
+
+function invalidPath(path: string): Edit {
+  return failed(`invalid path '${path.slice(0, 64)}'`);
+}

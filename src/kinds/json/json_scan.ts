@@ -1,0 +1,233 @@
+/**
+ * Checks a JSON text and locates a part of it, in one pass that can pause. It accepts exactly what `JSON.parse` accepts
+ * (RFC 8259), but builds no values and uses no stack for nesting. Of members with the same name the last counts, as there.
+ */
+import type { Work } from '../../kv/work.ts';
+
+export type Step = string | number;
+
+export interface Range {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** The value that holds the part, or would hold it. */
+export interface Parent {
+  readonly start: number;
+  /** Members or elements. */
+  items: number;
+  /** The end of the last of them, or the place after the opening bracket. */
+  itemsEnd: number;
+  /** Starts and ends, by turns, of the text that goes when the part is deleted: each item of its name, with one comma. */
+  readonly cuts: number[];
+}
+
+export interface Scan {
+  /** The deepest nesting. */
+  depth: number;
+  part: Range | null;
+  /** Values in the part, itself included, and the objects among them. */
+  partValues: number;
+  partObjects: number;
+  parent: Parent | null;
+}
+
+const [TAB, LF, CR, SPACE, QUOTE, COMMA, COLON, BACKSLASH] = codesOf('\t\n\r ",:\\');
+const [OPEN_ARRAY, OPEN_OBJECT] = codesOf('[{');
+/** From an opening bracket to its closing one, in ASCII. */
+const TO_CLOSING = 2;
+const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
+const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+const INVALID = -1;
+
+const CHUNK_CHARACTERS = 16 * 1024;
+const CHARACTERS_PER_COST = 64;
+
+/** Null: the text is not JSON. */
+export function* scanJson(text: string, steps: readonly Step[]): Work<Scan | null> {
+  const scanner = new Scanner(text, steps);
+  for (;;) {
+    const from = scanner.at;
+    const state = scanner.run(from + CHUNK_CHARACTERS);
+    yield (scanner.at - from) / CHARACTERS_PER_COST;
+    if (state !== 'more') return state === 'valid' ? scanner.scan : null;
+  }
+}
+
+/** Removes the white space between the tokens of valid JSON. */
+export function* compact(text: string): Work<string> {
+  const chunks: string[] = [];
+  for (let at = 0; at < text.length; ) {
+    const start = at;
+    const until = Math.min(text.length, at + CHUNK_CHARACTERS);
+    const pieces: string[] = [];
+    let from = at;
+    while (at < until) {
+      const code = text.charCodeAt(at);
+      if (isSpace(code)) {
+        pieces.push(text.slice(from, at));
+        at = skipSpace(text, at);
+        from = at;
+      } else at = code === QUOTE ? endOfString(text, at) : at + 1;
+    }
+    pieces.push(text.slice(from, at));
+    chunks.push(pieces.join(''));
+    yield (at - start) / CHARACTERS_PER_COST;
+  }
+  return chunks.join('');
+}
+
+/** The place after the closing quote of the string that begins at `start`; -1: the string is not valid. */
+export function endOfString(text: string, start: number): number {
+  for (let at = start + 1; at < text.length; ) {
+    const code = text.charCodeAt(at);
+    if (code === QUOTE) return at + 1;
+    if (code < SPACE) break;
+    at = code === BACKSLASH ? endOfMatch(ESCAPE, text, at) : at + 1;
+    if (at === INVALID) break;
+  }
+  return INVALID;
+}
+
+class Scanner {
+  readonly scan: Scan = { depth: 0, part: null, partValues: 0, partObjects: 0, parent: null };
+  at = 0;
+  readonly #text: string;
+  readonly #steps: readonly Step[];
+  /** The closing brackets of the open containers. */
+  readonly #closers: number[] = [];
+  /** One entry for each open value on the path, the root first: the number of its items so far. */
+  readonly #onPath: number[] = [];
+  /** `at` is before an item, or after one. */
+  #expects: 'item' | 'separator' = 'item';
+  #partStart = 0;
+  /** The parent has an item that a deletion keeps. */
+  #keepsAny = false;
+
+  constructor(text: string, steps: readonly Step[]) {
+    this.#text = text;
+    this.#steps = steps;
+  }
+
+  run(until: number): 'valid' | 'invalid' | 'more' {
+    const text = this.#text;
+    const closers = this.#closers;
+    while (this.at < until) {
+      this.at = skipSpace(text, this.at);
+      if (this.#expects === 'item') {
+        if (!this.#beginItem()) return 'invalid';
+      } else if (closers.length === 0) return this.at === text.length ? 'valid' : 'invalid';
+      else if (text.charCodeAt(this.at) === COMMA) {
+        this.at++;
+        this.#expects = 'item';
+      } else if (text.charCodeAt(this.at) === closers.pop()) this.#endValue(this.at + 1);
+      else return 'invalid';
+    }
+    return 'more';
+  }
+
+  /** Reads a member's name, if one is due, and a scalar or an opening bracket. False: they are not valid. */
+  #beginItem(): boolean {
+    const text = this.#text;
+    const closers = this.#closers;
+    const depth = closers.length;
+    const itemStart = this.at;
+    let nameEnd = INVALID;
+    if (depth > 0 && closers[depth - 1] === OPEN_OBJECT + TO_CLOSING) {
+      if (text.charCodeAt(itemStart) === QUOTE) nameEnd = endOfString(text, itemStart);
+      if (nameEnd === INVALID) return false;
+      const colon = skipSpace(text, nameEnd);
+      if (text.charCodeAt(colon) !== COLON) return false;
+      this.at = skipSpace(text, colon + 1);
+    }
+    if (depth === this.#onPath.length && depth <= this.#steps.length) this.#follow(itemStart, nameEnd);
+    const code = text.charCodeAt(this.at);
+    if (this.#onPath.length > this.#steps.length) {
+      this.scan.partValues++;
+      if (code === OPEN_OBJECT) this.scan.partObjects++;
+    }
+    if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
+      closers.push(code + TO_CLOSING);
+      this.scan.depth = Math.max(this.scan.depth, depth + 1);
+      this.at = skipSpace(text, this.at + 1);
+      if (text.charCodeAt(this.at) === code + TO_CLOSING) this.#expects = 'separator';
+      return true;
+    }
+    const end = code === QUOTE ? endOfString(text, this.at) : endOfMatch(SCALAR, text, this.at);
+    if (end !== INVALID) this.#endValue(end);
+    return end !== INVALID;
+  }
+
+  /** A value begins at `at`: the root, or an item of a container on the path. */
+  #follow(itemStart: number, nameEnd: number): void {
+    const { scan } = this;
+    const steps = this.#steps;
+    const depth = this.#closers.length;
+    if (depth > 0) {
+      const index = this.#onPath[depth - 1]++;
+      const step = nameEnd === INVALID ? index : stringAt(this.#text, itemStart, nameEnd);
+      const isNamed = step === steps[depth - 1];
+      if (depth === steps.length && scan.parent !== null) this.#noteItem(scan.parent, itemStart, isNamed);
+      if (!isNamed) return;
+    }
+    this.#onPath.push(0);
+    // It replaces an earlier member of the same name.
+    scan.part = null;
+    if (depth === steps.length) {
+      this.#partStart = this.at;
+      scan.partValues = 0;
+      scan.partObjects = 0;
+    } else {
+      const isParent = depth === steps.length - 1;
+      scan.parent = isParent ? { start: this.at, items: 0, itemsEnd: this.at + 1, cuts: [] } : null;
+      this.#keepsAny = false;
+    }
+  }
+
+  /** A deleted item takes the comma before it, or the one after it while no earlier item is kept. */
+  #noteItem(parent: Parent, start: number, isNamed: boolean): void {
+    const { cuts } = parent;
+    if (!this.#keepsAny && cuts.length > 0) cuts[1] = start;
+    else if (isNamed) cuts.push(this.#keepsAny ? parent.itemsEnd : start, start);
+    this.#keepsAny ||= !isNamed;
+    parent.items++;
+  }
+
+  #endValue(end: number): void {
+    const { scan } = this;
+    const depth = this.#closers.length;
+    const pathDepth = this.#onPath.length;
+    this.at = end;
+    this.#expects = 'separator';
+    if (depth < pathDepth) this.#onPath.pop();
+    if (depth !== this.#steps.length || depth > pathDepth) return;
+    if (scan.parent !== null) scan.parent.itemsEnd = end;
+    if (depth === pathDepth) return;
+    scan.part = { start: this.#partStart, end };
+    if (scan.parent !== null) scan.parent.cuts[scan.parent.cuts.length - 1] = end;
+  }
+}
+
+function stringAt(text: string, start: number, end: number): string {
+  const raw = text.slice(start + 1, end - 1);
+  return raw.includes('\\') ? (JSON.parse(text.slice(start, end)) as string) : raw;
+}
+
+function endOfMatch(pattern: RegExp, text: string, start: number): number {
+  pattern.lastIndex = start;
+  return pattern.test(text) ? pattern.lastIndex : INVALID;
+}
+
+function skipSpace(text: string, from: number): number {
+  let at = from;
+  while (at < text.length && isSpace(text.charCodeAt(at))) at++;
+  return at;
+}
+
+function isSpace(code: number): boolean {
+  return code === SPACE || code === LF || code === CR || code === TAB;
+}
+
+function codesOf(characters: string): number[] {
+  return [...characters].map((character) => character.charCodeAt(0));
+}

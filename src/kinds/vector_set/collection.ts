@@ -1,0 +1,271 @@
+/**
+ * A collection: the vectors of a set, or of an index over JSON values, as replicated state.
+ *
+ * Every addition and removal gets the next sequence number, and the store keeps all changes of the current generation. So an index
+ * is a function of the store alone, and a replica builds the same one from its log, from a raft snapshot or from a backup. When
+ * removals pile up, a new generation begins with the live vectors only: its history is erased, and its index is built anew.
+ */
+import { equalBytes } from '../../codec/bytes.ts';
+import { crc32 } from '../../codec/crc32.ts';
+import { VarintReader } from '../../codec/varint.ts';
+import type { Cells, KeyRange, KeyValueStore, StoreView } from '../../kv/key_value_store.ts';
+import { recordCost } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
+import { scramble } from '../../vector/floats.ts';
+import { graphCapacity } from '../../vector/graph_layout.ts';
+import { DEFAULT_SPEC, METRICS, QUANTIZATIONS, type VectorSpec } from '../../vector/spec.ts';
+import {
+  collectionRange,
+  headerKey,
+  historyKey,
+  historyRange,
+  lastIdKey,
+  liveKey,
+  nameKey,
+  numberIn,
+  pack,
+  packAddition,
+  packRemoval,
+  StoredChange,
+} from './records.ts';
+import type { Element, Settings } from './requests.ts';
+
+type Source = Pick<StoreView, 'get'>;
+
+const EMPTY = new Uint8Array(0);
+/** A generation ends with half as many removals as live vectors, and so many more. */
+const SPARE_REMOVALS = 32;
+/** `pq` is trained on the vectors at the start of a generation: first on so many, then whenever they have multiplied. */
+const TRAINED_FROM = 64;
+const TRAINED_GROWTH = 4;
+/** Fewer records than this are deleted one by one: many range tombstones slow every read. */
+export const RANGE_RECORDS = 1024;
+/** They follow the settings in the header, as varints. */
+const COUNTERS = [
+  'inputDimensions',
+  'size',
+  'withAttributes',
+  'skipped',
+  'sequence',
+  'chain',
+  'base',
+  'baseChain',
+  'baseSize',
+  'removals',
+] as const;
+
+export function specOf(dimensions: number, settings: Settings): VectorSpec {
+  return {
+    dimensions,
+    metric: settings.metric ?? DEFAULT_SPEC.metric,
+    quantization: settings.quantization ?? DEFAULT_SPEC.quantization,
+    links: settings.links ?? DEFAULT_SPEC.links,
+    buildEffort: settings.buildEffort ?? DEFAULT_SPEC.buildEffort,
+  };
+}
+
+export class Collection {
+  readonly id: number;
+  readonly spec: VectorSpec;
+  /** Before `REDUCE`; 0: vectors are stored as they come. */
+  inputDimensions = 0;
+  size = 0;
+  withAttributes = 0;
+  /** How often a value was met that holds no fitting vector. */
+  skipped = 0;
+  /** The last change, and the checksum of the history up to it. */
+  sequence = 0;
+  chain = 0;
+  /** The same, and the size, when this generation began. */
+  base = 0;
+  baseChain = 0;
+  baseSize = 0;
+  /** In this generation. */
+  removals = 0;
+
+  constructor(id: number, spec: VectorSpec) {
+    this.id = id;
+    this.spec = spec;
+  }
+
+  /** Like every change, it needs `save`. */
+  static create(cells: Cells, spec: VectorSpec): Collection {
+    const collection = new Collection(numberIn(cells.get(lastIdKey)) + 1, spec);
+    cells.put(lastIdKey, pack([collection.id]));
+    collection.chain = crc32(collection.#header());
+    return collection;
+  }
+
+  static find(source: Source, id: number): Collection | null {
+    const header = source.get(headerKey(id));
+    if (header === null) return null;
+    const reader = new VarintReader(header, 0);
+    const collection = new Collection(id, {
+      dimensions: reader.read(),
+      metric: METRICS[reader.read()],
+      quantization: QUANTIZATIONS[reader.read()],
+      links: reader.read(),
+      buildEffort: reader.read(),
+    });
+    for (const counter of COUNTERS) collection[counter] = reader.read();
+    return collection;
+  }
+
+  /** The settings of this generation's index: a collection that outgrows a graph goes on with `pq`. */
+  get indexSpec(): VectorSpec {
+    return this.baseSize > graphCapacity(this.spec) ? { ...this.spec, quantization: 'pq' } : this.spec;
+  }
+
+  /** In this generation, its first vectors included. */
+  get changes(): number {
+    return this.baseSize + this.sequence - this.base;
+  }
+
+  /** 0: there is no such element. */
+  sequenceOf(source: Source, name: Uint8Array): number {
+    return numberIn(source.get(nameKey(this.id, name)));
+  }
+
+  /** Null: this is not the addition of a live element. */
+  liveAt(source: Source, sequence: number): StoredChange | null {
+    const bytes = sequence === 0 ? null : source.get(liveKey(this.id, sequence));
+    return bytes === null ? null : new StoredChange(bytes);
+  }
+
+  element(source: Source, name: Uint8Array): StoredChange | null {
+    return this.liveAt(source, this.sequenceOf(source, name));
+  }
+
+  /** Null: this generation has no such change. */
+  chainAt(source: Source, sequence: number): number | null {
+    const bytes =
+      source.get(liveKey(this.id, sequence)) ?? source.get(historyKey(this.id, this.base, sequence));
+    return bytes === null ? null : new StoredChange(bytes).chain;
+  }
+
+  /** True: the element is new. */
+  put(cells: Cells, { name, vector, attributes }: Element): boolean {
+    const sequence = this.sequenceOf(cells, name);
+    const old = this.liveAt(cells, sequence);
+    const kept = attributes ?? (old === null ? EMPTY : new Uint8Array(old.attributes));
+    this.withAttributes += Math.sign(kept.length);
+    if (old !== null && equalBytes(old.vector, vector)) {
+      this.withAttributes -= Math.sign(old.attributes.length);
+      cells.put(liveKey(this.id, sequence), packAddition(old.chain, name, kept, vector));
+      return false;
+    }
+    if (old !== null) this.#moveToHistory(cells, sequence, old);
+    this.size++;
+    this.chain = crc32(vector, crc32(name, this.chain));
+    cells.put(liveKey(this.id, ++this.sequence), packAddition(this.chain, name, kept, vector));
+    cells.put(nameKey(this.id, name), pack([this.sequence]));
+    return old === null;
+  }
+
+  /** True: it was there. */
+  remove(cells: Cells, name: Uint8Array): boolean {
+    const sequence = this.sequenceOf(cells, name);
+    const old = this.liveAt(cells, sequence);
+    if (old === null) return false;
+    this.#moveToHistory(cells, sequence, old);
+    cells.delete(nameKey(this.id, name));
+    return true;
+  }
+
+  save(cells: Cells): void {
+    cells.put(headerKey(this.id), this.#header());
+  }
+
+  /** Begins a new generation if one is due, and saves that. */
+  *renew(store: KeyValueStore): Work<void> {
+    const isOutgrown =
+      this.indexSpec.quantization === 'pq'
+        ? this.size >= Math.max(TRAINED_FROM, TRAINED_GROWTH * this.baseSize)
+        : this.size > graphCapacity(this.spec);
+    if (!isOutgrown && this.removals < this.size / 2 + SPARE_REMOVALS) return;
+    yield* erase(store, historyRange(this.id, this.base, 0), 2 * this.removals);
+    this.beginGeneration();
+    this.save(store);
+  }
+
+  beginGeneration(): void {
+    this.base = this.sequence;
+    this.baseChain = this.chain;
+    this.baseSize = this.size;
+    this.removals = 0;
+  }
+
+  /** Collections with consecutive numbers share a range. */
+  static *destroy(store: KeyValueStore, collections: readonly Collection[]): Work<void> {
+    const sorted = collections.toSorted((a, b) => a.id - b.id);
+    let [first, records] = [0, 0];
+    for (const [at, { id, sequence }] of sorted.entries()) {
+      store.delete(headerKey(id));
+      yield recordCost(0, 0);
+      records += 2 * sequence;
+      if (sorted[at + 1]?.id === id + 1) continue;
+      yield* erase(
+        store,
+        { gte: collectionRange(sorted[first].id).gte, lt: collectionRange(id).lt },
+        records,
+      );
+      [first, records] = [at + 1, 0];
+    }
+  }
+
+  #moveToHistory(cells: Cells, sequence: number, old: StoredChange): void {
+    this.size--;
+    this.removals++;
+    this.withAttributes -= Math.sign(old.attributes.length);
+    this.chain = scramble(this.chain ^ sequence);
+    cells.put(historyKey(this.id, this.base, sequence), packAddition(old.chain, old.name, EMPTY, old.vector));
+    cells.put(historyKey(this.id, this.base, ++this.sequence), packRemoval(this.chain, sequence));
+    cells.delete(liveKey(this.id, sequence));
+  }
+
+  #header(): Uint8Array {
+    const { dimensions, metric, quantization, links, buildEffort } = this.spec;
+    const settings = [
+      dimensions,
+      METRICS.indexOf(metric),
+      QUANTIZATIONS.indexOf(quantization),
+      links,
+      buildEffort,
+    ];
+    return pack([...settings, ...COUNTERS.map((counter) => this[counter])]);
+  }
+}
+
+export function* erase(store: KeyValueStore, range: Required<KeyRange>, recordsMax: number): Work<void> {
+  if (recordsMax >= RANGE_RECORDS) {
+    store.deleteRange(range.gte, range.lt);
+    return;
+  }
+  const keys: Uint8Array[] = [];
+  const iterator = store.iterator(range);
+  try {
+    while (iterator.next()) {
+      keys.push(new Uint8Array(iterator.key()));
+      yield 2 * recordCost(iterator.key().length, iterator.value().length);
+    }
+  } finally {
+    iterator.close();
+  }
+  for (const key of keys) store.delete(key);
+}
+
+/** Copies. */
+export function keysIn(
+  store: StoreView,
+  range: Parameters<StoreView['iterator']>[0],
+  countMax = Number.POSITIVE_INFINITY,
+): Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  const iterator = store.iterator(range);
+  try {
+    while (keys.length < countMax && iterator.next()) keys.push(new Uint8Array(iterator.key()));
+  } finally {
+    iterator.close();
+  }
+  return keys;
+}

@@ -1,0 +1,73 @@
+/** Finds the vector in a JSON value. */
+import { strictUtf8, utf8 } from '../../codec/bytes.ts';
+import { finish, type Work } from '../../kv/work.ts';
+import { bytesOf, componentProblem } from '../../vector/floats.ts';
+import { parsePath, ROOT } from '../json/json_path.ts';
+import { type Step, scanJson } from '../json/json_scan.ts';
+
+/** The rest of a document is copied beside its vector up to this length, so that filters need not parse the vector. */
+const REST_LENGTH_MAX = 4096;
+const EMPTY = new Uint8Array(0);
+
+/** Null: it is no path. `$.` may stand in front, as in JSONPath. */
+export function stepsOf(path: string): Step[] | null {
+  // After that prefix, `$` is the name of a member.
+  return path === `${ROOT}.${ROOT}` ? [ROOT] : finish(parsePath(path.replace(/^\$(\.|(?=\[))/, '')));
+}
+
+/** Undefined: it is not JSON. */
+export function parseJson(bytes: Uint8Array): unknown {
+  return bytes.length === 0 ? undefined : parseText(textOf(bytes));
+}
+
+/**
+ * As `parseJson`, with only the fields at these paths. Undefined also if one is missing, is an object or holds one: no filter
+ * matches then.
+ */
+export function* parseFields(bytes: Uint8Array, paths: readonly (readonly string[])[]): Work<unknown> {
+  const text = textOf(bytes);
+  if (paths.length === 0) return (yield* scanJson(text, [])) ?? undefined;
+  const root: Record<string, unknown> = Object.create(null);
+  for (const path of paths) {
+    const scan = yield* scanJson(text, path);
+    if (scan === null || scan.part === null || scan.partObjects > 0) return undefined;
+    let holder = root;
+    for (const name of path.slice(0, -1)) {
+      holder[name] ??= Object.create(null);
+      holder = holder[name] as Record<string, unknown>;
+    }
+    holder[path[path.length - 1]] = JSON.parse(text.slice(scan.part.start, scan.part.end));
+  }
+  return root;
+}
+
+/** Null: there is no array of so many usable numbers at the path. `attributes` is empty if the rest is too long. */
+export function* vectorIn(
+  value: Uint8Array,
+  path: string,
+  dimensions: number,
+): Work<{ readonly vector: Uint8Array; readonly attributes: Uint8Array } | null> {
+  const text = textOf(value);
+  const scan = yield* scanJson(text, stepsOf(path) ?? []);
+  if (scan?.partValues !== 1 + dimensions || scan.part === null) return null;
+  const { start, end } = scan.part;
+  const numbers: unknown = JSON.parse(text.slice(start, end));
+  if (!Array.isArray(numbers) || numbers.some((number) => typeof number !== 'number')) return null;
+  const vector = new Float32Array(numbers);
+  if (componentProblem(vector) !== null) return null;
+  const rest = `${text.slice(0, start)}[]${text.slice(end)}`;
+  return { vector: bytesOf(vector), attributes: rest.length <= REST_LENGTH_MAX ? utf8(rest) : EMPTY };
+}
+
+function textOf(bytes: Uint8Array): string {
+  const text = strictUtf8(bytes) ?? '';
+  return text[0] === '\ufeff' ? text.slice(1) : text;
+}
+
+function parseText(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

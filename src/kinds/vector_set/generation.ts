@@ -1,0 +1,185 @@
+/** The index of one generation of a collection on this node: read from its checkpoint, built in the background, and saved. */
+
+import { DiskError } from '../../base/errors.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Disk } from '../../io/disk.ts';
+import type { Logger } from '../../io/logger.ts';
+import type { StoreView } from '../../kv/key_value_store.ts';
+import type { Arena } from '../../vector/arena.ts';
+import { readCheckpoint, type Stamp, writeCheckpoint } from '../../vector/checkpoint.ts';
+import type { VectorSpec } from '../../vector/spec.ts';
+import type { Build, Numbers, Steps, Structure } from '../../vector/structure.ts';
+import { structureIn, type Task } from '../../vector/tasks.ts';
+import type { VectorWorkers } from '../../vector/workers.ts';
+import type { Collection } from './collection.ts';
+import { StoredHistory } from './stored_history.ts';
+
+export interface GenerationHost {
+  readonly store: StoreView;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** A checkpoint is written for so many changes at least. */
+  readonly checkpointChanges: number;
+  newArena(spec: VectorSpec): Arena;
+  pathOf(id: number): string;
+  workersFor(arena: Arena): VectorWorkers;
+  /** `step` has something to do again. */
+  wake(id: number): void;
+  /** The generation is of no more use. */
+  fail(id: number, error: Error): void;
+}
+
+/** A checkpoint is due when this part of the index is not in the last one: while changes wait, and when none does. */
+const UNSAVED_WHILE_BUSY = 1 / 3;
+const UNSAVED_AT_REST = 1 / 16;
+
+export class Generation {
+  readonly history: StoredHistory;
+  /** Null until the checkpoint is read. */
+  structure: Structure<Task> | null = null;
+  isClosed = false;
+  readonly #host: GenerationHost;
+  readonly #id: number;
+  readonly #opening: Steps<void>;
+  /** The states that searches under way have pinned. Building waits for them: it would take out vectors that they still see. */
+  readonly #readers: number[] = [];
+  #isHeldUp = false;
+  #build: Build<Task> | null = null;
+  #outcomes: Numbers[] = [];
+  #running = 0;
+  #savedChanges = 0;
+  #stopSaving: (() => void) | null = null;
+
+  constructor(host: GenerationHost, collection: Collection) {
+    this.#host = host;
+    this.#id = collection.id;
+    this.history = new StoredHistory(host.store, collection);
+    this.#opening = this.#open();
+  }
+
+  get isSaving(): boolean {
+    return this.#stopSaving !== null;
+  }
+
+  /** Changes that are not built; 0 when they are too few for a batch. */
+  pendingOf(collection: Collection): number {
+    const { structure } = this;
+    const pending = collection.changes - (structure?.builtChanges ?? 0);
+    return pending > (structure?.slack ?? 0) ? pending : 0;
+  }
+
+  /** A step towards a structure in which all changes can be searched. False: none was left. @throws CorruptionError, DiskError */
+  load(): boolean {
+    if (this.structure !== null) return this.structure.load();
+    this.#opening.next();
+    return true;
+  }
+
+  /** A step of background work. False: the next one has to wait for `wake`. @throws as `load` */
+  step(): boolean {
+    const hasLoaded = this.load();
+    const { structure } = this;
+    if (structure === null || this.#running > 0 || this.isSaving) return hasLoaded;
+    const workers = this.#host.workersFor(structure.arena);
+    if (this.#build === null) {
+      if (this.#saveIfDue(structure)) return hasLoaded;
+      this.#build = structure.build(workers.threads, this.#readers[0] ?? Number.POSITIVE_INFINITY);
+      this.#isHeldUp = this.#build === null && this.#readers.length > 0;
+      if (this.#build === null) return hasLoaded;
+    }
+    const next = this.#build.next(this.#outcomes);
+    this.#outcomes = [];
+    if (next.done === true) this.#build = null;
+    else for (const [at, task] of next.value.entries()) this.#run(structure.arena, task, at);
+    return hasLoaded || this.#running === 0;
+  }
+
+  hold(sequence: number): void {
+    this.#readers.push(sequence);
+  }
+
+  release(sequence: number): void {
+    this.#readers.splice(this.#readers.lastIndexOf(sequence), 1);
+    if (this.isClosed) this.#releaseArena();
+    else if (this.#isHeldUp) this.#host.wake(this.#id);
+  }
+
+  /** A newer generation takes over the checkpoint's file. */
+  stopSaving(): void {
+    this.#stopSaving?.();
+    this.#stopSaving = null;
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.#opening.return();
+    this.stopSaving();
+    this.#releaseArena();
+  }
+
+  /** Waits for the last search: a further task would hand the arena to the workers again, for good. */
+  #releaseArena(): void {
+    const arena = this.structure?.arena;
+    if (arena !== undefined && this.#readers.length === 0) this.#host.workersFor(arena).release(arena);
+  }
+
+  #run(arena: Arena, task: Task, at: number): void {
+    const host = this.#host;
+    this.#running++;
+    host.workersFor(arena).run(arena, task, (outcome) => {
+      if (this.isClosed) return;
+      if (!outcome.ok) return host.fail(this.#id, outcome.error);
+      this.#outcomes[at] = outcome.value;
+      if (--this.#running === 0) host.wake(this.#id);
+    });
+  }
+
+  *#open(): Steps<void> {
+    const { disk, logger } = this.#host;
+    const spec = this.history.collection.indexSpec;
+    const path = this.#host.pathOf(this.#id);
+    const newArena = (): Arena => this.#host.newArena(spec);
+    const fits = (stamp: Stamp): boolean => stamp.join() === this.#stampAt(stamp[2]).join();
+    let arena = newArena();
+    let verdict = 'missing';
+    try {
+      if (disk.exists(path)) verdict = yield* readCheckpoint(disk, path, arena, fits);
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      verdict = error.message;
+    }
+    if (!['missing', 'read', 'outdated'].includes(verdict)) {
+      logger.log('warn', 'vector-checkpoint-ignored', { path, why: verdict });
+      arena = newArena();
+    }
+    this.structure = structureIn(arena, this.history);
+    this.#savedChanges = this.structure.builtChanges;
+  }
+
+  #stampAt(built: number): Stamp {
+    const { collection } = this.history;
+    return [collection.base, collection.baseChain, built, collection.chainAt(this.#host.store, built) ?? -1];
+  }
+
+  #saveIfDue({ arena, built, builtChanges, builtEnd: end }: Structure<Task>): boolean {
+    const { disk, clock, logger, checkpointChanges } = this.#host;
+    const part = this.pendingOf(this.history.collection) > 0 ? UNSAVED_WHILE_BUSY : UNSAVED_AT_REST;
+    if (
+      this.history.isSuperseded ||
+      builtChanges - this.#savedChanges < Math.max(checkpointChanges, part * builtChanges)
+    )
+      return false;
+    const path = this.#host.pathOf(this.#id);
+    this.#savedChanges = builtChanges;
+    this.#stopSaving = writeCheckpoint(
+      { disk, clock, path, arena, end, stamp: this.#stampAt(built) },
+      (error) => {
+        if (error !== null) logger.log('warn', 'vector-checkpoint-failed', { path, why: error.message });
+        this.#stopSaving = null;
+        this.#host.wake(this.#id);
+      },
+    );
+    return true;
+  }
+}

@@ -1,0 +1,107 @@
+/** The reads of indexes over JSON values. */
+import { assert } from '../../base/assert.ts';
+import { utf8 } from '../../codec/bytes.ts';
+import { bucketPrefix } from '../../kv/key_space.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { decodeStored } from '../../kv/stored_value.ts';
+import { Visibility } from '../../kv/visibility.ts';
+import { floatsOf, scoreOf } from '../../vector/floats.ts';
+import type { Steps } from '../../vector/structure.ts';
+import type { IndexDefinition } from './catalogue.ts';
+import { Collection } from './collection.ts';
+import { vectorIn } from './document.ts';
+import type { Reading } from './reading.ts';
+import type { IndexScan } from './requests.ts';
+import { type Accepts, LOOKUP_WORK, Search } from './search.ts';
+import { vectorProblem } from './set_points.ts';
+import { describe, fieldsResult, matcherOf } from './set_scans.ts';
+import { noSuchIndex } from './upkeep.ts';
+
+type Read = IndexScan & { readonly visible?: readonly Uint8Array[] };
+type IndexSearch = Extract<Read, { type: 'index-search' }>;
+
+export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
+  const buckets = new Visibility(read.buckets);
+  const known = reading.keys.state.vectors.indexes.filter(
+    ({ bucket }) => buckets.isAll || buckets.shows(utf8(bucket)),
+  );
+  if (read.type === 'index-list') return { type: 'names', names: known.map(({ name }) => name).sort() };
+  const index = known.find(({ name }) => name === read.index);
+  if (index === undefined) return noSuchIndex(read.index);
+  const collection = Collection.find(reading.view, index.id);
+  assert(collection !== null, 'a vector index has a header');
+  if (read.type === 'index-search') return yield* search(reading, index, collection, read);
+  const { bucket, prefix, path, scanned, backlog } = index;
+  const fields = describe(reading, collection);
+  const state = backlog === null && fields.pending === 0 ? 'ready' : 'building';
+  return fieldsResult({
+    state,
+    bucket,
+    prefix,
+    path: utf8(path),
+    scanned,
+    skipped: collection.skipped,
+    ...fields,
+  });
+}
+
+function* search(
+  reading: Reading,
+  index: IndexDefinition,
+  collection: Collection,
+  read: IndexSearch,
+): Steps<Result> {
+  const { dimensions, metric } = collection.spec;
+  const { bucket, path, backlog } = index;
+  const problem = vectorProblem(read.query, dimensions);
+  if (problem !== null) return errorResult('invalid', problem.replace('but set', 'but index'));
+  const nearest = new Search(
+    reading,
+    collection,
+    floatsOf(read.query),
+    // Hidden keys count as refused, so giving up early would tell how many of them are near.
+    read.visible === undefined ? read : { ...read, filterEffort: 0 },
+    acceptsOf(reading, bucket, read),
+  );
+  yield* nearest.run();
+  // Until the index has read the older keys, each search reads them itself.
+  if (backlog !== null) {
+    yield* reading.each(backlog, function* (at) {
+      const name = new Uint8Array(at.key().subarray(bucketPrefix(bucket).length));
+      const value = decodeStored(at.value()).copy();
+      reading.spend(LOOKUP_WORK + value.length);
+      if (collection.sequenceOf(reading.view, name) !== 0) return;
+      const found = yield* reading.run(vectorIn(value, path, dimensions));
+      const offered = found === null ? 0 : nearest.offer({ name, ...found });
+      if (typeof offered !== 'number') yield* offered;
+    });
+  }
+  const rows: Result[] = [];
+  let bytes = 0;
+  for (const { name, distance } of nearest.hits) {
+    const items: Result[] = [
+      { type: 'value', value: name },
+      { type: 'double', value: scoreOf(metric, distance) },
+    ];
+    const value = read.answer === 'values' ? reading.keys.find(bucket, name)?.copy() : undefined;
+    rows.push({ type: 'list', items: value === undefined ? items : [...items, { type: 'value', value }] });
+    bytes += value?.length ?? 0;
+    if (bytes > ANSWER_BYTES_MAX) break;
+    if (reading.spend(LOOKUP_WORK + (value?.length ?? 0))) yield;
+  }
+  return { type: 'list', items: rows };
+}
+
+/** A key that has expired, or whose bucket was dropped, stays in the collection until it is swept. */
+function acceptsOf(reading: Reading, bucket: string, { filter, visible }: IndexSearch): Accepts {
+  const visibility = new Visibility(visible);
+  const matches = filter === null ? () => true : matcherOf(reading, filter);
+  return ({ name, attributes }) => {
+    // These attributes are short, so their test ends at once.
+    if (!visibility.shows(name) || (attributes.length > 0 && matches(attributes) === false)) return false;
+    const found = reading.keys.find(bucket, name);
+    reading.spend(LOOKUP_WORK + (found?.length ?? 0));
+    return found !== null && (attributes.length > 0 || matches(found.value));
+  };
+}

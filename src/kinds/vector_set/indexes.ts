@@ -1,0 +1,315 @@
+/**
+ * The vector indexes of one store: derived state, which follows the collections in the background, a short step in each turn.
+ * Nothing waits for it and nothing rests on it: where an index is missing, behind or broken, a search reads the store instead.
+ */
+import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Disk } from '../../io/disk.ts';
+import type { Logger } from '../../io/logger.ts';
+import type { StoreView } from '../../kv/key_value_store.ts';
+import { Arena, sharedMemoryFor } from '../../vector/arena.ts';
+import { removeIfPossible } from '../../vector/checkpoint.ts';
+import { Lane } from '../../vector/lane.ts';
+import { DEFAULT_EFFORT, type VectorSpec } from '../../vector/spec.ts';
+import { SteppedWorkers, type VectorWorkers } from '../../vector/workers.ts';
+import { Collection, keysIn } from './collection.ts';
+import { Generation, type GenerationHost } from './generation.ts';
+import { headerRange, lastNumberOf } from './records.ts';
+
+export interface VectorTuning {
+  /** Left out: tasks run on this thread, in steps. */
+  readonly workers?: VectorWorkers | undefined;
+  readonly kernel?: 'simd' | 'scalar';
+  /** A collection with fewer changes has no index. */
+  readonly indexedFrom?: number;
+  readonly checkpointChanges?: number;
+  /** A search of the index that is estimated to take more nanoseconds goes to the workers. */
+  readonly inlineWorkMax?: number;
+  /** A leader waits so long between the ticks that add older keys to an index. */
+  readonly backfillPauseMs?: number;
+}
+
+export interface VectorIndexesOptions extends VectorTuning {
+  readonly store: StoreView;
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** False while the store is replayed, replaced or in doubt. Call `review` when it may have changed. */
+  readonly isReady: () => boolean;
+  readonly onDamage: (error: CorruptionError) => void;
+}
+
+export interface IndexStatus {
+  /** Changes that wait to be built. Searches see them all the same. */
+  readonly pending: number;
+  /** A checkpoint is being written, or the next step may begin one. */
+  readonly isBusy: boolean;
+  readonly failure: Error | null;
+  readonly memoryBytes: number;
+  readonly codeBytes: number;
+  readonly levels: number;
+  /** Replicas that agree on `generation` and `built` agree on `digest`. */
+  readonly generation: number;
+  readonly built: number;
+  readonly digest: number;
+}
+
+const DEFAULTS = {
+  kernel: 'simd',
+  indexedFrom: 256,
+  checkpointChanges: 1024,
+  inlineWorkMax: 750_000,
+} as const;
+const CHECKPOINT_NAME = /^vectors-(\d+)(\.new)?$/;
+const SURVEYED_AT_ONCE = 64;
+/** Nanoseconds to compare a vector that only the store has. */
+const STORED_WORK = 2000;
+const RETRY_MS = 10_000;
+/** Further searches of a turn go to the workers, if there are several. */
+const INLINE_SEARCHES_MAX = 2;
+
+export class VectorIndexes {
+  /** For searches that end within the turn. */
+  readonly lane = new Lane(0);
+  readonly #options: VectorIndexesOptions & Required<Pick<VectorTuning, keyof typeof DEFAULTS>>;
+  readonly #host: GenerationHost;
+  readonly #stepped: VectorWorkers;
+  /** By collection: the current generation first, then an older one for as long as that searches faster. */
+  readonly #generations = new Map<number, Generation[]>();
+  readonly #failures = new Map<number, { readonly error: Error; readonly retryAtMs: number }>();
+  /** Collections that may have work, in the order of their turns. */
+  readonly #due = new Set<number>();
+  /** All collections up to this number have been looked at since the store was opened or replaced; null: all. */
+  #surveyed: number | null = 0;
+  /** When to repeat a survey that could not read the store; null: none has failed. */
+  #surveyAtMs: number | null = null;
+  /** Collections that may have a checkpoint. */
+  readonly #withFile = new Set<number>();
+  #searchesInTurn = 0;
+  /** Remembered, since V8 collects all garbage several times before it refuses a memory. */
+  #lacksSimd = false;
+  #isPlanned = false;
+  #stopped = false;
+
+  constructor(options: VectorIndexesOptions) {
+    this.#options = { ...DEFAULTS, ...options };
+    this.#stepped = new SteppedWorkers((step) => options.clock.later(() => this.#stopped || step()));
+    this.#host = {
+      ...this.#options,
+      newArena: (spec) => this.#newArena(spec),
+      pathOf: (id) => `${options.directory}/vectors-${id}`,
+      workersFor: (arena) => this.workersFor(arena),
+      wake: (id) => this.wake(id),
+      fail: (id, error) => this.#fail(id, error),
+    };
+  }
+
+  /** Sums over all indexes, for metrics. */
+  get totals(): { readonly memoryBytes: number; readonly pending: number } {
+    const totals = { memoryBytes: 0, pending: 0 };
+    for (const [{ history }] of this.#generations.values()) {
+      const { memoryBytes, pending } = this.statusOf(history.collection);
+      totals.memoryBytes += memoryBytes;
+      totals.pending += pending;
+    }
+    return totals;
+  }
+
+  /** The collection has changed, or is gone. */
+  wake(id: number): void {
+    this.#due.add(id);
+    this.review();
+  }
+
+  review(): void {
+    if (this.#failures.size > 0 || this.#surveyAtMs !== null) this.#planRetries();
+    if (this.#isPlanned || (this.#due.size === 0 && this.#surveyed === null) || !this.#isReady) return;
+    this.#isPlanned = true;
+    this.#options.clock.later(this.#turn);
+  }
+
+  /** The store holds another state. Checkpoints are used again where they fit it. */
+  reload(): void {
+    for (const id of [...this.#generations.keys()]) this.#close(id);
+    this.#failures.clear();
+    this.#surveyed = 0;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.reload();
+  }
+
+  workersFor(arena: Arena): VectorWorkers {
+    return (arena.memory === null ? undefined : this.#options.workers) ?? this.#stepped;
+  }
+
+  /** Whether a search of so many nanoseconds is best run by the caller itself. */
+  runsInline(work: number): boolean {
+    const { workers, clock, inlineWorkMax } = this.#options;
+    if (work > inlineWorkMax) return false;
+    if (workers === undefined || workers.threads === 1) return true;
+    if (this.#searchesInTurn++ === 0) clock.later(this.onSearchesEnded);
+    return this.#searchesInTurn <= INLINE_SEARCHES_MAX;
+  }
+
+  /** Searches that follow do not compete with those so far. */
+  readonly onSearchesEnded = (): void => {
+    this.#searchesInTurn = 0;
+  };
+
+  /** The generation to search; null: there is none. */
+  best(collection: Collection): Generation | null {
+    const { id } = collection;
+    if (!this.#generations.has(id) && collection.changes >= this.#options.indexedFrom) {
+      this.#guarded(id, () => this.#refresh(id).length > 0);
+      this.wake(id);
+    }
+    return this.#generations.get(id)?.at(-1) ?? null;
+  }
+
+  /** For a search that would otherwise read the store: see `Generation.load`. */
+  load(generation: Generation): boolean {
+    const { id } = generation.history.collection;
+    const hasLoaded = this.#guarded(id, () => this.#refresh(id).includes(generation) && generation.load());
+    if (hasLoaded) this.wake(id);
+    return hasLoaded;
+  }
+
+  statusOf(collection: Collection): IndexStatus {
+    const all = this.#generations.get(collection.id) ?? [];
+    const current = all.find(({ history }) => history.base === collection.base);
+    const sum = (part: 'memoryBytes' | 'codeBytes'): number =>
+      all.reduce((bytes, { structure }) => bytes + (structure?.[part] ?? 0), 0);
+    const { levels = 0, built = 0, digest = 0 } = current?.structure ?? {};
+    return {
+      pending:
+        current?.pendingOf(collection) ??
+        (collection.changes < this.#options.indexedFrom ? 0 : collection.changes),
+      isBusy: current !== undefined && (current.isSaving || this.#due.has(collection.id)),
+      failure: this.#failures.get(collection.id)?.error ?? null,
+      memoryBytes: sum('memoryBytes'),
+      codeBytes: sum('codeBytes'),
+      levels,
+      generation: collection.base,
+      built,
+      digest,
+    };
+  }
+
+  #newArena(spec: VectorSpec): Arena {
+    const { kernel, logger } = this.#options;
+    if (kernel === 'scalar' || this.#lacksSimd) return new Arena(spec, null);
+    const memory = sharedMemoryFor(spec);
+    this.#lacksSimd = memory === null;
+    if (memory === null) logger.log('warn', 'vector-simd-unavailable', { indexes: this.#generations.size });
+    return new Arena(spec, memory);
+  }
+
+  get #isReady(): boolean {
+    return !this.#stopped && this.#options.isReady();
+  }
+
+  /** A replica calls `review` in every turn. A timer would keep the process of an embedded store alive. */
+  #planRetries(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const [id, { retryAtMs }] of this.#failures) if (nowMs >= retryAtMs) this.#due.add(id);
+    if (this.#surveyAtMs === null || nowMs < this.#surveyAtMs) return;
+    this.#surveyAtMs = null;
+    this.#surveyed = 0;
+  }
+
+  readonly #turn = (): void => {
+    this.#isPlanned = false;
+    if (!this.#isReady) return;
+    if (this.#surveyed !== null && this.#due.size < SURVEYED_AT_ONCE) this.#survey(this.#surveyed);
+    // Most are small sets, with nothing to do.
+    let left = SURVEYED_AT_ONCE;
+    for (const id of this.#due) {
+      this.#due.delete(id);
+      if (this.#guarded(id, () => this.#refresh(id).filter((generation) => generation.step()).length > 0))
+        this.#due.add(id);
+      if (this.#generations.has(id) || --left === 0) break;
+    }
+    this.review();
+  };
+
+  /** Finds the collections that no write or search has named yet, and the files of those that are gone. */
+  #survey(after: number): void {
+    const { store, disk, directory, clock } = this.#options;
+    this.#surveyed = null;
+    try {
+      for (const name of after === 0 ? disk.list(directory) : []) {
+        const [, digits, unfinished] = CHECKPOINT_NAME.exec(name) ?? [];
+        const id = Number(digits);
+        if (digits === undefined || this.#generations.get(id)?.[0].isSaving) continue;
+        if (unfinished !== undefined) removeIfPossible(disk, `${directory}/${name}`);
+        this.#withFile.add(id);
+        this.#due.add(id);
+      }
+      for (const key of keysIn(store, headerRange(after), SURVEYED_AT_ONCE)) {
+        this.#surveyed = lastNumberOf(key);
+        this.#due.add(this.#surveyed);
+      }
+    } catch (error) {
+      this.#surveyAtMs = clock.monotonicMs() + RETRY_MS;
+      if (error instanceof CorruptionError) this.#options.onDamage(error);
+      else if (!(error instanceof DiskError)) throw error;
+    }
+  }
+
+  /** Brings the generations of a collection up to its header. */
+  #refresh(id: number): readonly Generation[] {
+    const { store, disk, indexedFrom } = this.#options;
+    const collection = Collection.find(store, id);
+    if (collection === null || collection.changes < indexedFrom) {
+      this.#close(id);
+      if (this.#withFile.delete(id)) removeIfPossible(disk, this.#host.pathOf(id));
+      return [];
+    }
+    const all = this.#generations.get(id) ?? [];
+    this.#generations.set(id, all);
+    for (const { history } of all) history.collection = collection;
+    if (all.length === 0 || all[0].history.isSuperseded) {
+      if (all.length === 2) all.shift()?.close();
+      all[0]?.stopSaving();
+      this.#withFile.add(id);
+      all.unshift(new Generation(this.#host, collection));
+    }
+    if (all.length === 2 && (all[0].pendingOf(collection) === 0 || searchWork(all[0]) <= searchWork(all[1])))
+      all.pop()?.close();
+    return all;
+  }
+
+  #guarded(id: number, step: () => boolean): boolean {
+    const failure = this.#failures.get(id);
+    if (!this.#isReady || (failure !== undefined && this.#options.clock.monotonicMs() < failure.retryAtMs))
+      return false;
+    this.#failures.delete(id);
+    try {
+      return step();
+    } catch (error) {
+      this.#fail(id, toError(error));
+      return false;
+    }
+  }
+
+  #fail(id: number, error: Error): void {
+    const { clock, logger, onDamage } = this.#options;
+    this.#close(id);
+    this.#failures.set(id, { error, retryAtMs: clock.monotonicMs() + RETRY_MS });
+    logger.log('warn', 'vector-index-failed', { collection: id, why: error.message });
+    if (error instanceof CorruptionError) onDamage(error);
+  }
+
+  #close(id: number): void {
+    for (const generation of this.#generations.get(id) ?? []) generation.close();
+    this.#generations.delete(id);
+  }
+}
+
+function searchWork({ structure, history }: Generation): number {
+  if (structure === null) return Number.POSITIVE_INFINITY;
+  return structure.searchWork(DEFAULT_EFFORT) + STORED_WORK * (history.sequence - structure.loaded);
+}

@@ -1,0 +1,196 @@
+/**
+ * How collections of vectors lie in the store. A number in a key is a byte with its length, then its bytes, the most significant
+ * first: short keys are found faster.
+ *
+ * | key                           | value                                                       |
+ * | `00 'u'`                      | the last collection number handed out                       |
+ * | `00 'u' id`                   | the header of a collection, see `collection.ts`             |
+ * | `00 'v' id 'h' base sequence` | history: a removal, or an addition that was removed since   |
+ * | `00 'v' id 'n' name`          | the sequence number of a live element                       |
+ * | `00 'v' id 'r' sequence`      | the addition of a live element                              |
+ * | `00 'w'`                      | the catalogue, see `catalogue.ts`                           |
+ * | `00 'w' key`                  | the number of the set that this store key holds             |
+ *
+ * A change is four varints (chain, target, bytes of the name, bytes of the attributes), the name, the attributes and the vector.
+ */
+import { concatBytes } from '../../codec/bytes.ts';
+import { slabBytes } from '../../codec/slab.ts';
+import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
+import { Owner, systemKey } from '../../kv/key_space.ts';
+import type { KeyRange } from '../../kv/key_value_store.ts';
+
+const Part = { History: 0x68, Names: 0x6e, Live: 0x72 } as const;
+
+export const lastIdKey = systemKey(Owner.Collection, 0);
+export const catalogueKey = systemKey(Owner.Catalogue, 0);
+
+export function ownerKey(key: Uint8Array): Uint8Array {
+  const whole = systemKey(Owner.Catalogue, key.length);
+  whole.set(key, 2);
+  return whole;
+}
+
+export function headerKey(id: number): Uint8Array {
+  const key = systemKey(Owner.Collection, numberBytes(id));
+  writeNumber(key, 2, id);
+  return key;
+}
+
+export function isHeaderKey(key: Uint8Array): boolean {
+  return key[0] === 0 && key[1] === Owner.Collection && key.length > 2;
+}
+
+export function nameKey(id: number, name: Uint8Array): Uint8Array {
+  const key = partKey(id, Part.Names, name.length);
+  key.set(name, key.length - name.length);
+  return key;
+}
+
+/** The name in a `nameKey`, as a view. */
+export function nameIn(key: Uint8Array): Uint8Array {
+  return key.subarray(partEnd(key));
+}
+
+export function liveKey(id: number, sequence: number): Uint8Array {
+  const key = partKey(id, Part.Live, numberBytes(sequence));
+  writeNumber(key, partEnd(key), sequence);
+  return key;
+}
+
+export function historyKey(id: number, base: number, sequence: number): Uint8Array {
+  const key = partKey(id, Part.History, numberBytes(base) + numberBytes(sequence));
+  writeNumber(key, writeNumber(key, partEnd(key), base), sequence);
+  return key;
+}
+
+/** The sequence number, or the collection number, with which a key ends. */
+export function lastNumberOf(key: Uint8Array): number {
+  let at = isHeaderKey(key) ? 2 : partEnd(key);
+  if (at + 1 + key[at] < key.length) at += 1 + key[at];
+  let number = 0;
+  while (++at < key.length) number = 256 * number + key[at];
+  return number;
+}
+
+export function liveRange(id: number, after: number): Required<KeyRange> {
+  return { gte: liveKey(id, after + 1), lt: partKey(id, Part.Live + 1, 0) };
+}
+
+export function historyRange(id: number, base: number, after: number): Required<KeyRange> {
+  return { gte: historyKey(id, base, after + 1), lt: historyKey(id, base + 1, 0) };
+}
+
+export function nameRange(id: number, from: Uint8Array, to: Uint8Array | null): Required<KeyRange> {
+  return { gte: nameKey(id, from), lt: to === null ? partKey(id, Part.Names + 1, 0) : nameKey(id, to) };
+}
+
+export function collectionRange(id: number): Required<KeyRange> {
+  return { gte: partKey(id, 0, 0), lt: partKey(id + 1, 0, 0) };
+}
+
+export function headerRange(after: number): Required<KeyRange> {
+  return { gte: headerKey(after + 1), lt: systemKey(Owner.Collection + 1, 0) };
+}
+
+/** The lowest key above this one. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  return concatBytes([key, new Uint8Array(1)]);
+}
+
+function partKey(id: number, part: number, bytes: number): Uint8Array {
+  const key = systemKey(Owner.Vectors, numberBytes(id) + 1 + bytes);
+  key[writeNumber(key, 2, id)] = part;
+  return key;
+}
+
+function partEnd(key: Uint8Array): number {
+  return 4 + key[2];
+}
+
+function numberBytes(number: number): number {
+  let bytes = 1;
+  // Bounded, since a damaged checkpoint may name any number.
+  for (let above = 1; number >= above && bytes < 8; above *= 256) bytes++;
+  return bytes;
+}
+
+/** Returns where it ends. */
+function writeNumber(key: Uint8Array, start: number, number: number): number {
+  const end = start + numberBytes(number);
+  key[start] = end - start - 1;
+  for (let at = end - 1, rest = number; at > start; at--, rest = Math.floor(rest / 256)) key[at] = rest;
+  return end;
+}
+
+/** Varints, then bytes. */
+export function pack(numbers: readonly number[], ...parts: readonly Uint8Array[]): Uint8Array {
+  let length = 0;
+  for (const number of numbers) length += varintSize(number);
+  for (const part of parts) length += part.length;
+  const bytes = slabBytes(length);
+  let at = 0;
+  for (const number of numbers) at = writeVarint(bytes, at, number);
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return bytes;
+}
+
+/** 0: there is no record. */
+export function numberIn(bytes: Uint8Array | null): number {
+  return bytes === null ? 0 : new VarintReader(bytes, 0).read();
+}
+
+export function packAddition(
+  chain: number,
+  name: Uint8Array,
+  attributes: Uint8Array,
+  vector: Uint8Array,
+): Uint8Array {
+  return pack([chain, 0, name.length, attributes.length], name, attributes, vector);
+}
+
+export function packRemoval(chain: number, target: number): Uint8Array {
+  return pack([chain, target, 0, 0]);
+}
+
+/** Its parts are views of the store's memory. */
+export class StoredChange {
+  /** A checksum of the collection's history up to this change. */
+  readonly chain: number;
+  /** The addition that it removes; 0: it is an addition. */
+  readonly target: number;
+  readonly #bytes: Uint8Array;
+  readonly #nameAt: number;
+  readonly #attributesAt: number;
+  readonly #vectorAt: number;
+
+  constructor(bytes: Uint8Array) {
+    const reader = new VarintReader(bytes, 0);
+    this.#bytes = bytes;
+    this.chain = reader.read();
+    this.target = reader.read();
+    const nameBytes = reader.read();
+    const attributeBytes = reader.read();
+    this.#nameAt = reader.offset;
+    this.#attributesAt = this.#nameAt + nameBytes;
+    this.#vectorAt = this.#attributesAt + attributeBytes;
+  }
+
+  get bytes(): number {
+    return this.#bytes.length;
+  }
+
+  get name(): Uint8Array {
+    return this.#bytes.subarray(this.#nameAt, this.#attributesAt);
+  }
+
+  get attributes(): Uint8Array {
+    return this.#bytes.subarray(this.#attributesAt, this.#vectorAt);
+  }
+
+  get vector(): Uint8Array {
+    return this.#bytes.subarray(this.#vectorAt);
+  }
+}

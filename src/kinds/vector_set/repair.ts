@@ -1,0 +1,146 @@
+/**
+ * Makes the records of vectors agree with each other again, after a repair has lost some or brought older ones back. The live
+ * records of a set are taken as the truth, and everything else is derived from them. An index over JSON values starts anew.
+ */
+import { equalBytes } from '../../codec/bytes.ts';
+import { prefixRange, userRange } from '../../kv/key_space.ts';
+import type { KeyRange, KeyValueStore } from '../../kv/key_value_store.ts';
+import { decodeStored, encodeStoredSet, holdsSet, NEVER } from '../../kv/stored_value.ts';
+import { finish } from '../../kv/work.ts';
+import { FLOAT_BYTES } from '../../vector/floats.ts';
+import { type IndexDefinition, loadCatalogue, saveCatalogue } from './catalogue.ts';
+import { Collection, erase, keysIn, RANGE_RECORDS, specOf } from './collection.ts';
+import {
+  collectionRange,
+  headerRange,
+  lastIdKey,
+  lastNumberOf,
+  liveKey,
+  liveRange,
+  nameIn,
+  nameKey,
+  nameRange,
+  numberIn,
+  ownerKey,
+  pack,
+  StoredChange,
+} from './records.ts';
+
+const EMPTY = new Uint8Array(0);
+
+export interface Mended {
+  readonly sets: number;
+  /** The store keys of sets whose header was lost: they have the default settings now. */
+  readonly withoutSettings: readonly Uint8Array[];
+}
+
+/** Within one entry. Null: the store has no vectors. @param revision For keys that it brings back. */
+export function repairVectorSets(store: KeyValueStore, revision: number): Mended | null {
+  const owners = findOwners(store, revision);
+  if (owners.size === 0 && keysIn(store, { gte: lastIdKey, lt: ownerKey(userRange.lt) }, 1).length === 0)
+    return null;
+  const kept: Collection[] = [];
+  const withoutSettings: Uint8Array[] = [];
+  for (const [id, key] of owners) {
+    const set = recount(store, id);
+    if (set === null) {
+      store.delete(key);
+      continue;
+    }
+    if (Collection.find(store, id) === null) withoutSettings.push(key);
+    store.put(ownerKey(key), pack([id]));
+    kept.push(set);
+  }
+  const sets = kept.length;
+  // All but the names and live records of those sets goes.
+  let from = collectionRange(0).gte;
+  for (const { id } of kept.toSorted((a, b) => a.id - b.id)) {
+    eraseIfAny(store, { gte: from, lt: nameKey(id, EMPTY) });
+    from = collectionRange(id).lt;
+  }
+  eraseIfAny(store, { gte: from, lt: collectionRange(Number.MAX_SAFE_INTEGER).gte });
+  const indexes = loadCatalogue(store).indexes.flatMap((index): IndexDefinition[] => {
+    const old = Collection.find(store, index.id);
+    if (old === null) return [];
+    kept.push(new Collection(index.id, old.spec));
+    return [{ ...index, scanned: 0, backlog: prefixRange(index.bucket, index.prefix) }];
+  });
+  for (const [key] of recordsIn(store, headerRange(0))) store.delete(key);
+  for (const collection of kept) collection.save(store);
+  store.put(
+    lastIdKey,
+    pack([kept.reduce((last, { id }) => Math.max(last, id), numberIn(store.get(lastIdKey)))]),
+  );
+  saveCatalogue(store, { sets, indexes });
+  return { sets, withoutSettings };
+}
+
+/** The key of each set, by the keys themselves or else by the owner records, which it deletes. */
+function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Array> {
+  const owners = new Map<number, Uint8Array>();
+  for (const [key, value] of recordsIn(store, userRange)) {
+    if (!holdsSet(value)) continue;
+    const { vectorSet } = decodeStored(value);
+    if (owners.has(vectorSet)) store.delete(key);
+    else owners.set(vectorSet, key);
+  }
+  for (const [record, value] of recordsIn(store, {
+    gte: ownerKey(userRange.gte),
+    lt: ownerKey(userRange.lt),
+  })) {
+    const [id, key] = [numberIn(value), record.subarray(2)];
+    store.delete(record);
+    if (owners.has(id) || store.has(key)) continue;
+    store.put(key, encodeStoredSet(id, revision, NEVER));
+    owners.set(id, key);
+  }
+  return owners;
+}
+
+/** Null: no element is left. Among records of one name the newest counts. */
+function recount(store: KeyValueStore, id: number): Collection | null {
+  const old = Collection.find(store, id);
+  let set: Collection | null = null;
+  for (const [key, value] of recordsIn(store, { ...liveRange(id, 0), reverse: true })) {
+    const { name, vector, attributes, chain } = new StoredChange(value);
+    const sequence = lastNumberOf(key);
+    set ??= Object.assign(new Collection(id, old?.spec ?? specOf(vector.length / FLOAT_BYTES, {})), {
+      sequence,
+      chain,
+    });
+    const named = set.sequenceOf(store, name);
+    if (named > sequence && store.has(liveKey(id, named))) {
+      store.delete(key);
+      continue;
+    }
+    if (named !== sequence) store.put(nameKey(id, name), pack([sequence]));
+    set.size++;
+    set.withAttributes += Math.sign(attributes.length);
+  }
+  if (set === null) return null;
+  for (const [key, value] of recordsIn(store, nameRange(id, EMPTY, null))) {
+    const live = set.liveAt(store, numberIn(value));
+    if (live === null || !equalBytes(live.name, nameIn(key))) store.delete(key);
+  }
+  set.inputDimensions = old?.inputDimensions ?? 0;
+  set.beginGeneration();
+  return set;
+}
+
+/** Key by key where they are few: see `RANGE_RECORDS`. */
+function eraseIfAny(store: KeyValueStore, range: Required<KeyRange>): void {
+  finish(erase(store, range, keysIn(store, range, RANGE_RECORDS).length));
+}
+
+/** Copies. */
+function* recordsIn(
+  store: KeyValueStore,
+  range: Parameters<KeyValueStore['iterator']>[0],
+): Generator<[key: Uint8Array, value: Uint8Array]> {
+  const iterator = store.iterator(range);
+  try {
+    while (iterator.next()) yield [new Uint8Array(iterator.key()), new Uint8Array(iterator.value())];
+  } finally {
+    iterator.close();
+  }
+}

@@ -1,0 +1,255 @@
+/** What /metrics says of a node. */
+
+import { AggregatorRegistry, Registry } from 'prom-client';
+import type { PageCache } from '../../io/node/page_cache.ts';
+import type { NodeTls } from '../../io/node/tls.ts';
+import type { StoreStatistics } from '../../lsm/store_options.ts';
+import type { FrontDoor } from '../front/front_door.ts';
+import { memoryPlan } from '../memory_plan.ts';
+import type { Node } from '../node.ts';
+import { NOT_READY } from '../node_status.ts';
+import { by, Families } from './families.ts';
+import { ProcessMetrics } from './process_metrics.ts';
+
+export interface MetricSources {
+  readonly version: string;
+  /** How often each event of the log has occurred. */
+  readonly events: ReadonlyMap<string, number>;
+  readonly pageCache: PageCache | null;
+}
+
+/** All are there from a command's first call on: Prometheus sees no increase in a series that has just appeared. */
+const ERROR_CODES = ['rejected', 'unavailable', 'overloaded', 'unknown', 'corruption', 'internal'] as const;
+
+export class Metrics {
+  static readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
+  readonly #process = new ProcessMetrics();
+  readonly #sources: MetricSources;
+  readonly #tls: NodeTls | undefined;
+
+  constructor(sources: MetricSources, tls?: NodeTls) {
+    this.#tls = tls;
+    this.#sources = sources;
+  }
+
+  async render(node: Node): Promise<string> {
+    const out = new Families('envelopedb_');
+    const statistics = node.store.statistics();
+    out.gauge('build_info', 'Always 1', [
+      [{ version: this.#sources.version, node: node.replica.raft.id }, 1],
+    ]);
+    clients(out, node.internals.door);
+    consensus(out, node, this.#sources);
+    health(out, node, this.#sources);
+    out.gauge(
+      'tls_expires_in_seconds',
+      'Until the certificate in use, or an authority that it depends on, expires; infinite without TLS',
+      Math.floor(((this.#tls?.expiresAtMs ?? Number.POSITIVE_INFINITY) - Date.now()) / 1000),
+    );
+    tables(out, node, statistics);
+    memory(out, node.internals.door, statistics, this.#sources);
+    return await AggregatorRegistry.aggregate([out.all, this.#process.collect()]).metrics();
+  }
+}
+
+function clients(out: Families, door: FrontDoor): void {
+  const { counts, node } = door;
+  const { all } = door.statistics;
+  out.counter(
+    'requests_total',
+    'Commands answered',
+    all.map(({ name, durations }) => [{ command: name }, durations.count]),
+  );
+  out.counter(
+    'request_errors_total',
+    'Commands answered with an error; rejected: the command itself was wrong or forbidden',
+    all.flatMap(({ name, errors }) =>
+      ERROR_CODES.map((code) => [{ command: name, code }, errors.get(code) ?? 0] as const),
+    ),
+  );
+  out.histogram(
+    'request_duration_seconds',
+    'From taking a command up to answering it',
+    all.map(({ name, durations }) => [{ command: name }, durations]),
+  );
+  out.counter('slow_requests_total', 'Entries made in the slow log', door.slowLog.count);
+  out.counter(
+    'keyspace_lookups_total',
+    'Answers to GET',
+    by('result', { hit: counts.hits, miss: counts.misses }),
+  );
+  out.counter(
+    'client_bytes_total',
+    'Traffic with clients',
+    by('direction', { received: counts.bytesIn, sent: counts.bytesOut }),
+  );
+  out.gauge('connections', 'Open connections, those of other nodes included', node.connections.size);
+  out.gauge('connections_max', 'Connections that the node takes', node.connections.max);
+  out.counter('connections_accepted_total', 'Clients let in', counts.clients);
+  out.counter('connections_rejected_total', 'Connections past the limit', counts.rejected);
+  out.counter('connections_evicted_total', 'Clients closed to free memory', door.memory.evicted);
+  out.gauge('backups', 'Backups being read', door.backups.size);
+}
+
+function consensus(out: Families, { replica, groupLog, internals }: Node, { events }: MetricSources): void {
+  const { raft, counts } = replica;
+  const { voters, learners, members } = raft.configuration;
+  out.gauge('has_leader', 'Whether this node knows a leader', Number(raft.leader !== null));
+  out.gauge('is_leader', 'Whether this node leads', Number(replica.isLeader));
+  out.counter(
+    'leader_changes_total',
+    'Leaders that this node has come to know',
+    events.get('leader-known') ?? 0,
+  );
+  out.gauge('term', 'The current term', raft.term);
+  out.gauge(
+    'members',
+    'Members of the cluster',
+    by('role', { voter: voters.length, learner: learners.length }),
+  );
+  out.gauge('commit_index', 'The last entry that is committed here', raft.commitIndex);
+  out.gauge('applied_index', 'The last entry that is applied here', replica.appliedIndex);
+  out.counter('proposals_total', 'Writes that this node has proposed as leader', counts.proposals);
+  out.histogram(
+    'commit_duration_seconds',
+    'From proposing a write until it is committed and its turn to be applied',
+    counts.commits,
+  );
+  out.histogram('apply_duration_seconds', 'Applying one batch of entries', counts.applies);
+  out.histogram(
+    'log_sync_duration_seconds',
+    'From writing a batch to the log until it is durable',
+    internals.log.syncDurations,
+  );
+  out.gauge('log_bytes', 'Size of the log', groupLog.storedBytes);
+  out.gauge(
+    'follower_lag_entries',
+    'Entries of the leader that a follower has not confirmed',
+    [...raft.followers].map(([peer, { matchIndex }]) => [{ peer }, groupLog.lastIndex - matchIndex]),
+  );
+  out.gauge(
+    'peer_up',
+    'Whether the connection to another member is up',
+    members
+      .filter(({ id }) => id !== raft.id)
+      .map(({ id }) => [{ peer: id }, Number(internals.peers.isUp(id))]),
+  );
+  out.counter(
+    'snapshots_installed_total',
+    'Snapshots fetched from other nodes',
+    events.get('snapshot-installed') ?? 0,
+  );
+}
+
+function health(out: Families, node: Node, { events }: MetricSources): void {
+  const { tableRepair, comparison, clockAheadMs } = node.replica;
+  const reasons = node.whyNotReady();
+  out.gauge(
+    'not_ready',
+    'The reasons that /readyz gives',
+    NOT_READY.map((reason) => [{ reason }, Number(reasons.includes(reason))]),
+  );
+  out.gauge('damaged_tables', 'Tables that wait for repair', node.store.quarantined.length);
+  out.gauge('damaged_entries', 'Log entries that wait for repair', node.groupLog.damagedCount);
+  out.counter(
+    'repairs_total',
+    'Repairs from other nodes',
+    by('kind', { table: tableRepair.mended, state: tableRepair.rebuilt, log: events.get('log-whole') ?? 0 }),
+  );
+  out.gauge(
+    'diverged',
+    'Whether this replica has differed from another since its start',
+    Number((comparison?.divergedIndex ?? 0) > 0),
+  );
+  out.gauge('clock_ahead_seconds', 'The wall clock minus the time by which keys expire', clockAheadMs / 1000);
+  out.counter(
+    'events_total',
+    'Events of the log, whatever the log level',
+    by('event', Object.fromEntries(events)),
+  );
+  out.gauge(
+    'disk_wait_seconds',
+    'How long the oldest pending sync has waited, or syncs usually take if that is longer',
+    node.diskMonitor.waitMs / 1000,
+  );
+  const space = node.internals.door.node.options.diskSpace?.();
+  out.gauge('disk_free_bytes', 'Space left for the data directory', space?.freeBytes ?? []);
+  out.gauge('disk_size_bytes', 'Size of its file system', space?.totalBytes ?? []);
+}
+
+function tables(out: Families, { store }: Node, statistics: StoreStatistics): void {
+  const { levels, flushedBytes, mergedBytes, filterNegatives, filterTruePositives, filterFalsePositives } =
+    statistics;
+  out.gauge(
+    'level_tables',
+    'Tables in a level',
+    levels.map(({ level, tables }) => [{ level }, tables]),
+  );
+  out.gauge(
+    'level_bytes',
+    'Size of a level',
+    levels.map(({ level, bytes }) => [{ level }, bytes]),
+  );
+  out.counter('flushes_total', 'Memtables flushed', statistics.flushes);
+  out.counter('compactions_total', 'Compactions that wrote tables', statistics.merges);
+  out.counter('applied_bytes_total', 'Keys and values written to memtables', statistics.writtenBytes);
+  out.counter(
+    'table_written_bytes_total',
+    'Tables written',
+    by('cause', { flush: flushedBytes, compaction: mergedBytes }),
+  );
+  out.gauge('compaction_debt_bytes', 'What levels hold above their size', statistics.debtBytes);
+  out.gauge('write_stalled', 'Whether writes wait for a flush or a compaction', Number(!store.writable));
+  out.counter('write_stalls_total', 'How often they began to', store.stalls);
+  out.counter(
+    'filter_lookups_total',
+    'Answers of Bloom filters',
+    by('result', {
+      negative: filterNegatives,
+      true_positive: filterTruePositives,
+      false_positive: filterFalsePositives,
+    }),
+  );
+  out.counter('scrubbed_bytes_total', 'Tables read through for damage', statistics.scrubbedBytes);
+}
+
+function memory(
+  out: Families,
+  door: FrontDoor,
+  statistics: StoreStatistics,
+  { pageCache }: MetricSources,
+): void {
+  const pages = pageCache?.statistics();
+  const plan = memoryPlan(door.node.options);
+  const used = {
+    memtables: statistics.memtableBytes,
+    block_cache: statistics.blockCacheBytes,
+    cursors: door.cursors.bytes,
+    scripts: door.scripts.bytes,
+    clients: door.memory.recount(),
+  };
+  out.gauge(
+    'memory_budget_bytes',
+    'Shares of memory-bytes',
+    by('budget', { ...plan, ...(pages && { page_cache: pages.budgetBytes }) }),
+  );
+  out.gauge('memory_used_bytes', 'Use of the shares that are not filled for good', by('budget', used));
+  const vectors = door.node.first.replica.vectors.totals;
+  out.gauge('vector_memory_bytes', 'Vector indexes, which no budget bounds', vectors.memoryBytes);
+  out.gauge('vector_pending_changes', 'Changes that vector indexes have yet to build', vectors.pending);
+  out.gauge(
+    'table_memory_bytes',
+    'Indexes and filters of tables, which no budget bounds',
+    statistics.indexBytes + statistics.filterBytes,
+  );
+  out.counter(
+    'cache_hits_total',
+    'Lookups that a cache answered',
+    by('cache', { block: statistics.blockCacheHits, page: pages?.hits ?? 0 }),
+  );
+  out.counter(
+    'cache_misses_total',
+    'Lookups that it did not',
+    by('cache', { block: statistics.blockCacheMisses, page: pages?.misses ?? 0 }),
+  );
+}

@@ -1,0 +1,42 @@
+/**
+ * The usual metrics of a process. The client library's own collectors run at every garbage collection and wake the process a
+ * hundred times a second; these wake it ten times.
+ */
+import { Histogram } from '../../base/histogram.ts';
+import { Families } from './families.ts';
+
+const SAMPLE_MS = 100;
+
+export class ProcessMetrics {
+  readonly #delays = new Histogram();
+
+  constructor() {
+    let lastMs = performance.now();
+    setInterval(() => {
+      const nowMs = performance.now();
+      this.#delays.add(Math.max(0, nowMs - lastMs - SAMPLE_MS));
+      lastMs = nowMs;
+    }, SAMPLE_MS).unref();
+  }
+
+  collect(): object[] {
+    const out = new Families('');
+    const { user, system } = process.cpuUsage();
+    const { rss, heapUsed, external } = process.memoryUsage();
+    out.counter('process_cpu_seconds_total', 'Processor time, user and system', (user + system) / 1e6);
+    out.gauge(
+      'process_start_time_seconds',
+      'When the process started, since 1970',
+      performance.timeOrigin / 1000,
+    );
+    out.gauge('process_resident_memory_bytes', 'Resident memory, mapped tables included', rss);
+    out.gauge('nodejs_heap_size_used_bytes', 'The JavaScript heap', heapUsed);
+    out.gauge('nodejs_external_memory_bytes', 'Buffers outside the heap', external);
+    out.histogram(
+      'envelopedb_event_loop_delay_seconds',
+      'How late a timer fires, sampled ten times a second',
+      this.#delays,
+    );
+    return out.all;
+  }
+}

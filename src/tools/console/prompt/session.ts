@@ -1,0 +1,212 @@
+/**
+ * The prompt's connection, and a copy of the state that the node keeps for it.
+ *
+ * A new connection gets the same user, bucket and settings before it carries a command. A transaction cannot be
+ * restored, so after losing one the session refuses commands until the user ends it. No command is sent twice.
+ */
+import { type Address, formatAddress } from '../../../base/address.ts';
+import { Client, ClientError } from '../../../client/client.ts';
+import type { CommandParts } from '../../../client/command_connection.ts';
+import type { ClientReply } from '../../../client/reply_reader.ts';
+import type { AccessOptions } from '../../../client/seams.ts';
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { parseDatabase } from '../../../protocol/key_commands.ts';
+import { escapeText } from '../escape.ts';
+
+export type Words = readonly Uint8Array[];
+const DEFAULT = 'default';
+const KEYWORD_BYTES_MAX = 32;
+
+export function keywordOf(word: Uint8Array | undefined): string {
+  return word === undefined ? '' : fromUtf8(word.subarray(0, KEYWORD_BYTES_MAX)).toUpperCase();
+}
+
+export function isExec(words: Words): boolean {
+  return keywordOf(words[keywordOf(words[0]) === 'SESSION' ? 4 : 0]) === 'EXEC';
+}
+
+export class Session {
+  readonly #address: Address;
+  readonly #transport: AccessOptions;
+  readonly #warn: (text: string) => void;
+  #client: Client | null = null;
+  /** The arguments of the last successful AUTH. */
+  #login: Words;
+  #bucket: string;
+  /** The last successful command for each other setting. */
+  readonly #settings = new Map<string, CommandParts>();
+  #transaction: 'none' | 'watch' | 'multi' | 'aborted' = 'none';
+  /** These change the state only if EXEC succeeds. */
+  #queued: Words[] = [];
+
+  constructor(
+    address: Address,
+    { user = DEFAULT, password, ...transport }: AccessOptions,
+    warn: (text: string) => void,
+    bucket = DEFAULT,
+  ) {
+    this.#address = address;
+    this.#transport = transport;
+    this.#login = password === undefined ? [] : [utf8(user), utf8(password)];
+    this.#warn = warn;
+    this.#bucket = bucket;
+  }
+
+  get prompt(): string {
+    const state = this.#transaction === 'none' ? '' : `(${this.#transaction})`;
+    return escapeText(`${this.#place}${state}${this.#client === null ? '(offline)' : ''}> `);
+  }
+
+  get isQueueing(): boolean {
+    return this.#transaction === 'multi';
+  }
+
+  /** The commands of the latest transaction, in the order of the replies of its EXEC. */
+  get queued(): readonly Words[] {
+    return this.#queued;
+  }
+
+  get #place(): string {
+    const user = this.#login.length === 2 ? `${fromUtf8(this.#login[0])}@` : '';
+    return `${user}${formatAddress(this.#address)}[${this.#bucket}]`;
+  }
+
+  /** @throws ClientError unless the whole state was restored. */
+  async connect(login = this.#login): Promise<Client> {
+    const client = await Client.connect(this.#address, this.#transport);
+    this.#client = client;
+    const steps = [...this.#settings.values()];
+    if (login.length > 0) steps.unshift(['AUTH', ...login]);
+    if (this.#bucket !== DEFAULT) steps.push(['USE', this.#bucket]);
+    try {
+      for (const step of steps) {
+        const reply = await client.command(...step);
+        if (reply.type === 'error')
+          throw new ClientError('REPLY', `cannot connect as ${this.#place}: ${reply.text}`);
+      }
+    } catch (error) {
+      this.disconnect();
+      throw error;
+    }
+    this.#login = login;
+    return client;
+  }
+
+  disconnect(): void {
+    this.#client?.close();
+    this.#client = null;
+    if (this.#transaction !== 'none') this.#transaction = 'aborted';
+  }
+
+  /** A transaction must not commit without a line that could not be parsed. */
+  onInvalidLine(): void {
+    if (this.#transaction !== 'none') this.disconnect();
+  }
+
+  /** @throws ClientError if the node gave no answer. */
+  async send(words: Words): Promise<ClientReply> {
+    if (this.#client !== null) {
+      const reply = await this.#exchange(this.#client, words);
+      if (reply !== null) return reply;
+    }
+    const verb = keywordOf(words[0]);
+    if (verb === 'RESET' && words.length === 1) this.#apply(words);
+    if (this.#transaction === 'aborted') return this.#answerAborted(words);
+    const client = await this.connect(verb === 'AUTH' && words.length > 1 ? words.slice(1) : this.#login);
+    this.#warn(`reconnected to ${this.#place}`);
+    const reply = await this.#exchange(client, words);
+    if (reply === null) throw new ClientError('CLOSED', 'not sent: the node closed the new connection');
+    return reply;
+  }
+
+  /** Returns null if the connection had ended and nothing was sent. */
+  async #exchange(client: Client, words: Words): Promise<ClientReply | null> {
+    try {
+      const reply = await client.command(...words);
+      // A malformed EXEC leaves the transaction open at the node; any other error ends it.
+      if (reply.type === 'error' && this.#transaction === 'multi' && isExec(words))
+        await client.command('DISCARD');
+      this.#onReply(words, reply);
+      return reply;
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      const verb = keywordOf(words[0]);
+      this.disconnect();
+      if (error.code === 'CLOSED') return null;
+      // Lines that were typed ahead count on this command, even though it got no answer.
+      if (verb === 'MULTI' || verb === 'WATCH') this.#transaction = 'aborted';
+      else if (isExec(words)) this.#transaction = 'none';
+      else if (this.#transaction === 'none') this.#apply(words);
+      throw new ClientError(error.code, `${error.message}; the command may or may not have taken effect`);
+    }
+  }
+
+  #answerAborted(words: Words): ClientReply {
+    if (!isExec(words) && keywordOf(words[0]) !== 'DISCARD') {
+      return {
+        type: 'error',
+        text: 'not sent: the transaction was aborted with its connection; type DISCARD',
+      };
+    }
+    this.#transaction = 'none';
+    return isExec(words)
+      ? { type: 'error', text: 'EXECABORT the transaction was aborted; nothing was written' }
+      : { type: 'simple', text: 'OK' };
+  }
+
+  #onReply(words: Words, reply: ClientReply): void {
+    if (this.#transaction === 'multi' && isExec(words)) {
+      this.#transaction = 'none';
+      if (reply.type !== 'array') return;
+      for (const [at, queued] of this.#queued.entries()) {
+        if (reply.items?.[at]?.type === 'simple') this.#apply(queued);
+      }
+    } else if (reply.type === 'simple' && reply.text === 'QUEUED') this.#queued.push(words);
+    else if (reply.type !== 'error') this.#apply(words);
+    // The node fails the EXEC that follows a failed WATCH, and a new connection would forget that.
+    else if (keywordOf(words[0]) === 'WATCH' && this.#transaction === 'none') this.#transaction = 'watch';
+  }
+
+  #apply(words: Words): void {
+    const verb = keywordOf(words[0]);
+    if (verb === 'MULTI') {
+      this.#transaction = 'multi';
+      this.#queued = [];
+    } else if (verb === 'WATCH') this.#transaction = 'watch';
+    else if (verb === 'DISCARD' || verb === 'UNWATCH') this.#transaction = 'none';
+    else if (verb === 'RESET') {
+      this.#transaction = 'none';
+      this.#login = [];
+      this.#bucket = DEFAULT;
+      this.#settings.clear();
+    } else if (words.length > 1) this.#applySetting(verb, words.slice(1));
+  }
+
+  #applySetting(verb: string, args: Words): void {
+    switch (verb) {
+      case 'AUTH':
+        this.#login = args;
+        break;
+      case 'USE':
+      case 'SELECT': {
+        const bucket = verb === 'USE' ? fromUtf8(args[0]) : parseDatabase(args[0]);
+        if (typeof bucket === 'string') this.#bucket = bucket;
+        break;
+      }
+      case 'HELLO':
+        this.#settings.set(verb, [verb, args[0]]);
+        for (let at = 1; at < args.length; at += keywordOf(args[at]) === 'AUTH' ? 3 : 2) {
+          if (keywordOf(args[at]) === 'AUTH') this.#login = args.slice(at + 1, at + 3);
+          else this.#applySetting('CLIENT', args.slice(at, at + 2));
+        }
+        break;
+      case 'CLIENT':
+        if (keywordOf(args[0]) === 'SETNAME') this.#settings.set(verb, [verb, ...args]);
+        break;
+      case 'GROUP':
+      case 'CONSISTENCY':
+      case 'ERRORS':
+        this.#settings.set(verb, [verb, ...args]);
+    }
+  }
+}

@@ -1,0 +1,114 @@
+/** The changes of one bucket, newest first. When the feed cannot keep up, it skips to the present and marks the gap. */
+import { toError } from '../../../base/errors.ts';
+import type { ClientReply } from '../../../client/reply_reader.ts';
+import { escapeBytes } from '../escape.ts';
+import { bytesOf, itemsOf, numberOf, textOf } from '../replies.ts';
+import type { ClusterMonitor } from './cluster_monitor.ts';
+import { formatTime } from './figures.ts';
+import { type Line, type Size, type Span, span } from './layout.ts';
+import { Poll } from './poll.ts';
+import type { Guide, Screen, Ui } from './screen.ts';
+import { Selection } from './selection.ts';
+
+type Row = readonly (string | Span)[];
+
+interface Feed {
+  readonly bucket: string;
+  readonly prefix: string;
+  /** The revision to continue after; `$` is the present. */
+  since: string;
+  rows: Row[];
+}
+
+const TITLES = ['SEEN', 'REVISION', 'CHANGE', 'KEY', 'VALUE'];
+const GAP: Row = ['', '', span('gap', 'bad'), '', 'skipped to the present'];
+const PAGE_CHANGES = 500;
+const ROWS_MAX = 2000;
+const SHOWN_BYTES = 256;
+
+export class FeedScreen implements Screen {
+  readonly title = 'Feed';
+  readonly help = '↑↓ move  Space pause  b bucket  / prefix  c clear';
+  readonly guide: Guide = [
+    ['Space', 'Pause or continue'],
+    ['b', 'Follow another bucket'],
+    ['/', 'Follow only keys with a prefix'],
+    ['c', 'Clear the list'],
+    ['gap', 'Changes were skipped here'],
+  ];
+  readonly #cluster: ClusterMonitor;
+  readonly #ui: Ui;
+  readonly #selection = new Selection();
+  readonly #poll = new Poll(() => this.#read(this.#feed));
+  /** Replaced when the filter changes, so that a late answer goes to the old one. */
+  #feed: Feed = { bucket: 'default', prefix: '', since: '$', rows: [] };
+  #isPaused = false;
+
+  constructor(cluster: ClusterMonitor, ui: Ui) {
+    this.#cluster = cluster;
+    this.#ui = ui;
+  }
+
+  async refresh(): Promise<void> {
+    if (!this.#isPaused) await this.#poll.run();
+  }
+
+  async onKey(key: string): Promise<void> {
+    this.#selection.move(key, this.#feed.rows.length);
+    if (key === ' ') this.#isPaused = !this.#isPaused;
+    if (key === 'c') this.#feed.rows = [];
+    if (key !== 'b' && key !== '/') return;
+    const field = key === 'b' ? 'bucket' : 'prefix';
+    const text = await this.#ui.input(`Follow which ${field}?`, this.#feed[field]);
+    if (text === null) return;
+    this.#feed = { ...this.#feed, [field]: text, since: '$', rows: [] };
+    await this.refresh();
+  }
+
+  render({ width, height }: Size): Line[] {
+    const { bucket, prefix, since, rows } = this.#feed;
+    const state = this.#isPaused ? 'paused' : since === '$' ? 'starting' : `live at revision ${since}`;
+    return [
+      [
+        span(`Bucket ${bucket}${prefix && `, prefix ${prefix}`}: `),
+        this.#poll.error === '' ? span(state, 'accent') : span('interrupted', 'bad'),
+      ],
+      [span(this.#poll.error, 'bad')],
+      ...this.#selection.table(TITLES, rows, { width, height: height - 2 }),
+    ];
+  }
+
+  async #read(feed: Feed): Promise<void> {
+    const ask = this.#cluster.inBucket(feed.bucket);
+    const filter = feed.prefix === '' ? [] : ['PREFIX', feed.prefix];
+    try {
+      const [revision, list] = itemsOf(
+        await ask('FEED', feed.since, ...filter, 'LIMIT', String(PAGE_CHANGES)),
+      );
+      const changes = itemsOf(list).slice(-ROWS_MAX);
+      feed.since = String(numberOf(revision));
+      feed.rows = [...changes.map(rowOf).reverse(), ...feed.rows].slice(0, ROWS_MAX);
+      if (changes.length < PAGE_CHANGES) return;
+    } catch (error) {
+      // These two refusals are final for this revision, and have no code.
+      if (!/not kept|max answer bytes/.test(toError(error).message)) throw error;
+    }
+    feed.since = String(numberOf(itemsOf(await ask('FEED', '$', ...filter))[0]));
+    feed.rows.unshift(GAP);
+  }
+}
+
+function rowOf(change: ClientReply): Row {
+  const [revision, kind, key, value] = itemsOf(change);
+  const isVectorSet = textOf(kind) === 'set' && value?.type === 'bulk' && value.value === null;
+  const [keyText, valueText] = [key, value].map((part) =>
+    escapeBytes(bytesOf(part).subarray(0, SHOWN_BYTES)),
+  );
+  return [
+    formatTime(Date.now()),
+    String(numberOf(revision)),
+    span(textOf(kind), textOf(kind) === 'set' ? 'good' : 'bad'),
+    keyText,
+    isVectorSet ? span('vector set', 'accent') : valueText,
+  ];
+}

@@ -1,0 +1,97 @@
+/** Polls one node, and keeps its latest INFO. */
+import { type Address, formatAddress } from '../../../base/address.ts';
+import { EnvelopeError } from '../../../base/errors.ts';
+import type { AccessOptions } from '../../../client/seams.ts';
+import { textOf } from '../replies.ts';
+import { Link } from './link.ts';
+import { Poll } from './poll.ts';
+import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';
+
+const SILENCE_MS_MAX = 2000;
+const HISTOGRAM = 'request_latency_ms';
+/** The node adds its own section. Plain INFO would also make it count its keys. */
+const SECTIONS = ['server', 'memory', 'stats', 'cpu'];
+
+export class NodeMonitor {
+  /** Carries the commands that the node answers by itself. */
+  readonly statusLink: Link;
+  /** Carries the commands that may wait for a leader. */
+  readonly dataLink: Link;
+  readonly poll = new Poll(() => this.#read());
+  /** Both are empty for the first node until it has answered. */
+  id = '';
+  cluster = '';
+  /** As MEMBER LIST gives it, such as `voter joining`. */
+  membership = '-';
+  #info = new Map<string, string>();
+  #readMs = 0;
+  #traffic = UNKNOWN_TRAFFIC;
+  #busyCores = Number.NaN;
+
+  constructor(address: Address, access: AccessOptions) {
+    this.statusLink = new Link(address, access);
+    this.dataLink = new Link(address, access);
+  }
+
+  get address(): string {
+    return formatAddress(this.statusLink.address);
+  }
+
+  /** Why there are no current figures; empty if there are. */
+  get failure(): string {
+    if (this.poll.waitingMs > SILENCE_MS_MAX) return 'no answer';
+    return this.poll.error || (this.#info.size === 0 ? 'connecting' : '');
+  }
+
+  get isReady(): boolean {
+    return (
+      this.failure === '' && this.field('leader') !== 'none' && ['yes', '-'].includes(this.field('ready'))
+    );
+  }
+
+  get traffic(): Traffic {
+    return this.failure === '' ? this.#traffic : UNKNOWN_TRAFFIC;
+  }
+
+  /** Processor time over elapsed time, between the last two polls. */
+  get busyCores(): number {
+    return this.failure === '' ? this.#busyCores : Number.NaN;
+  }
+
+  /** Returns a dash if the node lacks the field or does not answer. */
+  field(name: string): string {
+    return (this.failure === '' ? this.#info.get(name) : undefined) ?? '-';
+  }
+
+  number(name: string): number {
+    return Number(this.field(name));
+  }
+
+  close(): void {
+    this.statusLink.close();
+    this.dataLink.close();
+  }
+
+  async #read(): Promise<void> {
+    const text = textOf(await this.statusLink.ask(['INFO', ...SECTIONS]));
+    const info = new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name, value]) => [name, value]));
+    const cluster = info.get('cluster') ?? '';
+    this.id ||= info.get('node') ?? '';
+    this.cluster ||= cluster;
+    // Through a tunnel, a member's address may lead to an unrelated node.
+    if (cluster !== this.cluster) throw new EnvelopeError('REPLY', 'a node of another cluster answers here');
+    if (info.get('node') !== this.id)
+      throw new EnvelopeError('REPLY', `node ${info.get('node')} answers here`);
+    const now = performance.now();
+    this.#traffic = trafficBetween(this.#info.get(HISTOGRAM), info.get(HISTOGRAM), now - this.#readMs);
+    const spentSeconds = processorSeconds(info) - processorSeconds(this.#info);
+    // The counters fall when the node restarts.
+    this.#busyCores = spentSeconds >= 0 ? (1000 * spentSeconds) / (now - this.#readMs) : Number.NaN;
+    this.#info = info;
+    this.#readMs = now;
+  }
+}
+
+function processorSeconds(info: ReadonlyMap<string, string>): number {
+  return Number(info.get('used_cpu_user')) + Number(info.get('used_cpu_sys'));
+}

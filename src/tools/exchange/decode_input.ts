@@ -1,0 +1,69 @@
+/**
+ * Undoes the encoding of a file: drops a byte order mark and converts UTF-16 to UTF-8. Other bytes pass
+ * unchanged, because RESP may hold binary values. Known binary formats are refused by name.
+ */
+import { EnvelopeError } from '../../base/errors.ts';
+import { UTF8_MARK, type Utf16, utf16Of } from '../../codec/text_encoding.ts';
+
+/** Enough for every signature. */
+const HEAD_BYTES = 6;
+const SIGNATURES = [
+  ['\x1f\x8b', 'compressed with gzip; pipe it through gunzip'],
+  ['\x28\xb5\x2f\xfd', 'compressed with zstd; pipe it through unzstd'],
+  ['\xfd7zXZ', 'compressed with xz; pipe it through unxz'],
+  ['BZh', 'compressed with bzip2; pipe it through bunzip2'],
+  ['PK\x03\x04', 'a zip archive or a spreadsheet; import reads JSON or Redis commands'],
+  ['REDIS0', 'a Redis RDB dump; import reads JSON or Redis commands'],
+  ['\xff\xfe\0\0', 'UTF-32; save it as UTF-8'],
+  ['\0\0\xfe\xff', 'UTF-32; save it as UTF-8'],
+] as const;
+
+/** Converts the next chunk; no chunk means the end. */
+type Decode = (chunk?: Buffer) => Buffer;
+
+/** @throws EnvelopeError `ENCODING` */
+export async function* decodeInput(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let decode: Decode | null = null;
+  for await (const chunk of withWholeHead(chunks)) {
+    const isMarked = decode === null && chunk.subarray(0, UTF8_MARK.length).equals(UTF8_MARK);
+    decode ??= decoderFor(chunk);
+    yield decode(isMarked ? chunk.subarray(UTF8_MARK.length) : chunk);
+  }
+  if (decode !== null) yield decode();
+}
+
+/** Joins the first chunks until they hold `HEAD_BYTES`. */
+async function* withWholeHead(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let head = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    if (head.length >= HEAD_BYTES) yield chunk;
+    else {
+      head = Buffer.concat([head, chunk]);
+      if (head.length >= HEAD_BYTES) yield head;
+    }
+  }
+  if (head.length < HEAD_BYTES) yield head;
+}
+
+function decoderFor(head: Buffer): Decode {
+  const start = head.toString('latin1', 0, HEAD_BYTES);
+  for (const [signature, what] of SIGNATURES) {
+    if (start.startsWith(signature)) throw new EnvelopeError('ENCODING', `the input is ${what}`);
+  }
+  const encoding = utf16Of(head);
+  return encoding === null ? (chunk) => chunk ?? Buffer.alloc(0) : utf16Decoder(encoding);
+}
+
+function utf16Decoder(encoding: Utf16): Decode {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  return (chunk) => {
+    try {
+      return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }));
+    } catch {
+      throw new EnvelopeError(
+        'ENCODING',
+        `the ${encoding} text is damaged here or further on; save it as UTF-8`,
+      );
+    }
+  };
+}

@@ -1,0 +1,127 @@
+/**
+ * Applies writes in order, each exactly once, and stops at the first that fails.
+ *
+ * A batch is one transaction with a number in a session, so the link may repeat it. One batch is in flight while the
+ * next is parsed; a second could take effect after the first had failed. A refused batch has changed nothing and is
+ * retried in halves. That finds the bad record, imports all before it, and gets around a transaction's size limits.
+ */
+import { toError } from '../../base/errors.ts';
+import { ClientError } from '../../client/client_error.ts';
+import type { CommandParts } from '../../client/command_connection.ts';
+import { TRANSACTION_COMMANDS_MAX } from '../../protocol/transaction_commands.ts';
+import type { BucketLink } from './bucket_link.ts';
+import { RecordError, type Write } from './record.ts';
+import { integerOf } from './replies.ts';
+
+const BATCH_BYTES = 1024 * 1024;
+/** Added for each word, so that a batch of tiny words stays below a command's word limit. */
+const WORD_BYTES = 16;
+const EXPIRED = /^ERR session \d+ is not open/;
+const DENIED = /^(NOAUTH|NOPERM) /;
+const FAILED = /^(INTERNAL|CORRUPTION) /;
+
+export class Importer {
+  /** Records known to be applied: always the first ones of the input. */
+  imported = 0;
+  readonly #link: BucketLink;
+  #lastLine = 0;
+  /** Sent, and neither acknowledged nor refused. */
+  #inDoubt: readonly Write[] = [];
+  #session: string | null = null;
+  #number = 0;
+
+  constructor(link: BucketLink) {
+    this.#link = link;
+  }
+
+  /** @throws RecordError, ClientError */
+  async run(writes: AsyncIterable<Write>): Promise<void> {
+    const batches = inBatches(writes);
+    try {
+      for (let next = await batches.next(); !next.done; ) {
+        const applied = this.#apply(next.value);
+        const parsed = batches.next();
+        // A parse error is thrown below, once the records before it are applied.
+        parsed.catch(() => {});
+        await applied;
+        next = await parsed;
+      }
+    } finally {
+      if (this.#session !== null) await this.#link.notify(['SESSION', 'CLOSE', this.#session]);
+    }
+  }
+
+  /** Tells a person why the import stopped, and exactly how far it came. */
+  describeStop(error: unknown): string {
+    const { imported } = this;
+    const place = error instanceof RecordError ? `line ${error.line} (record ${imported + 1}): ` : '';
+    const done = imported === 0 ? 'nothing' : `up to record ${imported} (line ${this.#lastLine})`;
+    const lines = [`${place}${toError(error).message}`, `Imported: ${done}.`];
+    const last = this.#inDoubt.at(-1);
+    if (last !== undefined) {
+      const records = `records ${imported + 1} to ${imported + this.#inDoubt.length}`;
+      lines.push(`Unknown, all or none: ${records} (lines ${this.#inDoubt[0].line} to ${last.line}).`);
+    }
+    return lines.join('\n');
+  }
+
+  async #apply(batch: readonly Write[]): Promise<void> {
+    let refusal = await this.#send(batch);
+    if (refusal !== null && EXPIRED.test(refusal)) {
+      this.#session = null;
+      refusal = await this.#send(batch);
+    }
+    if (refusal === null) {
+      this.imported += batch.length;
+      this.#lastLine = batch[batch.length - 1].line;
+      return;
+    }
+    if (batch.length === 1) throw new RecordError(batch[0].line, refusal.replace(/^ERR /, ''));
+    const half = batch.length >> 1;
+    await this.#apply(batch.slice(0, half));
+    await this.#apply(batch.slice(half));
+  }
+
+  /** @returns null when the batch is applied, or the reason why it certainly is not. */
+  async #send(batch: readonly Write[]): Promise<string | null> {
+    this.#session ??= String(integerOf((await this.#link.ask([['SESSION', 'OPEN']]))[0]));
+    const command = ['SESSION', 'DO', this.#session, String(++this.#number), ...commandOf(batch)];
+    let isInDoubt = false;
+    this.#inDoubt = batch;
+    try {
+      const [reply] = await this.#link.send([command], () => {
+        isInDoubt = true;
+      });
+      const text = reply.type === 'error' ? reply.text : '';
+      // A denial or an expired session says nothing about an earlier attempt.
+      isInDoubt = FAILED.test(text) || (isInDoubt && (DENIED.test(text) || EXPIRED.test(text)));
+      if (isInDoubt) throw new ClientError('REPLY', text);
+      return reply.type === 'error' ? text : null;
+    } finally {
+      if (!isInDoubt) this.#inDoubt = [];
+    }
+  }
+}
+
+function commandOf(batch: readonly Write[]): CommandParts {
+  if (batch.length === 1) return batch[0].words;
+  return ['TXN', 'THEN', ...batch.flatMap(({ words }) => [String(words.length), ...words])];
+}
+
+async function* inBatches(writes: AsyncIterable<Write>): AsyncGenerator<Write[]> {
+  let batch: Write[] = [];
+  let bytes = 0;
+  try {
+    for await (const write of writes) {
+      batch.push(write);
+      for (const word of write.words) bytes += word.length + WORD_BYTES;
+      if (batch.length < TRANSACTION_COMMANDS_MAX && bytes < BATCH_BYTES) continue;
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+  } finally {
+    // Also before a parse error is passed on.
+    if (batch.length > 0) yield batch;
+  }
+}

@@ -1,0 +1,44 @@
+/** The units of an export and of an import, and the error for bad input. */
+import { isUtf8 } from 'node:buffer';
+import { EnvelopeError } from '../../base/errors.ts';
+
+/** A key as it was at one moment. */
+export interface Entry {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  /** Since 1970; null: never. */
+  readonly expiresAtMs: number | null;
+}
+
+/** One record of an input, as the command that imports it. */
+export interface Write {
+  /** The line on which the record starts. */
+  readonly line: number;
+  readonly words: readonly Buffer[];
+}
+
+/** A record that is malformed, or that the cluster refused. */
+export class RecordError extends EnvelopeError {
+  readonly line: number;
+
+  constructor(line: number, why: string) {
+    super('INPUT', why);
+    this.line = line;
+  }
+}
+
+const SET = Buffer.from('SET');
+const PXAT = Buffer.from('PXAT');
+
+export function setCommand({ key, value, expiresAtMs }: Entry): Buffer[] {
+  return expiresAtMs === null ? [SET, key, value] : [SET, key, value, PXAT, Buffer.from(String(expiresAtMs))];
+}
+
+/** @throws RecordError */
+export function requireUtf8(bytes: Buffer, line: number): void {
+  if (isUtf8(bytes)) return;
+  throw new RecordError(
+    line,
+    'the text is not UTF-8; if it is Latin-1 or Windows-1252, convert it with: iconv -f windows-1252 -t utf-8',
+  );
+}

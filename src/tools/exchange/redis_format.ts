@@ -1,0 +1,120 @@
+/**
+ * Redis commands, written and read. An export is one command a record in RESP, as `redis-cli --pipe` takes it. An import
+ * may mix RESP with inline commands and `#` comments; it accepts only writes of named keys.
+ */
+
+import { splitWords } from '../../client/split_words.ts';
+import { isWord, printable, WORDS_MAX } from '../../protocol/arguments.ts';
+import { DEFAULT_LIMITS } from '../../protocol/command.ts';
+import { COMMAND_TABLE } from '../../protocol/commands.ts';
+import type { Input } from './input.ts';
+import { type Entry, RecordError, requireUtf8, setCommand, type Write } from './record.ts';
+import { type VectorRecord, vectorCommand } from './vector_record.ts';
+
+const CRLF = Buffer.from('\r\n');
+/** Bounds memory only: the node has a lower limit, and names it. */
+const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
+
+export function formatRedis(entry: Entry | VectorRecord): Buffer {
+  const words = 'part' in entry ? vectorCommand(entry) : setCommand(entry);
+  const bulks = words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, CRLF]);
+  return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...bulks]);
+}
+
+/** @throws RecordError */
+export async function* redisWrites(input: Input): AsyncGenerator<Write> {
+  for (let first = await input.peek(); first !== null; first = await input.peek()) {
+    const { line } = input;
+    if (first === '#') {
+      await readLine(input);
+      continue;
+    }
+    const words = first === '*' ? await readResp(input) : await readInline(input);
+    const refusal = refusalOf(words);
+    if (refusal !== null) throw new RecordError(line, refusal);
+    yield { line, words };
+  }
+}
+
+async function readLine(input: Input): Promise<Buffer> {
+  const { line } = input;
+  const bytes = await input.takeLine();
+  if (/\r[^\r\n]/.test(bytes.toString('latin1'))) {
+    throw new RecordError(line, 'a line ends in a lone CR; save the file with LF or CRLF');
+  }
+  return bytes;
+}
+
+async function readInline(input: Input): Promise<Buffer[]> {
+  const { line } = input;
+  const bytes = await readLine(input);
+  requireUtf8(bytes, line);
+  const split = splitWords(bytes);
+  const isCommand = split.ok && COMMAND_TABLE.find(split.value[0]) !== null;
+  if (!isCommand && /^("[^"]*"|[^ "]*)[,;\t]/.test(bytes.toString('latin1', 0, 256))) {
+    throw new RecordError(line, 'this looks like CSV or TSV; convert it to JSON and use --key FIELD');
+  }
+  if (!split.ok) throw new RecordError(line, split.why);
+  return split.value;
+}
+
+async function readResp(input: Input): Promise<Buffer[]> {
+  const { line } = input;
+  const { size: count } = await readHeader(input, '*');
+  if (count < 1 || count > WORDS_MAX)
+    throw new RecordError(line, `a command has 1 to ${WORDS_MAX} words, not ${count}`);
+  const words: Buffer[] = [];
+  for (let bytes = 0; words.length < count; ) {
+    const headerLine = input.line;
+    const { size, lineEnd } = await readHeader(input, '$');
+    bytes += size;
+    if (bytes > COMMAND_BYTES_MAX) {
+      throw new RecordError(
+        line,
+        `the command is too long: a value has at most ${DEFAULT_LIMITS.valueBytes} bytes`,
+      );
+    }
+    const bulk = await input.takeBytes(size + lineEnd.length);
+    if (bulk.length < size) throw new RecordError(line, 'the input ends inside a command');
+    // The end of the input may cut the last line end short.
+    if (!lineEnd.startsWith(bulk.toString('latin1', size))) {
+      throw new RecordError(
+        headerLine,
+        `the word after $${size} has another length; was the file edited or re-encoded?`,
+      );
+    }
+    words.push(bulk.subarray(0, size));
+  }
+  return words;
+}
+
+async function readHeader(input: Input, marker: '*' | '$'): Promise<{ size: number; lineEnd: string }> {
+  const { line } = input;
+  const bytes = await readLine(input);
+  const text = bytes.toString('latin1');
+  const match = /^(.)(\d+)(\r?\n)$/.exec(text);
+  if (match?.[1] === marker) return { size: Number(match[2]), lineEnd: match[3] };
+  if (!text.endsWith('\n')) throw new RecordError(line, 'the input ends inside a command');
+  const found = printable(bytes.subarray(0, text.search(/[\r\n]/)));
+  throw new RecordError(line, `expected '${marker}' and a length in RESP, found '${found}'`);
+}
+
+function refusalOf(words: readonly Buffer[]): string | null {
+  const command = COMMAND_TABLE.find(words[0]);
+  if (command === null) {
+    const start = printable(words[0]);
+    if (start.startsWith('```')) return 'this is a Markdown fence; remove it';
+    if (/^\/[/*]/.test(start)) return 'this is a comment, which JSON does not allow; remove it';
+    return `unknown command '${start}'; import reads JSON, or Redis commands that write strings`;
+  }
+  const { verb, access, keys } = command;
+  if (
+    verb === 'SELECT' ||
+    verb === 'USE' ||
+    (verb === 'COPY' && words.slice(3).some((word) => isWord(word, 'DB')))
+  ) {
+    return `${verb} names a bucket; remove it and use --bucket`;
+  }
+  const writesKeys = access === 'write' && ['first', 'two', 'pairs', 'all'].includes(keys);
+  return writesKeys ? null : `import takes only writes of named keys, not ${verb}`;
+}

@@ -1,0 +1,75 @@
+/** The part of a repair that mends vector sets. It has to come before the log is replayed, so the tables are written once more. */
+
+import { fromUtf8 } from '../../codec/bytes.ts';
+import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import { repairVectorSets } from '../../kinds/vector_set/repair.ts';
+import { userKeyOf } from '../../kv/key_space.ts';
+import type { Index } from '../../log/entry.ts';
+import { type Cursor, RecordKind } from '../../lsm/record.ts';
+import { Store, type StoreOptions } from '../../lsm/store.ts';
+import type { StoreIterator } from '../../lsm/store_iterator.ts';
+
+/** Mends the salvaged tables in memory, and hands all records to `rewrite`. Null: the store has no vectors. */
+export function* repairVectors<T>(
+  options: StoreOptions,
+  notes: string[],
+  rewrite: (records: Cursor) => Steps<T>,
+): Steps<T | null> {
+  const store = yield* resultOf<Store>(
+    (done) => Store.open(options, done),
+    (opened) => opened.close(),
+  );
+  let iterator: StoreIterator | null = null;
+  try {
+    const { flushedIndex } = store;
+    store.beginEntry(flushedIndex + 1);
+    const mended = repairVectorSets(store, flushedIndex);
+    if (mended === null) return null;
+    notes.push(
+      `${mended.sets} vector sets were counted anew; indexes over JSON values are built again, unless their definitions are lost`,
+    );
+    for (const { bucket, key } of mended.withoutSettings.map(userKeyOf))
+      notes.push(
+        `the vector set ${JSON.stringify(`${bucket}/${fromUtf8(key)}`)} has lost its settings, and has the default ones`,
+      );
+    iterator = store.iterator();
+    return yield* rewrite(new LiveCursor(iterator, flushedIndex));
+  } finally {
+    iterator?.close();
+    store.close();
+  }
+}
+
+/** The live keys of a store, all at one sequence number. */
+class LiveCursor implements Cursor {
+  isValid = false;
+  readonly kind = RecordKind.Put;
+  readonly sequence: Index;
+  readonly #iterator: StoreIterator;
+
+  constructor(iterator: StoreIterator, sequence: Index) {
+    this.#iterator = iterator;
+    this.sequence = sequence;
+  }
+
+  get key(): Uint8Array {
+    return this.#iterator.key();
+  }
+
+  get value(): Uint8Array {
+    return this.#iterator.value();
+  }
+
+  next(): void {
+    this.isValid = this.#iterator.next();
+  }
+
+  seekToFirst(): void {
+    this.seek(new Uint8Array(0));
+  }
+
+  seek(key: Uint8Array): void {
+    this.#iterator.seek(key);
+    this.next();
+  }
+}

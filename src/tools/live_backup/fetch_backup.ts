@@ -1,0 +1,184 @@
+/**
+ * Backs up a running cluster: fetches the tables that one node holds at one index, and makes a store of them.
+ *
+ * Resuming and incremental backups are one thing: a table that is here already is compared with the node's by digests, and not
+ * fetched again. Its number alone proves nothing, since another node or cluster has other tables under it. Each attempt takes the
+ * state of its own moment, so the node keeps nothing between two.
+ */
+
+import { formatAddress } from '../../base/address.ts';
+import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
+import { copyFile } from '../../embedded/backup/file_copy.ts';
+import { listStore } from '../../embedded/backup/file_list.ts';
+import { isOfTheSystem } from '../../embedded/backup/paths.ts';
+import type { Steps } from '../../embedded/backup/steps.ts';
+import { type Offer, type OfferedTable, PIECE_BYTES_MAX } from '../../embedded/backup/table_transfer.ts';
+import type { Target } from '../../embedded/backup/target.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Compression } from '../../io/compression.ts';
+import type { Disk } from '../../io/disk.ts';
+import type { Index } from '../../log/entry.ts';
+import { tablePath } from '../../lsm/store_files.ts';
+import { verify } from '../inspect/verify.ts';
+import { isPassing, type RemoteOptions, RemoteTables } from './remote_tables.ts';
+import { writeStore } from './store_writing.ts';
+
+const ATTEMPTS_MAX = 10;
+const RETRY_MS = 1000;
+/** At a low rate pieces are small, so that the rate holds over short times too. */
+const PIECES_PER_SECOND_MIN = 10;
+
+export interface FetchOptions extends RemoteOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  /** The directory of an earlier backup; null: none. */
+  readonly base: string | null;
+  readonly bytesPerSecond: number;
+  readonly compressions: readonly Compression[];
+  readonly onProgress: (what: 'fetching' | 'checking', bytes: number, of: number) => void;
+  readonly onRetry: (error: Error) => void;
+}
+
+export interface Fetched {
+  readonly index: Index;
+  readonly tables: number;
+  readonly bytes: number;
+  /** Bytes of tables that crossed the network. */
+  readonly fetchedBytes: number;
+}
+
+/** Fills the target and gives it its name; or throws, and leaves the tables that it has for the next call. */
+export function fetchBackup(target: Target, options: FetchOptions): Steps<Fetched> {
+  return new Fetching(target, options).run();
+}
+
+class Fetching {
+  readonly #target: Target;
+  readonly #options: FetchOptions;
+  readonly #remote: RemoteTables;
+  #totalBytes = 0;
+  #doneBytes = 0;
+  #fetchedBytes = 0;
+
+  constructor(target: Target, options: FetchOptions) {
+    this.#target = target;
+    this.#options = options;
+    this.#remote = new RemoteTables(options);
+  }
+
+  *run(): Steps<Fetched> {
+    const { disk, compressions, onProgress, from } = this.#options;
+    const { partial } = this.#target;
+    yield* this.#target.begin('keep-tables');
+    const { index, tables } = yield* this.#takeTables();
+    yield* writeStore(this.#options, partial, index, tables);
+    const [damage] = verify(disk, partial, {
+      compressions,
+      onProgress: (bytes, of) => onProgress('checking', bytes, of),
+    }).damage;
+    if (damage !== undefined)
+      throw new CorruptionError(
+        damage.path,
+        damage.offset,
+        `${damage.what}; it may be damaged at ${formatAddress(from)}: back up another node`,
+      );
+    yield* listStore(disk, partial);
+    yield* this.#target.commit();
+    return { index, tables: tables.length, bytes: this.#totalBytes, fetchedBytes: this.#fetchedBytes };
+  }
+
+  *#takeTables(): Steps<Offer> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const offer = yield* this.#remote.open();
+        this.#dropOthers(offer);
+        this.#totalBytes = offer.tables.reduce((sum, { bytes }) => sum + bytes, 0);
+        this.#doneBytes = 0;
+        // The oldest first: they are the likeliest to be of use to another attempt.
+        for (const table of offer.tables.toReversed()) {
+          yield* this.#take(table);
+          this.#doneBytes += table.bytes;
+          this.#tell(0);
+        }
+        return offer;
+      } catch (error) {
+        if (!isPassing(error) || attempt === ATTEMPTS_MAX) throw error;
+        this.#options.onRetry(toError(error));
+      } finally {
+        this.#remote.close();
+      }
+      yield* this.#pause(RETRY_MS);
+    }
+  }
+
+  #dropOthers({ tables }: Offer): void {
+    const { disk } = this.#options;
+    const directory = `${this.#target.partial}/tables`;
+    const wanted = new Set(tables.map(({ number }) => tablePath(directory, number)));
+    for (const name of disk.list(directory))
+      if (!wanted.has(`${directory}/${name}`) && !isOfTheSystem(name)) disk.remove(`${directory}/${name}`);
+  }
+
+  /** A table gets its name when it is durable, so one that is found under its name needs no sync. */
+  *#take(table: OfferedTable): Steps<void> {
+    const { disk, base } = this.#options;
+    const path = tablePath(`${this.#target.partial}/tables`, table.number);
+    if (yield* this.#isAt(path, table)) return;
+    const earlier = base === null ? null : tablePath(`${base}/tables`, table.number);
+    if (disk.exists(path)) disk.remove(path);
+    if (earlier !== null && (yield* this.#isAt(earlier, table)))
+      yield* linkOrCopy(disk, earlier, `${path}.new`);
+    else yield* this.#fetch(table, `${path}.new`);
+    disk.rename(`${path}.new`, path);
+  }
+
+  *#isAt(path: string, { number, bytes }: OfferedTable): Steps<boolean> {
+    const { disk } = this.#options;
+    if (!disk.exists(path)) return false;
+    const file = disk.open(path);
+    try {
+      let isSame = file.size === bytes;
+      for (let at = 0; isSame && at < bytes; at += PIECE_BYTES_MAX)
+        isSame = yield* this.#remote.has(number, at, file.view(at, Math.min(PIECE_BYTES_MAX, bytes - at)));
+      return isSame;
+    } finally {
+      file.close();
+    }
+  }
+
+  *#fetch({ number, bytes }: OfferedTable, path: string): Steps<void> {
+    const { disk, clock, bytesPerSecond } = this.#options;
+    const pieceBytes = Math.min(PIECE_BYTES_MAX, Math.ceil(bytesPerSecond / PIECES_PER_SECOND_MIN));
+    const file = disk.create(path);
+    try {
+      while (file.position < bytes) {
+        const length = Math.min(pieceBytes, bytes - file.position);
+        const dueMs = clock.monotonicMs() + (1000 * length) / bytesPerSecond;
+        file.append(yield* this.#remote.read(number, file.position, length));
+        this.#fetchedBytes += length;
+        this.#tell(file.position);
+        yield* this.#pause(dueMs - clock.monotonicMs());
+      }
+      yield (done) => file.sync(done);
+    } finally {
+      file.close();
+    }
+  }
+
+  *#pause(ms: number): Steps<void> {
+    if (ms > 0) yield (done) => this.#options.clock.after(ms, () => done(null));
+  }
+
+  #tell(moreBytes: number): void {
+    this.#options.onProgress('fetching', this.#doneBytes + moreBytes, this.#totalBytes);
+  }
+}
+
+function* linkOrCopy(disk: Disk, from: string, to: string): Steps<void> {
+  try {
+    disk.link(from, to);
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    yield* copyFile(disk, from, to, () => {});
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * Makes a node of a new cluster, or a standalone server, of a backup.
+ *
+ * The backup may name the members of its cluster. One more table, at the next index, names the new ones in their place. The new
+ * cluster's number is made of the backup and the addresses: its nodes refuse those of the old cluster, and any that were restored
+ * from another backup or started empty, whose logs would seem to match theirs.
+ */
+
+import { type Address, storedAddress } from '../../base/address.ts';
+import { EnvelopeError } from '../../base/errors.ts';
+import { utf8 } from '../../codec/bytes.ts';
+import { piecesOf } from '../../embedded/backup/file_copy.ts';
+import { readList } from '../../embedded/backup/file_list.ts';
+import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import type { Target } from '../../embedded/backup/target.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { AppendFile, Disk } from '../../io/disk.ts';
+import type { Secrets } from '../../io/secrets.ts';
+import { configurationKey } from '../../kv/key_space.ts';
+import { recoverLog } from '../../log/recovery.ts';
+import { RecordKind } from '../../lsm/record.ts';
+import { readState, tablePath } from '../../lsm/store_files.ts';
+import { DEFAULTS } from '../../lsm/store_options.ts';
+import { openTable } from '../../lsm/table_reader.ts';
+import { TableWriter } from '../../lsm/table_writer.ts';
+import { encodeConfiguration, foundingConfiguration, MEMBERS_MAX } from '../../raft/configuration.ts';
+import { HardStateFile } from '../../replica/hard_state_file.ts';
+import { isNodeDirectory } from '../inspect/repair.ts';
+import { copyStore, type StoreCopy, type StoreCopyOptions } from '../inspect/store_copy.ts';
+import { GROUP, TERM, writeStore } from './store_writing.ts';
+
+export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 'onProgress'> {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly secrets: Pick<Secrets, 'sha256'>;
+  /** Null: a standalone server. */
+  readonly member: {
+    readonly peers: readonly Address[];
+    readonly node: number;
+    readonly identity: number;
+  } | null;
+}
+
+/** Fills the target and gives it its name; or throws, and leaves nothing. */
+export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
+  const { disk, member } = options;
+  const { partial } = target;
+  if (readList(disk, backup) === null || isNodeDirectory(disk, backup)) throw notOfCluster();
+  const members =
+    member?.peers.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })) ?? [];
+  if (members.length > MEMBERS_MAX)
+    throw new EnvelopeError('USAGE', `a cluster has at most ${MEMBERS_MAX} members`);
+  const configuration = member && encodeConfiguration(foundingConfiguration(members));
+  function* finish(): Steps<void> {
+    yield* replaceMembers(options, partial, configuration);
+    yield* writeVotes(disk, partial, member?.node ?? 1);
+    if (member === null) return;
+    const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]));
+    const cluster = yield* clusterNumber(options, `${partial}/tables`);
+    const identity = JSON.stringify({ identity: member.identity, node: member.node, cluster, addresses });
+    yield* writeFile(disk, `${partial}/identity.json`, (file) => file.append(utf8(`${identity}\n`)));
+  }
+  return yield* copyStore(disk, backup, target, { ...options, purpose: 'restore', finish });
+}
+
+/**
+ * The tables hold the data, the index and the new addresses. The checksums of the backup's list would not do: a block's own CRC
+ * cancels its contents out of a CRC over the file.
+ */
+function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string): Steps<number> {
+  let digest = '';
+  for (const { number } of readState(disk, directory).tables) {
+    const file = disk.open(tablePath(directory, number));
+    try {
+      yield* piecesOf(file, (piece) => {
+        digest = secrets.sha256(utf8(digest + secrets.sha256(piece)));
+      });
+    } finally {
+      file.close();
+    }
+  }
+  return Number.parseInt(digest.slice(0, 8), 16);
+}
+
+function* replaceMembers(
+  options: RestoreOptions,
+  directory: string,
+  configuration: Uint8Array | null,
+): Steps<void> {
+  const { disk } = options;
+  const { flushedIndex, nextFile: number, tables } = readState(disk, `${directory}/tables`);
+  if ((recoverLog(disk, `${directory}/log`).groups.get(GROUP)?.lastIndex ?? 0) > flushedIndex)
+    throw notOfCluster();
+  const index = flushedIndex + 1;
+  const path = tablePath(`${directory}/tables`, number);
+  yield* writeFile(disk, path, (file) => {
+    const writer = new TableWriter(file, number, { ...DEFAULTS, compression: null });
+    writer.add(
+      configurationKey,
+      index,
+      configuration === null ? RecordKind.Tombstone : RecordKind.Put,
+      configuration ?? new Uint8Array(0),
+    );
+    Array.from(writer.finish());
+  });
+  const table = openTable(disk, path, number);
+  const { low, end } = table;
+  table.close();
+  yield* writeStore(options, directory, index, [...tables, { number, level: 0, run: number, low, end }]);
+}
+
+function* writeVotes(disk: Disk, directory: string, node: number): Steps<void> {
+  const file = yield* resultOf<HardStateFile>(
+    (done) => HardStateFile.open({ disk, directory, group: GROUP, node }, done),
+    (opened) => opened.close(),
+  );
+  try {
+    yield (done) => file.save({ term: TERM, vote: null }, done);
+  } finally {
+    file.close();
+  }
+}
+
+function* writeFile(disk: Disk, path: string, fill: (file: AppendFile) => void): Steps<void> {
+  const file = disk.create(path);
+  try {
+    fill(file);
+    yield (done) => file.sync(done);
+  } finally {
+    file.close();
+  }
+}
+
+function notOfCluster(): Error {
+  return new EnvelopeError(
+    'USAGE',
+    '--peers and --as server take what envelopedb backup --from has made: restore this one without them',
+  );
+}
