@@ -2,34 +2,34 @@
 
 export type Result =
   | { readonly type: 'ok' }
-  /** `null`: no such key. The bytes are the receiver's. */
+  /** The value is null if the key does not exist. The receiver owns the bytes. */
   | { readonly type: 'value'; readonly value: Uint8Array | null }
   | { readonly type: 'count'; readonly count: number }
   | { readonly type: 'integer'; readonly value: bigint }
   | { readonly type: 'word'; readonly word: string }
   | { readonly type: 'names'; readonly names: readonly string[] }
   | { readonly type: 'list'; readonly items: readonly Result[] }
-  /** Names and values by turns. */
+  /** Names and values, alternating. */
   | { readonly type: 'map'; readonly items: readonly Result[] }
   | { readonly type: 'double'; readonly value: number }
   | { readonly type: 'flag'; readonly value: boolean }
-  /** In place of a list. */
+  /** A null list. */
   | { readonly type: 'nothing' }
   | {
       readonly type: 'transaction';
       readonly branch: 'success' | 'failure';
       readonly results: readonly Result[];
     }
-  /** The message begins with a code of the script's choice. */
-  | { readonly type: 'script-error'; readonly message: string }
-  | { readonly type: 'error'; readonly code: ErrorCode; readonly message: string };
+  /** The script chooses the error code at the start of the message. */
+  | { readonly type: 'script-error'; readonly message: string; readonly denial?: Denial }
+  | { readonly type: 'error'; readonly code: ErrorCode; readonly message: string; readonly reason?: Reason };
 
 /**
  * - `invalid`: the request can never succeed as it is (no such field, not JSON);
- * - `aborted`: a command of a transaction failed, and none was carried out;
- * - `unavailable`: not executed, and it is safe to try again (no leader);
- * - `overloaded`: not executed, too much is waiting already;
- * - `unknown`: a write whose outcome cannot be told: it may take effect, now or later, or never;
+ * - `aborted`: a command of a transaction failed, so none took effect;
+ * - `unavailable`: not executed, and safe to retry (no leader);
+ * - `overloaded`: not executed, because too many requests are waiting;
+ * - `unknown`: the write may take effect now, later or never;
  * - `corruption`: bytes on a disk are damaged; the message names file and offset;
  * - `internal`: a defect or a failed disk.
  */
@@ -41,6 +41,44 @@ export type ErrorCode =
   | 'unknown'
   | 'corruption'
   | 'internal';
+
+/** The command, key or bucket that the access rules deny to a user. */
+export interface Denial {
+  readonly reason: 'command' | 'key' | 'bucket';
+  readonly object: string;
+}
+
+/**
+ * The failures that code must tell apart from others with the same error code. Never reword these messages: an encoded
+ * result holds only code and message, so the message identifies the reason to other nodes and in stored sessions.
+ */
+export const FAILURES = {
+  'wrong-type': ['invalid', 'WRONGTYPE Operation against a key holding the wrong kind of value'],
+  'leader-refetching': [
+    'unavailable',
+    'the leader waits for damaged entries of its log, which it fetches from other nodes: see INFO',
+  ],
+  'leader-rebuilding': [
+    'unavailable',
+    'the leader can apply nothing, since what it holds is being rebuilt from another node: see INFO',
+  ],
+  'leader-out-of-space': [
+    'unavailable',
+    'the disk of the leader has no space: see INFO, and make space; it goes on by itself then',
+  ],
+  'node-rebuilding': ['unavailable', 'what this node holds is being rebuilt from another node'],
+  'node-diverged': [
+    'unavailable',
+    'what this node holds differs from what a majority of the nodes holds, and is being rebuilt from one of them',
+  ],
+} as const satisfies Record<string, readonly [ErrorCode, string]>;
+
+export type Reason = keyof typeof FAILURES;
+
+export function failure(reason: Reason): Result {
+  const [code, message] = FAILURES[reason];
+  return { type: 'error', code, message, reason };
+}
 
 export function errorResult(code: ErrorCode, message: string): Result {
   return { type: 'error', code, message };

@@ -1,4 +1,7 @@
-/** Results as plain arrays for MessagePack, `[type, ...fields]`: sent between nodes, and stored for sessions. */
+/**
+ * Encodes results as plain arrays for MessagePack, `[type, ...fields]`. Nodes send them to each other and store them for
+ * sessions, so the format is fixed. It has no field for a failure's reason or denial: decoding recovers both from the message.
+ */
 
 import {
   bigInteger,
@@ -12,7 +15,7 @@ import {
   text,
   union,
 } from './field_codecs.ts';
-import type { ErrorCode, Result } from './result.ts';
+import { type ErrorCode, FAILURES, failure, type Reason, type Result } from './result.ts';
 
 const CODES: Codec<ErrorCode> = oneOf(
   'invalid',
@@ -24,12 +27,15 @@ const CODES: Codec<ErrorCode> = oneOf(
   'internal',
 );
 
-const someResult: Codec<Result> = {
-  encode: (value) => result.encode(value),
-  decode: (raw) => result.decode(raw),
-};
+const REASONS = new Map<string, Reason>(
+  (Object.keys(FAILURES) as Reason[]).map((reason) => [FAILURES[reason][1], reason]),
+);
 
-const result = union<Result>(
+const someResult: Codec<Result> = { encode: encodeResult, decode: decodeResult };
+
+type Encoded<Each> = Each extends Result ? Omit<Each, 'reason' | 'denial'> : never;
+
+const result = union<Encoded<Result>>(
   {
     ok: {},
     value: { value: bytesOrNull },
@@ -54,6 +60,17 @@ export function encodeResult(value: Result): unknown[] {
 }
 
 /** @throws EnvelopeError `FORMAT` when the fields are not a result. */
-export function decodeResult(fields: readonly unknown[]): Result {
-  return result.decode(fields);
+export function decodeResult(fields: unknown): Result {
+  const decoded = result.decode(fields);
+  if (decoded.type === 'script-error') return decodeScriptError(decoded.message);
+  if (decoded.type !== 'error') return decoded;
+  const reason = REASONS.get(decoded.message);
+  return reason !== undefined && FAILURES[reason][0] === decoded.code ? failure(reason) : decoded;
+}
+
+/** Also decodes errors that come out of Lua, where an error is only a string that a script may catch and return. */
+export function decodeScriptError(message: string): Result {
+  const [, object, reason] = /^NOPERM this user .*? '(.{0,255})' (\w+)$/.exec(message.slice(0, 512)) ?? [];
+  const isDenial = reason === 'command' || reason === 'key' || reason === 'bucket';
+  return { type: 'script-error', message, ...(isDenial && { denial: { reason, object } }) };
 }

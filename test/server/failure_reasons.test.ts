@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest';
+import { describeDenial } from '../../src/access/rights.ts';
+import { errorResult, FAILURES, failure, type Reason, type Result } from '../../src/kv/result.ts';
+import { decodeResult, encodeResult } from '../../src/kv/result_codec.ts';
+
+describe('the reason of a failure', () => {
+  it.each(Object.keys(FAILURES) as Reason[])('%s adds no encoded field and survives decoding', (reason) => {
+    expect(encodeResult(failure(reason))).toEqual(['error', ...FAILURES[reason]]);
+    const list: Result = { type: 'list', items: [failure(reason)] };
+    expect(decodeResult(encodeResult(list))).toEqual(list);
+  });
+
+  it('is not inferred when the error code differs', () => {
+    const other = errorResult('internal', FAILURES['wrong-type'][1]);
+    expect(decodeResult(encodeResult(other))).toEqual(other);
+  });
+
+  it.each(['command', 'key', 'bucket'] as const)('names the %s that a script was denied', (reason) => {
+    const denial = { reason, object: "it's" };
+    const encoded = ['script-error', `NOPERM ${describeDenial(denial)}`];
+    expect(decodeResult(encoded)).toMatchObject({ denial });
+    expect(encodeResult(decodeResult(encoded))).toEqual(encoded);
+  });
+});
