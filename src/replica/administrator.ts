@@ -156,7 +156,7 @@ function changeResult(
     }
     case 'refused':
       if (answer.why === 'too-early') return errorResult('unavailable', 'the leader has just been elected');
-      if (answer.why !== 'change-under-way') return refusal(answer.why);
+      if (answer.why !== 'change-in-progress') return refusal(answer.why);
       return errorResult('invalid', 'another change of membership is under way: try again when it is done');
     default:
       return unreachable(answer);

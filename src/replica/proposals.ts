@@ -10,7 +10,7 @@
 import { assert } from '../base/assert.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely, sometimes } from '../base/rare.ts';
-import { errorResult, type Result } from '../kv/result.ts';
+import { errorResult, failure, type Result } from '../kv/result.ts';
 import type { RunDone } from '../kv/run.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 
@@ -18,14 +18,8 @@ import type { Entry, Index, Term } from '../log/entry.ts';
 export const SUPERSEDED = errorResult('unknown', 'leadership changed: the write may or may not take effect');
 /** Another entry was applied in its place. */
 export const NOT_LEADER = errorResult('unavailable', 'this node does not lead');
-export const MENDING = errorResult(
-  'unavailable',
-  'the leader waits for damaged entries of its log, which it fetches from other nodes: see INFO',
-);
-export const LEADER_REBUILDS = errorResult(
-  'unavailable',
-  'the leader can apply nothing, since what it holds is being rebuilt from another node: see INFO',
-);
+export const MENDING = failure('leader-refetching');
+export const LEADER_REBUILDS = failure('leader-rebuilding');
 
 const STOPPED = errorResult('unknown', 'the node stopped: the write may or may not take effect');
 const NOT_IN_TIME = errorResult(

@@ -1,27 +1,18 @@
 /** What a client is told when consensus does not take what it asks for. */
 import { unreachable } from '../base/assert.ts';
-import { errorResult, type Result } from '../kv/result.ts';
+import { errorResult, failure, type Result } from '../kv/result.ts';
 import type { Refusal } from '../raft/leader.ts';
 import { MENDING, NOT_LEADER } from './proposals.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
 export const HANDING_OVER = errorResult('unavailable', 'leadership is being handed over');
-export const LEADER_OUT_OF_SPACE = errorResult(
-  'unavailable',
-  'the disk of the leader has no space: see INFO, and make space; it goes on by itself then',
-);
+export const LEADER_OUT_OF_SPACE = failure('leader-out-of-space');
 export const LEADER_DISK_HUNG = errorResult(
   'unavailable',
   'the disk of the leader hangs, and no other node can take over: see INFO',
 );
-export const BEING_REBUILT = errorResult(
-  'unavailable',
-  'what this node holds is being rebuilt from another node',
-);
-export const ODD_ONE_OUT = errorResult(
-  'unavailable',
-  'what this node holds differs from what a majority of the nodes holds, and is being rebuilt from one of them',
-);
+export const BEING_REBUILT = failure('node-rebuilding');
+export const ODD_ONE_OUT = failure('node-diverged');
 
 export function refusalResult(
   why: Refusal,
