@@ -1,4 +1,4 @@
-/** Known bugs of the consensus core, to plant in what the model checker checks: those of the simulator, and more. */
+/** Planted Raft bugs for the model checker: those of the simulator, and some more. */
 import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 
@@ -19,28 +19,28 @@ const MORE: readonly Mutant[] = [
   },
   {
     name: 'vote-forgotten-in-memory',
-    what: 'a vote is given and not written down',
+    what: 'a vote is granted but not persisted',
     file: 'src/raft/core.ts',
     find: '    this.vote = candidate;\n    this.#persist();\n',
     replace: '    this.vote = candidate;\n',
   },
   {
     name: 'term-not-persisted',
-    what: 'a later term is entered and not written down',
+    what: 'a new term is not persisted',
     file: 'src/raft/core.ts',
     find: '    this.vote = null;\n    this.#persist();\n',
     replace: '    this.vote = null;\n',
   },
   {
     name: 'quorum-is-highest',
-    what: 'what one node has reached counts as what a majority has',
+    what: 'one node too few counts as a quorum',
     file: 'src/raft/quorum.ts',
     find: 'return values[values.length - majorityOf(values.length)];',
     replace: 'return values[values.length - majorityOf(values.length) + 1];',
   },
   {
     name: 'old-term-acknowledged',
-    what: 'a message of an earlier term is taken as one of ours',
+    what: 'an append of an earlier term is accepted',
     file: 'src/raft/raft.ts',
     find: '    if (message.term < core.term) {\n',
     replace: "    if (message.term < core.term && message.type !== 'append') {\n",
@@ -68,7 +68,7 @@ const MORE: readonly Mutant[] = [
   },
   {
     name: 'acknowledges-unmatched',
-    what: 'a follower acknowledges all that it holds durably, matching or not',
+    what: 'a follower acknowledges all its durable entries, whether or not they match',
     file: 'src/raft/follower.ts',
     find: 'const matchIndex = Math.min(this.#core.log.durableIndex, this.#matchIndex);',
     replace: 'const matchIndex = this.#core.log.durableIndex;',
@@ -82,7 +82,7 @@ const MORE: readonly Mutant[] = [
   },
   {
     name: 'vote-kept-over-log-term',
-    what: 'after a crash, a vote of an earlier term is taken for one of the term of the log',
+    what: 'after a crash, a vote of an earlier term counts as a vote in the term of the log',
     file: 'src/raft/raft.ts',
     find: 'behind ? null : hardState.vote',
     replace: 'hardState.vote',

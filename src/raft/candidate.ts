@@ -1,6 +1,6 @@
 /**
- * The campaigning role. A campaign first asks whether it could win (pre-vote: changes no term anywhere, so a node
- * that was cut off does not disturb the others when it returns), then asks for the votes themselves.
+ * The candidate role. A campaign starts with a pre-vote, which changes no term, so a node that returns from a partition does
+ * not disrupt the group. The real vote follows only if the pre-vote succeeds.
  */
 import { sometimes } from '../base/rare.ts';
 import type { Core } from './core.ts';
@@ -9,7 +9,7 @@ import { isQuorum } from './quorum.ts';
 
 export type Ballot = 'won' | 'lost' | 'open';
 
-/** Why a node campaigns: it has not heard a leader for an election timeout, or its leader asked it to. */
+/** Why a node campaigns: its election timeout expired, or the leader is transferring leadership to it. */
 export type Occasion = 'silence' | 'transfer';
 
 export class Candidate {
@@ -17,22 +17,23 @@ export class Candidate {
   readonly phase: 'pre-vote' | 'vote';
   electionDeadlineMs: number;
   /**
-   * How often it may ask again soon when it does not get its pre-vote. One that has lost the connection to its leader is
-   * refused by another that heard the leader a little later, and cannot be elected itself maybe, its log being shorter:
-   * they would wait for an election timeout, and more, for what is granted in a moment.
+   * Remaining quick retries of the pre-vote, after the connection to the leader was lost. A voter that heard the leader
+   * slightly later still refuses, but will grant a moment later. Without retries the group would wait another election
+   * timeout.
    */
-  readonly asksLeft: number;
+  readonly retriesLeft: number;
   readonly #core: Core;
   readonly #ballots = new Map<NodeId, boolean>();
 
   /** In phase `vote` the core has already entered the new term. */
-  constructor(core: Core, phase: 'pre-vote' | 'vote', occasion: Occasion, asksLeft: number) {
+  constructor(core: Core, phase: 'pre-vote' | 'vote', occasion: Occasion, retriesLeft: number) {
     this.#core = core;
     this.phase = phase;
-    this.asksLeft = asksLeft;
-    if (asksLeft > 0) sometimes('a candidate that lost its leader may ask again soon');
-    this.electionDeadlineMs = asksLeft > 0 ? core.nowMs + core.drawStepsMs(1) : core.drawElectionDeadline();
-    // Its own vote counts when it is durable, as any other: see `onOwnVoteDurable`.
+    this.retriesLeft = retriesLeft;
+    if (retriesLeft > 0) sometimes('a candidate that lost its leader may ask again soon');
+    this.electionDeadlineMs =
+      retriesLeft > 0 ? core.nowMs + core.drawStepsMs(1) : core.drawElectionDeadline();
+    // Its own vote counts only once it is durable: see `onOwnVoteDurable`.
     if (phase === 'vote') core.voteFor(core.id);
     else this.#ballots.set(core.id, true);
     const { lastIndex, lastTerm } = core.log;
@@ -47,7 +48,7 @@ export class Candidate {
       });
   }
 
-  /** Without this, a group of one would lead in a term that a crash may make it forget, and lead in it again. */
+  /** Otherwise a single-node group could lead in a term, forget that term in a crash, and lead in it again. */
   onOwnVoteDurable(): Ballot {
     return this.onBallot(this.#core.id, true);
   }
@@ -58,7 +59,7 @@ export class Candidate {
     return this.ballot();
   }
 
-  /** Only voters count, whoever has answered: this node itself may not be one of them any more. */
+  /** Counts only the ballots of voters. This node itself may no longer be a voter. */
   ballot(): Ballot {
     const { configuration } = this.#core;
     if (isQuorum(configuration, (voter) => this.#ballots.get(voter) === true)) return 'won';

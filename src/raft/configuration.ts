@@ -1,12 +1,12 @@
 /**
- * Who belongs to a group, and how an entry of the log says so. A configuration is in force from the moment at which it
- * is appended, committed or not (thesis, section 4.1).
+ * A group's membership, and its encoding in a log entry. A configuration takes effect when it is appended, committed or not
+ * (thesis, section 4.1).
  *
- * A change of the voters goes through a joint configuration (section 4.3): `outgoing` then holds the voters before the
- * change, `voters` those after it, and whatever needs a majority needs one of each.
+ * Voters change through a joint configuration (section 4.3): `outgoing` holds the old voters and `voters` the new ones, and
+ * a quorum needs a majority of each.
  *
- * Payload: varint version | varint last id | varint count of members, and of each: varint id, varint identity, varint
- * length of the address, the address in UTF-8, one byte of roles (1 voter, 2 outgoing voter, 4 learner).
+ * Payload: varint version | varint last id | varint member count, then per member: varint id, varint identity, varint
+ * address length, the address in UTF-8, one byte of roles (1 voter, 2 outgoing voter, 4 learner).
  */
 import { assert } from '../base/assert.ts';
 import { EnvelopeError } from '../base/errors.ts';
@@ -16,47 +16,47 @@ import type { NodeId } from './message.ts';
 
 export interface Member {
   readonly id: NodeId;
-  /** Where its peers reach it: host:port. The core does not look at it. */
+  /** The peer address, as host:port. Raft does not interpret it. */
   readonly address: string;
-  /** Drawn once for each data directory, so that a node that lost its disk is not taken for itself; 0: any. */
+  /** Random id of the data directory, which exposes a node that lost its disk. 0 matches any directory. */
   readonly identity: number;
 }
 
 export interface Configuration {
-  /** The highest number ever given to a node: none is given twice. */
+  /** The highest node id ever assigned. Ids are never reused. */
   readonly lastId: NodeId;
-  /** All that have a role, by ascending number. */
+  /** Voters, outgoing voters and learners, sorted by id. */
   readonly members: readonly Member[];
   readonly voters: readonly NodeId[];
   /** Empty unless the configuration is joint. */
   readonly outgoing: readonly NodeId[];
-  /** They get entries, and neither vote nor count. */
+  /** Learners receive entries, but do not vote or count towards a quorum. */
   readonly learners: readonly NodeId[];
 }
 
-/** Of members that have other addresses than the configuration says. */
+/** Address overrides for members that have moved since the configuration was written. */
 export type Addresses = ReadonlyMap<NodeId, string>;
 
 const VERSION = 1;
 const Role = { Voter: 1, Outgoing: 2, Learner: 4 } as const;
 const ADDRESS_BYTES_MAX = 300;
-/** Of all roles together; more than enough for a group whose writes wait for a majority. */
+/** Limit on voters and learners together. */
 export const MEMBERS_MAX = 31;
 
-/** What is known before any entry says more: these nodes vote. None: a node that waits to be told. */
+/** The initial configuration, in which all members vote. It is empty on a node that waits to join a group. */
 export function foundingConfiguration(members: readonly Member[]): Configuration {
   const voters = members.map(({ id }) => id);
   return { lastId: Math.max(0, ...voters), members, voters, outgoing: [], learners: [] };
 }
 
-/** Of a node that cannot read who belonged to its group: it has no say of its own until it is told (`Raft.learn`). */
+/** Placeholder on a node whose stored configuration is unreadable. The node does not campaign until `Raft.learn`. */
 export const UNKNOWN_CONFIGURATION: Configuration = foundingConfiguration([]);
 
 export function isJoint({ outgoing }: Configuration): boolean {
   return outgoing.length > 0;
 }
 
-/** In either half. */
+/** True for both old and new voters of a joint configuration. */
 export function isVoter({ voters, outgoing }: Configuration, id: NodeId): boolean {
   return voters.includes(id) || outgoing.includes(id);
 }
@@ -65,7 +65,7 @@ export function memberOf({ members }: Configuration, id: NodeId): Member | undef
   return members.find((member) => member.id === id);
 }
 
-/** Keeps of `members` those that have a role. */
+/** Builds a configuration, dropping the members that have no role. */
 export function configurationOf(
   lastId: NodeId,
   members: readonly Member[],
@@ -78,10 +78,7 @@ export function configurationOf(
   return { lastId, members: kept.sort((a, b) => a.id - b.id), voters, outgoing, learners };
 }
 
-/**
- * With the addresses that an operator has given to members since it was written; see docs/consensus.md. The same object when
- * that changes nothing.
- */
+/** Applies the operator's address overrides (see docs/consensus.md). Returns the same object if nothing changes. */
 export function readdressed(configuration: Configuration, addresses: Addresses): Configuration {
   const { members } = configuration;
   if (members.every(({ id, address }) => (addresses.get(id) ?? address) === address)) return configuration;

@@ -1,9 +1,10 @@
 /**
- * What all roles of a Raft node share: identity, term and vote, log, commit index, clock and the output of the turn.
- * Roles change it only through its methods, so the rules that hold in every role stand here, once.
+ * The state that all Raft roles share: id, term and vote, log, commit index, time and pending output. Roles change it only
+ * through its methods, which enforce the rules that hold in every role.
  */
 import { assert } from '../base/assert.ts';
 import { maybe } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { Random } from '../io/random.ts';
 import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
 import {
@@ -20,62 +21,62 @@ import type { Output } from './output.ts';
 import type { RaftLog } from './raft_log.ts';
 
 export interface RaftTiming {
-  /** How often a leader shows that it is there. */
+  /** Interval between a leader's heartbeats. */
   readonly heartbeatMs: number;
   /**
-   * A follower that heard nothing for this long, or up to twice as long (drawn anew each time), campaigns. Several
-   * heartbeats long, or one lost message costs an election.
+   * A follower campaigns after a random silence of one to two times this. It must span several heartbeats, or one lost
+   * message causes an election.
    */
   readonly electionTimeoutMs: number;
-  /** The shortest election timeout that any node may have: leases rest on it. Left out: all have this node's. */
+  /** The shortest election timeout on any node, which bounds leases. Default: this node's timeout. */
   readonly electionTimeoutMsMin?: number;
 }
 
 /**
- * A leader whose process ends is replaced within half a second: an election timeout after it was heard last, and what the
- * election takes. One that falls silent otherwise, within twice as long.
+ * With these values a crashed leader is replaced within half a second: one election timeout plus the election. A leader that
+ * goes silent with its connections still open takes up to twice as long.
  */
 export const DEFAULT_TIMING: RaftTiming = { heartbeatMs: 50, electionTimeoutMs: 400 };
 
 /**
- * A bound that holds for most clocks by far: one per cent. A lease is as safe as this bound: it must be `null` (no
- * leases) where a clock may run slower or faster, or stand still while the process runs.
+ * One per cent, which nearly all clocks meet. Leases are only as safe as this bound. Use `null` (no leases) if a clock may
+ * drift further, or stop while the process runs.
  */
 export const DEFAULT_CLOCK_DRIFT_PPM_MAX = 10_000;
 
-/** What the node knows of slow disks. It decides only who campaigns or takes over, and when. */
+/** Hints about slow disks. They affect only which node campaigns or takes over, and when. */
 export interface DiskAdvice {
   /** This node does not campaign. */
   readonly abstains: boolean;
-  /** Leadership is not handed to these. */
+  /** Peers that must not receive a leadership transfer. */
   readonly unfitPeers: ReadonlySet<NodeId>;
-  /** How much longer than usual another node may need for its step of an election. */
+  /** Extra time that a peer may need for one step of an election. */
   readonly stepWaitMs: number;
 }
 
 export interface CoreOptions {
   readonly id: NodeId;
-  /** Who votes as long as no configuration says more; none: this node waits to be told. */
+  /** The initial voters. Empty on a node that waits to join a group. */
   readonly voters: readonly NodeId[];
-  /** As of `appliedIndex`, if the group has changed by then: what the log holds behind it counts on top. */
+  /** The configuration at `appliedIndex`, if it differs from the initial one. Later log entries override it. */
   readonly configuration?: Configuration | null;
-  /** See `readdressed`; none unless said. */
+  /** Address overrides: see `readdressed`. */
   readonly addresses?: Addresses;
   readonly log: RaftLog;
   readonly random: Random;
   readonly timing: RaftTiming;
   readonly flow: FlowLimits;
-  /** By how many millionths a node's monotonic clock may be faster or slower than true time; null: no bound is trusted. */
+  /** Maximum drift of any node's monotonic clock, in parts per million. Null disables leases. */
   readonly clockDriftPpmMax: number | null;
-  /** The latest index of which a snapshot can be given; at least `log.firstIndex - 1`. */
+  /** The latest index that a raft snapshot can cover; at least `log.firstIndex - 1`. */
   readonly snapshots: { readonly index: Index };
 }
 
-/** Parts of an election timeout: see `drawStepsMs`. */
+/** A step and its jitter are the election timeout divided by these: see `drawStepsMs`. */
 const STEP_PART = 8;
 const STEP_JITTER_PART = 32;
-/** Payload bytes read at a time when the log is looked through at the start. */
-const READ_BYTES_MAX = 1024 * 1024;
+/** Payload bytes per read when the log is scanned for configurations. */
+const SCAN_BYTES = size('raft-configuration-scan-bytes', 1024 * 1024, 1);
 const NO_ADDRESSES: Addresses = new Map();
 
 export class Core {
@@ -83,34 +84,34 @@ export class Core {
   readonly log: RaftLog;
   readonly timing: RaftTiming;
   readonly flow: FlowLimits;
-  /** For how long after a heartbeat was sent a leader may rely on its answer; null: not at all. */
+  /** Duration of a lease, counted from the sending of the acknowledged heartbeat. Null if leases are disabled. */
   readonly leaseMs: number | null;
   readonly random: Random;
   readonly snapshots: { readonly index: Index };
   readonly #founders: Configuration;
   readonly #addresses: Addresses;
   #memberships: Memberships;
-  /** A damaged entry may hold one: who belongs to the group is not known until it is mended. */
+  /** A damaged entry may hold a configuration, so the membership is unknown until that entry is refetched. */
   #lacksConfigurations = false;
 
-  /** Never falls. Durable before a message of this term leaves. */
+  /** Never decreases. It is durable before any message of this term is sent. */
   term: Term;
-  /** Whom this node voted for in `term`; set at most once a term. */
+  /** The node that got this node's vote in `term`. Set at most once per term. */
   vote: NodeId | null;
-  /** Highest index known to be committed; never falls, never above `log.lastIndex`. */
+  /** Highest index known to be committed. Never decreases and never exceeds `log.lastIndex`. */
   commitIndex: Index;
-  /** Monotonic time of the step under way. */
+  /** Monotonic time of the current step. */
   nowMs = 0;
   /**
-   * When a leader was last heard, of whatever term. For an election timeout from then on this node gives no vote
-   * (thesis, section 4.2.3), whatever becomes of its role and term meanwhile: leases rest on it.
+   * When this node last heard from a leader of any term. It grants no vote for one election timeout after that (thesis,
+   * section 4.2.3), even if its role or term changes. Leases depend on this.
    */
   heardLeaderAtMs = Number.NEGATIVE_INFINITY;
   diskAdvice: DiskAdvice = { abstains: false, unfitPeers: new Set(), stepWaitMs: 0 };
   output: Output = emptyOutput();
 
   constructor(options: CoreOptions, term: Term, vote: NodeId | null, commitIndex: Index) {
-    assert(commitIndex <= options.log.lastIndex, 'what is committed is in the log', { commitIndex });
+    assert(commitIndex <= options.log.lastIndex, 'committed entries are in the log', { commitIndex });
     this.id = options.id;
     this.log = options.log;
     this.random = options.random;
@@ -128,39 +129,39 @@ export class Core {
     this.#readConfigurations();
   }
 
-  /** In force: the latest that the log holds, committed or not. */
+  /** The active configuration: the latest in the log, committed or not. */
   get configuration(): Configuration {
     return this.#memberships.current;
   }
 
-  /** Of the entry that holds it. */
+  /** Index of the entry that holds the active configuration. */
   get configurationIndex(): Index {
     return this.#memberships.currentIndex;
   }
 
-  /** The configuration that is known to be committed, and those that follow it. */
+  /** The last committed configuration and all later ones. */
   get configurations(): readonly Configuration[] {
     return this.#memberships.all;
   }
 
   /**
-   * A node that the latest configuration leaves out campaigns as long as that is not known to be committed: those that
-   * do not hold it yet may need the only log that is complete (thesis, section 4.2.2).
+   * A removed node keeps campaigning until it knows that its removal is committed, because it may have the only up-to-date
+   * log (thesis, section 4.2.2).
    */
   get mayCampaign(): boolean {
     if (this.diskAdvice.abstains) return false;
-    // Who has forgotten entries leads nobody, and who can't tell the members counts no votes.
+    // A node that lost entries must not lead, and a node that does not know the members cannot count votes.
     return this.#memberships.mayVote(this.id) && !this.log.damage.isFenced && !this.#lacksConfigurations;
   }
 
-  /** At the end of the log, or over a suffix that another leader contradicts. @throws EnvelopeError `FORMAT` */
+  /** Appends an entry, replacing a conflicting suffix if there is one. @throws EnvelopeError `FORMAT` */
   append(entry: Entry): void {
     const configuration = entry.kind === EntryKind.Configuration ? decodeConfiguration(entry.payload) : null;
     const replaces = entry.index <= this.log.lastIndex;
     this.#memberships.truncate(entry.index);
     this.log.append(entry);
     if (configuration !== null) this.#memberships.add(entry.index, configuration);
-    // What was damaged may be among what is replaced.
+    // The replaced suffix may have contained damaged entries.
     if (replaces) this.onMended();
   }
 
@@ -168,7 +169,7 @@ export class Core {
     this.output.messages.push({ to, message });
   }
 
-  /** All voters of both halves of the configuration but this node. */
+  /** Sends to all other voters, old and new. */
   askVoters(message: Message): void {
     const { configuration } = this;
     for (const { id } of configuration.members) {
@@ -200,23 +201,23 @@ export class Core {
     this.#persist();
   }
 
-  /** A leader was heard within an election timeout: candidates are not heard out. */
+  /** This node heard from a leader within the last election timeout, so it ignores candidates. */
   get isSticky(): boolean {
     return this.nowMs - this.heardLeaderAtMs < this.timing.electionTimeoutMs;
   }
 
-  /** Section 5.4.1: only a log that is at least as complete as ours may lead us. */
+  /** The election restriction (section 5.4.1): a candidate's log must be at least as up to date as ours. */
   isUpToDate(lastIndex: Index, lastTerm: Term): boolean {
     const { isFenced, fenceTerm } = this.log.damage;
-    // What this node has forgotten may have been as new as that.
+    // The entries that this node lost may have had terms up to `fenceTerm`.
     if (isFenced && lastTerm <= fenceTerm) return false;
     const ownTerm = this.log.lastTerm;
     return lastTerm > ownTerm || (lastTerm === ownTerm && lastIndex >= this.log.lastIndex);
   }
 
-  /** Drops what the log holds from `index` on, which is not and will not be committed. */
+  /** Drops the log from `index` on. These entries must be certain never to commit. */
   discard(index: Index): void {
-    assert(index > this.commitIndex, 'what is committed is never dropped', {
+    assert(index > this.commitIndex, 'committed entries are never dropped', {
       index,
       commit: this.commitIndex,
     });
@@ -224,7 +225,7 @@ export class Core {
     this.log.damage.discard(index);
   }
 
-  /** Damaged entries can be read again: one of them may hold a configuration. */
+  /** Called when damaged entries were restored or replaced, since one of them may hold a configuration. */
   onMended(): void {
     if (!this.#lacksConfigurations || this.#isConfigurationDamaged) return;
     this.#memberships.truncate(this.#memberships.firstIndex + 1);
@@ -234,7 +235,7 @@ export class Core {
 
   advanceCommit(index: Index): void {
     if (index <= this.commitIndex) return;
-    assert(index <= this.log.lastIndex, 'what is committed is in the log', {
+    assert(index <= this.log.lastIndex, 'committed entries are in the log', {
       index,
       last: this.log.lastIndex,
     });
@@ -243,10 +244,9 @@ export class Core {
   }
 
   /**
-   * The state up to `index` was installed from a snapshot of what is committed. The log keeps what follows only if it
-   * holds that very entry; otherwise nothing of it can be known to follow.
+   * Called after a snapshot up to `index` was installed. The log is kept only if it contains the snapshot's last entry.
    *
-   * @param configuration As of `index`; null: the group is as it was founded.
+   * @param configuration The configuration at `index`; null for the initial one.
    */
   restore(index: Index, term: Term, configuration: Configuration | null): void {
     assert(index > this.commitIndex, 'a snapshot is only installed over an older state', {
@@ -267,24 +267,20 @@ export class Core {
     this.#memberships.learn(configuration);
   }
 
-  /**
-   * How long those wait who are to act one after the other: such a part of an election timeout for each that comes before,
-   * and a small part of one for chance.
-   */
+  /** A delay that staggers candidates: `steps` fractions of an election timeout, plus jitter. */
   drawStepsMs(steps: number): number {
     const timeout = this.timing.electionTimeoutMs;
     return (steps * timeout) / STEP_PART + this.random.below(Math.ceil(timeout / STEP_JITTER_PART));
   }
 
-  /** A new, randomised moment at which silence becomes an election. */
   drawElectionDeadline(): number {
     const timeout = this.timing.electionTimeoutMs;
-    // Split votes, that randomised timeouts make rare.
+    // Lets the simulator provoke split votes, which randomised timeouts make rare.
     if (maybe('equal-election-timeout')) return this.nowMs + timeout;
     return this.nowMs + timeout + this.random.below(timeout);
   }
 
-  /** What the log holds behind the first configuration that is known, as far as it can be read. */
+  /** Reloads the configurations from the log, skipping damaged entries. */
   #readConfigurations(): void {
     const { log } = this;
     this.#lacksConfigurations = false;
@@ -295,7 +291,7 @@ export class Core {
         continue;
       }
       const end = Math.min(log.lastIndex + 1, log.damage.damagedFrom(from));
-      const entries = log.entries(from, end, READ_BYTES_MAX);
+      const entries = log.entries(from, end, SCAN_BYTES.value);
       for (const { index, kind, payload } of entries) {
         if (kind === EntryKind.Configuration) this.#memberships.add(index, decodeConfiguration(payload));
       }
@@ -316,8 +312,8 @@ export class Core {
 }
 
 /**
- * A follower's promise lasts an election timeout by its clock, so at least `timeout / (1 + drift)` of true time; a time
- * by the leader's clock takes at most `1 / (1 - drift)` of it.
+ * A follower withholds its vote for one election timeout on its own clock, which is at least `timeout / (1 + drift)` of real
+ * time. A duration on the leader's clock lasts at most `1 / (1 - drift)` times as long in real time.
  */
 function leaseMs({ clockDriftPpmMax, timing }: CoreOptions): number | null {
   if (clockDriftPpmMax === null) return null;
@@ -326,7 +322,7 @@ function leaseMs({ clockDriftPpmMax, timing }: CoreOptions): number | null {
   return Math.floor((timeoutMs * (1 - drift)) / (1 + drift));
 }
 
-/** Their addresses are known to those that are given them. */
+/** Raft needs only the ids of the initial voters, so their addresses stay empty. */
 function foundersOf(voters: readonly NodeId[]): Configuration {
   return foundingConfiguration(voters.map((id) => ({ id, address: '', identity: 0 })));
 }

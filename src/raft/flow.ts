@@ -1,19 +1,18 @@
 /**
- * What a leader keeps under way at most. Every queue of the core has its bound here, so that neither a follower that
- * is slow or gone nor clients that are faster than the disks make it grow.
+ * Flow control. These limits bound every queue of the leader, so neither a slow follower nor fast clients can make one grow.
  */
 export interface FlowLimits {
-  /** Payload bytes in one append; a single larger entry still travels. */
+  /** Payload bytes in one append. A single larger entry is still sent. */
   readonly appendBytesMax: number;
   /** Entries in one append. */
   readonly appendEntriesMax: number;
-  /** Appends to one follower in one turn; more wait for the next, so that short entries, which are many, take no turn for long. */
+  /** Appends to one follower per turn. This keeps turns short when there are many small entries. */
   readonly appendsPerTurnMax: number;
-  /** Unanswered appends to one follower. */
+  /** Unacknowledged appends to one follower. */
   readonly inFlightMax: number;
-  /** Payload bytes in them; one append may exceed it. */
+  /** Payload bytes of those appends. One append may exceed the limit. */
   readonly inFlightBytesMax: number;
-  /** Payload bytes proposed in this leadership and not committed; one proposal may exceed it. More are refused. */
+  /** Uncommitted payload bytes of this leader's proposals. One proposal may exceed the limit; further ones are refused. */
   readonly uncommittedBytesMax: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The passive role: takes what the leader of the term sends, acknowledges what has become durable, and turns
- * candidate when it hears nothing for an election timeout.
+ * The follower role: appends the leader's entries, acknowledges them once they are durable, and becomes a candidate after an
+ * election timeout of silence.
  */
 
 import { assert } from '../base/assert.ts';
@@ -12,24 +12,23 @@ import { ForwardedReads } from './forwarded_reads.ts';
 import type { AppendMessage, Message, NodeId, ReadBasis } from './message.ts';
 
 /**
- * Those who have lost the connection to their leader campaign one after the other: they have heard it at about the same
- * time, and who campaigns together splits the votes. They keep apart by a step for each that comes before, all of them
- * within half an election timeout.
+ * Followers that lose the connection to the leader notice it together, and would split the vote. So they campaign one step
+ * apart, in order of id, and all within half an election timeout.
  */
 const LOST_STEPS_MAX = 4;
-/** How often it asks for the pre-vote, a step later each time, before it takes the time of any other. */
-const LOST_ASKS_MAX = 5;
+/** Pre-vote attempts, one step apart, before such a follower falls back to the normal election timeout. */
+const LOST_RETRIES_MAX = 5;
 
 export class Follower {
   readonly role = 'follower';
   readonly #core: Core;
-  /** The leader of the term, once it is known. There is at most one. */
+  /** The leader of this term, if known. */
   leader: NodeId | null;
   electionDeadlineMs: number;
-  /** How often it may soon ask for the pre-vote; see `Candidate.asksLeft`. */
-  asksLeft = 0;
+  /** Remaining quick retries of the pre-vote: see `Candidate.retriesLeft`. */
+  retriesLeft = 0;
   readonly #reads: ForwardedReads;
-  /** Our log equals the leader's up to here; only this much may be acknowledged or committed. */
+  /** Our log matches the leader's up to here. Nothing beyond it may be acknowledged or committed. */
   #matchIndex: Index = 0;
   #acknowledgedIndex: Index = 0;
 
@@ -46,7 +45,7 @@ export class Follower {
     const core = this.#core;
     const { log } = core;
     const { prevIndex, prevTerm } = message;
-    // Below its first entry the log was compacted: all that is committed, and so the same as the leader's.
+    // Compacted entries are committed, so they match the leader's.
     const isCompacted = prevIndex < log.firstIndex - 1;
     if (!isCompacted && (prevIndex > log.lastIndex || log.termAt(prevIndex) !== prevTerm)) {
       assert(prevIndex > core.commitIndex, 'committed entries match the leader', {
@@ -63,20 +62,20 @@ export class Follower {
       this.#take(entry);
       expected++;
     }
-    // Nothing new in it: what is committed matches all the same.
+    // The whole append lies in the compacted prefix, all of which matches.
     if (expected < log.firstIndex) expected = log.firstIndex;
     this.#matchIndex = Math.max(this.#matchIndex, expected - 1);
-    // Behind the last entry of this message our log may still differ from the leader's.
+    // After the last entry of this message, our log may still differ from the leader's.
     core.advanceCommit(Math.min(message.commitIndex, expected - 1));
-    // Even when it says nothing new: the answer to a probe, or to a repetition after a lost answer.
-    // And what can't be read holds nothing else up: the leader goes on, and sends it again, from where it can.
+    // Reply even if nothing is new: the append may be a probe, or a retry after a lost reply. Also reply while entries are
+    // damaged, so that the leader continues and resends what it can.
     if (log.durableIndex >= expected - 1 || log.damage.damagedCount > 0) this.#acknowledge(from);
   }
 
   onHeartbeat(from: NodeId, message: Message & { type: 'heartbeat' }): void {
     this.#hearLeader(from);
     const core = this.#core;
-    // The leader capped it at what we acknowledged in this term, so it lies within what matches.
+    // The leader caps the commit index at our acknowledged index, so our log matches up to it.
     if (message.commitIndex > core.log.lastIndex)
       throw lostLog(from, message.commitIndex, core.log.lastIndex);
     core.advanceCommit(message.commitIndex);
@@ -88,8 +87,8 @@ export class Follower {
   onSnapshotOffer(from: NodeId, message: Message & { type: 'snapshot-offer' }): void {
     this.#hearLeader(from);
     const { index, snapshotTerm } = message;
-    // Its log holds the very entry that the snapshot ends with: all up to there is the leader's, and committed (Raft, section
-    // 7). A leader whose tables are damaged could not give the snapshot out, and may need this node's state for its own.
+    // If our log has the snapshot's last entry, it matches the leader's up to there and is committed (Raft, section 7).
+    // Skipping the snapshot matters: a leader with damaged tables cannot send one, and may need our state to repair its own.
     if (this.#holds(index, snapshotTerm)) {
       sometimes('an offered snapshot is in the log already');
       this.#core.advanceCommit(index);
@@ -99,20 +98,20 @@ export class Follower {
     else this.onRestored();
   }
 
-  /** Up to this entry, in a way that it can be read. */
+  /** Whether the log has this uncommitted entry, with no damage at or before it. */
   #holds(index: Index, term: Term): boolean {
     const { log, commitIndex } = this.#core;
     if (index <= commitIndex || index > log.lastIndex || log.termAt(index) !== term) return false;
     return log.damage.firstDamaged > index;
   }
 
-  /** What is committed matches the leader's log, however it came here. */
+  /** Acknowledges the commit index: committed entries match the leader's log, wherever they came from. */
   onRestored(): void {
     this.#matchIndex = Math.max(this.#matchIndex, this.#core.commitIndex);
     if (this.leader !== null) this.#acknowledge(this.leader);
   }
 
-  /** Asks the leader, if there is one; the answer is a `ReadState`. */
+  /** Forwards the read to the leader, if one is known. The answer is a `ReadState` in the output. */
   readIndex(id: number, basis: ReadBasis): void {
     if (this.leader === null) this.#core.output.reads.push({ id, index: null });
     else this.#reads.add(id, basis);
@@ -124,25 +123,25 @@ export class Follower {
     this.#reads.onReply(message.id, message.index, this.#core.output.reads);
   }
 
-  /** What was sent to the leader may be lost. */
+  /** Messages to the peer may have been lost. */
   onPeerReset(peer: NodeId): void {
     if (peer === this.leader) this.#reads.repeat(this.#core.nowMs, 0);
   }
 
   /**
-   * The leader's process may have ended. Nobody votes before an election timeout is over in any case; but it need not be
-   * waited for much longer, as with a leader that is only silent. Should it live, its next message puts this off.
+   * The leader may have crashed. No node votes within an election timeout anyway, so campaign right after that instead of
+   * after a random longer wait. If the leader is alive, its next message resets the deadline.
    */
   onLeaderLost(): void {
     const { heardLeaderAtMs, timing, configuration, id } = this.#core;
     const before = configuration.voters.filter((voter) => voter < id && voter !== this.leader).length;
     const stepsMs = this.#core.drawStepsMs(Math.min(before, LOST_STEPS_MAX));
     sometimes('a follower loses the connection to its leader');
-    this.asksLeft = LOST_ASKS_MAX;
+    this.retriesLeft = LOST_RETRIES_MAX;
     this.electionDeadlineMs = heardLeaderAtMs + timing.electionTimeoutMs + stepsMs;
   }
 
-  /** Sends one request for all reads that the turn has gathered. */
+  /** Sends one read-index request for all reads of this turn. */
   flush(): void {
     if (this.leader === null) return;
     const request = this.#reads.next(this.#core.nowMs);
@@ -167,13 +166,13 @@ export class Follower {
     });
     this.leader = from;
     this.#core.heardLeaderAtMs = this.#core.nowMs;
-    this.asksLeft = 0;
+    this.retriesLeft = 0;
     this.electionDeadlineMs = this.#core.drawElectionDeadline();
   }
 
   #take(entry: Entry): void {
     const { log, commitIndex } = this.#core;
-    // Truncate only at a real conflict: an old append, delivered late, must not drop what came after it.
+    // Truncate only at a real conflict: a delayed old append must not drop later entries.
     if (entry.index < log.firstIndex) return;
     if (entry.index <= log.lastIndex && log.termAt(entry.index) === entry.term) {
       sometimes('an append repeats what the log holds');
@@ -212,7 +211,7 @@ export class Follower {
   }
 }
 
-/** What a node has acknowledged is on its disk: this one was emptied, has lost it, or another took its place. */
+/** This node lacks entries that it acknowledged, so its disk was wiped or replaced, or has lost data. */
 function lostLog(leader: NodeId, acknowledged: Index, last: Index): EnvelopeError {
   return new EnvelopeError(
     'REFUSED',

@@ -1,9 +1,9 @@
 /**
- * Reads that a follower serves itself: it asks the leader for a read index, once for all reads that wait, and runs them
- * when it has applied that far. One request is out at a time; what comes meanwhile goes into the next.
+ * Follower reads: the follower requests one read index from the leader for all waiting reads, and runs them once it has
+ * applied that index. One request is in flight at a time; later reads go into the next.
  *
- * A request that was lost is asked again under a new number. Numbers don't start anew with each life of the node: a late
- * answer to an earlier life's request would let a read through that is younger than the index.
+ * A lost request is retried with a new id. Ids start at a random value after a restart. Otherwise a late reply to the
+ * previous process could give a new read an outdated index.
  */
 import type { Random } from '../io/random.ts';
 import type { Index } from '../log/entry.ts';
@@ -17,10 +17,10 @@ export interface ReadRequest {
 
 export class ForwardedReads {
   #nextId: number;
-  /** Not asked for yet. A lease is not enough for all of them when it is not for one. */
+  /** Reads for the next request. If one of them needs a heartbeat round, the whole request does. */
   #waiting: number[] = [];
   #waitingBasis: ReadBasis = 'lease';
-  /** Asked for under `#request`. */
+  /** Reads of the request in flight. */
   #asked: number[] = [];
   #request: ReadRequest | null = null;
   #askedAtMs = 0;
@@ -34,7 +34,7 @@ export class ForwardedReads {
     if (basis === 'round') this.#waitingBasis = 'round';
   }
 
-  /** The next request to send; null: none is due. */
+  /** The next request to send, or null if none is due. */
   next(nowMs: number): ReadRequest | null {
     if (this.#request !== null || this.#waiting.length === 0) return null;
     this.#asked = this.#waiting;
@@ -45,7 +45,7 @@ export class ForwardedReads {
     return this.#request;
   }
 
-  /** What was asked at least `ageMs` ago and not answered may be lost: it is to be asked again. */
+  /** Schedules a retry of the request in flight if it is at least `ageMs` old. */
   repeat(nowMs: number, ageMs: number): void {
     if (this.#request === null || nowMs - this.#askedAtMs < ageMs) return;
     this.#waiting = [...this.#asked, ...this.#waiting];
@@ -61,7 +61,7 @@ export class ForwardedReads {
     this.#request = null;
   }
 
-  /** The leader that was asked leads no more. */
+  /** Fails all pending reads, because the leader has changed. */
   abandon(reads: ReadState[]): void {
     for (const id of this.#asked) reads.push({ id, index: null });
     for (const id of this.#waiting) reads.push({ id, index: null });

@@ -1,26 +1,26 @@
 /**
- * What an operator may ask of a group's membership, and what becomes of a configuration by it. Pure: whether the time is
- * right for a change is the leader's to decide.
+ * Pure functions that compute the configuration resulting from a membership change. The leader decides when a change may
+ * begin.
  */
 import { isSameStored } from '../base/address.ts';
 import { type Configuration, configurationOf, isVoter, MEMBERS_MAX, memberOf } from './configuration.ts';
 import type { NodeId } from './message.ts';
 
 export type MembershipChange =
-  /** A new node, as a learner; the leader makes it a voter once it has caught up. `identity` 0: any data directory. */
+  /** Adds a learner, which the leader promotes once it has caught up. `identity` 0 matches any data directory. */
   | { readonly type: 'add'; readonly address: string; readonly identity: number }
   | { readonly type: 'remove'; readonly id: NodeId }
   /** A learner becomes a voter, even if it has not caught up. */
   | { readonly type: 'promote'; readonly id: NodeId };
 
 export type ChangeOutcome =
-  /** `id`: of the node that it is about. The target is not joint. */
+  /** `id` is the affected node. The target is not joint. */
   | { readonly type: 'change'; readonly id: NodeId; readonly target: Configuration }
-  /** It is so already. */
+  /** The configuration already is as requested. */
   | { readonly type: 'none'; readonly id: NodeId }
   | { readonly type: 'invalid'; readonly why: string };
 
-/** @param before Not joint. */
+/** @param before Must not be joint. */
 export function changeOf(before: Configuration, change: MembershipChange): ChangeOutcome {
   switch (change.type) {
     case 'add':
@@ -32,7 +32,7 @@ export function changeOf(before: Configuration, change: MembershipChange): Chang
   }
 }
 
-/** The entry that begins a change: joint when the voters change, otherwise the target itself. */
+/** The first configuration to append: a joint one if the voters change, otherwise the target itself. */
 export function firstStepTo(target: Configuration, before: Configuration): Configuration {
   if (sameNodes(target.voters, before.voters)) return target;
   return configurationOf(target.lastId, [...target.members, ...missing(before, target)], {
@@ -42,7 +42,7 @@ export function firstStepTo(target: Configuration, before: Configuration): Confi
   });
 }
 
-/** What a joint configuration leads to. */
+/** The final configuration that follows a joint one. */
 export function lastStepOf({ lastId, members, voters, learners }: Configuration): Configuration {
   return configurationOf(lastId, members, { voters, outgoing: [], learners });
 }
@@ -54,7 +54,7 @@ function added(before: Configuration, address: string, identity: number): Change
     const { id } = there;
     if (there.identity === identity) return { type: 'none', id };
     if (there.identity === 0 && learners.includes(id)) {
-      // It was announced; now its data directory is known.
+      // The learner was added without an identity: bind it to this data directory.
       const bound = members.map((member) => (member.id === id ? { ...member, identity } : member));
       return { type: 'change', id, target: configurationOf(lastId, bound, before) };
     }

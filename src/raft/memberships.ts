@@ -1,6 +1,6 @@
 /**
- * The configurations that the log holds: the latest that is known to be committed, and all that follow it. The last of
- * them is in force. When the log loses entries to another leader, their configurations go with them.
+ * The configurations in the log: the last committed one and all later ones. The newest is active. When the log is truncated,
+ * the configurations in the dropped entries are rolled back.
  */
 import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
@@ -16,11 +16,11 @@ import type { NodeId } from './message.ts';
 export class Memberships {
   /** By ascending index; never empty. All but the first may still be replaced. */
   #configurations: readonly Configuration[];
-  /** Of the entry that holds each; 0: the group was founded with it. */
+  /** Log index of each configuration; 0 for the initial one. */
   #indices: readonly Index[];
   readonly #addresses: Addresses;
 
-  /** @param index The configuration is that of this index, or of one before it. */
+  /** @param index An index at which `configuration` is active. */
   constructor(configuration: Configuration, index: Index, addresses: Addresses) {
     this.#addresses = addresses;
     this.#configurations = [readdressed(configuration, addresses)];
@@ -29,11 +29,11 @@ export class Memberships {
 
   get current(): Configuration {
     const current = this.#configurations.at(-1);
-    assert(current !== undefined, 'a configuration is in force');
+    assert(current !== undefined, 'there is an active configuration');
     return current;
   }
 
-  /** Of the first of `all`, or an index behind that. */
+  /** An index at which the first configuration of `all` is active. */
   get firstIndex(): Index {
     return this.#indices[0] ?? 0;
   }
@@ -42,18 +42,18 @@ export class Memberships {
     return this.#indices.at(-1) ?? 0;
   }
 
-  /** From the committed one on, oldest first. */
+  /** Oldest first, starting with the committed one. */
   get all(): readonly Configuration[] {
     return this.#configurations;
   }
 
-  /** Whether the node votes in the configuration in force, or in one that may come back into force. */
+  /** Whether the node votes in the active configuration, or in one that a truncation could reactivate. */
   mayVote(id: NodeId): boolean {
     for (const configuration of this.#configurations) if (isVoter(configuration, id)) return true;
     return false;
   }
 
-  /** The log has got an entry that says so, at its end. */
+  /** Records a configuration that was just appended to the log. */
   add(index: Index, configuration: Configuration): void {
     assert(index > this.currentIndex, 'configurations follow each other', {
       index,
@@ -63,14 +63,14 @@ export class Memberships {
     this.#indices = [...this.#indices, index];
   }
 
-  /** Which configuration it was that was not known at the start; without effect once a later one is committed. */
+  /** Replaces `UNKNOWN_CONFIGURATION`. Does nothing once a later configuration is committed. */
   learn(configuration: Configuration): void {
     const [first, ...rest] = this.#configurations;
     if (first === UNKNOWN_CONFIGURATION)
       this.#configurations = [readdressed(configuration, this.#addresses), ...rest];
   }
 
-  /** The log has lost what it held from `index` on. */
+  /** Rolls back the configurations at or after `index`. */
   truncate(index: Index): void {
     let kept = this.#indices.length;
     while (kept > 1 && (this.#indices[kept - 1] ?? 0) >= index) kept--;
@@ -80,10 +80,10 @@ export class Memberships {
   }
 
   onCommit(index: Index): void {
-    let gone = 0;
-    while (gone + 1 < this.#indices.length && (this.#indices[gone + 1] ?? 0) <= index) gone++;
-    if (gone === 0) return;
-    this.#configurations = this.#configurations.slice(gone);
-    this.#indices = this.#indices.slice(gone);
+    let obsolete = 0;
+    while (obsolete + 1 < this.#indices.length && (this.#indices[obsolete + 1] ?? 0) <= index) obsolete++;
+    if (obsolete === 0) return;
+    this.#configurations = this.#configurations.slice(obsolete);
+    this.#indices = this.#indices.slice(obsolete);
   }
 }

@@ -1,20 +1,20 @@
 /**
- * What Raft nodes say to each other. Every message carries its sender's term; a pre-vote carries the term that the
- * sender would campaign in.
+ * The messages between Raft nodes. Each carries the sender's term, except a pre-vote, which carries the term in which the
+ * sender would campaign.
  */
 import type { Entry, Index, Term } from '../log/entry.ts';
 
-/** A member of a group, from 1. */
+/** Id of a group member, starting at 1. */
 export type NodeId = number & { readonly unit?: 'node' };
 
-/** What vouches for a leadership when a read is let through: a round of heartbeats, or a lease while one is held. */
+/** How the leader confirms its leadership for a read: by a round of heartbeats, or by its lease if it holds one. */
 export type ReadBasis = 'round' | 'lease';
 
 export type Message =
   /** "Would you vote for me?" Changes nothing at the receiver (thesis, section 9.6). */
   | { readonly type: 'pre-vote'; readonly term: Term; readonly lastIndex: Index; readonly lastTerm: Term }
   | { readonly type: 'pre-vote-reply'; readonly term: Term; readonly granted: boolean }
-  /** `transfer`: the leader itself asked for this election, so it is heard out beside a live leader. */
+  /** `transfer`: the leader requested this election, so voters respond even though they have a live leader. */
   | {
       readonly type: 'vote';
       readonly term: Term;
@@ -27,8 +27,8 @@ export type Message =
   /** All entries up to `matchIndex` equal the leader's and are durable at the sender. */
   | { readonly type: 'append-accepted'; readonly term: Term; readonly matchIndex: Index }
   /**
-   * The sender has no entry that equals the leader's at `rejectedIndex`. Its last entry at or before it whose term
-   * is no newer than the leader's there is (`hintIndex`, `hintTerm`): nothing behind it can match.
+   * The sender's log does not match the leader's at `rejectedIndex`. The hint is the sender's last earlier entry whose term
+   * is not newer than the leader's term at that index. No entry after the hint can match.
    */
   | {
       readonly type: 'append-rejected';
@@ -43,23 +43,23 @@ export type Message =
       readonly term: Term;
       readonly commitIndex: Index;
       readonly round: number;
-      /** When it was sent, in whole milliseconds of this leadership; the reply carries it back. Leases count from it. */
+      /** Send time in whole milliseconds since this leader's election. The reply echoes it, and leases count from it. */
       readonly sentAtMs: number;
     }
   | {
       readonly type: 'heartbeat-reply';
       readonly term: Term;
       readonly round: number;
-      /** Of the heartbeat that is answered; null: it answers no heartbeat of this term, and promises nothing. */
+      /** Echoed from the heartbeat. Null in a reply to an earlier term, which does not extend a lease. */
       readonly sentAtMs: number | null;
     }
-  /** A follower asks for the right to read. `id` is never used twice, not even by another life of the follower. */
+  /** A follower requests a read index. `id` is never reused, not even after a restart. */
   | { readonly type: 'read-index'; readonly term: Term; readonly id: number; readonly basis: ReadBasis }
-  /** Reads for which the follower asked may run once it has applied `index`. */
+  /** The follower may run the reads of this request once it has applied `index`. */
   | { readonly type: 'read-index-reply'; readonly term: Term; readonly id: number; readonly index: Index }
   /**
-   * What the receiver needs next is no longer in the sender's log: it is to fetch the state as of `index`, whose entry is
-   * of `snapshotTerm`. Answered with `append-accepted` once that is installed, however long it takes.
+   * The leader has compacted entries that the receiver needs. The receiver must fetch a snapshot at `index`, whose entry has
+   * term `snapshotTerm`. It replies with `append-accepted` after installing the snapshot, however long that takes.
    */
   | {
       readonly type: 'snapshot-offer';
@@ -67,7 +67,7 @@ export type Message =
       readonly index: Index;
       readonly snapshotTerm: Term;
     }
-  /** The sender's log holds these entries, by index and term, and can't read them. */
+  /** Requests copies of entries that are damaged in the sender's log, identified by index and term. */
   | {
       readonly type: 'mend-request';
       readonly term: Term;
@@ -75,21 +75,21 @@ export type Message =
       readonly indices: readonly Index[];
       readonly terms: readonly Term[];
     }
-  /** What the sender knows of the entries that it was asked for; of those that it doesn't mention it says nothing yet. */
+  /** Reports on the requested entries. An entry that the reply omits is simply not answered yet. */
   | {
       readonly type: 'mend-reply';
       readonly term: Term;
       /** By ascending index, with gaps. */
       readonly entries: readonly Entry[];
-      /** The sender does not hold, and has not forgotten, an entry of this index and the term asked for. */
+      /** The sender certainly has no entry with this index and the requested term. */
       readonly absent: readonly Index[];
-      /** It holds them, damaged as well; or it has forgotten what it held. */
+      /** The sender's copy is damaged too, or the sender has lost entries and may have had it. */
       readonly cannotSay: readonly Index[];
-      /** Some that were asked for are in its log no more: what it can give is the state as of this index; 0: none were. */
+      /** If requested entries were compacted, the index of a snapshot that covers them; otherwise 0. */
       readonly snapshotIndex: Index;
       readonly snapshotTerm: Term;
     }
-  /** The leader hands over: the receiver, whose log is complete, campaigns at once (thesis, section 3.10). */
+  /** Leadership transfer: the receiver, whose log is up to date, campaigns at once (thesis, section 3.10). */
   | { readonly type: 'timeout-now'; readonly term: Term };
 
 export interface AppendMessage {

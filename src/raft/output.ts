@@ -1,9 +1,9 @@
 /**
- * What a turn of the core asks its surroundings to do. Entries are not listed: the core hands them to its `RaftLog`
- * at once, which buffers them, and hears through `onDurable` how far they are safe.
+ * The work that Raft hands to its caller after a turn. Entries are not part of it: Raft appends them directly to its
+ * `RaftLog`, and learns through `onDurable` how far they are synced.
  *
- * The order that safety needs: `hardState`, when set, is durable before any of `messages` (of this output or a later
- * one) leaves. Acknowledgements of entries are only made after `onDurable`, so they need no order of their own.
+ * Safety needs one ordering: `hardState` must be durable before any message of this or a later output is sent. Entries are
+ * acknowledged only after `onDurable`, so acknowledgements need no further ordering.
  */
 import type { Index, Term } from '../log/entry.ts';
 import type { Message, NodeId } from './message.ts';
@@ -18,16 +18,16 @@ export interface Output {
   hardState: HardState | null;
   readonly messages: Envelope[];
   readonly reads: ReadState[];
-  /** The leader's log doesn't reach back to where ours ends: its state is to be fetched, see `Raft.restore`. */
+  /** A raft snapshot that this node must fetch: see `Raft.restore`. */
   snapshot: SnapshotOffer | null;
-  /** There is more to send than a turn should: take the next output soon. */
+  /** More appends are ready than one turn may send: take the next output soon. */
   isUnfinished: boolean;
 }
 
 export interface SnapshotOffer {
-  /** Who has it. */
+  /** The node to fetch the snapshot from. */
   readonly from: NodeId;
-  /** It holds the effects of all entries up to this one, whose term is `term`. */
+  /** Index and term of the last entry that the snapshot covers. */
   readonly index: Index;
   readonly term: Term;
 }
@@ -40,6 +40,6 @@ export interface Envelope {
 /** The answer to `readIndex(id)`. */
 export interface ReadState {
   readonly id: number;
-  /** The read may run once this index is applied; null: this node does not lead, nothing was confirmed. */
+  /** The read may run once this index is applied. Null if no leader confirmed the read. */
   readonly index: Index | null;
 }

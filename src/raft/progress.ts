@@ -1,15 +1,14 @@
 /**
- * What a leader knows of one follower.
+ * The leader's view of one follower, in one of three states:
  *
- * `probe`: the point where the logs agree is unknown; one append is out at a time. `replicate`: it is known; appends
- * are pipelined optimistically, `nextIndex` running ahead of `matchIndex`, a bounded number and size of them unanswered.
- * A lost connection, a rejection or a long silence leads back to `probe`.
+ * - `probe`: the leader does not know where the logs match, and sends one append at a time.
+ * - `replicate`: the leader pipelines appends, up to the in-flight limits, so `nextIndex` runs ahead of `matchIndex`. A lost
+ *   connection, a rejection or a long silence leads back to `probe`.
+ * - `snapshot`: the follower needs compacted entries and was offered a snapshot. It gets no appends until it has installed
+ *   that.
  *
- * `snapshot`: what the follower needs was compacted; it was told to fetch a snapshot, and no appends go out until it says
- * that it has it. The offer is repeated as a probe is.
- *
- * A probe that is not answered is repeated when a heartbeat is: the follower is there, the probe may have been lost. Or
- * the follower is slow: so each repetition waits twice as long as the one before.
+ * An unanswered probe or offer is repeated when the follower answers a heartbeat. The follower may just be slow, so the wait
+ * doubles each time.
  */
 import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
@@ -22,12 +21,12 @@ export interface ProgressOptions {
   readonly probeMaxMs: number;
 }
 
-/** Entries of this many bytes may take longer than an election timeout to arrive: they are not repeated on suspicion. */
+/** This many bytes may take longer than an election timeout to arrive, so a timeout alone does not resend them. */
 const LONG_BYTES = 256 * 1024;
 
 export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe';
-  /** In `probe` and `snapshot`: an append or an offer is out and nothing is sent until it is answered or a heartbeat is. */
+  /** In `probe` and `snapshot`: an append or offer is in flight, so send nothing until it or a heartbeat is answered. */
   paused = false;
   /** Highest entry known to be durable at the follower and equal to ours. */
   matchIndex: Index = 0;
@@ -37,19 +36,19 @@ export class Progress {
   heardAtMs: number;
   /** Highest heartbeat round that the follower has answered. */
   round = 0;
-  /** When the latest heartbeat that it has answered was sent, in milliseconds of this leadership; -1: none. */
+  /** Send time of the latest acknowledged heartbeat, in milliseconds since the election; -1 if there is none. */
   heartbeatAnsweredMs = -1;
   /** Last index of each unanswered append in `replicate`, oldest first. */
   readonly #inFlight: Index[] = [];
   readonly #inFlightBytes: number[] = [];
   #bytes = 0;
-  /** When the oldest unanswered append left, or the last answer came: the guard against a silently lost message. */
+  /** Time of the last acknowledgement, or of the oldest append in flight. Used to detect lost messages. */
   progressAtMs: number;
   readonly #options: ProgressOptions;
-  /** When the last probe left, and how long it is waited for. */
+  /** When the last probe was sent, and how long to wait for its reply. */
   #probedAtMs: number;
   #probeWaitMs: number;
-  /** The `nextIndex` of an unanswered probe with long entries; 0: none is out. */
+  /** The `nextIndex` of an unanswered probe with large entries, or 0. */
   #longProbeIndex: Index = 0;
 
   constructor(options: ProgressOptions, nextIndex: Index, nowMs: number) {
@@ -76,7 +75,9 @@ export class Progress {
     return this.#inFlight.length > 0;
   }
 
-  /** Long entries may still be on their way. An empty append follows them in order, and finds out whether they were lost. */
+  /**
+   * Large entries may still be in transit. The leader sends an empty append after them to find out whether they were lost.
+   */
   get awaitsLongEntries(): boolean {
     return this.state === 'replicate' ? this.#bytes >= LONG_BYTES : this.#longProbeIndex === this.nextIndex;
   }
@@ -95,11 +96,11 @@ export class Progress {
     this.nextIndex = lastIndex + 1;
   }
 
-  /** Returns whether `matchIndex` rose. */
+  /** Returns whether `matchIndex` advanced. */
   onAccepted(matchIndex: Index, nowMs: number): boolean {
     this.progressAtMs = nowMs;
     const rose = matchIndex > this.matchIndex;
-    // It still lacks what was offered, or an earlier answer comes late: the offer stands, and is repeated in its time.
+    // The follower still lacks the snapshot, or this reply is old. The offer remains open and will be repeated.
     if (this.state === 'snapshot' && !rose) return false;
     if (rose) this.matchIndex = matchIndex;
     if (this.nextIndex <= this.matchIndex) this.nextIndex = this.matchIndex + 1;
@@ -125,7 +126,7 @@ export class Progress {
   /**
    * @param rejectedIndex The `prevIndex` that did not match.
    * @param retryIndex Highest index that may match instead, below `rejectedIndex`.
-   * @returns whether the rejection told something new (old ones arrive late).
+   * @returns false if the rejection is outdated.
    */
   onRejected(rejectedIndex: Index, retryIndex: Index): boolean {
     if (rejectedIndex <= this.matchIndex) return false;
@@ -141,24 +142,23 @@ export class Progress {
     return true;
   }
 
-  /** The follower is there: a probe that is out for long may be repeated. */
+  /** The follower is alive, so an overdue probe may be repeated. */
   onHeartbeatReply(nowMs: number): void {
     if (!this.paused || nowMs - this.#probedAtMs < this.#probeWaitMs) return;
     this.paused = false;
     this.#probeWaitMs = Math.min(2 * this.#probeWaitMs, this.#options.probeMaxMs);
   }
 
-  /** What the follower needs was compacted, and it has been told so. */
   onSnapshotOffered(nowMs: number): void {
-    // Where the probe was is kept while the offer is repeated: it may turn out not to be needed.
+    // Keep the probe position while the offer is repeated, in case the snapshot turns out to be unnecessary.
     if (this.state !== 'snapshot') this.becomeProbe();
     this.state = 'snapshot';
     this.#pause(nowMs);
   }
 
-  /** What was offered is not needed: go on where the probe was. */
+  /** The snapshot is unnecessary: resume probing. */
   withdrawOffer(): void {
-    assert(this.state === 'snapshot', 'what is withdrawn was offered', { next: this.nextIndex });
+    assert(this.state === 'snapshot', 'only an open snapshot offer is withdrawn', { next: this.nextIndex });
     this.state = 'probe';
   }
 
@@ -167,7 +167,7 @@ export class Progress {
     this.#probedAtMs = nowMs;
   }
 
-  /** What was sent and not answered may be lost: start again from what is known. */
+  /** Assumes that all appends in flight are lost, and restarts from `matchIndex`. */
   becomeProbe(): void {
     this.paused = false;
     if (this.state === 'probe') return;

@@ -1,4 +1,4 @@
-/** Majorities. */
+/** Quorum arithmetic for simple and joint configurations. */
 import { type Configuration, isJoint } from './configuration.ts';
 import type { NodeId } from './message.ts';
 
@@ -19,13 +19,13 @@ function ascending(a: number, b: number): number {
   return a - b;
 }
 
-/** Whether a majority of the voters is among those for which `holds`; of a joint configuration, one of each half. */
+/** Whether `holds` is true for a majority of the voters; in a joint configuration, for a majority of each half. */
 export function isQuorum(configuration: Configuration, holds: (id: NodeId) => boolean): boolean {
   const { voters, outgoing } = configuration;
   return isMajority(voters, holds) && (!isJoint(configuration) || isMajority(outgoing, holds));
 }
 
-/** No majority of no voters: a node that does not know its group decides nothing. */
+/** False for an empty list, so a node that does not know its group never has a quorum. */
 export function isMajority(voters: readonly NodeId[], holds: (id: NodeId) => boolean): boolean {
   let count = 0;
   for (const voter of voters) if (holds(voter)) count++;

@@ -1,16 +1,15 @@
 /**
- * The consensus core of one Raft group on one node (Ongaro, "Consensus: Bridging Theory and Practice", 2014).
+ * One node of one Raft group (Ongaro, "Consensus: Bridging Theory and Practice", 2014).
  *
- * No I/O: time and messages come in as arguments, and `takeOutput` hands out what must be persisted and sent. The
- * three roles are classes of their own (`follower.ts`, `candidate.ts`, `leader.ts`) over the shared `Core`; this class
- * holds the rules that decide which role acts: a later term ends every role, an earlier one is turned away, votes.
+ * It does no I/O: time and messages are arguments, and `takeOutput` returns what to persist and send. Each role is a class
+ * (`follower.ts`, `candidate.ts`, `leader.ts`) over the shared `Core`. This class switches between roles, checks terms and
+ * grants votes.
  *
- * Liveness has three guards that only work together: pre-vote (a returning node asks before it raises the term),
- * CheckQuorum (a leader that a majority does not answer steps down) and stickiness (who hears a leader helps no
- * candidate).
+ * Liveness needs three mechanisms together: pre-vote (a node checks that it can win before it raises the term), CheckQuorum
+ * (a leader steps down without replies from a majority) and leader stickiness (a node with a live leader grants no votes).
  *
- * Turn order for the caller: any number of `step`, `tick`, `propose`, `readIndex`, `onDurable`,
- * `onHardStateDurable`; then one `takeOutput`.
+ * In each turn, call any number of `step`, `tick`, `propose`, `readIndex`, `onDurable` and `onHardStateDurable`, then
+ * `takeOutput` once.
  */
 
 import { assert, unreachable } from '../base/assert.ts';
@@ -27,37 +26,38 @@ import type { HardState, Output } from './output.ts';
 import { Refetch, type RefetchStatus } from './refetch.ts';
 
 export interface RaftOptions extends CoreOptions {
-  /** As last made durable; term 0 and no vote on a new node. */
+  /** The last durable term and vote; term 0 and no vote on a new node. */
   readonly hardState: HardState;
-  /** What the state machine already covers: committed for certain. */
+  /** Last index that the state machine has applied, which is certainly committed. */
   readonly appliedIndex: Index;
   readonly nowMs: number;
 }
 
 export class Raft {
   readonly #core: Core;
-  readonly #mending: Refetch;
+  readonly #refetch: Refetch;
   #role: Follower | Candidate | Leader;
-  /** When it was looked at last. */
+  /** The log's first damaged index at the last check. */
   #firstDamaged: Index;
 
   constructor(options: RaftOptions) {
     const { hardState, log } = options;
-    // The log may be ahead of the hard state by a term that was never acknowledged to anyone: nothing was voted in it.
+    // After a crash the log's term may exceed the saved term. This node then sent nothing in that term, so no vote of it
+    // counts.
     const behind = log.lastTerm > hardState.term;
     const term = behind ? log.lastTerm : hardState.term;
     this.#core = new Core(options, term, behind ? null : hardState.vote, options.appliedIndex);
     this.#core.nowMs = options.nowMs;
-    this.#mending = new Refetch(this.#core);
-    // Of the fence's term and those before, this node does not know what it has acknowledged. So a leader of such a term
-    // must give way: it counts copies that are no more.
+    this.#refetch = new Refetch(this.#core);
+    // This node lost entries that it may have acknowledged in terms up to `fenceTerm`. A leader of such a term still counts
+    // those copies, so force it to step down.
     const { fenceTerm, isFenced } = log.damage;
     if (isFenced && term <= fenceTerm) this.#core.enterTerm(fenceTerm + 1);
-    // An earlier life may have heard a leader just now, and promised it not to vote.
+    // Just before a restart, this node may have promised a leader not to vote.
     if (this.#core.leaseMs !== null) this.#core.heardLeaderAtMs = options.nowMs;
     this.#firstDamaged = log.damage.firstDamaged;
     const follower = new Follower(this.#core, null);
-    // Nobody else can be leader of a group of one: it need not wait.
+    // The only member of a group need not wait for an election timeout.
     if (this.#isAlone) follower.electionDeadlineMs = options.nowMs;
     this.#role = follower;
   }
@@ -82,12 +82,12 @@ export class Raft {
     return this.#core.commitIndex;
   }
 
-  /** In force here: the latest that the log holds, committed or not. */
+  /** The active configuration: the latest in the log, committed or not. */
   get configuration(): Configuration {
     return this.#core.configuration;
   }
 
-  /** The one that is known to be committed, and those that follow it: whoever is in one of them may have something to say. */
+  /** The last committed configuration and all later ones. Any of their members may send messages. */
   get configurations(): readonly Configuration[] {
     return this.#core.configurations;
   }
@@ -106,7 +106,7 @@ export class Raft {
     }
   }
 
-  /** This node leads and may answer reads by its lease at this monotonic time, which is not before that of its last step. */
+  /** Whether this node is the leader and holds a lease at `nowMs`, which must not precede its last step. */
   holdsLeaseAt(nowMs: number): boolean {
     return this.#role.role === 'leader' && this.#role.holdsLeaseAt(nowMs);
   }
@@ -114,17 +114,17 @@ export class Raft {
   /** Monotonic time at which `tick` has something to do. May move later; a tick too early does nothing. */
   get deadlineMs(): number {
     const roleMs = this.#role.role === 'leader' ? this.#role.deadlineMs : this.#role.electionDeadlineMs;
-    return Math.min(roleMs, this.#mending.deadlineMs);
+    return Math.min(roleMs, this.#refetch.deadlineMs);
   }
 
-  /** What is damaged, and who is waited for; null: nothing is. */
+  /** The state of refetching damaged entries, or null if no entry is damaged. */
   get refetchStatus(): RefetchStatus | null {
-    return this.#mending.status;
+    return this.#refetch.status;
   }
 
   tick(nowMs: number): void {
     this.#setTime(nowMs);
-    if (nowMs >= this.#mending.deadlineMs) this.#mending.ask(this.leader);
+    if (nowMs >= this.#refetch.deadlineMs) this.#refetch.ask(this.leader);
     const role = this.#role;
     if (role.role === 'leader') {
       if (!role.tick()) {
@@ -155,14 +155,14 @@ export class Raft {
   }
 
   /**
-   * Orders a command.
-   * @returns the index where it may be committed (check the term there when it is), or why it was not taken.
+   * Appends a command to the leader's log.
+   * @returns its index, or the reason for refusing it. Another leader may overwrite that index, so check the term on commit.
    */
   propose(payload: Uint8Array): Index | Refusal {
     return this.#role.role === 'leader' ? this.#role.propose(payload) : 'not-leader';
   }
 
-  /** Begins a change of the group's membership, which this node leads. */
+  /** Begins a membership change. Only a leader accepts it. */
   changeMembership(change: MembershipChange, nowMs: number): ChangeAnswer {
     this.#setTime(nowMs);
     if (this.#role.role !== 'leader') return { type: 'refused', why: 'not-leader' };
@@ -174,24 +174,23 @@ export class Raft {
     return this.#role.role === 'leader' ? this.#role.followers : new Map();
   }
 
-  /** This node leads and has begun to hand over: it takes no proposals. */
+  /** This node is transferring its leadership, and refuses proposals. */
   get isTransferring(): boolean {
     return this.#role.role === 'leader' && this.#role.isTransferring;
   }
 
   /**
-   * Hands leadership to `to`, or, null, to the follower that is best prepared. From here on proposals are not taken,
-   * until either another node leads or an election timeout has passed, or more if disks are slow.
-   * @returns who is to lead; null when nothing was begun: this node does not lead, hands over to another already, or
-   * there is nobody to take over.
+   * Transfers leadership to `to` or, if null, to the most up-to-date follower. Proposals are refused until another node
+   * leads or the transfer times out, after one election timeout (longer with slow disks).
+   * @returns the successor. Null if this node is not the leader, another transfer is in progress, or no follower qualifies.
    */
   transferLeadership(to: NodeId | null): NodeId | null {
     return this.#role.role === 'leader' ? this.#role.transfer(to) : null;
   }
 
   /**
-   * Asks for the right to read; the answer is a `ReadState` with this `id`, which the caller never uses twice.
-   * @param nowMs A time at or after which the read was asked for: a lease is held up to its end, not beyond.
+   * Requests a read index. The answer is a `ReadState` with this `id`, which the caller must never reuse.
+   * @param nowMs The time at which the lease is checked. It must not precede the arrival of the read.
    */
   readIndex(id: number, basis: ReadBasis, nowMs: number): void {
     this.#setTime(nowMs);
@@ -202,14 +201,14 @@ export class Raft {
   }
 
   /**
-   * A snapshot of the state up to `index`, whose entry is of `term`, is installed and durable. `configuration`: as of
-   * `index`; none when the group is as it was founded.
-   * @returns false: all that is committed here already; the leader is told so.
+   * Called when a snapshot that ends at (`index`, `term`) is installed and durable.
+   * @param configuration The configuration at `index`; null for the initial one.
+   * @returns false if `index` was already committed here.
    */
   restore(index: Index, term: Term, nowMs: number, configuration: Configuration | null = null): boolean {
     this.#setTime(nowMs);
     if (index <= this.#core.commitIndex) {
-      // Who gave it takes it for needed, and must hear how far this node is.
+      // The leader thinks that we need the snapshot, so tell it our position.
       if (this.#role.role === 'follower') this.#role.onRestored();
       return false;
     }
@@ -217,15 +216,15 @@ export class Raft {
     const { role } = this.#role;
     const { log } = this.#core;
     const holdsEntry = index <= log.lastIndex && log.termAt(index) === term;
-    assert(role !== 'leader' || holdsEntry, 'a leader holds all that is committed', { index });
+    assert(role !== 'leader' || holdsEntry, 'a leader has every committed entry', { index });
     this.#core.restore(index, term, configuration);
     if (this.#role.role === 'follower') this.#role.onRestored();
     return true;
   }
 
   /**
-   * Which configuration was in force when this node started with `UNKNOWN_CONFIGURATION`: as of any index that is committed
-   * here. Without effect when the log has said so itself, or it was known.
+   * Supplies the configuration of a node that started with `UNKNOWN_CONFIGURATION`, as of any committed index. Does nothing
+   * if the node already knows its configuration.
    */
   learn(configuration: Configuration): void {
     this.#core.learn(configuration);
@@ -237,10 +236,10 @@ export class Raft {
     if (this.#core.log.damage.firstDamaged !== this.#firstDamaged) this.#onMended();
     if (this.#role.role === 'follower') this.#role.onDurable(durableIndex);
     else if (this.#role.role === 'leader') this.#role.onDurable();
-    this.#retireIfGone();
+    this.#stepDownIfRemoved();
   }
 
-  /** The hard state of an output, of `term`, has become durable. */
+  /** The hard state of `term` has become durable. */
   onHardStateDurable(term: Term, nowMs: number): void {
     this.#setTime(nowMs);
     const role = this.#role;
@@ -248,14 +247,14 @@ export class Raft {
     this.#settle(role, role.onOwnVoteDurable());
   }
 
-  /** What was sent to a peer and not answered may be lost. */
+  /** Unanswered messages to the peer may have been lost. */
   onPeerReset(peer: NodeId): void {
     if (this.#role.role !== 'candidate') this.#role.onPeerReset(peer);
   }
 
   /**
-   * A connection with a peer has ended, in either direction: its process may have. To be told of both: what the peer had
-   * said before its end may still be read from the one when the end of the other is known.
+   * A connection to or from the peer has closed, so the peer may have crashed. Call this for both directions: the peer's
+   * last messages can still arrive on one connection after the other has closed.
    */
   onPeerLost(peer: NodeId): void {
     if (this.#role.role === 'follower' && this.#role.leader === peer) this.#role.onLeaderLost();
@@ -269,11 +268,11 @@ export class Raft {
   step(from: NodeId, message: Message, nowMs: number): void {
     this.#setTime(nowMs);
     const core = this.#core;
-    // Whoever it is: who leads, or asks for a vote, may be in a configuration that this node does not know yet.
+    // Accept non-members too: the sender may be in a configuration that this node does not know yet.
     if (from === core.id) return;
     if (message.term > core.term && !this.#entersTermOf(from, message)) return;
     if (message.term < core.term) {
-      this.#turnAway(from, message);
+      this.#rejectStale(from, message);
       return;
     }
     switch (message.type) {
@@ -295,7 +294,7 @@ export class Raft {
         return;
       case 'append-accepted':
         if (this.#role.role === 'leader') this.#role.onAccepted(from, message);
-        this.#retireIfGone();
+        this.#stepDownIfRemoved();
         return;
       case 'append-rejected':
         if (this.#role.role === 'leader') this.#role.onRejected(from, message);
@@ -313,11 +312,11 @@ export class Raft {
         this.#followerOf(from).onSnapshotOffer(from, message);
         return;
       case 'mend-request':
-        this.#mending.onRequest(from, message);
+        this.#refetch.onRequest(from, message);
         return;
       case 'mend-reply': {
         const role = this.#role.role === 'leader' ? 'leads' : 'does-not-lead';
-        const index = this.#mending.onReply(from, message, role);
+        const index = this.#refetch.onReply(from, message, role);
         if (index !== null) this.#discard(index);
         return;
       }
@@ -329,11 +328,11 @@ export class Raft {
     }
   }
 
-  /** Handles a message of a later term. Returns whether `step` goes on with it, now in that term. */
+  /** Handles a message of a later term. Returns true if this node entered that term and should process the message. */
   #entersTermOf(from: NodeId, message: Message): boolean {
     const core = this.#core;
     if (message.type === 'pre-vote') {
-      // The term is only a proposal: answer, and stay in ours.
+      // A pre-vote only proposes a term: reply, but stay in ours.
       const granted = !this.#isSticky() && core.isUpToDate(message.lastIndex, message.lastTerm);
       if (!granted) sometimes('a pre-vote is refused');
       const term = granted ? message.term : core.term;
@@ -341,26 +340,26 @@ export class Raft {
       return false;
     }
     if (message.type === 'pre-vote-reply' && message.granted) {
-      // It grants the term that we would campaign in, the one after ours.
+      // A granted pre-vote carries the term that we would campaign in.
       if (message.term === core.term + 1) this.#onBallot('pre-vote', from, true);
       return false;
     }
     if (message.type === 'vote' && !message.transfer && this.#isSticky()) {
-      sometimes('a vote is not heard out beside a live leader');
+      sometimes('a node with a live leader ignores a vote request');
       return false;
     }
     core.enterTerm(message.term);
-    this.#becomeFollower(isOfLeader(message) ? from : null);
+    this.#becomeFollower(isFromLeader(message) ? from : null);
     return true;
   }
 
   /**
-   * A sender of an earlier term learns ours, so that an old leader or candidate gives way. It may have come to lead in our
-   * term meanwhile: what it sent before is no reason to promise it anything.
+   * Tells a sender of an earlier term about our term, so that a stale leader or candidate steps down. The reply must not
+   * extend a lease, because the sender may have become leader of our term since.
    */
-  #turnAway(from: NodeId, message: Message): void {
+  #rejectStale(from: NodeId, message: Message): void {
     const { term } = this.#core;
-    if (isOfLeader(message) || message.type === 'read-index') {
+    if (isFromLeader(message) || message.type === 'read-index') {
       this.#core.send(from, { type: 'heartbeat-reply', term, round: 0, sentAtMs: null });
     } else if (message.type === 'pre-vote') {
       this.#core.send(from, { type: 'pre-vote-reply', term, granted: false });
@@ -369,7 +368,7 @@ export class Raft {
     }
   }
 
-  /** A request for a vote in the term that we are in. */
+  /** Handles a vote or pre-vote request of the current term. */
   #onVoteRequest(from: NodeId, message: Message & { type: 'pre-vote' | 'vote' }): void {
     const core = this.#core;
     if (message.type === 'pre-vote') {
@@ -377,7 +376,7 @@ export class Raft {
       return;
     }
     if (!message.transfer && this.#isSticky() && core.vote !== from) {
-      sometimes('a vote of this term is not heard out beside the last leader');
+      sometimes('a node ignores a vote request of its term after hearing a leader');
       return;
     }
     const free = core.vote === from || (core.vote === null && this.leader === null);
@@ -386,7 +385,7 @@ export class Raft {
     else if (!granted) sometimes('a vote is refused to a log that is behind');
     if (granted) {
       core.voteFor(from);
-      // Also ends a pre-vote of our own; and gives the candidate time.
+      // This cancels our own pre-vote and resets the election timer.
       this.#becomeFollower(null);
     }
     core.send(from, { type: 'vote-reply', term: core.term, granted });
@@ -394,13 +393,13 @@ export class Raft {
 
   #onMended(): void {
     this.#firstDamaged = this.#core.log.damage.firstDamaged;
-    this.#mending.onMended();
+    this.#refetch.onMended();
     this.#core.onMended();
   }
 
   /**
-   * The entry at `index` was never committed, and never will be. This leadership ends first: a leader does not take back
-   * what it has written, its entries of this term are known to others by their indices.
+   * Drops a damaged entry that can never commit, and all later entries. The leader steps down first, because it must not
+   * reuse an index within its own term.
    */
   #discard(index: Index): void {
     rarely('a damaged entry is discarded that a majority never had');
@@ -408,17 +407,17 @@ export class Raft {
     this.#core.discard(index);
   }
 
-  #retireIfGone(): void {
+  #stepDownIfRemoved(): void {
     if (this.#role.role === 'leader' && this.#role.hasLeft) this.#becomeFollower(null);
   }
 
-  /** Nobody else can lead, or have led: one that has left the group may not know yet that it is to lead no more. */
+  /** This node is the only member that the group ever had. A removed member might still consider itself the leader. */
   get #isAlone(): boolean {
     const { configuration, id } = this.#core;
     return id === 1 && configuration.lastId === 1 && configuration.voters.length === 1;
   }
 
-  /** No pre-vote: the others would refuse it, since they hear a leader. */
+  /** Skips the pre-vote, which the other nodes would refuse because they have a live leader. */
   #onTimeoutNow(from: NodeId): void {
     if (this.#role.role !== 'follower' || this.#role.leader !== from || !this.#core.mayCampaign) return;
     sometimes('a leader hands over');
@@ -431,17 +430,17 @@ export class Raft {
   }
 
   #campaign(phase: 'pre-vote' | 'vote', occasion: Occasion): void {
-    const asksBefore = phase === 'pre-vote' && this.#role.role !== 'leader' ? this.#role.asksLeft : 0;
+    const retriesBefore = phase === 'pre-vote' && this.#role.role !== 'leader' ? this.#role.retriesLeft : 0;
     if (phase === 'vote') this.#core.enterTerm(this.#core.term + 1);
     this.#abandon();
-    const candidate = new Candidate(this.#core, phase, occasion, Math.max(0, asksBefore - 1));
+    const candidate = new Candidate(this.#core, phase, occasion, Math.max(0, retriesBefore - 1));
     this.#role = candidate;
     this.#settle(candidate, candidate.ballot());
   }
 
   #settle(candidate: Candidate, ballot: 'won' | 'lost' | 'open'): void {
-    // Whoever asks again soon stays what it is until then.
-    if (ballot === 'lost' && candidate.asksLeft === 0) this.#becomeFollower(null);
+    // A candidate with quick retries left remains a candidate until the next one.
+    if (ballot === 'lost' && candidate.retriesLeft === 0) this.#becomeFollower(null);
     if (ballot !== 'won') return;
     if (candidate.phase === 'pre-vote') this.#campaign('vote', 'silence');
     else this.#role = new Leader(this.#core);
@@ -450,7 +449,7 @@ export class Raft {
   #followerOf(leader: NodeId): Follower {
     assert(this.#role.role !== 'leader', 'a term has one leader', { term: this.#core.term, other: leader });
     if (this.#role.role === 'candidate') this.#becomeFollower(leader);
-    assert(this.#role.role === 'follower', 'who hears a leader follows it');
+    assert(this.#role.role === 'follower', 'a node that hears a leader is a follower');
     return this.#role;
   }
 
@@ -460,7 +459,7 @@ export class Raft {
     this.#role = new Follower(this.#core, leader);
   }
 
-  /** The reads that wait in this role are not answered any more. */
+  /** Fails the pending reads of the current role. */
   #abandon(): void {
     if (this.#role.role !== 'candidate') this.#role.abandon();
   }
@@ -475,7 +474,7 @@ export class Raft {
   }
 }
 
-/** Only the leader of the message's term says this. */
-function isOfLeader({ type }: Message): boolean {
+/** Whether only a leader sends this type of message. */
+function isFromLeader({ type }: Message): boolean {
   return type === 'append' || type === 'heartbeat' || type === 'snapshot-offer';
 }

@@ -1,25 +1,25 @@
-/** What the consensus core needs of a log. `GroupLog` of the log layer satisfies it. */
+/** The log as Raft sees it. `GroupLog` implements this interface. */
 import type { LogDamage } from '../log/damage.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 
 export interface RaftLog {
-  /** The lowest index that is held; what is below was compacted, or came with a snapshot, and is committed. */
+  /** The lowest index in the log. Earlier entries are committed, and were compacted or replaced by a snapshot. */
   readonly firstIndex: Index;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** Every entry up to it can be read and survives a crash. Falls when a suffix is replaced. */
+  /** Every entry up to here is readable and survives a crash. Decreases when a suffix is replaced. */
   readonly durableIndex: Index;
-  /** From `firstIndex - 1`; 0 for index 0. */
+  /** Defined from `firstIndex - 1` on; 0 for index 0. */
   termAt(index: Index): Term;
   /**
-   * Entries from `from` up to, not including, `toExclusive`; at least one, then no more than `maxBytes` of payload. They
-   * end before one that is damaged, and may be none then; `damage` knows of one that turns out to be from then on.
+   * Entries in `[from, toExclusive)`, up to `maxBytes` of payload but at least one. The result stops before a damaged entry,
+   * and may then be empty. Newly found damage is recorded in `damage`.
    */
   entries(from: Index, toExclusive: Index, maxBytes: number): Entry[];
   /** Buffers the entry; one at or below `lastIndex` replaces the suffix from there on. */
   append(entry: Entry): void;
-  /** Drops all entries: a snapshot stands for everything up to `index`, whose entry was of `term`. */
+  /** Drops all entries, because a snapshot that ends at (`index`, `term`) replaces them. */
   reset(index: Index, term: Term): void;
-  /** What of it can't be read, or is not known any more. */
+  /** The entries that are unreadable or lost. */
   readonly damage: LogDamage;
 }

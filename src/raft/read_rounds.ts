@@ -1,33 +1,33 @@
 /**
- * ReadIndex (thesis, section 6.4), batched: reads that arrive while a confirmation round is out wait for the next
- * one, so any number of reads costs one heartbeat exchange at a time. A round is confirmed when a majority has
- * answered a heartbeat that carries its number or a higher one; a lost heartbeat is made good by the next, which
- * carries the highest number. Numbers are never used twice in a term, and answers of other terms are not counted.
+ * Batched ReadIndex (thesis, section 6.4). One round of heartbeats is in flight at a time, and reads that arrive meanwhile
+ * wait for the next. A round is confirmed when a majority has answered a heartbeat with its number or a higher one. Every
+ * heartbeat carries the latest number, so the next one makes up for a lost one. Numbers are unique within a term, and
+ * replies from other terms are ignored.
  */
 import type { Index } from '../log/entry.ts';
 import type { NodeId } from './message.ts';
 
-/** A read, or the reads for which a follower asks together. */
-export interface AskedRead {
+/** A local read, or one follower's request for a batch of reads. */
+export interface PendingRead {
   readonly from: NodeId;
   readonly id: number;
 }
 
 export interface ConfirmedReads {
   readonly index: Index;
-  readonly reads: readonly AskedRead[];
+  readonly reads: readonly PendingRead[];
 }
 
 export class ReadRounds {
   /** Highest round sent; 0 before the first. */
   round = 0;
-  #waiting: AskedRead[] = [];
-  #confirming: AskedRead[] = [];
+  #waiting: PendingRead[] = [];
+  #confirming: PendingRead[] = [];
   /** The round that confirms `#confirming`, and the commit index when it started. */
   #confirmingRound = 0;
   #confirmingIndex: Index = 0;
 
-  add(read: AskedRead): void {
+  add(read: PendingRead): void {
     this.#waiting.push(read);
   }
 
@@ -43,7 +43,7 @@ export class ReadRounds {
     return this.#confirming.length > 0;
   }
 
-  /** Starts a round for everything that waits: it may read at `commitIndex`. */
+  /** Starts a round for all waiting reads, with `commitIndex` as their read index. */
   start(commitIndex: Index): void {
     this.round++;
     this.#confirmingRound = this.round;
@@ -52,10 +52,7 @@ export class ReadRounds {
     this.#waiting = [];
   }
 
-  /**
-   * @param quorumRound Highest round that a majority has answered.
-   * @returns what it confirms; null: nothing.
-   */
+  /** Returns the reads that are now confirmed, if any. `quorumRound` is the highest round that a majority has answered. */
   onQuorum(quorumRound: number): ConfirmedReads | null {
     if (this.#confirming.length === 0 || quorumRound < this.#confirmingRound) return null;
     const reads = this.#confirming;
@@ -63,8 +60,8 @@ export class ReadRounds {
     return { index: this.#confirmingIndex, reads };
   }
 
-  /** Leadership is over: what waits is not confirmed any more. */
-  abandon(): readonly AskedRead[] {
+  /** Removes and returns all pending reads, when the leader steps down. */
+  abandon(): readonly PendingRead[] {
     const reads = [...this.#confirming, ...this.#waiting];
     this.#confirming = [];
     this.#waiting = [];

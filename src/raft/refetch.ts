@@ -1,45 +1,45 @@
 /**
- * Damaged entries: how a node gets them back from the others, and what it may conclude when they have nothing to give.
- * After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST '18), section 3.4; docs/consensus.md,
- * "Damage", gives the rules and why they hold.
+ * Refetches damaged log entries from other nodes, after Alagappan et al., "Protocol-Aware Recovery for Consensus-Based
+ * Storage" (FAST '18), section 3.4. See "Damage" in docs/consensus.md for the rules and their proof.
  *
- * A follower asks its leader first, then everybody; a node without a leader, and a leader, ask everybody. Any member may
- * answer: entries of one index and term are the same entry. Only a leader concludes from what others never had: it asks
- * in its own term, in which nobody else counts anybody's copies, and when a majority has said, in that term, that it holds
- * no such entry, then the entry was not committed and no earlier leader can commit it any more. `Raft` then ends this
- * leadership and drops the entry with all that follows it.
+ * A follower asks its leader first and then all members; any other node asks all members. Any member may answer, because
+ * index and term identify an entry.
+ *
+ * Only a leader may conclude that an entry was never committed. If a majority reports, in the leader's term, that it lacks
+ * the entry, no earlier leader has committed it or ever can. `Raft` then steps down and drops that entry and all later ones.
  */
 import { rarely, sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import type { Core } from './core.ts';
 import type { Message, NodeId } from './message.ts';
 import { isQuorum } from './quorum.ts';
 
-/** Entries that one request asks for. */
-const ASKED_MAX = 256;
-/** A question is repeated after this part of an election timeout. */
+/** Entries per request. */
+const REQUEST_ENTRIES = size('raft-refetch-entries', 256, 2);
+/** A request is retried after the election timeout divided by this. */
 const RETRY_PART = 4;
 
-/** For who operates the node. */
+/** Shown to operators in INFO and in the node's log. */
 export interface RefetchStatus {
   readonly damaged: number;
   /** The lowest damaged index. */
   readonly index: Index;
-  /** Members that have not said yet, in this term, what they know of that entry. */
+  /** Members that have not answered about that entry in this term. */
   readonly unheard: readonly NodeId[];
-  /** Members that have it damaged as well, or have forgotten what they had. */
+  /** Members whose copy is damaged too, or that have lost entries. */
   readonly cannotSay: readonly NodeId[];
 }
 
 export class Refetch {
   readonly #core: Core;
-  /** When the next question is due. */
+  /** When the next request is due. */
   #nextAskMs = Number.NEGATIVE_INFINITY;
-  /** The lowest damaged entry at the last question. */
+  /** The lowest damaged index in the last request. */
   #askedIndex: Index = 0;
-  /** Questions since something was last mended: the first goes to the leader alone. */
+  /** Requests since an entry was last restored. The first goes only to the leader. */
   #asked = 0;
-  /** What was said about the lowest damaged entry, in this term. */
+  /** The entry and term to which the answers below refer. */
   #index: Index = 0;
   #term: Term = 0;
   readonly #absent = new Set<NodeId>();
@@ -49,15 +49,15 @@ export class Refetch {
     this.#core = core;
   }
 
-  /** When `ask` has something to do; infinity: never. */
+  /** When `ask` is next due; infinity if no entry is damaged. */
   get deadlineMs(): number {
     const { damagedCount, firstDamaged } = this.#core.log.damage;
     if (damagedCount === 0) return Number.POSITIVE_INFINITY;
-    // One that was met since, in a log that may have been whole meanwhile, is asked for at once.
+    // Request a newly found damaged entry at once.
     return firstDamaged === this.#askedIndex ? this.#nextAskMs : Number.NEGATIVE_INFINITY;
   }
 
-  /** Null: nothing is damaged. */
+  /** Null if no entry is damaged. */
   get status(): RefetchStatus | null {
     const { log, configuration, id: self } = this.#core;
     const { damagedCount, firstDamaged } = log.damage;
@@ -70,7 +70,7 @@ export class Refetch {
     return { damaged: damagedCount, index: firstDamaged, unheard, cannotSay: [...this.#cannotSay] };
   }
 
-  /** @param leader Of this term, as far as it is known. */
+  /** Requests the damaged entries. `leader` is the current leader, if known. */
   ask(leader: NodeId | null): void {
     const { log, nowMs, timing, configuration, id: self, term } = this.#core;
     this.#nextAskMs = nowMs + timing.electionTimeoutMs / RETRY_PART;
@@ -79,7 +79,7 @@ export class Refetch {
     const { damage } = log;
     let index = damage.firstDamaged;
     this.#askedIndex = index;
-    while (index <= log.lastIndex && indices.length < ASKED_MAX) {
+    while (index <= log.lastIndex && indices.length < REQUEST_ENTRIES.value) {
       indices.push(index);
       terms.push(log.termAt(index));
       index = damage.damagedFrom(index + 1);
@@ -103,13 +103,13 @@ export class Refetch {
       if (index < log.firstIndex) {
         isCompacted = true;
       } else if (index > log.lastIndex || log.termAt(index) !== terms[at]) {
-        // Who has forgotten what it held must not say that it never did.
+        // A node that lost entries must not claim that it never had this one.
         (damage.isFenced ? cannotSay : absent).push(index);
       } else if (damage.isDamaged(index)) {
         cannotSay.push(index);
       } else if (bytes < flow.appendBytesMax) {
         const [entry] = log.entries(index, index + 1, Number.POSITIVE_INFINITY);
-        // It has turned out to be damaged here as well.
+        // The read found that our copy is damaged too.
         if (entry === undefined) {
           cannotSay.push(index);
           continue;
@@ -131,8 +131,7 @@ export class Refetch {
   }
 
   /**
-   * @returns the index from which on the log is to be dropped; null: nothing can be concluded.
-   * @param isLeader Of this term: only then something is concluded.
+   * Restores the received entries. On a leader, returns the index from which to drop the log if that entry can never commit.
    */
   onReply(
     from: NodeId,
@@ -145,7 +144,7 @@ export class Refetch {
       const { index, term } = entry;
       if (!damage.isDamaged(index) || log.termAt(index) !== term) continue;
       sometimes('a damaged entry is given by another node');
-      if (role === 'leads') rarely('a leader mends its log before it serves');
+      if (role === 'leads') rarely('a leader refetches an entry before it serves');
       damage.repair(entry);
     }
     const { firstDamaged } = damage;
@@ -160,13 +159,13 @@ export class Refetch {
     return role === 'leads' && this.#wasNeverCommitted ? firstDamaged : null;
   }
 
-  /** Something was mended: what is left is asked for at once. */
+  /** An entry was restored: request the remaining ones at once. */
   onMended(): void {
     this.#asked = 0;
     this.#nextAskMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** What was said holds for one entry and one term. */
+  /** Forgets the answers when the term or the lowest damaged entry has changed. */
   #review(): void {
     const { log, term } = this.#core;
     const { firstDamaged } = log.damage;
@@ -177,7 +176,7 @@ export class Refetch {
     this.#cannotSay.clear();
   }
 
-  /** In each configuration that may be in force a majority, which this node is no part of, never had the entry. */
+  /** In every configuration that may be active, a majority without this node never had the entry. */
   get #wasNeverCommitted(): boolean {
     const { configurations, id: self } = this.#core;
     return configurations.every((configuration) =>
