@@ -8,10 +8,10 @@ import { networkInterfaces } from 'node:os';
 import { type Address, formatAddress, isLoopback, parseAddress, storedAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
-import { TRANSIENT } from '../client/once_writer.ts';
+import { isTransient, reasonOf } from '../client/error_reason.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
 import type { AccessOptions } from '../client/seams.ts';
-import { fromUtf8 } from '../codec/bytes.ts';
+import { textOf } from '../tools/console/replies.ts';
 import { postponeStop } from './stop_request.ts';
 
 const PATIENCE_MS = 60_000;
@@ -20,12 +20,6 @@ const PAUSE_MS = 500;
 const REMINDER_MS = 10_000;
 /** A node that stands still does not close its connections; one that runs answers sooner. */
 const ATTEMPT_MS = 15_000;
-/** Refusals of the group that pass, beside those of any write. */
-const PASSING = [
-  ...TRANSIENT,
-  'ERR another change of membership is under way',
-  'ERR no majority would answer',
-];
 
 export interface JoinRequest {
   readonly identity: number;
@@ -85,7 +79,7 @@ async function attempt({ identity, via, self, access }: JoinRequest): Promise<Me
   try {
     const info = await client.command('INFO').catch(passes);
     if (info.type === 'error') throw refusal(info);
-    const text = info.type === 'bulk' && info.value !== null ? fromUtf8(info.value) : '';
+    const text = textOf(info);
     const cluster = Number(/^cluster:(\d+)\r?$/m.exec(text)?.[1]);
     if (!Number.isSafeInteger(cluster)) {
       throw new EnvelopeError('USAGE', `${formatAddress(via)} does not say to which cluster it belongs`);
@@ -128,6 +122,7 @@ function passes(error: Error): never {
 
 function refusal(reply: ClientReply): Error {
   const why = reply.type === 'error' ? reply.text.replace(/^ERR /, '') : `a ${reply.type} reply`;
-  if (reply.type === 'error' && PASSING.some((start) => reply.text.startsWith(start))) return new NotYet(why);
+  if (reply.type === 'error' && (isTransient(reply.text) || reasonOf(reply.text) === 'membership-busy'))
+    return new NotYet(why);
   return new EnvelopeError('JOIN', `the group does not add this node: ${why}`);
 }

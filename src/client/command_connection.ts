@@ -30,32 +30,32 @@ export class CommandConnection {
     onOpened: (error: ClientError | null) => void,
   ) {
     let isOpened = false;
-    const tell = (why: string | null, code = 'CONNECTION'): void => {
+    const report = (why: string | null, code = 'CONNECTION'): void => {
       if (isOpened) return;
       isOpened = true;
-      patience.cancel();
+      timer.cancel();
       onOpened(why === null ? null : new ClientError(code, why));
     };
-    const patience = clock.after(timeoutMs, () => {
+    const timer = clock.after(timeoutMs, () => {
       this.#end('no answer');
-      tell(`${formatAddress(address)}: no answer`);
+      report(`${formatAddress(address)}: no answer`);
     });
     // Without an answer the connection has ended, which is told there.
     const onLogin: Done = (outcome) => {
       if (!outcome.ok) return;
       const reply = outcome.value;
       if (reply.type === 'error') this.#end(reply.text);
-      tell(reply.type === 'error' ? reply.text : null, 'REPLY');
+      report(reply.type === 'error' ? reply.text : null, 'REPLY');
     };
     this.#connection = network.connect(address, {
-      onOpen: () => (login === undefined ? tell(null) : this.ask(['AUTH', ...login], onLogin)),
+      onOpen: () => (login === undefined ? report(null) : this.ask(['AUTH', ...login], onLogin)),
       onData: (bytes) => this.#onData(bytes),
       // The server answers nothing more, and need not take what is on its way to it.
       onEnd: () => this.#end('the server has ended the connection'),
       onClose: (error) => {
         this.#end('the connection was lost');
         // The error names the address.
-        tell(error?.message ?? `${formatAddress(address)}: the connection was lost`);
+        report(error?.message ?? `${formatAddress(address)}: the connection was lost`);
       },
     });
   }

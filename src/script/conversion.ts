@@ -1,6 +1,8 @@
 /** Between replies and Lua's values, by the rules that Redis has for RESP2. */
+
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
+import { decodeScriptError } from '../kv/result_codec.ts';
 import { itemsInResp2, type Reply } from '../protocol/reply.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
 
@@ -40,7 +42,7 @@ export function resultOfValue(value: Value, depth = 0): Result {
     return { type: 'integer', value: Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n) };
   if (!(value instanceof Map)) return { type: 'value', value: null };
   const [error, status] = [value.get('err'), value.get('ok')];
-  if (typeof error === 'string') return { type: 'script-error', message: fromUtf8(bytesOf(error)) };
+  if (typeof error === 'string') return decodeScriptError(fromUtf8(bytesOf(error)));
   if (typeof status === 'string') return { type: 'word', word: fromUtf8(bytesOf(status)) };
   if (depth >= ANSWER_DEPTH_MAX)
     throw new LuaError(`the answer is nested more than ${ANSWER_DEPTH_MAX} deep`);

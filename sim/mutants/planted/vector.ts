@@ -4,7 +4,7 @@ import type { Mutant } from '../mutant.ts';
 export const VECTOR_MUTANTS: readonly Mutant[] = [
   {
     name: 'vector-graph-depends-on-threads',
-    what: 'a node sees only the batch mates of its own thread, so the graphs of replicas differ',
+    what: 'a graph node sees only the part of its batch that its own thread builds, so the graphs of replicas differ',
     file: 'src/vector/graph_build.ts',
     find: 'walk.scan(from, node, level)',
     replace: 'walk.scan(nodes[0], node, level)',
@@ -32,7 +32,7 @@ export const VECTOR_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vector-checkpoint-unsynced',
-    what: 'a checkpoint gets its name before it is durable',
+    what: 'a checkpoint is renamed before it is synced',
     file: 'src/vector/checkpoint.ts',
     find: 'file.sync(finish)',
     replace: 'finish()',

@@ -1,133 +1,96 @@
-/**
- * A connection to one bucket that survives elections and nodes that fail or hang: it repeats a pipeline at one
- * node after the other until all of it is answered. Callers send only reads and numbered writes of a session.
- *
- * `OnceClient` retries in the same way, but it cannot read or choose a bucket.
- */
-import { setTimeout as pause } from 'node:timers/promises';
+/** The retry policy of import and export. It retries every pipeline, so callers send only reads and a session's numbered writes. */
 import { type Address, formatAddress } from '../../base/address.ts';
 import { ClientError } from '../../client/client_error.ts';
-import { CommandConnection, type CommandParts } from '../../client/command_connection.ts';
-import { TRANSIENT } from '../../client/once_writer.ts';
+import type { CommandParts } from '../../client/command_connection.ts';
+import { isTransient } from '../../client/error_reason.ts';
+import { type Attempt, firstError, isInDoubt, Link } from '../../client/link.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
-import { type AccessOptions, seamsFor } from '../../client/seams.ts';
+import { type AccessOptions, type ClientSeams, seamsFor } from '../../client/seams.ts';
 
 export interface LinkOptions {
   /** Nodes of one cluster, tried in turn. */
   readonly addresses: readonly Address[];
   readonly bucket: string;
   readonly access: AccessOptions;
-  /** For one pipeline, with all its attempts. */
+  /** Timeout for one pipeline, including all retries. */
   readonly timeoutMs: number;
 }
 
-const PAUSE_MS = 100;
-/** An attempt gets this share of the timeout, so that a node that hangs leaves time for the others. */
+/** An attempt gets this share of the timeout, so that a hung node leaves time for the others. */
 const ATTEMPT_SHARE = 1 / 4;
-const RETRIED = ['UNAVAILABLE ', 'OVERLOADED ', 'UNKNOWN ', ...TRANSIENT];
 
 export class BucketLink {
   readonly #options: LinkOptions;
-  #connection: CommandConnection | null = null;
-  #failures = 0;
-  #hasConnected = false;
+  readonly #clock: ClientSeams['clock'];
+  readonly #link: Link;
+  /** A mistyped address should fail at once, so the first connection gets only one dial per address. */
+  #dialsLeft: number;
 
-  constructor(options: LinkOptions) {
+  constructor(options: LinkOptions, seams = seamsFor(options.access)) {
+    const { addresses, timeoutMs } = options;
+    const attemptMs = timeoutMs * ATTEMPT_SHARE;
     this.#options = options;
+    this.#clock = seams.clock;
+    this.#link = new Link(
+      { addresses, dialMs: attemptMs, replyMs: attemptMs, errorCodes: 'required' },
+      seams,
+    );
+    this.#dialsLeft = addresses.length;
   }
 
   /**
-   * @param commands At least one.
-   * @param onDoubt Called when an attempt has failed but may take effect all the same.
-   * @throws ClientError `CONNECTION` when the time is up, `REPLY` when the login or the bucket is refused.
+   * @param onDoubt Called when an attempt has failed but may still take effect.
+   * @throws ClientError `CONNECTION` at the timeout, `REPLY` if the login or the bucket is refused.
    */
-  async send(commands: readonly CommandParts[], onDoubt?: () => void): Promise<ClientReply[]> {
-    const { addresses, timeoutMs } = this.#options;
-    const deadlineMs = performance.now() + timeoutMs;
-    for (;;) {
-      const address = addresses[this.#failures % addresses.length];
-      let isSent = false;
-      try {
-        const connection = this.#connection ?? (await this.#connect(address));
-        isSent = true;
-        const replies = await this.#attempt(connection, commands);
-        requireSuccess(replies.filter((reply) => reply.type === 'error' && isRetried(reply.text)));
-        return replies;
-      } catch (error) {
-        this.close();
-        if (!(error instanceof ClientError)) throw error;
-        const { code, message } = error;
-        if (code === 'REPLY' && !isRetried(message)) throw error;
-        if (isSent && (code === 'CONNECTION' || message.startsWith('UNKNOWN '))) onDoubt?.();
-        this.#failures++;
-        // A mistyped address fails at once.
-        if (code === 'CONNECTION' && !this.#hasConnected && this.#failures >= addresses.length) throw error;
-        if (performance.now() >= deadlineMs) {
-          throw new ClientError(
-            'CONNECTION',
-            `gave up on ${formatAddress(address)} after ${timeoutMs / 1000} s: ${message}`,
-          );
-        }
-      }
-      await pause(PAUSE_MS);
-    }
+  send(commands: readonly CommandParts[], onDoubt?: () => void): Promise<ClientReply[]> {
+    const { bucket, timeoutMs } = this.#options;
+    const link = this.#link;
+    const pipeline = { commands, bucket };
+    return new Promise((resolve, reject) => {
+      link.retry(pipeline, {
+        deadlineMs: this.#clock.monotonicMs() + timeoutMs,
+        isFinal: (attempt) => {
+          if (isInDoubt(attempt)) onDoubt?.();
+          return this.#isFinal(attempt);
+        },
+        done: (attempt) => {
+          if (attempt.ok) return resolve(attempt.replies);
+          link.close();
+          reject(attempt.error);
+        },
+        onDeadline: (why) => {
+          const what = `gave up on ${formatAddress(link.address)} after ${timeoutMs / 1000} s: ${why}`;
+          reject(new ClientError('CONNECTION', what));
+        },
+      });
+    });
   }
 
-  /** As `send`, but throws the first error reply. */
+  /** Like `send`, but throws the first error reply. */
   async ask(commands: readonly CommandParts[]): Promise<ClientReply[]> {
     return requireSuccess(await this.send(commands));
   }
 
   /** Tries once, if there is a connection, and ignores the outcome. */
   async notify(command: CommandParts): Promise<void> {
-    if (this.#connection !== null) await this.#attempt(this.#connection, [command]).catch(() => {});
+    if (this.#link.isConnected)
+      await new Promise((resolve) => this.#link.attempt({ commands: [command] }, resolve));
   }
 
   close(): void {
-    this.#connection?.close();
-    this.#connection = null;
+    this.#link.close();
   }
 
-  async #connect(address: Address): Promise<CommandConnection> {
-    const { access, bucket, timeoutMs } = this.#options;
-    const connection = await new Promise<CommandConnection>((resolve, reject) => {
-      const opened: CommandConnection = new CommandConnection(
-        seamsFor(access),
-        address,
-        timeoutMs * ATTEMPT_SHARE,
-        (error) => (error === null ? resolve(opened) : reject(error)),
-      );
-    });
-    this.#connection = connection;
-    this.#hasConnected = true;
-    requireSuccess(await this.#attempt(connection, [['ERRORS', 'CODES']]));
-    // A user of that bucket alone need not have the right to USE.
-    if (bucket !== 'default') requireSuccess(await this.#attempt(connection, [['USE', bucket]]));
-    return connection;
+  #isFinal(attempt: Attempt): boolean {
+    if (attempt.ok || attempt.stage !== 'dial') this.#dialsLeft = Number.POSITIVE_INFINITY;
+    if (attempt.ok) return true;
+    this.#dialsLeft--;
+    return attempt.error.code === 'REPLY' ? !isTransient(attempt.error.message) : this.#dialsLeft <= 0;
   }
-
-  #attempt(connection: CommandConnection, commands: readonly CommandParts[]): Promise<ClientReply[]> {
-    return new Promise((resolve, reject) => {
-      const giveUp = (): void => reject(new ClientError('CONNECTION', 'the node does not answer'));
-      const timer = setTimeout(giveUp, this.#options.timeoutMs * ATTEMPT_SHARE);
-      const replies: ClientReply[] = [];
-      for (const parts of commands) {
-        connection.ask(parts, (outcome) => {
-          if (outcome.ok && replies.push(outcome.value) < commands.length) return;
-          clearTimeout(timer);
-          if (outcome.ok) resolve(replies);
-          else reject(outcome.error);
-        });
-      }
-    });
-  }
-}
-
-function isRetried(message: string): boolean {
-  return RETRIED.some((start) => message.startsWith(start));
 }
 
 export function requireSuccess(replies: ClientReply[]): ClientReply[] {
-  for (const reply of replies) if (reply.type === 'error') throw new ClientError('REPLY', reply.text);
+  const error = firstError(replies);
+  if (error !== undefined) throw new ClientError('REPLY', error);
   return replies;
 }

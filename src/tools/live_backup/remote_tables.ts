@@ -2,17 +2,16 @@
 
 import type { Address } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
-import { CommandConnection } from '../../client/command_connection.ts';
-import type { ClientReply } from '../../client/reply_reader.ts';
+import { isTransient } from '../../client/error_reason.ts';
+import { type Attempt, Link } from '../../client/link.ts';
 import type { ClientSeams } from '../../client/seams.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import { decodeOffer, type Offer, pieceDigest } from '../../embedded/backup/table_transfer.ts';
 import type { Secrets } from '../../io/secrets.ts';
 
-const DIAL_MS = 5000;
-/** OPEN waits for a flush. */
-const ANSWER_MS = 60_000;
+/** The reply timeout is long because BACKUP OPEN waits for a flush. */
+const POLICY = { dialMs: 5000, replyMs: 60_000, errorCodes: 'optional' } as const;
 
 export interface RemoteOptions extends ClientSeams {
   readonly from: Address;
@@ -26,17 +25,14 @@ export function isPassing(error: unknown): boolean {
 
 export class RemoteTables {
   readonly #options: RemoteOptions;
-  #connection: CommandConnection | null = null;
+  readonly #link: Link;
 
   constructor(options: RemoteOptions) {
     this.#options = options;
+    this.#link = new Link({ ...POLICY, addresses: [options.from] }, options);
   }
 
   *open(): Steps<Offer> {
-    yield (done) => {
-      this.#connection = new CommandConnection(this.#options, this.#options.from, DIAL_MS, done);
-    };
-    this.#connection?.ask(['ERRORS', 'CODES'], () => {});
     const { digest, bytes } = yield* this.#ask('OPEN');
     if (digest !== this.#options.secrets.sha256(bytes)) throw damaged();
     return decodeOffer(bytes);
@@ -56,28 +52,22 @@ export class RemoteTables {
   }
 
   close(): void {
-    this.#connection?.close();
+    this.#link.close();
   }
 
   *#ask(...words: readonly (string | number)[]): Steps<{ digest: string; bytes: Uint8Array }> {
-    const { clock } = this.#options;
-    const reply = yield* resultOf<ClientReply>(
-      (done) => {
-        const patience = clock.after(ANSWER_MS, () =>
-          this.#connection?.close(`${ANSWER_MS / 1000} s have passed`),
-        );
-        this.#connection?.ask(['BACKUP', ...words.map(String)], (outcome) => {
-          patience.cancel();
-          done(outcome);
-        });
-      },
+    const commands = [['BACKUP', ...words.map(String)]];
+    const attempt = yield* resultOf<Attempt>(
+      (done) => this.#link.attempt({ commands }, (value) => done({ ok: true, value })),
       () => {},
     );
+    if (!attempt.ok) throw attempt.error;
+    const [reply] = attempt.replies;
     if (reply.type === 'error') {
       const why = reply.text.includes("unknown command 'BACKUP'")
         ? 'the node is too old to be backed up while it runs: upgrade it'
         : reply.text;
-      throw new EnvelopeError(/^(UNAVAILABLE|UNKNOWN|OVERLOADED) /.test(why) ? 'CONNECTION' : 'REPLY', why);
+      throw new EnvelopeError(isTransient(why) ? 'CONNECTION' : 'REPLY', why);
     }
     const [digest, bytes] = (reply.type === 'array' ? (reply.items ?? []) : []).map((item) =>
       item.type === 'bulk' ? item.value : null,

@@ -39,10 +39,10 @@ export class ClusterMonitor {
     return Math.max(0, committed - node.number('applied_index'));
   }
 
-  readonly ask: Ask = (...parts) => this.#route().dataLink.ask(parts);
+  readonly ask: Ask = (...parts) => this.#route().dataQueue.ask(parts);
 
   inBucket(bucket: string): Ask {
-    return (...parts) => this.#route().dataLink.ask(parts, bucket);
+    return (...parts) => this.#route().dataQueue.ask(parts, bucket);
   }
 
   poll(onChange: () => void): void {
@@ -63,7 +63,7 @@ export class ClusterMonitor {
     const nodes = this.nodes.includes(current) ? [current, ...this.nodes] : this.nodes;
     this.#current =
       nodes.find((node) => node.isReady) ?? nodes.find((node) => node.failure === '') ?? nodes[0];
-    if (this.#current !== current && current.failure !== '') current.dataLink.close();
+    if (this.#current !== current && current.failure !== '') current.dataQueue.close();
     return this.#current;
   }
 

@@ -1,4 +1,5 @@
 /** Traffic as sparklines, a row for each node, and the process, disk, repairs and problems of the selected one. */
+import { reasonOf } from '../../../client/error_reason.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
 import {
   formatBytes,
@@ -112,7 +113,7 @@ function versionOf(node: NodeMonitor): string {
 }
 
 export function stateOf(node: NodeMonitor): Span {
-  if (node.failure.startsWith('NOPERM')) return span('no permission', 'bad');
+  if (reasonOf(node.failure) === 'no-permission') return span('no permission', 'bad');
   if (node.failure === 'connecting') return span(node.failure);
   if (node.failure !== '') return span('unreachable', 'bad');
   const [fault] = faultsOf(node);

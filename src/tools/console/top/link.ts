@@ -1,31 +1,30 @@
-/** A connection that opens on demand and gives each command a deadline. It never repeats a command that was sent. */
+/** The commands that `top` sends to one node. They run one at a time, and none is sent twice. */
 import { type Address, formatAddress } from '../../../base/address.ts';
-import { Client, ClientError } from '../../../client/client.ts';
+import { ClientError } from '../../../client/client_error.ts';
 import type { CommandParts } from '../../../client/command_connection.ts';
+import { type Attempt, Link } from '../../../client/link.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
-import type { AccessOptions } from '../../../client/seams.ts';
+import { type AccessOptions, seamsFor } from '../../../client/seams.ts';
 
-/** @throws ClientError for an error reply too. */
+/** @throws ClientError, also for an error reply. */
 export type Ask = (...parts: CommandParts) => Promise<ClientReply>;
 
-const TIMEOUT_MS = 15_000;
+const POLICY = { dialMs: 5000, replyMs: 15_000, errorCodes: 'off' } as const;
 
-export class Link {
-  readonly address: Address;
-  readonly #access: AccessOptions;
-  #client: Client | null = null;
-  #bucket = 'default';
-  /** Commands take turns, so that none runs in the bucket of another. */
+export class CommandQueue {
+  readonly name: string;
+  readonly #link: Link;
+  /** Each command waits for the previous one, so that none runs in another's bucket. */
   #last: Promise<unknown> = Promise.resolve();
-  /** Counts closes. A command that waited through one is not sent late. */
+  /** Counts calls of `close`. Commands that were queued before a close are dropped. */
   #epoch = 0;
 
   constructor(address: Address, access: AccessOptions) {
-    this.address = address;
-    this.#access = access;
+    this.name = formatAddress(address);
+    this.#link = new Link({ ...POLICY, addresses: [address] }, seamsFor(access));
   }
 
-  /** @param bucket Left out for a command that does not depend on it. */
+  /** @param bucket Omit it for a command that works in any bucket. */
   ask(parts: CommandParts, bucket?: string): Promise<ClientReply> {
     const epoch = this.#epoch;
     const send = (): Promise<ClientReply> => this.#send(parts, bucket, epoch);
@@ -37,39 +36,26 @@ export class Link {
     return reply;
   }
 
-  /** Fails the commands under way. The next one connects again. */
+  /** Fails all pending commands. The next command reconnects. */
   close(): void {
     this.#epoch++;
-    this.#client?.close();
-    this.#client = null;
+    this.#link.close();
   }
 
   async #send(parts: CommandParts, bucket: string | undefined, epoch: number): Promise<ClientReply> {
-    if (this.#client === null && epoch === this.#epoch) {
-      const client = await Client.connect(this.address, this.#access);
-      if (epoch === this.#epoch) this.#client = client;
-      else client.close();
-      this.#bucket = 'default';
+    if (epoch !== this.#epoch) throw new ClientError('CONNECTION', `not sent: ${this.name} does not answer`);
+    const attempt = await new Promise<Attempt>((done) =>
+      this.#link.attempt({ commands: [parts], bucket }, done),
+    );
+    if (!attempt.ok) {
+      const { stage, error, isTimeout } = attempt;
+      if (isTimeout) this.close();
+      throw stage === 'dial' || error.code === 'REPLY'
+        ? error
+        : new ClientError(error.code, `no answer from ${this.name}`);
     }
-    const client = this.#client;
-    const name = formatAddress(this.address);
-    if (client === null || epoch !== this.#epoch)
-      throw new ClientError('CONNECTION', `not sent: ${name} does not answer`);
-    const deadline = setTimeout(() => this.close(), TIMEOUT_MS);
-    try {
-      if (bucket !== undefined && bucket !== this.#bucket) {
-        await client.use(bucket);
-        this.#bucket = bucket;
-      }
-      const reply = await client.command(...parts);
-      if (reply.type === 'error') throw new ClientError('REPLY', reply.text);
-      return reply;
-    } catch (error) {
-      if (!(error instanceof ClientError) || error.code === 'REPLY') throw error;
-      this.#client = null;
-      throw new ClientError(error.code, `no answer from ${name}`);
-    } finally {
-      clearTimeout(deadline);
-    }
+    const [reply] = attempt.replies;
+    if (reply.type === 'error') throw new ClientError('REPLY', reply.text);
+    return reply;
   }
 }

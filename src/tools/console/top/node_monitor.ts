@@ -1,9 +1,9 @@
 /** Polls one node, and keeps its latest INFO. */
-import { type Address, formatAddress } from '../../../base/address.ts';
+import type { Address } from '../../../base/address.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
 import { textOf } from '../replies.ts';
-import { Link } from './link.ts';
+import { CommandQueue } from './link.ts';
 import { Poll } from './poll.ts';
 import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';
 
@@ -14,9 +14,9 @@ const SECTIONS = ['server', 'memory', 'stats', 'cpu'];
 
 export class NodeMonitor {
   /** Carries the commands that the node answers by itself. */
-  readonly statusLink: Link;
+  readonly statusQueue: CommandQueue;
   /** Carries the commands that may wait for a leader. */
-  readonly dataLink: Link;
+  readonly dataQueue: CommandQueue;
   readonly poll = new Poll(() => this.#read());
   /** Both are empty for the first node until it has answered. */
   id = '';
@@ -29,12 +29,12 @@ export class NodeMonitor {
   #busyCores = Number.NaN;
 
   constructor(address: Address, access: AccessOptions) {
-    this.statusLink = new Link(address, access);
-    this.dataLink = new Link(address, access);
+    this.statusQueue = new CommandQueue(address, access);
+    this.dataQueue = new CommandQueue(address, access);
   }
 
   get address(): string {
-    return formatAddress(this.statusLink.address);
+    return this.statusQueue.name;
   }
 
   /** Why there are no current figures; empty if there are. */
@@ -68,12 +68,12 @@ export class NodeMonitor {
   }
 
   close(): void {
-    this.statusLink.close();
-    this.dataLink.close();
+    this.statusQueue.close();
+    this.dataQueue.close();
   }
 
   async #read(): Promise<void> {
-    const text = textOf(await this.statusLink.ask(['INFO', ...SECTIONS]));
+    const text = textOf(await this.statusQueue.ask(['INFO', ...SECTIONS]));
     const info = new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name, value]) => [name, value]));
     const cluster = info.get('cluster') ?? '';
     this.id ||= info.get('node') ?? '';

@@ -1,6 +1,8 @@
 /** `envelopedb top`: checks the terminal and the first node, then starts the console, which runs until the process exits. */
+
 import type { Address } from '../../../base/address.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
+import { reasonOf } from '../../../client/error_reason.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
 import { escapeText } from '../escape.ts';
 import { App } from './app.ts';
@@ -19,9 +21,9 @@ export async function runTop(address: Address, access: AccessOptions, intervalMs
   await first.poll.run();
   const { error } = first.poll;
   // A user who may not run INFO can still browse keys.
-  if (error !== '' && !error.startsWith('NOPERM')) {
+  if (error !== '' && reasonOf(error) !== 'no-permission') {
     first.close();
-    const advice = error.startsWith('NOAUTH') ? ' Log in with --user and --password-file.' : '';
+    const advice = reasonOf(error) === 'no-login' ? ' Log in with --user and --password-file.' : '';
     throw new EnvelopeError('CONNECTION', escapeText(error) + advice);
   }
   const display = new Display();

@@ -108,7 +108,7 @@ export class SlowScreen implements Screen {
   async #askAll(...parts: string[]): Promise<string> {
     const outcomes = this.#cluster.nodes.map(async (node) => {
       const outcome =
-        node.failure || (await node.statusLink.ask(parts).then(textOf, (error) => toError(error).message));
+        node.failure || (await node.statusQueue.ask(parts).then(textOf, (error) => toError(error).message));
       return `node ${node.id}: ${outcome}`;
     });
     return (await Promise.all(outcomes)).join('; ');
@@ -116,7 +116,7 @@ export class SlowScreen implements Screen {
 }
 
 async function readSlowLog(node: NodeMonitor): Promise<SlowCommand[]> {
-  const reply = await node.statusLink.ask(['SLOWLOG', 'GET', String(ENTRIES_MAX)]);
+  const reply = await node.statusQueue.ask(['SLOWLOG', 'GET', String(ENTRIES_MAX)]);
   return itemsOf(reply)
     .map(itemsOf)
     .map(([, seconds, microseconds, words, address, name]) => ({

@@ -1,5 +1,7 @@
 /** Shows one key: its size, revision and expiry, and the start of its value as JSON, text or hex. */
+
 import { toError } from '../../../base/errors.ts';
+import { reasonOf } from '../../../client/error_reason.ts';
 import { equalBytes, strictUtf8, utf8 } from '../../../codec/bytes.ts';
 import { escapeBytes, fromLatin1, hexOf, toLatin1 } from '../escape.ts';
 import { prettyJson } from '../json.ts';
@@ -33,7 +35,7 @@ export async function readValue(
   try {
     return await readString(ask, key, extent, ttlMs);
   } catch (error) {
-    if (!toError(error).message.startsWith('WRONGTYPE ')) throw error;
+    if (reasonOf(toError(error).message) !== 'wrong-type') throw error;
   }
   const fields = fieldsOf(await ask('VINFO', key));
   if (fields.size === 0) return null;

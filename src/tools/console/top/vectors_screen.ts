@@ -1,5 +1,7 @@
 /** The vector indexes and sets, and how far each node has built the selected one. */
+
 import { ClientError } from '../../../client/client_error.ts';
+import { reasonOf } from '../../../client/error_reason.ts';
 import { escapeBytes, toLatin1 } from '../escape.ts';
 import { fieldsOf, itemsOf, textOf } from '../replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
@@ -177,7 +179,7 @@ export class VectorsScreen implements Screen {
         const entry = this.#entries().at(this.#selection.index);
         if (entry === undefined) return;
         // A stale read is answered from the node's own index; any other may be forwarded to the leader.
-        view.fields = fieldsOf(await node.dataLink.ask(['READ', 'STALE', ...entry.info], entry.bucket));
+        view.fields = fieldsOf(await node.dataQueue.ask(['READ', 'STALE', ...entry.info], entry.bucket));
         view.id = entry.id;
       }),
     };
@@ -188,7 +190,9 @@ export class VectorsScreen implements Screen {
 
 /** A refusal concerns one entry, which may have been dropped or be hidden from the user. */
 function keepRefusal(error: unknown): Error {
-  if (error instanceof ClientError && /^(NOPERM|WRONGTYPE)|no such/.test(error.message)) return error;
+  if (!(error instanceof ClientError)) throw error;
+  if (['no-permission', 'wrong-type'].includes(reasonOf(error.message)) || error.message.includes('no such'))
+    return error;
   throw error;
 }
 

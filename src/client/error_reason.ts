@@ -1,0 +1,44 @@
+/** Classifies a node's error replies. Clients and tools branch on the reason, not on the text. */
+
+/** How the replies of each reason begin. Those with `ERR` come from connections without `ERRORS CODES`, and from older nodes. */
+const PREFIXES = [
+  // The command may or may not have been executed.
+  ['unknown-outcome', ['UNKNOWN ', 'ERR unknown outcome']],
+  // The command was not executed, and a retry may succeed.
+  [
+    'unavailable',
+    [
+      'UNAVAILABLE ',
+      'OVERLOADED ',
+      'ERR no leader',
+      'ERR the leader ',
+      'ERR overloaded',
+      'ERR too many connections',
+      'ERR the node is stopping',
+      'ERR this node',
+      'ERR what this node holds',
+      'ERR leadership is being handed over',
+      'ERR the disk of the leader has no space',
+    ],
+  ],
+  ['membership-busy', ['ERR another change of membership', 'ERR no majority would answer']],
+  ['no-login', ['NOAUTH ']],
+  ['wrong-password', ['WRONGPASS ']],
+  ['no-permission', ['NOPERM ']],
+  ['wrong-type', ['WRONGTYPE ']],
+] as const;
+
+export type ErrorReason = (typeof PREFIXES)[number][0] | 'other';
+
+export function reasonOf(text: string): ErrorReason {
+  return PREFIXES.find(([, prefixes]) => prefixes.some((prefix) => text.startsWith(prefix)))?.[0] ?? 'other';
+}
+
+/** Whether a retry may succeed. Only reads and the numbered writes of a session are always safe to retry. */
+export function isTransient(text: string): boolean {
+  return ['unavailable', 'unknown-outcome'].includes(reasonOf(text));
+}
+
+export function isDenied(text: string): boolean {
+  return ['no-login', 'wrong-password', 'no-permission'].includes(reasonOf(text));
+}
