@@ -9,6 +9,7 @@
 import { UTF8_MARK } from '../codec/text_encoding.ts';
 import { DEFAULT_BUCKET } from '../kv/request.ts';
 import type { Dialect } from './answer.ts';
+import type { CommandParser } from './client_codec.ts';
 import { ClientInput } from './client_input.ts';
 import type { ClientCommand, CommandContext, Commands, FoundCommand, ProtocolLimits } from './command.ts';
 import { COMMAND_TABLE } from './commands.ts';
@@ -17,7 +18,7 @@ import { TextParser } from './text_parser.ts';
 
 const STAR = 0x2a;
 
-export class ClientParser {
+export class ClientParser implements CommandParser {
   readonly #input = new ClientInput();
   readonly #context: Omit<CommandContext, 'bucket' | 'used'> & { bucket: string; used: FoundCommand[] };
   #text: TextParser;
@@ -33,7 +34,6 @@ export class ClientParser {
     this.#resp = new RespParser(this.#input, this.#context);
   }
 
-  /** The bucket that the next commands are about. */
   get bucket(): string {
     return this.#context.bucket;
   }
@@ -42,27 +42,22 @@ export class ClientParser {
     this.#context.bucket = name;
   }
 
-  /** Of the command that `next` or `end` has returned last. */
   get dialect(): Dialect {
     return this.#dialect;
   }
 
-  /** The entries of the table that this command consists of. */
   get used(): readonly FoundCommand[] {
     return this.#context.used;
   }
 
-  /** Bytes that have come and are of no command yet. */
   get unreadBytes(): number {
     return this.#input.bytes;
   }
 
-  /** Those, and the part of a command that has been read. */
   get heldBytes(): number {
     return this.#input.bytes + (this.#isWithin ? this.#text.heldBytes + this.#resp.heldBytes : 0);
   }
 
-  /** Drops what it holds, and takes nothing more. */
   abandon(): void {
     this.#isOver = true;
     this.#input.clear();
@@ -70,17 +65,14 @@ export class ClientParser {
     this.#resp = new RespParser(this.#input, this.#context);
   }
 
-  /** Nothing has come of a further command. */
   get isEmpty(): boolean {
     return !this.#isWithin && this.#input.bytes === 0;
   }
 
-  /** The bytes are kept and must not change: small commands are handed out as views of them. */
   push(bytes: Uint8Array): void {
     if (!this.#isOver) this.#input.push(bytes);
   }
 
-  /** The next complete command, null when more bytes are needed. */
   next(): ClientCommand | null {
     while (!this.#isOver && (this.#isWithin || this.#begin())) {
       this.#context.used = [];

@@ -5,7 +5,7 @@ import type { GroupLog } from '../log/group_log.ts';
 import type { Store } from '../lsm/store.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
 import type { Replica } from '../replica/replica.ts';
-import type { Router } from './router.ts';
+import type { Router } from './routing/router.ts';
 
 /** What it rests on, opened. */
 export interface GroupParts {

@@ -3,7 +3,7 @@ import { EnvelopeError } from '../base/errors.ts';
 import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
 import { blockCacheBytesOf, DEFAULTS } from '../lsm/store_options.ts';
 import { SCRIPT_CACHE_BYTES } from '../script/script_cache.ts';
-import { CURSOR_BYTES_MAX } from './cursor_table.ts';
+import { CURSOR_BYTES_MAX } from './front/cursor_table.ts';
 import type { NodeOptions } from './node_options.ts';
 
 const MIB = 1024 * 1024;

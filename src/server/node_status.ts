@@ -7,9 +7,8 @@ import { SERVING_LAG_MAX } from '../replica/replica.ts';
 import type { DiskMonitor } from './disk/disk_monitor.ts';
 import type { FrontDoor } from './front/front_door.ts';
 import type { HostedGroup } from './hosted_group.ts';
-import { maintenanceStatus } from './maintenance_status.ts';
-import type { ToldProblem } from './ongoing_problems.ts';
-import type { Peers } from './peers.ts';
+import { describeProblem, type ToldProblem } from './peers/ongoing_problems.ts';
+import type { Peers } from './peers/peers.ts';
 
 type Status = Record<string, string | number>;
 
@@ -43,9 +42,8 @@ export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStat
 /** Adds one to the problems that a status lists. */
 function withProblem(status: Status, problem: ToldProblem | null): Status {
   if (problem === null) return status;
-  const { event, since, subject, why } = problem;
   const problems = Number(status.problems) + 1;
-  return { ...status, problems, [`problem_${problems}`]: `${event} since ${since}: ${subject}: ${why}` };
+  return { ...status, problems, [`problem_${problems}`]: describeProblem(problem) };
 }
 
 export function nodeStatus(
@@ -55,7 +53,8 @@ export function nodeStatus(
   notReady: readonly NotReady[],
 ): Status {
   const { replica, log, store } = node.first;
-  const { raft } = replica;
+  const { raft, tableRepair, comparison, repair } = replica;
+  const { tableBytes, scrubbedBytes, scrubs } = store.statistics();
   const { configuration } = raft;
   const leader = raft.leader === null ? undefined : memberOf(configuration, raft.leader);
   const space = node.options.diskSpace?.();
@@ -79,7 +78,18 @@ export function nodeStatus(
     out_of_space: (log.outOfSpace ?? store.outOfSpace)?.message ?? 'no',
     disk: disk.status.state,
     disk_wait_ms: Math.round(disk.waitMs),
-    ...maintenanceStatus(replica, store),
+    table_bytes: tableBytes,
+    damaged_tables: store.quarantined.length,
+    mending: tableRepair.phase,
+    mending_bytes: tableRepair.fetchedBytes,
+    mended_tables: tableRepair.mended,
+    rebuilt: tableRepair.rebuilt,
+    scrubbed_bytes: scrubbedBytes,
+    scrubs,
+    compared_index: comparison?.comparedIndex ?? 0,
+    diverged_index: comparison?.divergedIndex ?? 0,
+    diverged_with: comparison?.divergedWith.join(' ') || 'none',
+    odd_one_out: repair.phase,
     clock_ahead_ms: replica.clockAheadMs,
     connections: node.connections.size,
     ...withProblem(peers.watch.status(), disk.problem),

@@ -10,6 +10,7 @@ import { sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
 import type { HostedGroup } from './hosted_group.ts';
+import type { Listeners } from './listening/listeners.ts';
 
 export interface ShutdownOptions {
   readonly groups: readonly Pick<HostedGroup, 'replica' | 'router'>[];
@@ -17,11 +18,7 @@ export interface ShutdownOptions {
   readonly logger: Logger;
   /** How long handing over may take, the election included. */
   readonly handOverMs: number;
-  /** Connections accepted so far. */
-  readonly accepted: () => number;
-  readonly closeListener: () => void;
-  /** Whether a client that was active around `sinceMs` has not asked since. */
-  readonly expectsRequests: (sinceMs: number) => boolean;
+  readonly listeners: Pick<Listeners, 'accepted' | 'closePorts' | 'expectsRequests'>;
   /** It is time to close. Not called after `cancel`. */
   readonly done: () => void;
 }
@@ -58,24 +55,25 @@ export class Shutdown {
   }
 
   #refuse(): void {
-    const { groups, clock, accepted } = this.#options;
+    const { groups, clock, listeners } = this.#options;
     for (const { router } of groups) router.drain();
     const sinceMs = clock.monotonicMs();
-    let count = accepted();
+    let count = listeners.accepted;
     const until = (): boolean => {
       // Closing resets the connections in the listener's backlog. That is empty after a turn that accepted none.
-      const isBacklogEmpty = accepted() === count;
-      count = accepted();
+      const isBacklogEmpty = listeners.accepted === count;
+      count = listeners.accepted;
       return isBacklogEmpty && clock.monotonicMs() >= sinceMs + REFUSE_MS_MIN;
     };
     this.#await({ msMax: REFUSE_MS_MAX, until, next: () => this.#drain(sinceMs) });
   }
 
   #drain(sinceMs: number): void {
-    const { groups, closeListener, expectsRequests, done } = this.#options;
-    closeListener();
+    const { groups, listeners, done } = this.#options;
+    listeners.closePorts();
     const until = (): boolean =>
-      groups.every(({ replica, router }) => replica.isIdle && router.isIdle) && !expectsRequests(sinceMs);
+      groups.every(({ replica, router }) => replica.isIdle && router.isIdle) &&
+      !listeners.expectsRequests(sinceMs);
     this.#await({ msMax: DRAIN_MS_MAX, until, next: done });
   }
 

@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import { Session } from '../../src/server/session.ts';
+import { RESP_CODEC } from '../../src/protocol/codecs.ts';
+import { Session } from '../../src/server/session/session.ts';
 import { ServerRig } from './rig.ts';
 
 const LONG = 'v'.repeat(20_000);
@@ -28,7 +29,7 @@ function withUnread(...shares: number[]) {
         reader.isDestroyed = true;
       },
     };
-    const session = new Session(reader as unknown as Connection, door);
+    const session = new Session(reader as unknown as Connection, door, RESP_CODEC);
     session.onData(utf8('PING\n'));
     return Object.assign(reader, { session });
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { CursorTable } from '../../src/server/cursor_table.ts';
+import { CursorTable } from '../../src/server/front/cursor_table.ts';
 
 describe('remembered cursors', () => {
   it('stand for their keys, and for none in another life of the node', () => {

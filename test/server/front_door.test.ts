@@ -1,7 +1,7 @@
 /** Where answers are this server's own, so that test/redis cannot have them. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { PREAMBLE } from '../../src/server/peer_protocol.ts';
+import { PREAMBLE } from '../../src/server/peers/peer_protocol.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from './rig.ts';
 

@@ -4,7 +4,8 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { errorResult, type Result } from '../../src/kv/result.ts';
 import type { Run } from '../../src/kv/run.ts';
-import { Session } from '../../src/server/session.ts';
+import { RESP_CODEC } from '../../src/protocol/codecs.ts';
+import { Session } from '../../src/server/session/session.ts';
 import { loneDoor } from './lone_door.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
@@ -263,6 +264,7 @@ describe('a session that leaves', () => {
     const session = new Session(
       connection as unknown as Connection,
       loneDoor((task) => later.push(task), { route: refuse }, store),
+      RESP_CODEC,
     );
     session.onData(utf8('PING\nMERGE\nSET k 1\nMERGE\nPING\n'));
     expect(merges).toHaveLength(1);

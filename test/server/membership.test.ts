@@ -1,7 +1,7 @@
 /** Groups that change, over simulated seams: what `MEMBER` answers, and what becomes of the nodes. */
 import { describe, expect, it } from 'vitest';
 import type { Logger } from '../../src/io/logger.ts';
-import { GRACE_MS } from '../../src/server/ongoing_problems.ts';
+import { GRACE_MS } from '../../src/server/peers/ongoing_problems.ts';
 import { ServerRig } from './rig.ts';
 
 /** Answers of the text dialect, whose lines end in CR LF. */

@@ -11,8 +11,8 @@ import { concatBytes } from '../../src/codec/bytes.ts';
 import { FrameReader } from '../../src/codec/frame.ts';
 import { silentLogger } from '../../src/io/logger.ts';
 import type { Connection } from '../../src/io/network.ts';
-import { type Answer, PeerAcceptor } from '../../src/server/peer_acceptor.ts';
-import { PeerLink } from '../../src/server/peer_link.ts';
+import { type Answer, PeerAcceptor } from '../../src/server/peers/peer_acceptor.ts';
+import { PeerLink } from '../../src/server/peers/peer_link.ts';
 import {
   decodePeerFrame,
   encodePeerFrame,
@@ -20,7 +20,7 @@ import {
   PEER_REVISION,
   type PeerFrame,
   PREAMBLE,
-} from '../../src/server/peer_protocol.ts';
+} from '../../src/server/peers/peer_protocol.ts';
 
 const HELLO: Hello = {
   kind: 'hello',

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import type { Logger } from '../../src/io/logger.ts';
 import type { Address } from '../../src/io/network.ts';
-import { GRACE_MS } from '../../src/server/ongoing_problems.ts';
-import { explainFailure } from '../../src/server/peer_watch.ts';
+import { GRACE_MS } from '../../src/server/peers/ongoing_problems.ts';
+import { explainFailure } from '../../src/server/peers/peer_watch.ts';
 import { ServerRig } from './rig.ts';
 
 const WATCHED = new Set([

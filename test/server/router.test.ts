@@ -12,10 +12,11 @@ import { errorResult, type Result } from '../../src/kv/result.ts';
 import { encodeResult } from '../../src/kv/result_codec.ts';
 import type { Run, RunDone, RunOutcome } from '../../src/kv/run.ts';
 import { LEADER_OUT_OF_SPACE } from '../../src/replica/refusal.ts';
-import { NONE_READ } from '../../src/server/last_read.ts';
-import type { PeerFrame } from '../../src/server/peer_protocol.ts';
-import { type RoutedReplica, Router } from '../../src/server/router.ts';
-import { isQuestion, runOf } from '../../src/server/run_frames.ts';
+import { NONE_READ } from '../../src/server/peers/last_read.ts';
+import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
+import { Router } from '../../src/server/routing/router.ts';
+import type { RoutedReplica } from '../../src/server/routing/router_options.ts';
+import { isQuestion, runOf } from '../../src/server/routing/run_frames.ts';
 
 const READ: Request = { type: 'get', bucket: 'b', key: utf8('k') };
 const STOPPING = errorResult('unavailable', 'the node is stopping');

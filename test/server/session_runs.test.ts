@@ -4,7 +4,8 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import type { Result } from '../../src/kv/result.ts';
 import type { Run } from '../../src/kv/run.ts';
-import { Session } from '../../src/server/session.ts';
+import { RESP_CODEC } from '../../src/protocol/codecs.ts';
+import { Session } from '../../src/server/session/session.ts';
 import { loneDoor } from './lone_door.ts';
 import { ServerRig } from './rig.ts';
 
@@ -41,6 +42,7 @@ class Waiting {
     this.session = new Session(
       this.connection as unknown as Connection,
       loneDoor((task) => this.#later.push(task), { route }),
+      RESP_CODEC,
     );
   }
 

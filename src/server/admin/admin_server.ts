@@ -14,7 +14,7 @@ import type { TlsIdentity } from '../../io/network.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
 import { printable } from '../../protocol/arguments.ts';
 import type { FrontDoor } from '../front/front_door.ts';
-import { checkPassword } from '../front/login_commands.ts';
+import { checkPassword } from '../handlers/login_commands.ts';
 import type { Node } from '../node.ts';
 import { clientRefusal } from '../security.ts';
 import { type MetricSources, Metrics } from './metrics.ts';
@@ -140,10 +140,6 @@ async function rightsOf(
   const claim = { name, password: basic.subarray(colon + 1), remote, isAbandoned: () => socket.destroyed };
   if ((await new Promise((resolve) => checkPassword(door, claim, resolve))) !== null)
     return users.rightsOf(name);
-  door.accessLog.add(
-    { reason: 'auth', context: 'toplevel', object: 'HTTP', username: printable(basic.subarray(0, colon)) },
-    remote,
-    `addr=${remote}`,
-  );
+  door.logDenied(remote, 'HTTP', printable(basic.subarray(0, colon)));
   return null;
 }

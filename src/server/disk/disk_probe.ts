@@ -2,12 +2,14 @@
  * Writes and syncs one byte, so that an idle node knows the state of its disk too. The file is removed as soon as it is open,
  * and so takes no place in the data directory. Errors are ignored: nothing depends on this file, and the log meets its own.
  */
+
 import { DiskError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import type { AppendFile, Disk } from '../../io/disk.ts';
 
 const NAME = 'probe.tmp';
 const BYTE = Uint8Array.of(0);
-const FILE_BYTES_MAX = 4096;
+const FILE_BYTES = size('disk-probe-file-bytes', 4096, 2);
 
 export class DiskProbe {
   readonly #disk: Disk;
@@ -27,7 +29,7 @@ export class DiskProbe {
   /** Starts a sync, unless the disk refuses. */
   run(): void {
     this.#attempt(() => {
-      const file = this.#file !== null && this.#file.position < FILE_BYTES_MAX ? this.#file : this.#open();
+      const file = this.#file !== null && this.#file.position < FILE_BYTES.value ? this.#file : this.#open();
       file.append(BYTE);
       file.sync(() => {});
     });

@@ -7,6 +7,10 @@
  */
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
+import type { Connection } from '../../io/network.ts';
+import { isWrite } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { answerBytes, type Run } from '../../kv/run.ts';
 
 export interface Holder {
   /** Its memory now. */
@@ -23,6 +27,7 @@ export interface Holder {
 export const ALLOWANCE_BYTES = 16 * 1024;
 export const MEMORY_FULL =
   'overloaded: the memory for clients is used up, so long commands and answers are refused (memory-bytes)';
+const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
 const FULL_SHARE = 0.75;
 const REVIEW_MS = 100;
 const STALLED_MS = 10_000;
@@ -63,6 +68,18 @@ export class ClientMemory {
   update(holder: Holder): void {
     this.#count(holder);
     if (this.isFull) this.#review();
+  }
+
+  /** While memory is full, replaces long results of reads by an error. A read changes nothing, so refusing it late is safe. */
+  refuseLongReads(run: Run, results: readonly Result[], connection: Connection): readonly Result[] {
+    if (!this.isFull) return results;
+    let room = ALLOWANCE_BYTES - connection.bufferedBytes;
+    return results.map((result, at) => {
+      const bytes = answerBytes(result);
+      if (!isWrite(run[at]) && bytes > Math.max(room, MEMORY_FULL.length)) return NO_MEMORY;
+      room -= bytes;
+      return result;
+    });
   }
 
   #count(holder: Holder): void {

@@ -3,7 +3,7 @@ import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
 import type { ReadTerms } from '../../kv/request.ts';
-import type { ClientParser } from '../../protocol/client_parser.ts';
+import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { LeaderWait } from './leader_wait.ts';
@@ -18,14 +18,14 @@ export interface Login {
 export class ClientState {
   readonly id: number;
   readonly connection: Connection;
-  readonly parser: ClientParser;
+  readonly parser: CommandParser;
   readonly wait: LeaderWait;
   /** Monotonic. */
   readonly connectedAtMs: number;
   heardAtMs = Number.NEGATIVE_INFINITY;
   group: HostedGroup;
   protocol: Protocol = 2;
-  saysCodes = false;
+  usesCodes = false;
   /** The terms of reads that name none; undefined: linearizable. */
   terms: ReadTerms | undefined;
   name = '';
@@ -40,7 +40,7 @@ export class ClientState {
   constructor(
     id: number,
     connection: Connection,
-    parser: ClientParser,
+    parser: CommandParser,
     wait: LeaderWait,
     group: HostedGroup,
     nowMs: number,

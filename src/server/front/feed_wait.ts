@@ -1,57 +1,71 @@
 /**
- * FEED ... WAIT. Asks again, each time from where it has come to, until there is a change or it is time to answer: as soon as this
- * node has applied something more, and now and then in any case. So a group that has nothing new is hardly asked.
+ * FEED ... WAIT: repeats the read from the last position until it finds a change or the time is up. It reads again when this
+ * node has applied an entry, and at least once a second, so an idle group gets few reads.
  */
-import type { Clock } from '../../io/clock.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
 import type { LongRead } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
-import type { HostedGroup } from '../hosted_group.ts';
-import type { Pause } from '../router.ts';
-import type { Requester } from '../router_job.ts';
+import type { Requester } from '../routing/router_job.ts';
+import type { ClientState } from './client_state.ts';
 
-/** Between two looks whether this node has applied something that a client may wait for. */
-const FEED_PAUSE_MS = 20;
-/** So long a waiting feed rests on what this node applies: one that lags or is cut off learns of no change. */
-const FEED_ASK_MS = 1000;
+/** Interval between checks of the applied index. */
+const POLL_MS = 20;
+/** Longest time between two reads. A node that lags or is partitioned applies nothing, although there are changes. */
+const REREAD_MS = 1000;
 
-export interface FeedWait {
-  readonly group: HostedGroup;
-  readonly clock: Clock;
+type Feed = Extract<LongRead, { type: 'feed' }>;
+
+interface FeedWait {
+  readonly client: ClientState;
   readonly deadlineMs: number;
   readonly isEnding: () => boolean;
-  /** The caller cancels it when the connection closes. */
-  readonly onPause: (pause: Pause) => void;
   readonly done: (results: readonly Result[]) => void;
 }
 
-/** @param requester Null: the feed has been read before, and a wait for a leader would begin now. */
-export function waitForFeed(
-  request: Extract<LongRead, { type: 'feed' }>,
-  requester: Requester | null,
-  wait: FeedWait,
-): void {
-  const { clock, deadlineMs } = wait;
-  const { router, store } = wait.group;
-  const appliedIndex = store.appliedIndex;
-  const onResults = (results: readonly Result[]): void => {
-    const through = emptyFeedThrough(results[0]);
-    if (through === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
-      wait.done(results);
-      return;
-    }
-    const next = { ...request, since: through };
-    const askMs = Math.min(deadlineMs, clock.monotonicMs() + FEED_ASK_MS);
-    const look = (): void => {
-      const isDue = store.appliedIndex > appliedIndex || clock.monotonicMs() >= askMs;
-      if (isDue || router.isStopped) waitForFeed(next, null, wait);
-      else wait.onPause(router.pause(FEED_PAUSE_MS, look));
+export class FeedWaits {
+  readonly #clock: Clock;
+  readonly #sleeping = new Map<ClientState, { readonly timer: Timer; readonly poll: () => void }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @param requester Null for a repeated read, whose wait for a leader starts now. */
+  start(request: Feed, wait: FeedWait, requester: Requester | null = wait.client.wait): void {
+    const clock = this.#clock;
+    const { client, deadlineMs } = wait;
+    const { router, store } = client.group;
+    const { appliedIndex } = store;
+    const onResults = (results: readonly Result[]): void => {
+      const since = emptyFeedThrough(results[0]);
+      if (since === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
+        wait.done(results);
+        return;
+      }
+      const rereadAtMs = Math.min(deadlineMs, clock.monotonicMs() + REREAD_MS);
+      const poll = (): void => {
+        this.cancel(client);
+        const isDue = store.appliedIndex > appliedIndex || clock.monotonicMs() >= rereadAtMs;
+        if (isDue || router.isStopped) this.start({ ...request, since }, wait, null);
+        else this.#sleeping.set(client, { timer: clock.after(POLL_MS, poll), poll });
+      };
+      this.#sleeping.set(client, { timer: clock.after(POLL_MS, poll), poll });
     };
-    wait.onPause(router.pause(FEED_PAUSE_MS, look));
-  };
-  router.route([request], onResults, 'nearest', requester);
+    router.route([request], onResults, 'nearest', requester);
+  }
+
+  cancel(client: ClientState): void {
+    this.#sleeping.get(client)?.timer.cancel();
+    this.#sleeping.delete(client);
+  }
+
+  /** Call this after the routers have stopped: every waiting feed then gets their refusal. */
+  stop(): void {
+    for (const { poll } of [...this.#sleeping.values()]) poll();
+  }
 }
 
-/** Up to where a feed has come that tells no change; null when it tells one, or is an error. */
+/** Returns the revision that an empty feed has reached, or null if the result has changes or is an error. */
 function emptyFeedThrough(result: Result): number | null {
   if (result.type !== 'list') return null;
   const [through, changes] = result.items;

@@ -10,16 +10,17 @@ import { type Commands, DEFAULT_LIMITS, type ProtocolLimits } from '../../protoc
 import { COMMAND_TABLE } from '../../protocol/commands.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import { ScriptCache } from '../../script/script_cache.ts';
-import type { ConnectionLimit } from '../connection_limit.ts';
-import { CursorTable } from '../cursor_table.ts';
 import type { HostedGroup } from '../hosted_group.ts';
-import { HttpRefusals } from '../http_refusals.ts';
+import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import { BackupSource } from './backup_source.ts';
 import { ClientMemory, type Holder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
 import { CommandStatistics } from './command_statistics.ts';
+import { CursorTable } from './cursor_table.ts';
+import { FeedWaits } from './feed_wait.ts';
+import { HttpRefusals } from './http_refusals.ts';
 import { KeyCounts } from './key_counts.ts';
 import { ScriptChecks } from './script_checks.ts';
 import { DEFAULT_SLOW_LOG, SlowLog } from './slow_log.ts';
@@ -64,6 +65,7 @@ export class FrontDoor {
   readonly slowLog: SlowLog;
   readonly memory: ClientMemory;
   readonly backups: BackupSource;
+  readonly feedWaits: FeedWaits;
   readonly scripts = new ScriptCache();
   readonly scriptChecks: ScriptChecks;
   /** With their sessions; `end` closes one after the answers that are under way. */
@@ -98,6 +100,7 @@ export class FrontDoor {
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(memoryPlan(options).clients, () => this.clients.values(), options);
     this.backups = new BackupSource(options);
+    this.feedWaits = new FeedWaits(clock);
     this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });
     this.startedAtMs = clock.monotonicMs();
   }
@@ -110,6 +113,11 @@ export class FrontDoor {
       const isLoggedOut = client.rights === null && typeof client.login?.hash === 'string';
       if (isLoggedOut || (userName !== DEFAULT_USER && userName !== client.userName)) session.end();
     }
+  }
+
+  /** Logs a failed authentication that has no session. */
+  logDenied(remote: string, object: string, username = ''): void {
+    this.accessLog.add({ reason: 'auth', context: 'toplevel', object, username }, remote, `addr=${remote}`);
   }
 
   noteRefusal(client: ClientState, refused: Refused): void {

@@ -10,7 +10,7 @@
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Result } from '../../kv/result.ts';
-import type { Requester } from '../router_job.ts';
+import type { Requester } from '../routing/router_job.ts';
 
 /** Input that arrives within this time shares one record. */
 const RESOLUTION_MS = 20;
@@ -35,7 +35,7 @@ export class LeaderWait implements Requester {
   #progressAtMs = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
   #hasInputEnded = false;
-  #isGone = false;
+  #isClosed = false;
 
   /** @param limitMs How long a command waits for a leader. */
   constructor(clock: Clock, limitMs: number) {
@@ -48,7 +48,7 @@ export class LeaderWait implements Requester {
   }
 
   get hasGivenUp(): boolean {
-    if (this.#isGone) return true;
+    if (this.#isClosed) return true;
     return (
       this.#hasInputEnded &&
       this.#hasFailed &&
@@ -94,8 +94,8 @@ export class LeaderWait implements Requester {
     this.#hasInputEnded = true;
   }
 
-  onGone(): void {
-    this.#isGone = true;
+  onClosed(): void {
+    this.#isClosed = true;
   }
 
   /** Keeps the record of the last byte that was parsed. */

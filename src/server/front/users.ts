@@ -20,7 +20,7 @@ import type { Clock } from '../../io/clock.ts';
 import { SYSTEM_BUCKET } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { HostedGroup } from '../hosted_group.ts';
-import type { Requester } from '../router_job.ts';
+import type { Requester } from '../routing/router_job.ts';
 
 const REFRESH_MS = 1000;
 const TRUSTED_MS = 5000;

@@ -1,0 +1,80 @@
+/** The implementation of each entry of `protocol/node_commands.ts`. */
+import { plainAnswer } from '../../protocol/answer.ts';
+import { integerIn, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
+import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol/reply.ts';
+import { checkScript } from '../../protocol/script_commands.ts';
+import type { Handler, TaskHandler } from '../front/front_door.ts';
+import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
+import { CLUSTER_HANDLERS } from './cluster_commands.ts';
+import { configGet, configSet } from './config_commands.ts';
+import { info } from './info.ts';
+import { auth, hello } from './login_commands.ts';
+import { role } from './replication.ts';
+import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
+
+export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
+  ...CLIENT_HANDLERS,
+  ...CLUSTER_HANDLERS,
+  ...USER_HANDLERS,
+  info,
+  role,
+  'config|get': configGet,
+  'config|set': configSet,
+  'slowlog|get': ([word], _client, { slowLog }) => {
+    const count = word === undefined ? 10 : integerIn(word, -1, Number.MAX_SAFE_INTEGER);
+    if (count === null) return errorReply('count should be greater than or equal to -1');
+    return replyOf(slowLog.entries.slice(0, count < 0 ? undefined : count));
+  },
+  'slowlog|len': (_none, _client, { slowLog }) => replyOf(slowLog.entries.length),
+  'slowlog|reset': (_none, _client, { slowLog }) => {
+    slowLog.reset();
+    return OK;
+  },
+  time: (_none, _client, { clock }) => timeReply(clock.wallMs()),
+  // A write is answered only when a majority holds it: there is nothing left to wait for.
+  wait: (args, { group }) => {
+    if (args.some((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER) === null))
+      return errorReply(NOT_AN_INTEGER.message);
+    return replyOf(Math.floor(group.replica.raft.configuration.voters.length / 2));
+  },
+  // In a transaction. Elsewhere it is a task.
+  'script|load': ([source], _client, { scripts, scriptChecks }) => {
+    const refusal = checkScript(source);
+    if (refusal !== null) return errorReply(refusal.message);
+    const error = scriptChecks.checkAtOnce(source);
+    return error === null ? replyOf(scripts.add(source)) : plainAnswer(error);
+  },
+  'script|exists': (digests, _client, { scripts }) =>
+    replyOf(digests.map((digest) => (scripts.find(digest) === null ? 0 : 1))),
+  'script|flush': ([how], _client, { scripts }) => {
+    if (how !== undefined && !isWord(how, 'ASYNC') && !isWord(how, 'SYNC')) return SYNTAX_ERROR;
+    scripts.clear();
+    return OK;
+  },
+};
+
+export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
+  ...USER_TASKS,
+  hello,
+  auth,
+  'backup|open': (_none, client, { backups }, done) => backups.open(client, done),
+  'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
+  'backup|digest': (args, client, { backups }, done) => done(backups.read(client, args, 'digest')),
+  'script|load': ([word], _client, { scripts, scriptChecks }, done) => {
+    const refusal = checkScript(word);
+    if (refusal !== null) return done(errorReply(refusal.message));
+    const source = word.slice();
+    scriptChecks.check(source, (error) =>
+      done(error === null ? replyOf(scripts.add(source)) : plainAnswer(error)),
+    );
+  },
+  merge: maintenance('merge'),
+  flush: maintenance('flush'),
+};
+
+/** Works on this node's own store: not a matter of the group. */
+function maintenance(verb: 'merge' | 'flush'): TaskHandler {
+  return (_none, { group }, _door, done) =>
+    group.store[verb]((error) => done(error === null ? OK : failureReply('internal', error.message)));
+}

@@ -1,0 +1,112 @@
+/** INFO: this node's own fields, and sections with Redis' names for its tools. */
+import { BOUNDS_MS } from '../../base/histogram.ts';
+import { printable } from '../../protocol/arguments.ts';
+import { bucketOfDatabase, DATABASES } from '../../protocol/key_commands.ts';
+import type { ClientState } from '../front/client_state.ts';
+import { type FrontDoor, type Handler, REDIS_VERSION } from '../front/front_door.ts';
+import { ROLE, replicationFields } from './replication.ts';
+
+type Fields = Readonly<Record<string, string | number>>;
+
+export const info: Handler = (args, client, door) => {
+  const asked = new Set(args.map((word) => printable(word).toLowerCase()));
+  const isAll = asked.size === 0 || ['all', 'default', 'everything'].some((word) => asked.has(word));
+  // Many clients send one plain INFO when they connect: that counts no keys.
+  if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) door.keyCounts.refresh();
+  client.hasAskedInfo = true;
+  const sections = Object.entries(redisSections(client, door)).filter(
+    ([name]) => isAll || asked.has(name.toLowerCase()),
+  );
+  // Both this node's section and Redis' have a field `role`, and an answer has only one.
+  const all =
+    !isAll && asked.has('replication') && !asked.has('envelopedb')
+      ? sections.map(
+          ([name, fields]) => [name, name === 'Replication' ? { role: ROLE, ...fields } : fields] as const,
+        )
+      : [['EnvelopeDB', door.node.status()] as const, ...sections];
+  const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
+  return { type: 'verbatim', text: texts.join('\r\n') };
+};
+
+export function formatFields(fields: Fields): string {
+  return Object.entries(fields)
+    .map(([name, value]) => `${name}:${value}\r\n`)
+    .join('');
+}
+
+function redisSections(client: ClientState, door: FrontDoor): Record<string, Fields> {
+  const { node, counts } = door;
+  const seconds = Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000);
+  const usage = node.options.processUsage?.();
+  return {
+    Server: {
+      redis_version: REDIS_VERSION,
+      redis_mode: 'standalone',
+      ...(node.options.version && { envelopedb_version: node.options.version }),
+      ...(usage && { process_id: usage.id }),
+      tcp_port: node.port(),
+      uptime_in_seconds: seconds,
+      uptime_in_days: Math.floor(seconds / 86_400),
+    },
+    Clients: { connected_clients: door.clients.size, maxclients: node.connections.max, blocked_clients: 0 },
+    Memory: {
+      ...(usage && { used_memory: usage.memoryBytes, used_memory_rss: usage.memoryBytes }),
+      number_of_cached_scripts: door.scripts.size,
+      maxmemory: 0,
+      maxmemory_policy: 'noeviction',
+    },
+    Persistence: { loading: 0, rdb_bgsave_in_progress: 0, aof_enabled: 1, aof_rewrite_in_progress: 0 },
+    Stats: {
+      total_connections_received: counts.clients,
+      total_commands_processed: counts.commands,
+      total_net_input_bytes: counts.bytesIn,
+      total_net_output_bytes: counts.bytesOut,
+      total_error_replies: counts.errors,
+      rejected_connections: counts.rejected,
+      request_latency_ms: requestLatency(door),
+      evicted_clients: door.memory.evicted,
+      evicted_keys: 0,
+      keyspace_hits: counts.hits,
+      keyspace_misses: counts.misses,
+    },
+    Replication: replicationFields(door),
+    CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
+    Commandstats: commandStatistics(door),
+    // CLUSTER answers. The mode above stays that of HELLO: clients that follow it would give up SELECT and keys of several slots.
+    Cluster: { cluster_enabled: 1 },
+    Keyspace: client.rights?.seesAll === true ? keyspace(door) : {},
+  };
+}
+
+/** How many reads and writes took at most each bound: `0.1=12,0.25=40,...,inf=97`. */
+function requestLatency({ statistics }: FrontDoor): string {
+  const counts = statistics.all
+    .filter(({ isRequest }) => isRequest)
+    .map(({ durations }) => durations.cumulative());
+  return [...BOUNDS_MS, 'inf']
+    .map((bound, at) => `${bound}=${counts.reduce((sum, one) => sum + one[at], 0)}`)
+    .join();
+}
+
+function commandStatistics({ statistics }: FrontDoor): Fields {
+  const fields: Record<string, string> = {};
+  for (const { name, durations, errors } of statistics.all) {
+    if (durations.count === 0) continue;
+    const usec = Math.round(1000 * durations.sumMs);
+    const rejected = errors.get('rejected') ?? 0;
+    const failed = [...errors.values()].reduce((sum, count) => sum + count, 0) - rejected;
+    fields[`cmdstat_${name}`] =
+      `calls=${durations.count},usec=${usec},usec_per_call=${(usec / durations.count).toFixed(2)},rejected_calls=${rejected},failed_calls=${failed}`;
+  }
+  return fields;
+}
+
+function keyspace({ keyCounts }: FrontDoor): Fields {
+  const fields: Record<string, string> = {};
+  for (let number = 0; number < DATABASES; number++) {
+    const counted = keyCounts.counted.get(bucketOfDatabase(number));
+    if (counted !== undefined)
+      fields[`db${number}`] = `keys=${counted.keys},expires=${counted.expiring},avg_ttl=0`;
+  }
+  return fields;
+}

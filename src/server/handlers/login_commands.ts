@@ -1,0 +1,135 @@
+/** AUTH and HELLO. */
+
+import { DEFAULT_USER } from '../../access/user.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
+import type { Result } from '../../kv/result.ts';
+import { plainAnswer } from '../../protocol/answer.ts';
+import { integerIn, isWord, printable } from '../../protocol/arguments.ts';
+import { codedReply, errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
+import type { Protocol } from '../../protocol/reply_writer.ts';
+import type { ClientState, Login } from '../front/client_state.ts';
+import { type FrontDoor, REDIS_VERSION, type TaskHandler } from '../front/front_door.ts';
+import { secretsOf } from '../node_options.ts';
+import { refuseName } from './client_commands.ts';
+import { ROLE } from './replication.ts';
+
+export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
+const WRONG = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
+/** Clients know it by these words. */
+const NEEDLESS = errorReply('AUTH <password> called without any password configured for the default user');
+
+export const auth: TaskHandler = (args, client, door, done) => {
+  const { users, node } = door;
+  const check = (confirmed: Result): void => {
+    if (confirmed.type === 'error' && users.revision === 0) done(plainAnswer(confirmed));
+    else if (args.length === 1 && users.isOpen) done(NEEDLESS);
+    else logIn(args, client, door, done);
+  };
+  // The user may have been made a moment ago at another node. Without a leader the known users must do: operators need INFO then.
+  if (users.revision > 0 && node.first.replica.leader === null) check({ type: 'ok' });
+  else users.confirm(check, client.wait);
+};
+
+function logIn(
+  args: readonly Uint8Array[],
+  client: ClientState,
+  door: FrontDoor,
+  done: (reply: Reply) => void,
+): void {
+  const name = args.length === 1 ? DEFAULT_USER : fromUtf8(args[0]);
+  const { remote } = client.connection;
+  const isAbandoned = (): boolean => !door.clients.has(client);
+  checkPassword(door, { name, password: args[args.length - 1], remote, isAbandoned }, (login) => {
+    const username = args.length === 1 ? name : printable(args[0]);
+    if (login !== null) client.logIn(login, door.users);
+    else door.noteRefusal(client, { reason: 'auth', context: 'toplevel', object: 'AUTH', username });
+    done(login === null ? WRONG : OK);
+  });
+}
+
+interface Claim {
+  readonly name: string;
+  readonly password: Uint8Array;
+  readonly remote: string;
+  readonly isAbandoned: () => boolean;
+}
+
+/** `done` gets null for a wrong one, after a pause that slows guessing down. */
+export function checkPassword(
+  door: FrontDoor,
+  { name, password, remote, isAbandoned }: Claim,
+  done: (login: Login | null) => void,
+): void {
+  const { users, passwords } = door;
+  const host = remote.replace(/:\d+$/, '');
+  let matched: string | null = null;
+  // Asked again at the end: the user may change meanwhile.
+  const isRight = (): boolean => {
+    const hashes = users.rightsOf(name)?.user.hashes;
+    return hashes === null || (matched !== null && hashes?.includes(matched) === true);
+  };
+  door.logins.add(`${host} ${name}`, {
+    guess: secretsOf(door.node.options).sha256(password),
+    isAbandoned,
+    check: (tell) =>
+      passwords.match(password, users.rightsOf(name)?.user.hashes ?? [], (hash) => {
+        matched = hash;
+        tell(isRight());
+      }),
+    done: (wasRight) => done(wasRight && isRight() ? { name, hash: matched } : null),
+  });
+}
+
+/** A HELLO that fails changes nothing. */
+export const hello: TaskHandler = (args, client, door, done) => {
+  const asked = parseHello(args);
+  if ('type' in asked) {
+    done(asked);
+    return;
+  }
+  const greet = (login: Reply): void => {
+    if (login !== OK) {
+      done(login);
+      return;
+    }
+    client.protocol = asked.protocol ?? client.protocol;
+    client.name = asked.name ?? client.name;
+    done(
+      replyOf({
+        server: 'envelopedb',
+        version: REDIS_VERSION,
+        proto: client.protocol,
+        id: client.id,
+        mode: 'standalone',
+        role: ROLE,
+        modules: [],
+      }),
+    );
+  };
+  if (asked.login === undefined) greet(client.rights === null ? NO_AUTH : OK);
+  else auth(asked.login, client, door, greet);
+};
+
+interface Greeting {
+  protocol?: Protocol;
+  login?: readonly Uint8Array[];
+  name?: string;
+}
+
+function parseHello([version, ...options]: readonly Uint8Array[]): Greeting | Reply {
+  if (version === undefined) return {};
+  const protocol = integerIn(version, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  if (protocol === null) return errorReply('Protocol version is not an integer or out of range');
+  if (protocol !== 2 && protocol !== 3) return codedReply('NOPROTO', 'unsupported protocol version');
+  const greeting: Greeting = { protocol };
+  for (let at = 0; at < options.length; at++) {
+    if (isWord(options[at], 'AUTH') && at + 2 < options.length)
+      greeting.login = [options[++at], options[++at]];
+    else if (isWord(options[at], 'SETNAME') && at + 1 < options.length) {
+      const refusal = refuseName(options[++at]);
+      if (refusal !== null) return refusal;
+      greeting.name = fromUtf8(options[at]);
+    } else return errorReply(`Syntax error in HELLO option '${printable(options[at])}'`);
+  }
+  return greeting;
+}

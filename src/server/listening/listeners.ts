@@ -1,0 +1,215 @@
+import { toError } from '../../base/errors.ts';
+import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
+import type { GroupId } from '../../log/entry.ts';
+import { codecFor } from '../../protocol/codecs.ts';
+import { errorReply } from '../../protocol/reply.ts';
+import type { NodeId } from '../../raft/message.ts';
+import type { DiskMonitor } from '../disk/disk_monitor.ts';
+import type { FrontDoor, NodeView } from '../front/front_door.ts';
+import type { HostedGroup } from '../hosted_group.ts';
+import { secretsOf } from '../node_options.ts';
+import { type Answer, PeerAcceptor } from '../peers/peer_acceptor.ts';
+import { deliverFrame } from '../peers/peer_inbox.ts';
+import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from '../peers/peer_protocol.ts';
+import type { Peers } from '../peers/peers.ts';
+import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from '../security.ts';
+import { Session } from '../session/session.ts';
+import { NewConnection } from './new_connection.ts';
+import { StrangerWatch } from './stranger_watch.ts';
+
+/** At shutdown, a client that was active this recently is expected to send another request. */
+const BUSY_MS = 500;
+
+export interface ListenersOptions {
+  readonly door: FrontDoor;
+  readonly peers: Peers;
+  readonly groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly diskMonitor: DiskMonitor;
+}
+
+export class Listeners {
+  /** Number of connections accepted so far. */
+  accepted = 0;
+  readonly #parts: ListenersOptions;
+  readonly #node: NodeView;
+  readonly #strangers: StrangerWatch;
+  /** The first one listens on the node's own address. */
+  readonly #listeners: Listener[] = [];
+  #isStopped = false;
+
+  constructor(parts: ListenersOptions) {
+    const { node, clock } = parts.door;
+    this.#parts = parts;
+    this.#node = node;
+    this.#strangers = new StrangerWatch(clock, () =>
+      [...node.connections].filter((one) => this.#isStranger(one)),
+    );
+  }
+
+  /** 0 until all ports are open. */
+  get port(): number {
+    return this.#listeners.some(({ port }) => port === 0) ? 0 : (this.#listeners[0]?.port ?? 0);
+  }
+
+  start(address: Address): void {
+    const { security = {} } = this.#node.options;
+    this.#listen(address, security);
+    const { tlsPort, clientsNeed } = security;
+    if (tlsPort !== undefined)
+      this.#listen(
+        { ...address, port: tlsPort },
+        { ...security, clientsNeed: clientsNeed === 'certificate' ? clientsNeed : 'tls' },
+      );
+    if (this.#node.options.security !== undefined || this.#needsLogin) this.watchStrangers();
+  }
+
+  watchStrangers(): void {
+    if (!this.#isStopped) this.#strangers.start();
+  }
+
+  /** Whether a client that was active around `sinceMs` has sent no request since. */
+  expectsRequests(sinceMs: number): boolean {
+    return [...this.#node.connections].some(
+      ({ handler }) =>
+        (handler instanceof Session || handler instanceof NewConnection) &&
+        handler.isExpected(sinceMs, BUSY_MS),
+    );
+  }
+
+  closePorts(): void {
+    for (const listener of this.#listeners) listener.close();
+  }
+
+  /** Closes the ports, and ignores peers from now on. */
+  stop(): void {
+    this.#isStopped = true;
+    this.closePorts();
+    this.#strangers.stop();
+  }
+
+  closeConnections(how: 'in-order' | 'at-once'): void {
+    for (const connection of this.#node.connections) {
+      const { handler } = connection;
+      if (how === 'at-once') connection.destroy();
+      else if (handler instanceof PeerAcceptor) handler.close();
+      else if (handler instanceof Session) handler.leave();
+      else connection.close();
+    }
+  }
+
+  get #needsLogin(): boolean {
+    return !this.#parts.door.users.isOpen;
+  }
+
+  #isStranger(connection: Connection): boolean {
+    const { handler, tls } = connection;
+    if (handler instanceof Session || handler instanceof PeerAcceptor) return handler.isStranger;
+    return (
+      (this.#needsLogin && (tls?.name ?? null) === null) ||
+      clientRefusal(connection, this.#node.options.security ?? {}) !== null
+    );
+  }
+
+  #listen(address: Address, security: SecurityOptions): void {
+    const { network, logger, id } = this.#node.options;
+    const onError = (error: Error): void => {
+      // Failing to open a port is fatal. Failing to accept one connection is not.
+      if (this.port === 0) this.#node.onFailure(error);
+      else logger.log('warn', 'accept-failed', { node: id, why: error.message });
+    };
+    this.#listeners.push(network.listen(address, (one) => this.#onConnection(one, security), onError));
+  }
+
+  #onConnection(connection: Connection, security: SecurityOptions): void {
+    const { connections, options } = this.#node;
+    if (this.#isStopped) {
+      connection.handler = this.#ignore(connection);
+      connection.destroy();
+      return;
+    }
+    connection.handler = new NewConnection(connection, {
+      acceptedAtMs: options.clock.monotonicMs(),
+      handlerFor: (firstByte) =>
+        firstByte === PREAMBLE[0]
+          ? this.#acceptPeer(connection, security)
+          : this.#acceptClient(connection, firstByte, security),
+      onClose: () => connections.delete(connection),
+    });
+    this.accepted++;
+    connections.add(connection);
+  }
+
+  /** The handler of a connection that is being closed. */
+  #ignore(connection: Connection): ConnectionHandler {
+    return { onData: () => {}, onClose: () => this.#node.connections.delete(connection) };
+  }
+
+  #acceptClient(connection: Connection, firstByte: number, security: SecurityOptions): ConnectionHandler {
+    const { door } = this.#parts;
+    const { connections } = this.#node;
+    const codec = codecFor(firstByte);
+    let why = `too many connections: this node takes ${connections.max} at a time`;
+    if (connections.admits(connection, 'client')) {
+      const refusal = clientRefusal(connection, security);
+      if (refusal === null) return new Session(connection, door, codec);
+      door.logDenied(connection.remote, refusal);
+      why = refusal;
+    } else door.counts.rejected++;
+    connection.write(codec.write(errorReply(why), { protocol: 2, usesCodes: false }, 'unsafe'));
+    connection.close();
+    return this.#ignore(connection);
+  }
+
+  #acceptPeer(connection: Connection, security: SecurityOptions): ConnectionHandler {
+    const { door, peers } = this.#parts;
+    const { connections, options, first } = this.#node;
+    const { id, clock, logger } = options;
+    if (!connections.admits(connection, 'peer')) {
+      door.counts.rejected++;
+      connection.destroy();
+      return this.#ignore(connection);
+    }
+    return new PeerAcceptor(connection, {
+      self: id,
+      exchange:
+        security.clusterSecret &&
+        new SecretExchange(secretsOf(options), security.clusterSecret.secret, 'acceptor', id),
+      // Otherwise anybody could bypass the password of a standalone server by posing as a peer.
+      denialOf: (secret) =>
+        this.#needsLogin && first.replica.isAlone
+          ? 'the dialled node has no peers'
+          : peerRefusal(connection, secret, security),
+      onDenied: (why) => door.logDenied(connection.remote, why),
+      refusalOf: (hello) => peers.refusalOf(hello),
+      frameBytesMax: frameBytesMax(door.limits.valueBytes),
+      clock,
+      logger,
+      onTurnedAway: ({ address }, why) => peers.watch.onRefused(address, why),
+      onGreeted: (from) => {
+        if (!this.#isStopped) peers.onGreeted(from);
+      },
+      onHeard: (from) => peers.watch.onHeard(from),
+      onFrame: (from, frame, answer) => this.#onPeerFrame(connection, from, frame, answer),
+      answerByLink: (to, response) => peers.send(to, response),
+      onClose: (closed, from) => {
+        connections.delete(closed);
+        if (from !== null && !this.#isStopped) peers.onInboundClosed(from);
+      },
+    });
+  }
+
+  #onPeerFrame(connection: Connection, from: NodeId, frame: PeerFrame, answer: Answer): void {
+    if (this.#isStopped) return;
+    try {
+      deliverFrame(this.#parts, from, frame, answer);
+    } catch (error) {
+      if (!isFormatError(error)) {
+        this.#node.onFailure(toError(error));
+        return;
+      }
+      const { logger, id } = this.#node.options;
+      logger.log('warn', 'peer-message-refused', { node: id, peer: from, why: error.message });
+      connection.destroy();
+    }
+  }
+}

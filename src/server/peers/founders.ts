@@ -1,0 +1,36 @@
+/** Tells two groups apart by the lists of `--peers` that they were founded with. */
+
+import { describeStored, storedAddress } from '../../base/address.ts';
+import { utf8 } from '../../codec/bytes.ts';
+import { crc32 } from '../../codec/crc32.ts';
+import type { Address } from '../../io/network.ts';
+import type { NodeId } from '../../raft/message.ts';
+
+export interface Founded {
+  readonly id: NodeId;
+  readonly address: string;
+  /** Addresses with commas between them; empty: not known. */
+  readonly founders: string;
+}
+
+/** Why two nodes of different groups do not talk, in the same words on both. */
+export function describeOtherGroup(...nodes: readonly [Founded, Founded]): string {
+  const [a, b] = nodes.toSorted((one, other) => (one.address < other.address ? -1 : 1));
+  const who = `node ${a.id} at ${describeStored(a.address)} and node ${b.id} at ${describeStored(b.address)}`;
+  const advice = 'start all nodes with the same addresses in the same order';
+  if (a.founders === '' || b.founders === '' || a.founders === b.founders) {
+    return `${who} belong to different groups, or have joined by different --peers: ${advice}`;
+  }
+  const [listA, listB] = [a.founders.split(','), b.founders.split(',')];
+  const differences: string[] = [];
+  for (let at = 0; at < Math.max(listA.length, listB.length); at++) {
+    if (listA[at] === listB[at]) continue;
+    differences.push(`entry ${at + 1} is ${listA[at] ?? 'missing'} and ${listB[at] ?? 'missing'}`);
+  }
+  return `--peers of ${who} differ: ${differences.join('; ')}: ${advice}`;
+}
+
+/** The cluster's number. Every version must compute the same number from the same list of members. */
+export function clusterChecksum(members: readonly Address[]): number {
+  return crc32(utf8(members.map(storedAddress).join(',')));
+}

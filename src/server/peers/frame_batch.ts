@@ -1,0 +1,97 @@
+/** Frames on their way out by one connection: those of one turn of the loop leave together. */
+import { size } from '../../base/sizes.ts';
+import { joinInSlab } from '../../codec/slab.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Connection } from '../../io/network.ts';
+import { encodePeerFrameInParts, type PeerFrame } from './peer_protocol.ts';
+
+/** More unsent bytes than this: the peer does not keep up, and the connection is given up. */
+const BUFFER_BYTES_MAX = 128 * 1024 * 1024;
+/** A part of this length gets a write of its own, which costs less than copying it. */
+const LONG_BYTES = size('frame-long-part-bytes', 64 * 1024, 256);
+/** The system's buffers hide what is still on its way, so that is estimated for a slow link: 10 Mbit/s. */
+const SLOW_BYTES_PER_MS = 1250;
+const CONGESTED_MS = 20;
+
+export class FrameBatch {
+  readonly #clock: Clock;
+  readonly #connection: Connection;
+  readonly #onOverflow: () => void;
+  #parts: Uint8Array[] = [];
+  #flushIsPlanned = false;
+  /** Of all frames pushed, and of those that are not written yet. */
+  #pushedBytes = 0;
+  #gatheredBytes = 0;
+  /** When a slow link would have carried all that was written. */
+  #carriedAtMs = Number.NEGATIVE_INFINITY;
+  /** `#pushedBytes` after the last long chunk of a snapshot. */
+  #chunkEnd = 0;
+
+  /** @param onOverflow The peer does not take what it is sent. */
+  constructor(clock: Clock, connection: Connection, onOverflow: () => void) {
+    this.#clock = clock;
+    this.#connection = connection;
+    this.#onOverflow = onOverflow;
+  }
+
+  /** A frame that is pushed now may wait noticeably behind earlier ones. */
+  get isCongested(): boolean {
+    if (this.#connection.bufferedBytes > 0) return true;
+    const writtenMs = Math.max(0, this.#carriedAtMs - this.#clock.monotonicMs());
+    return writtenMs + this.#gatheredBytes / SLOW_BYTES_PER_MS > CONGESTED_MS;
+  }
+
+  push(frame: PeerFrame): void {
+    if (frame.kind === 'snapshot' && frame.message.some(isLong)) {
+      // A fetcher repeats its request until the chunk has arrived. On a slow link the copies would pile up.
+      const sentBytes = this.#pushedBytes - this.#gatheredBytes - this.#connection.bufferedBytes;
+      if (this.#chunkEnd > 0 && sentBytes < this.#chunkEnd) return;
+      this.#add(frame);
+      this.#chunkEnd = this.#pushedBytes;
+    } else this.#add(frame);
+  }
+
+  /** Sends now what has been gathered. */
+  flush(): void {
+    const parts = this.#parts;
+    if (parts.length === 0) return;
+    this.#carriedAtMs =
+      Math.max(this.#carriedAtMs, this.#clock.monotonicMs()) + this.#gatheredBytes / SLOW_BYTES_PER_MS;
+    this.clear();
+    let from = 0;
+    for (let at = 0; at < parts.length; at++) {
+      if (!isLong(parts[at])) continue;
+      if (from < at) this.#connection.write(joinInSlab(parts.slice(from, at)));
+      this.#connection.write(parts[at]);
+      from = at + 1;
+    }
+    if (from < parts.length) this.#connection.write(joinInSlab(from === 0 ? parts : parts.slice(from)));
+    if (this.#connection.bufferedBytes > BUFFER_BYTES_MAX) this.#onOverflow();
+  }
+
+  /** Drops what has been gathered: the connection is gone. */
+  clear(): void {
+    this.#parts = [];
+    this.#gatheredBytes = 0;
+  }
+
+  #add(frame: PeerFrame): void {
+    for (const part of encodePeerFrameInParts(frame)) {
+      this.#parts.push(part);
+      this.#gatheredBytes += part.length;
+      this.#pushedBytes += part.length;
+    }
+    if (this.#flushIsPlanned) return;
+    this.#flushIsPlanned = true;
+    this.#clock.later(this.#onTurnEnd);
+  }
+
+  readonly #onTurnEnd = (): void => {
+    this.#flushIsPlanned = false;
+    this.flush();
+  };
+}
+
+function isLong(field: unknown): boolean {
+  return field instanceof Uint8Array && field.length >= LONG_BYTES.value;
+}

@@ -1,0 +1,191 @@
+/**
+ * Tells an operator what has been wrong for longer than a moment: once when it has lasted for `GRACE_MS`, again at growing
+ * intervals, and once when it is over. What is wrong for the same reason at the same time is told in one line.
+ */
+import type { Clock, Timer } from '../../io/clock.ts';
+import type { Logger } from '../../io/logger.ts';
+import type { NodeId } from '../../raft/message.ts';
+
+export interface Problem {
+  /** The log's name for it, and for its end; null: its end is of no interest. */
+  readonly event: string;
+  readonly endEvent: string | null;
+  /** Whom it is about, as `2 at 10.0.0.2:9001`. */
+  readonly subject: string;
+  /** The cause, and what to do about it. */
+  readonly why: string;
+}
+
+/** One that has been told. */
+export interface ToldProblem extends Problem {
+  readonly since: string;
+}
+
+interface Entry {
+  problem: Problem;
+  readonly sinceMs: number;
+  /** Until then it is over, unless it is noted again. */
+  endsAtMs: number;
+  tellAtMs: number;
+  /** As it was told last; null: it was not. */
+  toldWhy: string | null;
+  toldAtMs: number;
+  intervalMs: number;
+}
+
+export interface OngoingProblemsOptions {
+  readonly node: NodeId;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Longer than a node takes to start again. */
+export const GRACE_MS = 5000;
+const REPEAT_MIN_MS = 60_000;
+const REPEAT_MAX_MS = 60 * 60_000;
+/** Problems that are due within this time are told together. */
+const TOGETHER_MS = 1500;
+
+export class OngoingProblems {
+  readonly #options: OngoingProblemsOptions;
+  readonly #entries = new Map<string, Entry>();
+  #timer: Timer | null = null;
+  #timerAtMs = Number.POSITIVE_INFINITY;
+  #isStopped = false;
+
+  constructor(options: OngoingProblemsOptions) {
+    this.#options = options;
+  }
+
+  /** Those that have been told and go on. */
+  get told(): readonly ToldProblem[] {
+    const told = [...this.#entries.values()].filter(({ toldWhy }) => toldWhy !== null);
+    return told.map(({ problem, sinceMs }) => ({ ...problem, since: this.#wallTime(sinceMs) }));
+  }
+
+  isTold(key: string): boolean {
+    return (this.#entries.get(key)?.toldWhy ?? null) !== null;
+  }
+
+  /** As it was noted last; null: nothing is wrong there. */
+  whyOf(key: string): string | null {
+    return this.#entries.get(key)?.problem.why ?? null;
+  }
+
+  /**
+   * Something is wrong, or still is.
+   * @param lastsMs It is over when it has not been noted again for so long. Default: only `end` ends it.
+   */
+  note(key: string, problem: Problem, lastsMs = Number.POSITIVE_INFINITY): void {
+    if (this.#isStopped) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    const endsAtMs = nowMs + lastsMs;
+    const entry = this.#entries.get(key);
+    if (entry === undefined) {
+      this.#entries.set(key, {
+        problem,
+        sinceMs: nowMs,
+        endsAtMs,
+        tellAtMs: nowMs + GRACE_MS,
+        toldWhy: null,
+        toldAtMs: nowMs,
+        intervalMs: REPEAT_MIN_MS,
+      });
+    } else {
+      entry.problem = problem;
+      entry.endsAtMs = endsAtMs;
+      // Another cause is news, but not more than once a minute.
+      if (entry.toldWhy !== null && entry.toldWhy !== problem.why) {
+        entry.tellAtMs = Math.min(entry.tellAtMs, Math.max(nowMs, entry.toldAtMs + REPEAT_MIN_MS));
+      }
+    }
+    this.#setTimer(nowMs);
+  }
+
+  /** Nothing is wrong there, or not any more. */
+  end(key: string): void {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return;
+    this.#entries.delete(key);
+    const { problem, toldWhy, sinceMs } = entry;
+    if (toldWhy === null || problem.endEvent === null) return;
+    const { node, logger } = this.#options;
+    const since = this.#wallTime(sinceMs);
+    logger.log('info', problem.endEvent, { node, about: problem.subject, since });
+  }
+
+  /** Whom it is about is of no interest any more. */
+  forget(key: string): void {
+    this.#entries.delete(key);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#entries.clear();
+  }
+
+  #setTimer(nowMs: number): void {
+    let atMs = Number.POSITIVE_INFINITY;
+    for (const { tellAtMs, endsAtMs } of this.#entries.values()) atMs = Math.min(atMs, tellAtMs, endsAtMs);
+    if (atMs >= this.#timerAtMs || atMs === Number.POSITIVE_INFINITY) return;
+    this.#timer?.cancel();
+    this.#timerAtMs = atMs;
+    this.#timer = this.#options.clock.after(Math.max(0, atMs - nowMs), () => {
+      // Behind what has come meanwhile: after a sleep of the process that may end it all.
+      this.#options.clock.later(this.#onTimer);
+    });
+  }
+
+  readonly #onTimer = (): void => {
+    this.#timerAtMs = Number.POSITIVE_INFINITY;
+    if (this.#isStopped) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const [key, { endsAtMs }] of [...this.#entries]) if (endsAtMs <= nowMs) this.end(key);
+    const isDue = [...this.#entries.values()].some(({ tellAtMs }) => tellAtMs <= nowMs);
+    if (isDue) this.#tell(nowMs);
+    this.#setTimer(nowMs);
+  };
+
+  #tell(nowMs: number): void {
+    const groups = new Map<string, Entry[]>();
+    for (const entry of this.#entries.values()) {
+      if (entry.tellAtMs > nowMs + TOGETHER_MS) continue;
+      const name = `${entry.problem.event} ${entry.problem.why}`;
+      groups.set(name, [...(groups.get(name) ?? []), entry]);
+    }
+    const { node, logger } = this.#options;
+    for (const group of groups.values()) {
+      const [{ problem }] = group;
+      const about = group
+        .map((entry) => entry.problem.subject)
+        .sort(byNumber)
+        .join(', ');
+      const since = this.#wallTime(Math.min(...group.map(({ sinceMs }) => sinceMs)));
+      logger.log('warn', problem.event, { node, about, since, why: problem.why });
+      for (const entry of group) this.#onTold(entry, nowMs);
+    }
+  }
+
+  #onTold(entry: Entry, nowMs: number): void {
+    if (entry.toldWhy !== entry.problem.why) entry.intervalMs = REPEAT_MIN_MS;
+    entry.toldWhy = entry.problem.why;
+    entry.toldAtMs = nowMs;
+    entry.tellAtMs = nowMs + entry.intervalMs;
+    entry.intervalMs = Math.min(2 * entry.intervalMs, REPEAT_MAX_MS);
+  }
+
+  #wallTime(monotonicMs: number): string {
+    const { clock } = this.#options;
+    return new Date(Math.round(clock.wallMs() - (clock.monotonicMs() - monotonicMs))).toISOString();
+  }
+}
+
+/** Subjects begin with the number of a node, or with an address. */
+function byNumber(a: string, b: string): number {
+  return a.localeCompare(b, 'en', { numeric: true });
+}
+
+export function describeProblem({ event, subject, since, why }: ToldProblem): string {
+  return `${event} since ${since}: ${subject}: ${why}`;
+}

@@ -1,0 +1,80 @@
+/**
+ * Two connections to one peer, so that heartbeats, votes and their answers never wait behind bulk data.
+ *
+ * The main link carries everything, in order, and alone decides whether the peer is reachable. The express link is open while the
+ * peer answers on the main one. When the main link is congested, Raft messages without entries take the express link.
+ *
+ * Such a message may overtake appends, or be lost by itself. Raft allows both: a heartbeat's commit index is capped at what its
+ * receiver has acknowledged, and unanswered messages are repeated. Appends keep their order, and so do forwarded runs, on which
+ * `goodbye` rests. The receiver cannot tell the links apart, so earlier versions accept both.
+ */
+import { maybe, sometimes } from '../../base/rare.ts';
+import { DISK_REPORT_TYPE } from '../disk/disk_report.ts';
+import { PeerLink, type PeerLinkOptions } from './peer_link.ts';
+import type { PeerFrame } from './peer_protocol.ts';
+
+function ignore(): void {}
+
+export class PeerLanes {
+  readonly main: PeerLink;
+  readonly #options: PeerLinkOptions;
+  #express: PeerLink | null = null;
+
+  /** @param options Of the main link. */
+  constructor(options: PeerLinkOptions) {
+    this.#options = options;
+    this.main = new PeerLink({
+      ...options,
+      onAnswered: () => {
+        options.onAnswered();
+        if (this.main.isUp) this.#openExpress();
+      },
+      onDown: (lastRead) => {
+        this.#closeExpress('at-once');
+        options.onDown(lastRead);
+      },
+    });
+  }
+
+  /** As `PeerLink.send`. */
+  send(frame: PeerFrame): boolean {
+    const express = this.#express;
+    if (express?.isAnswering !== true || !isUrgent(frame)) return this.main.send(frame);
+    if (!this.main.isCongested && !maybe('express-link')) return this.main.send(frame);
+    sometimes('a message takes the express link');
+    return express.send(frame);
+  }
+
+  flush(): void {
+    this.#express?.flush();
+    this.main.flush();
+  }
+
+  close(how: 'in-order' | 'at-once'): void {
+    this.#closeExpress(how);
+    this.main.close(how);
+  }
+
+  #openExpress(): void {
+    this.#express = new PeerLink({
+      ...this.#options,
+      onRefused: ignore,
+      onAnswered: ignore,
+      onFailed: ignore,
+      onUp: ignore,
+      onDown: ignore,
+    });
+    this.#express.start();
+  }
+
+  #closeExpress(how: 'in-order' | 'at-once'): void {
+    this.#express?.close(how);
+    this.#express = null;
+  }
+}
+
+/** Entries travel as a byte string. A late disk report would make the leader think that only its own disk is slow. */
+function isUrgent(frame: PeerFrame): boolean {
+  if (frame.kind === 'snapshot') return frame.message[0] === DISK_REPORT_TYPE;
+  return frame.kind === 'raft' && !frame.message.some((field) => field instanceof Uint8Array);
+}

@@ -1,0 +1,266 @@
+/**
+ * What nodes say to each other over a peer connection: frames (see `codec/frame.ts`) of MessagePack arrays whose first
+ * element is the kind. The node that dialled speaks; the other one answers pings and requests, says why it will never
+ * listen, or, when it stops, up to where it has listened.
+ *
+ * A frame may grow by fields at its end: nodes take no notice of those that they do not know. So a hello tells which
+ * revision of this protocol its sender knows, and it is sent nothing newer.
+ *
+ * The dialling node opens with `PREAMBLE`, whose first byte no client dialect begins with, then a `hello`. With a cluster
+ * secret, challenges and proofs come between the two: see `security.ts`.
+ */
+
+import { Decoder } from '@msgpack/msgpack';
+import { EnvelopeError } from '../../base/errors.ts';
+import { writeFrame, writeFrameInParts } from '../../codec/frame.ts';
+import { holdsLongBytes, lendPacked, packInParts } from '../../codec/message_pack.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
+import { DEFAULT_LIMITS } from '../../protocol/command.ts';
+import type { NodeId } from '../../raft/message.ts';
+import type { LastRead } from './last_read.ts';
+
+/** NUL, "EDB", then the version of the peer protocol. */
+export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03]);
+
+/**
+ * What a node understands beyond what every node of this version does. 0: nothing; the field is missing then. 1: answers to
+ * its requests on the way back. 2: why it is turned away for now. 3: runs of requests. 4: the
+ * cluster secret, and more requests (see `revisionNeeded`). 5: vectors. 6: erasing entries. The dialling node states
+ * its revision in the hello, and the accepting node in each pong.
+ */
+export const PEER_REVISION = 6;
+
+export const FrameKind = {
+  Hello: 0,
+  Raft: 1,
+  Request: 2,
+  Response: 3,
+  Ping: 4,
+  Pong: 5,
+  Snapshot: 6,
+  Run: 7,
+  Outcome: 8,
+  Refused: 16,
+  Goodbye: 17,
+  TurnedAway: 18,
+  Challenge: 19,
+  Proof: 20,
+} as const;
+
+/** Frames larger than this are refused: the largest value or answer, with room for what is around it. */
+export function frameBytesMax(valueBytesMax: number): number {
+  // Another node may take longer values from its clients than this one.
+  return Math.max(2 * valueBytesMax, 2 * DEFAULT_LIMITS.valueBytes, ANSWER_BYTES_MAX) + 4 * 1024 * 1024;
+}
+
+export interface Hello {
+  readonly kind: 'hello';
+  /** A checksum over the members that the group was founded with: nodes of different groups must not talk. */
+  readonly cluster: number;
+  readonly from: NodeId;
+  readonly to: NodeId;
+  /** Where the sender is reached: the receiver may not know it yet. */
+  readonly address: string;
+  /** Of the sender's data directory. */
+  readonly identity: number;
+  /** See `PEER_REVISION`. */
+  readonly revision: number;
+  /** The list behind `cluster`, as text; empty: the sender has joined later, or does not say. */
+  readonly founders: string;
+}
+
+export type PeerFrame =
+  | Hello
+  | { readonly kind: 'raft'; readonly group: number; readonly message: readonly unknown[] }
+  | {
+      readonly kind: 'request';
+      readonly group: number;
+      readonly id: number;
+      readonly request: readonly unknown[];
+    }
+  | {
+      readonly kind: 'response';
+      readonly group: number;
+      readonly id: number;
+      readonly result: readonly unknown[];
+    }
+  /** Requests that are carried out in their order; see `run_frames.ts`. */
+  | {
+      readonly kind: 'run';
+      readonly group: number;
+      readonly id: number;
+      readonly requests: readonly (readonly unknown[])[];
+    }
+  | {
+      readonly kind: 'outcome';
+      readonly group: number;
+      readonly id: number;
+      readonly results: readonly (readonly unknown[])[];
+      readonly refusal: readonly unknown[] | null;
+      /** False: more results of the same run follow. */
+      readonly isLast: boolean;
+    }
+  | { readonly kind: 'snapshot'; readonly group: number; readonly message: readonly unknown[] }
+  /** In answer to a hello that is turned down for good. */
+  | { readonly kind: 'refused'; readonly why: string }
+  /** In answer to a hello that is turned down for now. */
+  | { readonly kind: 'turned-away'; readonly why: string }
+  /** The last word of a node that stops, by each connection that it was spoken to by: it reads nothing more there. */
+  | { readonly kind: 'goodbye'; readonly lastRead: LastRead }
+  | { readonly kind: 'challenge'; readonly nonce: string }
+  | { readonly kind: 'proof'; readonly proof: string }
+  | { readonly kind: 'ping' }
+  | { readonly kind: 'pong'; readonly revision: number };
+
+const decoder = new Decoder();
+
+export function encodePeerFrame(frame: PeerFrame): Uint8Array {
+  return writeFrame(lendPacked(fieldsOf(frame)));
+}
+
+/** The same bytes. Very long byte strings of the frame are not copied, and must never change. */
+export function encodePeerFrameInParts(frame: PeerFrame): Uint8Array[] {
+  const fields = fieldsOf(frame);
+  return holdsLongBytes(fields) ? writeFrameInParts(packInParts(fields)) : [writeFrame(lendPacked(fields))];
+}
+
+/** @throws EnvelopeError `FORMAT` when the body is not a peer frame. */
+export function decodePeerFrame(body: Uint8Array): PeerFrame {
+  let fields: unknown;
+  try {
+    fields = decoder.decode(body);
+  } catch (error) {
+    throw malformed(error instanceof Error ? error.message : String(error));
+  }
+  if (!Array.isArray(fields)) throw malformed('not an array');
+  const [kind, a, b, c, d, e, f, g] = fields as unknown[];
+  switch (kind) {
+    case FrameKind.Hello:
+      return {
+        kind: 'hello',
+        cluster: unsigned(a),
+        from: unsigned(b),
+        to: unsigned(c),
+        address: text(d),
+        identity: unsigned(e),
+        revision: f === undefined ? 0 : unsigned(f),
+        founders: g === undefined ? '' : text(g),
+      };
+    case FrameKind.Raft:
+      return { kind: 'raft', group: unsigned(a), message: array(b) };
+    case FrameKind.Request:
+      return { kind: 'request', group: unsigned(a), id: unsigned(b), request: array(c) };
+    case FrameKind.Response:
+      return { kind: 'response', group: unsigned(a), id: unsigned(b), result: array(c) };
+    case FrameKind.Snapshot:
+      return { kind: 'snapshot', group: unsigned(a), message: array(b) };
+    case FrameKind.Run:
+      return { kind: 'run', group: unsigned(a), id: unsigned(b), requests: atLeastOne(arrays(c)) };
+    case FrameKind.Outcome: {
+      const refusal = d === null ? null : array(d);
+      return {
+        kind: 'outcome',
+        group: unsigned(a),
+        id: unsigned(b),
+        results: arrays(c),
+        refusal,
+        isLast: e === true,
+      };
+    }
+    case FrameKind.Refused:
+      return { kind: 'refused', why: text(a) };
+    case FrameKind.TurnedAway:
+      return { kind: 'turned-away', why: text(a) };
+    case FrameKind.Goodbye:
+      return { kind: 'goodbye', lastRead: lastRead(array(a)) };
+    case FrameKind.Challenge:
+      return { kind: 'challenge', nonce: text(a) };
+    case FrameKind.Proof:
+      return { kind: 'proof', proof: text(a) };
+    case FrameKind.Ping:
+      return { kind: 'ping' };
+    case FrameKind.Pong:
+      return { kind: 'pong', revision: a === undefined ? 0 : unsigned(a) };
+    default:
+      throw malformed(`unknown kind ${String(kind)}`);
+  }
+}
+
+function fieldsOf(frame: PeerFrame): unknown[] {
+  switch (frame.kind) {
+    case 'hello': {
+      const { cluster, from, to, address, identity, revision, founders } = frame;
+      return [FrameKind.Hello, cluster, from, to, address, identity, revision, founders];
+    }
+    case 'raft':
+      return [FrameKind.Raft, frame.group, frame.message];
+    case 'request':
+      return [FrameKind.Request, frame.group, frame.id, frame.request];
+    case 'response':
+      return [FrameKind.Response, frame.group, frame.id, frame.result];
+    case 'snapshot':
+      return [FrameKind.Snapshot, frame.group, frame.message];
+    case 'run':
+      return [FrameKind.Run, frame.group, frame.id, frame.requests];
+    case 'outcome':
+      return [FrameKind.Outcome, frame.group, frame.id, frame.results, frame.refusal, frame.isLast];
+    case 'refused':
+      return [FrameKind.Refused, frame.why];
+    case 'turned-away':
+      return [FrameKind.TurnedAway, frame.why];
+    case 'goodbye':
+      return [FrameKind.Goodbye, [...frame.lastRead].flat()];
+    case 'challenge':
+      return [FrameKind.Challenge, frame.nonce];
+    case 'proof':
+      return [FrameKind.Proof, frame.proof];
+    case 'ping':
+      return [FrameKind.Ping];
+    case 'pong':
+      return [FrameKind.Pong, frame.revision];
+  }
+}
+
+function unsigned(value: unknown): number {
+  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
+    throw malformed('a field is not an unsigned integer');
+  }
+  return value;
+}
+
+function text(value: unknown): string {
+  if (typeof value !== 'string') throw malformed('a field is not a text');
+  return value;
+}
+
+function array(value: unknown): readonly unknown[] {
+  if (!Array.isArray(value)) throw malformed('a field is not an array');
+  return value;
+}
+
+function arrays(value: unknown): readonly (readonly unknown[])[] {
+  return array(value).map(array);
+}
+
+function atLeastOne<Item>(items: readonly Item[]): readonly Item[] {
+  if (items.length === 0) throw malformed('a run is empty');
+  return items;
+}
+
+/** Groups and ids by turns. */
+function lastRead(fields: readonly unknown[]): LastRead {
+  if (fields.length % 2 !== 0) throw malformed('a group has no id');
+  const last = new Map<number, number>();
+  for (let at = 0; at < fields.length; at += 2) last.set(unsigned(fields[at]), unsigned(fields[at + 1]));
+  if (2 * last.size !== fields.length) throw malformed('a group is named twice');
+  return last;
+}
+
+/** What `decodePeerFrame` throws, and who finds what a frame holds malformed. */
+export function isFormatError(error: unknown): error is EnvelopeError {
+  return error instanceof Error && (error as Partial<EnvelopeError>).code === 'FORMAT';
+}
+
+function malformed(what: string): EnvelopeError {
+  return new EnvelopeError('FORMAT', `a peer frame is malformed: ${what}`);
+}

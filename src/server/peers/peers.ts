@@ -1,0 +1,318 @@
+/** The other nodes, as this one knows them: a link to each of them, and whom it talks to. */
+
+import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../../base/address.ts';
+import { assert } from '../../base/assert.ts';
+import { EnvelopeError, toError } from '../../base/errors.ts';
+import { rarely } from '../../base/rare.ts';
+import type { Address } from '../../io/network.ts';
+import type { GroupId } from '../../log/entry.ts';
+import { DEFAULT_LIMITS } from '../../protocol/command.ts';
+import { type Member, memberOf } from '../../raft/configuration.ts';
+import { DEFAULT_TIMING } from '../../raft/core.ts';
+import type { NodeId } from '../../raft/message.ts';
+import type { HostedGroup } from '../hosted_group.ts';
+import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
+import type { EarlierMember, Response } from '../routing/run_frames.ts';
+import { SecretExchange } from '../security.ts';
+import { clusterChecksum, describeOtherGroup } from './founders.ts';
+import { IdentityRegistry } from './identity_registry.ts';
+import { lastReadOf } from './last_read.ts';
+import type { Refusal } from './peer_acceptor.ts';
+import { PeerLanes } from './peer_lanes.ts';
+import { frameBytesMax, type Hello, isFormatError, PEER_REVISION, type PeerFrame } from './peer_protocol.ts';
+import { PeerWatch } from './peer_watch.ts';
+
+export class Peers {
+  /** The number that nodes of one group have in common. */
+  readonly cluster: number;
+  readonly watch: PeerWatch;
+  readonly #options: NodeOptions;
+  readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly #onFailure: (error: Error) => void;
+  readonly #links = new Map<NodeId, PeerLanes>();
+  readonly #identities: IdentityRegistry;
+  /** Where others reach this node. */
+  readonly #address: string;
+  /** Where each peer says that it is reached. */
+  readonly #saidAddresses = new Map<NodeId, string>();
+  #hasStarted = false;
+
+  /** @param groups That this node hosts; filled later, before anything is asked. */
+  constructor(
+    options: NodeOptions,
+    groups: ReadonlyMap<GroupId, HostedGroup>,
+    onFailure: (error: Error) => void,
+  ) {
+    const { id, members, listen, address = members[id - 1] ?? listen, cluster } = options;
+    this.cluster = cluster ?? clusterChecksum(members);
+    this.#options = options;
+    this.#groups = groups;
+    this.#onFailure = onFailure;
+    this.#identities = new IdentityRegistry(options.disk, options.directory, options.clock, onFailure);
+    this.#address = address === undefined ? '' : storedAddress(address);
+    this.watch = new PeerWatch({
+      node: id,
+      clock: options.clock,
+      logger: options.logger,
+      address: this.#address,
+      knownAddress: () => memberOf(this.#firstGroup.replica.raft.configuration, id)?.address ?? null,
+    });
+  }
+
+  /** Dials, and goes on dialling whoever is added. */
+  start(): void {
+    this.#hasStarted = true;
+    this.#options.clock.later(() => this.#identities.renew());
+    this.#reviewMembership();
+    for (const link of this.#links.values()) link.main.start();
+  }
+
+  /** @returns whether it is on its way, which says nothing of its arrival. */
+  send(to: NodeId, frame: PeerFrame): boolean {
+    return this.#links.get(to)?.send(frame) ?? false;
+  }
+
+  /** See `PeerLink.flush`. */
+  flush(): void {
+    for (const link of this.#links.values()) link.flush();
+  }
+
+  /** As the peer has said by the connection that it is sent to by. */
+  revisionOf(peer: NodeId): number {
+    return this.#links.get(peer)?.main.revision ?? 0;
+  }
+
+  isUp(peer: NodeId): boolean {
+    return this.#links.get(peer)?.main.isAnswering === true;
+  }
+
+  /** The revision that every member is known to understand. A member that has not stated its own counts as 0. */
+  commonRevision(): number {
+    let common = PEER_REVISION;
+    for (const { main } of this.#links.values()) common = Math.min(common, main.lastRevision ?? 0);
+    return common;
+  }
+
+  /** See `RouterOptions`. */
+  earliestMember(): EarlierMember | null {
+    let earliest = null as EarlierMember | null;
+    for (const [id, { main }] of this.#links) {
+      const revision = main.lastRevision;
+      if (revision !== null && revision < (earliest?.revision ?? PEER_REVISION)) earliest = { id, revision };
+    }
+    return earliest;
+  }
+
+  /**
+   * A node that led and leads no more. One that has handed over was heard a moment ago, and is there; one that was silent for
+   * long enough to lose its voters may hang: see `PeerLink.doubt`.
+   */
+  doubt(peer: NodeId): void {
+    const { timing = DEFAULT_TIMING } = this.#options;
+    if (this.watch.silentMs(peer) > timing.electionTimeoutMs / 2) this.#links.get(peer)?.main.doubt();
+  }
+
+  /** A link to every member. */
+  linkMembers(): void {
+    for (const member of this.#known()) this.#addLink(member.id, member.address);
+    if (this.#hasStarted) this.#reviewMembership();
+  }
+
+  /** Closes the links to nodes that have left the group. One that this node has not heard of may be about to join. */
+  unlinkRemoved(): void {
+    const known = new Set(this.#known().map((member) => member.id));
+    const { lastId } = this.#firstGroup.replica.raft.configuration;
+    for (const [peer, link] of this.#links) {
+      if (known.has(peer) || peer > lastId) continue;
+      this.#links.delete(peer);
+      this.watch.remove(peer);
+      link.close('at-once');
+    }
+  }
+
+  close(how: 'in-order' | 'at-once'): void {
+    this.watch.stop();
+    this.#identities.stop();
+    for (const link of this.#links.values()) link.close(how);
+  }
+
+  /** A peer speaks to this node by a new connection. */
+  onGreeted(peer: NodeId): void {
+    this.watch.onCome(peer);
+    if (this.#hasStarted) this.#links.get(peer)?.main.hurry();
+  }
+
+  /** The connection by which a peer spoke to this node has ended. */
+  onInboundClosed(peer: NodeId): void {
+    this.watch.onGone(peer);
+    for (const { replica } of this.#groups.values()) replica.onPeerLost(peer);
+  }
+
+  /** Whether this node talks to who greets it so; null: it does. */
+  refusalOf({ cluster, from, to, address, identity, founders }: Hello): Refusal | null {
+    const { id } = this.#options;
+    if (cluster !== this.cluster) {
+      const self = { id, address: this.#address, founders: this.#founders };
+      return forNow(describeOtherGroup(self, { id: from, address, founders }));
+    }
+    if (to !== id) {
+      return forNow(
+        `node ${from} looks for node ${to} at the address of node ${id}: one of the two has moved`,
+      );
+    }
+    const member = this.#known().find((one) => one.id === from);
+    // The configuration says it of those who have joined.
+    const known =
+      member === undefined || member.identity === 0 ? this.#identities.identityOf(from) : member.identity;
+    if (known !== null && known !== identity) {
+      rarely('a node without its data directory is refused');
+      const why = `node ${from} has lost its data directory, or this is not it: it must be removed and added anew`;
+      return { why, holds: 'for-good' };
+    }
+    if (known === null && member !== undefined && identity !== 0) {
+      this.#identities.note(from, identity);
+      return { why: 'its identity is being written down', holds: 'for-a-moment' };
+    }
+    const { lastId } = this.#firstGroup.replica.raft.configuration;
+    if (member === undefined && (from < 1 || from === id)) return forNow(`node ${from} is not a member`);
+    // This node needs to answer. It has not been told of the member yet, or of where that has moved to.
+    if (member !== undefined || from > lastId) this.#follow(from, address);
+    // Until the link to it is given up, it may still learn that it has left.
+    if (member === undefined && !this.#links.has(from)) {
+      const advice = 'stop it; it can join anew with an empty directory (--join, --clear)';
+      return forNow(`node ${from} was removed from the group: ${advice}`);
+    }
+    return null;
+  }
+
+  #reviewMembership(): void {
+    const { configuration } = this.#firstGroup.replica.raft;
+    const isMember = memberOf(configuration, this.#options.id) !== undefined;
+    const isTold = configuration.members.length > 0;
+    this.watch.onMembership(isMember ? 'member' : isTold ? 'no-member' : 'unknown');
+  }
+
+  /** Of the committed configuration and of those behind it, but for this node. */
+  #known(): readonly Member[] {
+    const known = new Map<NodeId, Member>();
+    for (const { replica } of this.#groups.values()) {
+      for (const { members } of replica.raft.configurations) {
+        for (const member of members) if (member.id !== this.#options.id) known.set(member.id, member);
+      }
+    }
+    return [...known.values()];
+  }
+
+  /** Empty: this node has joined later. */
+  get #founders(): string {
+    return this.#options.members.map(storedAddress).join(',');
+  }
+
+  get #firstGroup(): HostedGroup {
+    const group = this.#groups.get(FIRST_GROUP);
+    assert(group !== undefined, 'every node hosts the first group');
+    return group;
+  }
+
+  #onLinkFailed(peer: NodeId, why: string | null): void {
+    this.watch.onFailed(peer, why);
+    const said = this.#saidAddresses.get(peer);
+    // It may have moved, and said so while this node still took the link for whole.
+    if (said !== undefined && this.#links.has(peer)) {
+      this.#options.clock.later(() => {
+        if (this.#links.has(peer)) this.#follow(peer, said);
+      });
+    }
+  }
+
+  /** Returns false when it is malformed. */
+  #onAnswer(from: NodeId, response: Response): boolean {
+    try {
+      this.#groups.get(response.group)?.router.onResponse(from, response);
+      return true;
+    } catch (error) {
+      if (isFormatError(error)) return false;
+      this.#onFailure(toError(error));
+      return true;
+    }
+  }
+
+  /** A peer has said where it is reached. A link that reaches it elsewhere stays until it fails. */
+  #follow(peer: NodeId, text: string): void {
+    this.#saidAddresses.set(peer, text);
+    const link = this.#links.get(peer);
+    const address = parseAddress(text);
+    if (
+      link !== undefined &&
+      !link.main.isUp &&
+      address.ok &&
+      !isSameAddress(link.main.address, address.value)
+    ) {
+      rarely('a member is reached at another address than before');
+      this.#links.delete(peer);
+      link.close('at-once');
+    }
+    this.#addLink(peer, text);
+  }
+
+  #addLink(peer: NodeId, text: string): void {
+    const address = parseAddress(text);
+    // A node that has replaced another one at the same address may still find it in the list of members.
+    if (!address.ok || this.#links.has(peer) || isSameStored(text, this.#address)) return;
+    this.watch.add(peer, text);
+    const link = this.#makeLink(peer, address.value);
+    this.#links.set(peer, link);
+    if (this.#hasStarted) link.main.start();
+  }
+
+  #makeLink(peer: NodeId, address: Address): PeerLanes {
+    const { id, network, clock, random, logger, identity = 0 } = this.#options;
+    const { timing = DEFAULT_TIMING, limits = DEFAULT_LIMITS } = this.#options;
+    const shared = this.#options.security?.clusterSecret;
+    return new PeerLanes({
+      newExchange:
+        shared === undefined || shared.stage === 'accept'
+          ? undefined
+          : () => new SecretExchange(secretsOf(this.#options), shared.secret, 'dialler', peer),
+      self: id,
+      peer,
+      address,
+      hello: {
+        kind: 'hello',
+        cluster: this.cluster,
+        from: id,
+        to: peer,
+        address: this.#address,
+        identity,
+        revision: PEER_REVISION,
+        founders: this.#founders,
+      },
+      frameBytesMax: frameBytesMax(limits.valueBytes),
+      doubtMs: timing.electionTimeoutMs,
+      network,
+      clock,
+      random,
+      logger,
+      onRefused: (why) =>
+        this.#onFailure(new EnvelopeError('REFUSED', `the group refuses this node: ${why}`)),
+      onHeard: () => this.watch.onHeard(peer),
+      onAnswered: () => this.watch.onAnswered(peer),
+      onFailed: (why) => this.#onLinkFailed(peer, why),
+      onAnswer: (response) => this.#onAnswer(peer, response),
+      onUp: () => {
+        for (const { replica } of this.#groups.values()) replica.onPeerReset(peer);
+      },
+      onDown: (lastRead) => {
+        for (const [group, { replica, router }] of this.#groups) {
+          replica.onPeerReset(peer);
+          replica.onPeerLost(peer);
+          router.onPeerDown(peer, lastRead === null ? null : lastReadOf(lastRead, group));
+        }
+      },
+    });
+  }
+}
+
+function forNow(why: string): Refusal {
+  return { why, holds: 'for-now' };
+}

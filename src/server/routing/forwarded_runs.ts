@@ -1,0 +1,134 @@
+import { sometimes } from '../../base/rare.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import type { Run, RunOutcome } from '../../kv/run.ts';
+import type { NodeId } from '../../raft/message.ts';
+import { isWriting, type Job, LOST } from './router_job.ts';
+import type { RouterOptions } from './router_options.ts';
+import { outcomeOf, type Response, RUNS_REVISION, requestFrame, runFrame } from './run_frames.ts';
+
+/** How long to wait for a response after the connection that carried the run has ended. */
+const LATE_RESPONSE_MS = 200;
+/** The same wait if a response is likely: the peer read the run before a clean shutdown, or was deposed but is alive. */
+const LIKELY_RESPONSE_MS = 2000;
+const LATE = errorResult(
+  'unknown',
+  'the leader did not answer in time: the write may or may not take effect',
+);
+
+/** Exactly one of these is called for each forwarded job. */
+export interface ForwardEvents {
+  readonly onOutcome: (job: Job, outcome: RunOutcome) => void;
+  /** It is safe to send the job again. */
+  readonly onReturned: (job: Job) => void;
+  /** The peer may have executed the job, and has not answered. */
+  readonly onLost: (job: Job, why: Result) => void;
+}
+
+export class ForwardedRuns {
+  readonly #options: RouterOptions;
+  readonly #events: ForwardEvents;
+  /** By request id. */
+  readonly #jobs = new Map<number, Job>();
+  /** Starts at a random number below 2^52, so that a response from before a restart cannot match a new run. */
+  #nextId: number;
+
+  constructor(options: RouterOptions, events: ForwardEvents) {
+    this.#options = options;
+    this.#events = events;
+    this.#nextId = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
+  }
+
+  get size(): number {
+    return this.#jobs.size;
+  }
+
+  /**
+   * Returns false if nothing was sent.
+   * @param run The prefix of the job's run that the leader understands.
+   */
+  send(job: Job, run: Run, leader: NodeId): boolean {
+    const { send, revisionOf, group } = this.#options;
+    const id = this.#nextId++;
+    const isWhole = revisionOf(leader) >= RUNS_REVISION;
+    if (!send(leader, isWhole ? runFrame(group, id, run) : requestFrame(group, id, run))) return false;
+    job.peer = leader;
+    job.isCutOff = false;
+    job.peerDeadlineMs = job.answerDeadlineMs;
+    job.sent = isWhole ? run.length : 1;
+    this.#jobs.set(id, job);
+    return true;
+  }
+
+  /** @throws EnvelopeError `FORMAT` */
+  onResponse(from: NodeId, frame: Response): void {
+    const job = this.#jobs.get(frame.id);
+    // Ignore a late response to a run that was abandoned.
+    if (job === undefined || job.peer !== from) return;
+    const outcome = outcomeOf(frame, job.run.slice(job.results.length));
+    if (frame.kind === 'outcome' && !frame.isLast) {
+      job.results.push(...outcome.results);
+      return;
+    }
+    this.#jobs.delete(frame.id);
+    if (job.isCutOff) sometimes('a response arrives after its connection has ended');
+    this.#events.onOutcome(job, outcome);
+  }
+
+  /** Takes back the reads of deposed leaders. Their writes may have committed, so those wait a short time for a response. */
+  onNewLeader(leader: NodeId): void {
+    const lastMs = this.#options.clock.monotonicMs() + LIKELY_RESPONSE_MS;
+    const deposed = new Set<NodeId>();
+    for (const [id, job] of this.#jobs) {
+      if (job.peer === null || job.peer === leader) continue;
+      if (isWriting(job)) {
+        job.peerDeadlineMs = Math.min(job.peerDeadlineMs, lastMs);
+        deposed.add(job.peer);
+      } else {
+        sometimes('a read is taken back from a deposed leader');
+        this.#jobs.delete(id);
+        this.#events.onReturned(job);
+      }
+    }
+    for (const peer of deposed) this.#options.doubt(peer);
+  }
+
+  /**
+   * The connection to the peer has ended. Takes back reads and the runs that the peer has not read. Other writes wait a short
+   * time, because the response may still arrive on the peer's own connection.
+   * @param lastRead The id of the last run that the peer read from this connection, or `NONE_READ`. Null if it did not say.
+   */
+  onPeerDown(peer: NodeId, lastRead: number | null): void {
+    const waitMs = lastRead === null ? LATE_RESPONSE_MS : LIKELY_RESPONSE_MS;
+    const lastMs = this.#options.clock.monotonicMs() + waitMs;
+    for (const [id, job] of this.#jobs) {
+      if (job.peer !== peer || job.isCutOff) continue;
+      const isUnread = lastRead !== null && id > lastRead;
+      if (isUnread || !isWriting(job)) {
+        if (isUnread) sometimes('a peer that stops has not read a request');
+        this.#jobs.delete(id);
+        this.#events.onReturned(job);
+      } else {
+        job.isCutOff = true;
+        job.peerDeadlineMs = Math.min(job.peerDeadlineMs, lastMs);
+      }
+    }
+  }
+
+  /** Abandons the jobs that are past their deadline or stranded without a leader. */
+  expire(nowMs: number, isStranded: (job: Job) => boolean): void {
+    for (const [id, job] of this.#jobs) {
+      const hasNoLeader = isStranded(job);
+      if (job.peerDeadlineMs > nowMs && !hasNoLeader) continue;
+      this.#jobs.delete(id);
+      const isLost = hasNoLeader || job.peerDeadlineMs < job.answerDeadlineMs;
+      if (isLost) sometimes('a write is lost with its leader');
+      this.#events.onLost(job, isLost ? LOST : LATE);
+    }
+  }
+
+  stop(): void {
+    const jobs = [...this.#jobs.values()];
+    this.#jobs.clear();
+    for (const job of jobs) this.#events.onLost(job, LOST);
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Admits runs of large writes a few at a time, in order of arrival.
+ *
+ * A value of 16 MiB holds the event loop for tens of milliseconds at each step, and is copied several times. Admitted together,
+ * such writes delay heartbeats, multiply the memory in use and overflow the connection to the leader. Here they wait instead, and
+ * each starts in a turn of its own, not in the one that parsed it. Smaller runs never wait.
+ */
+
+import { Queue } from '../../base/queue.ts';
+import { size } from '../../base/sizes.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
+import { isWrite } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import type { Run } from '../../kv/run.ts';
+import { bytesOfRequest } from '../session/command_class.ts';
+
+const MIB = 1024 * 1024;
+/** Above what a pipeline of small commands gathers into one run. */
+const LARGE_BYTES = size('large-write-bytes', 2 * MIB, 100);
+/** A single run may exceed it. */
+const IN_FLIGHT_BYTES_MAX = 16 * MIB;
+const OVERLOADED = errorResult('overloaded', 'overloaded: too many large writes wait');
+
+/** Exactly one of the two is called. */
+export interface LargeWrite {
+  /** Calls `release` once, when the run is answered. */
+  readonly start: (release: () => void, hasWaited: boolean) => void;
+  readonly refuse: (why: Result) => void;
+}
+
+interface Waiting extends LargeWrite {
+  readonly bytes: number;
+  /** Others were in its way when it came. */
+  readonly hasWaited: boolean;
+  readonly deadlineMs: number;
+}
+
+export class LargeWrites {
+  readonly #clock: Clock;
+  readonly #waitMs: number;
+  readonly #waiting = new Queue<Waiting>();
+  #inFlightBytes = 0;
+  #timer: Timer | null = null;
+
+  /** @param waitMs A run that has waited this long is refused. */
+  constructor(clock: Clock, waitMs: number) {
+    this.#clock = clock;
+    this.#waitMs = waitMs;
+  }
+
+  /** A large command travels alone, so the first one decides. */
+  static isLarge([first]: Run): boolean {
+    return isWrite(first) && bytesOfRequest(first) >= LARGE_BYTES.value;
+  }
+
+  add([first]: Run, write: LargeWrite): void {
+    const bytes = bytesOfRequest(first);
+    const hasWaited = this.#waiting.size > 0 || !this.#hasRoom(bytes);
+    this.#waiting.push({ ...write, bytes, hasWaited, deadlineMs: this.#clock.monotonicMs() + this.#waitMs });
+    if (this.#timer === null) this.#plan();
+  }
+
+  /** Refuses all that wait. */
+  stop(why: Result): void {
+    this.#timer?.cancel();
+    while (this.#waiting.size > 0) this.#waiting.shift()?.refuse(why);
+  }
+
+  #hasRoom(bytes: number): boolean {
+    return this.#inFlightBytes === 0 || this.#inFlightBytes + bytes <= IN_FLIGHT_BYTES_MAX;
+  }
+
+  #reserve(bytes: number): () => void {
+    this.#inFlightBytes += bytes;
+    return () => {
+      this.#inFlightBytes -= bytes;
+      this.#plan();
+    };
+  }
+
+  /** Sets the timer for the first run that waits: at once if it has room, else for its deadline. */
+  #plan(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    const { first } = this.#waiting;
+    if (first === null) return;
+    const delayMs = this.#hasRoom(first.bytes) ? 0 : first.deadlineMs - this.#clock.monotonicMs();
+    this.#timer = this.#clock.after(Math.max(0, delayMs), this.#onTimer);
+  }
+
+  readonly #onTimer = (): void => {
+    const next = this.#waiting.shift();
+    if (next !== null && this.#hasRoom(next.bytes)) next.start(this.#reserve(next.bytes), next.hasWaited);
+    else next?.refuse(OVERLOADED);
+    this.#plan();
+  };
+}

@@ -1,0 +1,51 @@
+import { isWrite } from '../../kv/request.ts';
+import type { Run, RunDone } from '../../kv/run.ts';
+import { PEER_REVISION } from '../peers/peer_protocol.ts';
+import { LargeWrites } from './large_writes.ts';
+import { knownAt, type Requester, STOPPING } from './router_job.ts';
+import type { RouterOptions } from './router_options.ts';
+import { upgradeRefusal } from './run_frames.ts';
+
+export class LocalRuns {
+  readonly #options: RouterOptions;
+  /** Separate from the queue for this node's clients: a shared queue could make two nodes wait for each other. */
+  readonly #largeWrites: LargeWrites;
+
+  constructor(options: RouterOptions) {
+    this.#options = options;
+    // Half the timeout, because the peer has already started to wait.
+    this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs / 2);
+  }
+
+  /** Proposes only writes that every member understands: an unknown entry would stop that member. */
+  execute(run: Run, done: RunDone, requester: Requester | null = null): void {
+    const { replica, earliestMember } = this.#options;
+    const earliest = isWrite(run[0]) ? earliestMember() : null;
+    const refused = upgradeRefusal(run[0], earliest);
+    if (refused !== null) done({ results: [refused], refusal: null });
+    else replica.execute(knownAt(earliest?.revision ?? PEER_REVISION, run), done, requester);
+  }
+
+  /** A run that this node cannot execute returns to the peer. It is never forwarded again, so runs cannot loop. */
+  executeForPeer(run: Run, done: RunDone): void {
+    if (!this.#options.replica.isLeader || !LargeWrites.isLarge(run)) {
+      this.execute(run, done);
+      return;
+    }
+    this.#largeWrites.add(run, {
+      start: (release) =>
+        this.execute(run, (outcome) => {
+          release();
+          done(outcome);
+        }),
+      refuse: (why) =>
+        done(
+          why === STOPPING ? { results: [], refusal: why } : { results: run.map(() => why), refusal: null },
+        ),
+    });
+  }
+
+  stop(): void {
+    this.#largeWrites.stop(STOPPING);
+  }
+}

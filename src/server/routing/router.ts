@@ -1,0 +1,354 @@
+/**
+ * Sends each run to a node that can execute it. That is this node if it leads, or if the run reads and this follower is up to
+ * date (the replica then asks the leader for a read index). Otherwise it is the leader. Without a leader the run waits for a
+ * bounded time.
+ *
+ * A node may execute only a prefix of a run. The caller gets those results and routes the rest again. The router retries a
+ * write only if it certainly did not execute; otherwise the result is `unknown`.
+ *
+ * A read that hits disk damage is retried on the leader and on this node in turn, since one copy may be intact or repaired
+ * soon. The caller sees the corruption error only when the time is up.
+ *
+ * Clients time out and retry, so a run that starts late could take effect twice. The wait for a leader therefore counts from
+ * the requester's start time, and a run whose requester has given up never starts. A write that is already proposed or
+ * forwarded gets the same wait, and then the result `unknown`.
+ */
+
+import { assert } from '../../base/assert.ts';
+import { rarely, sometimes } from '../../base/rare.ts';
+import type { Timer } from '../../io/clock.ts';
+import { isWrite } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { isDamage, type Run, type RunOutcome } from '../../kv/run.ts';
+import type { NodeId } from '../../raft/message.ts';
+import type { PeerFrame } from '../peers/peer_protocol.ts';
+import { ForwardedRuns } from './forwarded_runs.ts';
+import { LargeWrites } from './large_writes.ts';
+import { LocalRuns } from './local_runs.ts';
+import {
+  type Done,
+  isStaleRead,
+  isWriting,
+  type Job,
+  knownAt,
+  LOST,
+  NO_LEADER,
+  type Requester,
+  STOPPING,
+} from './router_job.ts';
+import type { RouterOptions } from './router_options.ts';
+import { type Question, type Response, responsesTo, runOf, upgradeRefusal } from './run_frames.ts';
+
+const SWEEP_MS = 50;
+
+export class Router {
+  readonly #options: RouterOptions;
+  /** Jobs that wait for a leader. */
+  #waiting: Job[] = [];
+  readonly #local: LocalRuns;
+  /** Jobs that a peer executes. */
+  readonly #forwarded: ForwardedRuns;
+  /** Writes that this node has proposed. */
+  readonly #proposed = new Set<Job>();
+  /** Null while a leader is known, and before the first one is lost. */
+  #leaderLostAtMs: number | null = null;
+  readonly #largeWrites: LargeWrites;
+  #sweep: Timer | null = null;
+  #unanswered = 0;
+  #draining = false;
+  #stopped = false;
+
+  constructor(options: RouterOptions) {
+    this.#options = options;
+    this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs);
+    this.#local = new LocalRuns(options);
+    this.#forwarded = new ForwardedRuns(options, {
+      onOutcome: (job, outcome) => this.#onOutcome(job, outcome),
+      onReturned: (job) => this.#takeBack(job),
+      onLost: (job, why) => this.#lose(job, why),
+    });
+  }
+
+  /**
+   * Calls `done` once, possibly before returning, with the results of a non-empty prefix of the run. The rest did not execute.
+   * @param reader With `leader`, reads go to the leader first, because this node may lag without knowing it.
+   */
+  route(
+    run: Run,
+    done: Done,
+    reader: 'nearest' | 'leader' = 'nearest',
+    requester: Requester | null = null,
+  ): void {
+    if (this.#stopped || this.#draining) {
+      done(run.map(() => STOPPING));
+      return;
+    }
+    this.#unanswered++;
+    if (!LargeWrites.isLarge(run)) {
+      this.#start(run, done, reader, requester, requester?.waitingSinceMs);
+      return;
+    }
+    this.#largeWrites.add(run, {
+      start: (release, hasWaited) => {
+        // Time spent queued while a leader was known does not count as waiting for a leader.
+        const sinceMs =
+          hasWaited && this.#options.replica.leader !== null ? undefined : requester?.waitingSinceMs;
+        const finish: Done = (results) => {
+          release();
+          done(results);
+        };
+        this.#start(run, finish, reader, requester, sinceMs);
+      },
+      refuse: (why) => {
+        this.#unanswered--;
+        done(run.map(() => why));
+      },
+    });
+  }
+
+  #start(
+    run: Run,
+    done: Done,
+    reader: 'nearest' | 'leader',
+    requester: Requester | null,
+    sinceMs?: number,
+  ): void {
+    const { clock, timeouts } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#dispatch({
+      run,
+      results: [],
+      done,
+      requester,
+      leaderDeadlineMs: (sinceMs ?? nowMs) + timeouts.noLeaderMs,
+      answerDeadlineMs: nowMs + timeouts.answerMs,
+      peerDeadlineMs: 0,
+      peer: null,
+      sent: 0,
+      isCutOff: false,
+      isForLeader: reader === 'leader',
+      damage: null,
+      refusal: NO_LEADER,
+    });
+  }
+
+  onLeaderChange(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const { leader } = this.#options.replica;
+    this.#leaderLostAtMs = leader === null ? (this.#leaderLostAtMs ?? nowMs) : null;
+    if (leader !== null) this.#forwarded.onNewLeader(leader);
+    this.#retryWaiting(nowMs);
+    if (this.#hasUndecided) this.#planSweep();
+  }
+
+  #retryWaiting(nowMs: number): void {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const job of waiting) {
+      if (nowMs >= job.leaderDeadlineMs) this.#end(job);
+      else this.#dispatch(job);
+    }
+  }
+
+  /** This node has proposed writes and knows no leader that could commit them. */
+  get #hasUndecided(): boolean {
+    return this.#leaderLostAtMs !== null && this.#proposed.size > 0;
+  }
+
+  /**
+   * Executes a run that a peer has forwarded.
+   * @throws EnvelopeError `FORMAT`
+   */
+  onQuestion(frame: Question, answer: (response: PeerFrame) => void): void {
+    const run = runOf(frame);
+    const done = (outcome: RunOutcome): void => {
+      for (const response of responsesTo(frame, outcome)) answer(response);
+    };
+    if (this.#stopped || this.#draining) done({ results: [], refusal: STOPPING });
+    else this.#local.executeForPeer(run, done);
+  }
+
+  /** @throws EnvelopeError `FORMAT` */
+  onResponse(from: NodeId, frame: Response): void {
+    this.#forwarded.onResponse(from, frame);
+  }
+
+  /** See `ForwardedRuns.onPeerDown`. */
+  onPeerDown(peer: NodeId, lastRead: number | null): void {
+    this.#forwarded.onPeerDown(peer, lastRead);
+  }
+
+  /** Refuses new runs from now on. Runs in flight complete as usual. */
+  drain(): void {
+    this.#draining = true;
+  }
+
+  get isIdle(): boolean {
+    return this.#unanswered === 0;
+  }
+
+  get isStopped(): boolean {
+    return this.#stopped;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#sweep?.cancel();
+    this.#largeWrites.stop(STOPPING);
+    this.#local.stop();
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const job of waiting) this.#giveUp(job, STOPPING);
+    this.#forwarded.stop();
+  }
+
+  #dispatch(job: Job): void {
+    const { replica } = this.#options;
+    const [first] = job.run;
+    job.peer = null;
+    const isForThisNode =
+      replica.isLeader ||
+      (!isWrite(first) && !job.isForLeader && (isStaleRead(first) || replica.servesReads));
+    if (this.#stopped) this.#wait(job);
+    else if (job.requester?.hasGivenUp === true && !isStaleRead(first)) {
+      sometimes('a run is dropped since its client has given up');
+      this.#end(job);
+    } else if (isForThisNode) this.#executeHere(job);
+    else if (replica.leader === null || !this.#forward(job, replica.leader)) this.#wait(job);
+  }
+
+  #executeHere(job: Job): void {
+    const isProposal = isWriting(job);
+    if (isProposal) this.#proposed.add(job);
+    const done = (outcome: RunOutcome): void => {
+      // Otherwise the sweep has already answered `unknown`.
+      if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
+    };
+    this.#local.execute(job.run, done, job.requester);
+  }
+
+  /** Returns false if the job was neither sent nor answered. */
+  #forward(job: Job, leader: NodeId): boolean {
+    const { revisionOf, earliestMember } = this.#options;
+    const run = knownAt(revisionOf(leader), job.run);
+    if (run.length === 0) {
+      const refused = upgradeRefusal(job.run[0], earliestMember());
+      if (refused !== null) this.#finish(job, [refused]);
+      return refused !== null;
+    }
+    if (!this.#forwarded.send(job, run, leader)) return false;
+    this.#planSweep();
+    return true;
+  }
+
+  #onOutcome(job: Job, { results, refusal }: RunOutcome): void {
+    if (refusal !== null && results.length + job.results.length === 0) this.#onRefused(job, refusal);
+    else this.#finish(job, results);
+  }
+
+  #finish(job: Job, results: readonly Result[]): void {
+    this.#unanswered--;
+    job.done(job.results.length === 0 ? results : [...job.results, ...results]);
+  }
+
+  #onRefused(job: Job, refusal: Result): void {
+    const [first] = job.run;
+    if (isDamage(refusal)) {
+      if (isStaleRead(first) || this.#stopped || this.#options.replica.isAlone) {
+        this.#finish(job, [refusal]);
+        return;
+      }
+      rarely('a read that meets damage is handed on');
+      job.damage = refusal;
+    } else if (isStaleRead(first)) {
+      this.#giveUp(job, refusal);
+      return;
+    } else {
+      // A refusal with a reason outlasts an election, so it tells the client more than "no leader".
+      job.refusal = refusal.type === 'error' && refusal.reason !== undefined ? refusal : NO_LEADER;
+    }
+    this.#takeBack(job);
+  }
+
+  /** Answers every request of the run with the same error. */
+  #giveUp(job: Job, why: Result): void {
+    this.#finish(
+      job,
+      job.run.map(() => why),
+    );
+  }
+
+  /** Retries a job that did not execute: at once on the leader if this node refused it, otherwise at the next sweep. */
+  #takeBack(job: Job): void {
+    sometimes('a request comes back unexecuted');
+    if (job.results.length > 0) {
+      this.#finish(job, []);
+      return;
+    }
+    job.isForLeader = job.peer === null;
+    job.peer = null;
+    const { replica, clock } = this.#options;
+    const isInTime = !this.#stopped && clock.monotonicMs() < job.answerDeadlineMs;
+    if (isInTime && job.isForLeader && !replica.isLeader && replica.leader !== null) this.#dispatch(job);
+    else this.#wait(job);
+  }
+
+  #wait(job: Job): void {
+    assert(job.peer === null, 'a run is in one place at a time');
+    const { clock, waitingMax } = this.#options;
+    if (this.#stopped) this.#giveUp(job, STOPPING);
+    else if (this.#waiting.length >= waitingMax || clock.monotonicMs() >= job.leaderDeadlineMs)
+      this.#end(job);
+    else {
+      this.#waiting.push(job);
+      this.#planSweep();
+    }
+  }
+
+  /** Fails a job that no node accepted in time. */
+  #end(job: Job): void {
+    if (job.damage === null) this.#giveUp(job, job.refusal);
+    else this.#finish(job, [job.damage]);
+  }
+
+  /** Fails a forwarded job that got no response. */
+  #lose(job: Job, why: Result): void {
+    if (isWriting(job)) this.#finish(job, Array<Result>(job.sent - job.results.length).fill(why));
+    else if (job.results.length > 0) this.#finish(job, []);
+    else this.#giveUp(job, this.#stopped ? STOPPING : NO_LEADER);
+  }
+
+  #planSweep(): void {
+    if (this.#sweep !== null || this.#stopped) return;
+    const { clock } = this.#options;
+    // Sweep at the end of the turn: after a process pause, timers fire before pending responses are read.
+    this.#sweep = clock.after(SWEEP_MS, () => clock.later(this.#onSweep));
+  }
+
+  /** Retries waiting jobs and fails overdue ones. */
+  readonly #onSweep = (): void => {
+    this.#sweep = null;
+    if (this.#stopped) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#retryWaiting(nowMs);
+    for (const job of this.#proposed) {
+      if (!this.#isStranded(job, nowMs)) continue;
+      sometimes('a proposed write is given up for lack of a leader');
+      this.#proposed.delete(job);
+      this.#giveUp(job, LOST);
+    }
+    this.#forwarded.expire(nowMs, (job) => this.#isStranded(job, nowMs));
+    if (this.#waiting.length > 0 || this.#forwarded.size > 0 || this.#hasUndecided) this.#planSweep();
+  };
+
+  /**
+   * Whether a job in flight has used up its wait and there is still no leader. The leader must have been missing for half of
+   * the wait, so that a slow write survives a quick election.
+   */
+  #isStranded(job: Job, nowMs: number): boolean {
+    if (this.#leaderLostAtMs === null) return false;
+    return (
+      nowMs >= Math.max(job.leaderDeadlineMs, this.#leaderLostAtMs + this.#options.timeouts.noLeaderMs / 2)
+    );
+  }
+}

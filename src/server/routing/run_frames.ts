@@ -1,0 +1,97 @@
+/**
+ * Runs and their outcomes as nodes send them to each other. A node of before revision 3 knows single requests: it is sent the
+ * first one of a run, and asked for the next when that is answered.
+ */
+
+import { EnvelopeError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
+import { type Request, revisionNeeded } from '../../kv/request.ts';
+import { decodeRequest, encodeRequest } from '../../kv/request_codec.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { decodeResult, encodeResult } from '../../kv/result_codec.ts';
+import { outcomeOfOne, type Run, type RunOutcome, valueBytes } from '../../kv/run.ts';
+import type { GroupId } from '../../log/entry.ts';
+import type { PeerFrame } from '../peers/peer_protocol.ts';
+
+/** From which revision on a node knows runs. */
+export const RUNS_REVISION = 3;
+
+export interface EarlierMember {
+  readonly id: number;
+  readonly revision: number;
+}
+
+/** Null: the member knows the request. */
+export function upgradeRefusal(request: Request, member: EarlierMember | null): Result | null {
+  if (member === null || revisionNeeded(request) <= member.revision) return null;
+  return errorResult(
+    'invalid',
+    `node ${member.id} runs an earlier version that lacks this command: upgrade all nodes first`,
+  );
+}
+
+/** Of values, behind which an outcome goes on in another frame. */
+const PART_BYTES = size('outcome-frame-bytes', 1024 * 1024, 8);
+
+/** Frames that ask. */
+export type Question = PeerFrame & { readonly kind: 'request' | 'run' };
+/** Frames that answer. */
+export type Response = PeerFrame & { readonly kind: 'response' | 'outcome' };
+
+export function isQuestion(frame: PeerFrame): frame is Question {
+  return frame.kind === 'request' || frame.kind === 'run';
+}
+
+export function isResponse(frame: PeerFrame): frame is Response {
+  return frame.kind === 'response' || frame.kind === 'outcome';
+}
+
+export function runFrame(group: GroupId, id: number, run: Run): PeerFrame {
+  return { kind: 'run', group, id, requests: run.map(encodeRequest) };
+}
+
+/** For a node of an earlier revision. */
+export function requestFrame(group: GroupId, id: number, [first]: Run): PeerFrame {
+  return { kind: 'request', group, id, request: encodeRequest(first) };
+}
+
+/** @throws EnvelopeError `FORMAT` */
+export function runOf(frame: Question): Run {
+  return frame.kind === 'request' ? [decodeRequest(frame.request)] : frame.requests.map(decodeRequest);
+}
+
+/** An outcome with long values takes several frames: together they may be longer than one can be. */
+export function responsesTo({ kind, group, id }: Question, { results, refusal }: RunOutcome): PeerFrame[] {
+  if (kind === 'request') {
+    return [{ kind: 'response', group, id, result: encodeResult(results[0] ?? (refusal as Result)) }];
+  }
+  const frames: PeerFrame[] = [];
+  let part: (readonly unknown[])[] = [];
+  let bytes = 0;
+  for (const result of results) {
+    if (bytes >= PART_BYTES.value) {
+      frames.push({ kind: 'outcome', group, id, results: part, refusal: null, isLast: false });
+      part = [];
+      bytes = 0;
+    }
+    part.push(encodeResult(result));
+    bytes += valueBytes(result);
+  }
+  const why = refusal === null ? null : encodeResult(refusal);
+  frames.push({ kind: 'outcome', group, id, results: part, refusal: why, isLast: true });
+  return frames;
+}
+
+/**
+ * @param run What was asked and is not answered.
+ * @throws EnvelopeError `FORMAT`
+ */
+export function outcomeOf(frame: Response, run: Run): RunOutcome {
+  if (frame.kind === 'response') return outcomeOfOne(run[0], decodeResult(frame.result));
+  const { results, refusal, isLast } = frame;
+  const isOdd = isLast ? results.length === 0 && refusal === null : results.length === run.length;
+  if (isOdd || results.length > run.length) {
+    throw new EnvelopeError('FORMAT', `${results.length} results answer ${run.length} requests`);
+  }
+  return { results: results.map(decodeResult), refusal: refusal === null ? null : decodeResult(refusal) };
+}

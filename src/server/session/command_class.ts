@@ -1,0 +1,60 @@
+/** What commands of one connection may travel together, and what they weigh. */
+
+import { itemsAsked } from '../../kinds/vector_set/requests.ts';
+import {
+  bytesOfFields,
+  isPoint,
+  isVectorScan,
+  isWrite,
+  type Request,
+  answersValues as requestAnswersValues,
+} from '../../kv/request.ts';
+import type { ClientCommand } from '../../protocol/command.ts';
+
+/** `local`: it is answered at once and only keeps its place among the answers; `alone`: nothing travels with it. */
+export type CommandClass = 'read' | 'write' | 'script' | 'alone' | 'local';
+
+/** A run is cut by the bytes of its values, not by their number: a scan that may return more items goes alone. */
+const SCAN_ITEMS_MAX = 1000;
+
+export function classOf(command: ClientCommand): CommandClass {
+  switch (command.verb) {
+    case 'ask':
+      return classOfRequest(command.request);
+    case 'eval':
+    case 'evalsha':
+      return 'script';
+    case 'scan-on':
+    case 'watch':
+    case 'exec':
+    case 'task':
+    case 'reset':
+    case 'group':
+      return 'alone';
+    default:
+      return 'local';
+  }
+}
+
+function classOfRequest(request: Request): CommandClass {
+  if (request.type === 'session-write') return classOfRequest(request.write);
+  if (isPoint(request)) return isWrite(request) ? 'write' : 'read';
+  if (isVectorScan(request)) return itemsAsked(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
+  return request.type === 'transaction' ? 'write' : 'alone';
+}
+
+/** Whether the answer may be as long as a value, or longer. */
+export function answersValues(command: ClientCommand): boolean {
+  return command.verb === 'exec' || (command.verb === 'ask' && requestAnswersValues(command.request));
+}
+
+/** Bytes of keys and values in a command. */
+export function bytesOfCommand(command: ClientCommand): number {
+  return 'request' in command ? bytesOfRequest(command.request) : 0;
+}
+
+export function bytesOfRequest(request: Request): number {
+  // The usual ones: the others are looked through field by field.
+  if (request.type === 'get') return request.key.length;
+  return request.type === 'set' ? request.key.length + request.value.length : bytesOfFields(request);
+}

@@ -1,0 +1,64 @@
+import { bytesOfFields } from '../../kv/request.ts';
+import { fatal } from '../../protocol/arguments.ts';
+import type { ClientCommand } from '../../protocol/command.ts';
+import { ALLOWANCE_BYTES, MEMORY_FULL } from '../front/client_memory.ts';
+import type { ClientState } from '../front/client_state.ts';
+import { STRANGER_BYTES_MAX } from '../security.ts';
+import type { Conversation } from './conversation.ts';
+
+const STRANGER_COMMANDS_MAX = 64;
+const TOO_LONG = fatal(
+  `more than ${STRANGER_BYTES_MAX} bytes or ${STRANGER_COMMANDS_MAX} commands before AUTH`,
+);
+const NO_MEMORY = { verb: 'invalid', message: MEMORY_FULL, code: 'overloaded', fatal: false } as const;
+
+export class CommandReader {
+  /** `ended`: the client has finished sending. `cut`: the node stops, and will not read the rest. */
+  input: 'open' | 'ended' | 'cut' = 'open';
+  readonly #client: ClientState;
+  readonly #conversation: Conversation;
+  /** Received before login. */
+  #strangerBytes = 0;
+  #strangerCommands = 0;
+
+  constructor(client: ClientState, conversation: Conversation) {
+    this.#client = client;
+    this.#conversation = conversation;
+  }
+
+  push(bytes: Uint8Array): void {
+    const { parser, rights, wait, heardAtMs } = this.#client;
+    this.#strangerBytes = rights === null ? this.#strangerBytes + bytes.length : 0;
+    wait.onData(bytes.length, parser.unreadBytes, heardAtMs);
+    parser.push(bytes);
+  }
+
+  next(): ClientCommand | null {
+    const { parser, rights } = this.#client;
+    const command = parser.next();
+    if (rights !== null) this.#strangerCommands = 0;
+    else if (
+      command === null
+        ? this.#strangerBytes > STRANGER_BYTES_MAX
+        : ++this.#strangerCommands > STRANGER_COMMANDS_MAX
+    )
+      return TOO_LONG;
+    // An incomplete last command is the client's error only if the client ended the input.
+    return command ?? (this.input === 'ended' ? parser.end() : null);
+  }
+
+  /** Like `next`, but refuses long commands. A long command that has arrived only in part also ends the connection. */
+  nextShort(): ClientCommand | null {
+    const { parser } = this.#client;
+    const command = this.next();
+    if (command === null) {
+      if (parser.heldBytes <= ALLOWANCE_BYTES) return null;
+      parser.abandon();
+      return { ...NO_MEMORY, fatal: true };
+    }
+    const { isQueueing, heldBytes } = this.#conversation;
+    const isKept = 'request' in command || (isQueueing && ['say', 'node'].includes(command.verb));
+    if (!isKept || heldBytes + bytesOfFields(command) <= ALLOWANCE_BYTES) return command;
+    return command.verb === 'watch' ? { ...NO_MEMORY, unwatched: true } : NO_MEMORY;
+  }
+}

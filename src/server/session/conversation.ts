@@ -1,0 +1,323 @@
+/**
+ * Gives the commands of one connection their meaning: checks the user's rights, follows MULTI, USE and the like, and says what to ask
+ * the group and how to word its answer. Order and flow are `session.ts`'s job.
+ */
+import { describeDenial, type Rights } from '../../access/rights.ts';
+import { assert, unreachable } from '../../base/assert.ts';
+import { DEFAULT_BUCKET, isRequestType, isStep, isWrite, type Request } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { answer, type Dialect } from '../../protocol/answer.ts';
+import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
+import { formatTerms, keepTo } from '../../protocol/read_terms.ts';
+import {
+  codedReply,
+  errorReply,
+  failureReply,
+  NO_LIST,
+  OK,
+  type Reply,
+  replyOf,
+} from '../../protocol/reply.ts';
+import { unknownCursor } from '../../protocol/scan_commands.ts';
+import { takeCursors, withCursors } from '../../script/script_cursors.ts';
+import type { ClientState } from '../front/client_state.ts';
+import type { FrontDoor } from '../front/front_door.ts';
+import { HANDLERS } from '../handlers/handlers.ts';
+import { NO_AUTH } from '../handlers/login_commands.ts';
+import { reportsRevision } from './pending_run.ts';
+import { type Queued, requestOf, TransactionQueue } from './transaction_queue.ts';
+
+type Asking = Extract<ClientCommand, { request: unknown }>;
+type Exec = Extract<ClientCommand, { verb: 'exec' }>;
+
+const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
+const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
+
+/** Requests and replies have no type in common. */
+export function isRequest(value: Request | Reply | null): value is Request {
+  return value !== null && isRequestType(value.type);
+}
+
+export class Conversation {
+  readonly #client: ClientState;
+  readonly #door: FrontDoor;
+  /** Null: nothing is watched or queued. It lasts until EXEC is answered. */
+  #transaction: TransactionQueue | null = null;
+
+  constructor(client: ClientState, door: FrontDoor) {
+    this.#client = client;
+    this.#door = door;
+  }
+
+  /** Watched keys and queued commands. */
+  get heldBytes(): number {
+    return this.#transaction?.bytes ?? 0;
+  }
+
+  /** Between MULTI and EXEC. */
+  get isQueueing(): boolean {
+    return this.#transaction?.isOpen === true;
+  }
+
+  /** Takes the command that was parsed last. Returns what to ask the group, or the reply; null: it is a task, and may run. */
+  take(command: ClientCommand): Request | Reply | null {
+    const client = this.#client;
+    const { used } = client.parser;
+    client.lastCommand = used[0]?.name ?? client.lastCommand;
+    const refusal = this.#refusalOf(command, used);
+    if (refusal !== null) {
+      // A client that has not waited for this answer must not have its transaction carried out in part, or unwatched.
+      const isWatch = command.verb === 'watch' || (command.verb === 'invalid' && command.unwatched === true);
+      if (command.verb === 'exec') this.#endTransaction();
+      else if (isWatch || this.isQueueing) this.#queue().refuse();
+      return refusal;
+    }
+    switch (command.verb) {
+      case 'multi':
+        return this.#queue().open(client.parser.bucket);
+      case 'exec':
+        return this.#exec(command);
+      case 'discard':
+        if (!this.isQueueing) return errorReply('DISCARD without MULTI');
+        this.#endTransaction();
+        return OK;
+      case 'reset':
+        return this.#reset();
+      case 'quit':
+        return OK;
+    }
+    if (this.isQueueing) return this.#enqueue(command, used);
+    if (!('request' in command)) return command.verb === 'task' ? null : this.#answerLocal(command);
+    const bound = this.#bind(command);
+    if (!isRequest(bound)) return bound;
+    const request = this.#rights.restrict(bound);
+    // Transactions rest on the revisions that WATCH notes: those are always the latest.
+    if (
+      client.terms === undefined ||
+      command.verb === 'watch' ||
+      isWrite(request) ||
+      request.terms !== undefined
+    )
+      return request;
+    return keepTo(client.terms, request);
+  }
+
+  /** Whether this node's copy of the users is recent enough to check the command's rights. */
+  hasFreshUsersFor(command: ClientCommand): boolean {
+    const { users, node } = this.#door;
+    if (command.verb === 'task') return !command.name.startsWith('acl|') && command.name !== 'backup|open';
+    // While no user exists, other groups do not depend on the first group.
+    if (users.revision === 0 && this.#client.group !== node.first) return true;
+    if (!('request' in command)) return command.verb !== 'exec' || users.isTrusted('request');
+    const { request } = command;
+    // MEMBER LIST reveals no more than CLUSTER NODES, and operators need it when the users are unreadable.
+    if (request.type === 'member-list') return true;
+    const terms =
+      isWrite(request) || command.verb === 'watch' ? undefined : (request.terms ?? this.#client.terms);
+    return users.isTrusted(terms?.consistency === 'stale' ? 'stale-read' : 'request');
+  }
+
+  replyTo(dialect: Dialect, command: ClientCommand, request: Request, answered: Result): Reply {
+    const { counts, cursors } = this.#door;
+    const result = takeCursors(request, answered, cursors);
+    if (command.verb === 'exec') return this.#onExecuted(dialect, result);
+    if (command.verb === 'watch') {
+      if (result.type === 'list')
+        return this.#queue().watch(
+          command.request,
+          result.items.map((item) => (item.type === 'count' ? item.count : 0)),
+        );
+      this.#queue().refuse();
+    }
+    if (result.type === 'value' && request.type === 'get') {
+      if (result.value === null) counts.misses++;
+      else counts.hits++;
+    } else if (result.type === 'script-error') this.#noteScriptDenial(result.message);
+    const form = command.verb === 'ask' ? command.form : command.verb === 'scan-on' ? 'page' : 'plain';
+    if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.terms))
+      return answer(dialect, form, result, this.#remember);
+    const [revision, inner] = result.items;
+    return {
+      type: 'array',
+      items: [answer(dialect, 'plain', revision, null), answer(dialect, form, inner, this.#remember)],
+    };
+  }
+
+  readonly #remember = (key: Uint8Array): bigint => this.#door.cursors.remember(key, this.#client.userName);
+
+  get #rights(): Rights {
+    assert(this.#client.rights !== null, 'a connection without a user was refused');
+    return this.#client.rights;
+  }
+
+  #refusalOf(command: ClientCommand, used: readonly FoundCommand[]): Reply | null {
+    const client = this.#client;
+    if (command.verb === 'invalid') {
+      if (command.isHttp === true) this.#door.httpRefusals.onRefused(client.connection);
+      return command.code === undefined
+        ? errorReply(command.message)
+        : failureReply(command.code, command.message);
+    }
+    if (client.rights === null) return ['auth', 'hello', 'quit'].includes(used[0].name) ? null : NO_AUTH;
+    const denial = client.rights.check(command, used);
+    if (denial === null) return null;
+    this.#door.noteRefusal(client, {
+      ...denial,
+      context: this.isQueueing ? 'multi' : 'toplevel',
+      username: client.userName,
+    });
+    return codedReply('NOPERM', describeDenial(denial));
+  }
+
+  /** The leader has refused it, and only its words come back. */
+  #noteScriptDenial(message: string): void {
+    const [, object, reason] = /^NOPERM this user .*? '(.{0,255})' (\w+)$/.exec(message.slice(0, 512)) ?? [];
+    if (reason !== 'command' && reason !== 'key' && reason !== 'bucket') return;
+    this.#door.noteRefusal(this.#client, { reason, object, context: 'lua', username: this.#client.userName });
+  }
+
+  /** Fills in what only this node knows: the key of a cursor, the source of a script. */
+  #bind(command: Asking): Request | Reply {
+    const { cursors, scripts, node } = this.#door;
+    switch (command.verb) {
+      case 'scan-on': {
+        const from = cursors.find(command.cursor, this.#client.userName);
+        return from === null ? errorReply(unknownCursor(command.cursor)) : { ...command.request, from };
+      }
+      case 'evalsha': {
+        const source = scripts.find(command.request.source);
+        if (source === null) return NO_SCRIPT;
+        return withCursors({ ...command.request, source }, this.#client.userName, cursors);
+      }
+      case 'eval':
+        scripts.add(command.request.source);
+        return withCursors(command.request, this.#client.userName, cursors);
+      default: {
+        const { request } = command;
+        return 'seed' in request ? { ...request, seed: node.options.random.below(2 ** 32) } : request;
+      }
+    }
+  }
+
+  #queue(): TransactionQueue {
+    this.#transaction ??= new TransactionQueue(this.#door.limits);
+    return this.#transaction;
+  }
+
+  #enqueue(command: ClientCommand, used: readonly FoundCommand[]): Reply {
+    const queue = this.#queue();
+    // The commands that follow are parsed for that bucket.
+    if (command.verb === 'use') this.#client.parser.bucket = command.bucket;
+    if (command.verb === 'task' && command.name === 'script|load')
+      return queue.add({ verb: 'node', name: command.name, args: command.args }, used);
+    if (['say', 'use', 'unwatch', 'node'].includes(command.verb)) return queue.add(command, used);
+    const request =
+      'request' in command && command.verb !== 'watch' && !('terms' in command.request)
+        ? this.#bind(command)
+        : null;
+    if (isRequest(request) && isStep(request)) {
+      return queue.add(
+        { verb: 'ask', request, form: nameOf(command) === 'scan' ? 'page' : 'plain', waitMs: 0 },
+        used,
+      );
+    }
+    queue.refuse();
+    return request?.type === 'error'
+      ? request
+      : errorReply(`'${nameOf(command)}' is not allowed in a transaction`);
+  }
+
+  #exec({ once }: Exec): Request | Reply {
+    const queue = this.#transaction;
+    if (queue === null || !queue.isOpen) return errorReply('EXEC without MULTI');
+    let refusal = queue.isBroken ? DISCARDED : null;
+    const write = requestOf(queue, this.#rights);
+    // The user's rights may have changed since the commands were queued and the keys watched.
+    for (const { command, used } of queue.commands) refusal ??= this.#refusalOf(command, used);
+    refusal ??= this.#refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);
+    if (refusal === null && once === null) return write;
+    if (refusal === null && once !== null && write.type === 'transaction')
+      return this.#rights.restrict({ type: 'session-write', ...once, write });
+    this.#endTransaction();
+    return (
+      refusal ??
+      errorReply('SESSION DO takes a write of named keys, not a transaction with a script or a scan')
+    );
+  }
+
+  #onExecuted(dialect: Dialect, result: Result): Reply {
+    const commands = this.#endTransaction();
+    if (result.type !== 'transaction') return answer(dialect, 'plain', result, null);
+    // The guards are the watched keys: one of them has changed.
+    if (result.branch === 'failure') return NO_LIST;
+    const { results } = result;
+    // A number of a session that was used before brings the answers of that time.
+    if (results.length !== commands.filter(({ command }) => command.verb === 'ask').length)
+      return answer(dialect, 'plain', { type: 'list', items: results }, null);
+    let next = 0;
+    const items = commands.map(({ command }) =>
+      command.verb === 'ask'
+        ? answer(dialect, command.form, results[next++], this.#remember)
+        : this.#answerLocal(command),
+    );
+    return { type: 'array', items };
+  }
+
+  /** Takes back a queued SELECT, and returns what was queued. */
+  #endTransaction(): readonly Queued[] {
+    const queue = this.#transaction;
+    const { parser } = this.#client;
+    this.#transaction = null;
+    parser.bucket = queue?.bucketBefore ?? parser.bucket;
+    return queue?.commands ?? [];
+  }
+
+  #reset(): Reply {
+    const client = this.#client;
+    this.#endTransaction();
+    client.parser.bucket = DEFAULT_BUCKET;
+    client.group = this.#door.node.first;
+    client.protocol = 2;
+    client.usesCodes = false;
+    client.terms = undefined;
+    client.name = '';
+    client.logIn(null, this.#door.users);
+    return { type: 'simple', text: 'RESET' };
+  }
+
+  #answerLocal(command: ClientCommand): Reply {
+    const client = this.#client;
+    switch (command.verb) {
+      case 'say':
+        return command.reply;
+      case 'node':
+        return HANDLERS[command.name](command.args, client, this.#door);
+      case 'use':
+        client.parser.bucket = command.bucket;
+        return OK;
+      case 'unwatch':
+        this.#endTransaction();
+        return OK;
+      case 'group': {
+        const found = this.#door.node.groups.get(command.group);
+        if (found === undefined) return errorReply(`this node does not host group ${command.group}`);
+        // A watched revision belongs to the group that it was read from.
+        if (this.#transaction?.isWatching === true)
+          return errorReply('GROUP between WATCH and EXEC: UNWATCH first');
+        client.group = found;
+        return OK;
+      }
+      case 'consistency':
+        if (command.terms === null)
+          return replyOf(formatTerms(client.terms ?? { consistency: 'linearizable' }));
+        client.terms = command.terms.consistency === 'linearizable' ? undefined : command.terms;
+        return OK;
+      case 'errors':
+        client.usesCodes = command.form === 'codes';
+        return OK;
+      default:
+        // `take` has dealt with the others.
+        return unreachable(command as never);
+    }
+  }
+}

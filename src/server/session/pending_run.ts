@@ -1,0 +1,98 @@
+import { size } from '../../base/sizes.ts';
+import { bytesOfFields, isLongRead, type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
+import type { Dialect } from '../../protocol/answer.ts';
+import type { ReplyStyle } from '../../protocol/client_codec.ts';
+import type { ClientCommand } from '../../protocol/command.ts';
+import type { Reply } from '../../protocol/reply.ts';
+import type { CommandCounts } from '../front/command_statistics.ts';
+import { answersValues, bytesOfCommand, bytesOfRequest, type CommandClass } from './command_class.ts';
+
+const MIB = 1024 * 1024;
+const RUN_COMMANDS = size('run-commands', 1024, 3);
+/** A single command may be larger. */
+const RUN_BYTES = size('run-bytes', MIB, 64);
+/** The long reads of a run execute one after another, and no reply is sent before the last one ends. */
+const RUN_LONG_READS = size('run-long-reads', 16, 2);
+/** Limit on the estimated size of the values that the writes of one run return. */
+const WRITE_ANSWER_BYTES = 16 * MIB;
+/** The lowest estimate for one such value, since long ones may follow short ones. It allows 128 such writes in a run. */
+const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
+/** Memory of a slot, not counting keys and values. */
+const SLOT_BYTES = 400;
+
+/** One command of the run. It has a request for the group, or its reply already; a running task has neither. */
+export interface Slot extends ReplyStyle {
+  readonly command: ClientCommand;
+  readonly dialect: Dialect;
+  readonly counts: CommandCounts;
+  readonly request: Request | null;
+  readonly reply: Reply | null;
+}
+
+export class PendingRun {
+  /** In the order of the replies. */
+  slots: Slot[] = [];
+  /** The requests of the slots that have one. */
+  requests: Request[] = [];
+  kind: CommandClass = 'local';
+  #terms: ReadTerms | undefined;
+  #bytes = 0;
+  #longReads = 0;
+  /** Number of writes that return values. */
+  #valueWrites = 0;
+  /** Estimated reply size of such a write, from recent runs. */
+  #answerBytes = 4 * MIB;
+
+  get heldBytes(): number {
+    return this.#bytes + SLOT_BYTES * this.slots.length;
+  }
+
+  get hasMaxCommands(): boolean {
+    return this.slots.length >= RUN_COMMANDS.value;
+  }
+
+  get isFull(): boolean {
+    return this.kind === 'alone' || this.hasMaxCommands || this.#bytes >= RUN_BYTES.value;
+  }
+
+  /** Whether the command may join a run that already has a request. */
+  accepts(command: ClientCommand, kind: CommandClass, terms: ReadTerms | undefined): boolean {
+    if (kind !== this.kind || this.#bytes + bytesOfCommand(command) > RUN_BYTES.value) return false;
+    // A run reports one revision, and a read that follows a long read may see a later one.
+    if (this.#longReads >= (reportsRevision(this.#terms) ? 1 : RUN_LONG_READS.value)) return false;
+    if (kind === 'read') return sameTerms(terms, this.#terms);
+    return !answersValues(command) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;
+  }
+
+  add(slot: Slot, kind: CommandClass, terms: ReadTerms | undefined): void {
+    const { command, request, reply } = slot;
+    this.slots.push(slot);
+    if (kind !== 'local') this.kind = kind;
+    if (request === null) {
+      this.#bytes += bytesOfFields(reply);
+      return;
+    }
+    if (kind === 'write' && answersValues(command)) this.#valueWrites++;
+    if (kind === 'read' && isLongRead(request)) this.#longReads++;
+    this.#bytes += bytesOfRequest(request);
+    this.#terms = terms;
+    this.requests.push(request);
+  }
+
+  /** Removes the answered prefix. The rest of the run stays, to be routed again. */
+  removeAnswered(slots: number, requests: number, longestReplyBytes: number): void {
+    if (this.#valueWrites > 0)
+      this.#answerBytes = Math.max(ANSWER_BYTES_MIN, longestReplyBytes, Math.floor(this.#answerBytes * 0.75));
+    this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);
+    this.requests = this.slots.length === 0 ? [] : this.requests.slice(requests);
+    if (this.slots.length > 0) return;
+    this.kind = 'local';
+    this.#bytes = 0;
+    this.#valueWrites = 0;
+    this.#longReads = 0;
+  }
+}
+
+export function reportsRevision(terms: ReadTerms | undefined): boolean {
+  return terms?.consistency === 'stale' && terms.answer === 'with-revision';
+}

@@ -1,0 +1,62 @@
+import type { Result } from '../../kv/result.ts';
+import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
+import type { ClientState } from '../front/client_state.ts';
+import { countError } from '../front/command_statistics.ts';
+import type { FrontDoor } from '../front/front_door.ts';
+import type { Conversation } from './conversation.ts';
+import type { PendingRun } from './pending_run.ts';
+
+export class Responder {
+  readonly #codec: ClientCodec;
+  readonly #client: ClientState;
+  readonly #conversation: Conversation;
+  readonly #door: FrontDoor;
+
+  constructor(codec: ClientCodec, client: ClientState, conversation: Conversation, door: FrontDoor) {
+    this.#codec = codec;
+    this.#client = client;
+    this.#conversation = conversation;
+    this.#door = door;
+  }
+
+  /**
+   * Answers the commands before the first request that has no result, and removes them from the run.
+   * @param ms How long the run took.
+   */
+  answer(run: PendingRun, results: readonly Result[], retry: RetryAdvice, ms: number): Uint8Array[] {
+    const { counts: totals, slowLog } = this.#door;
+    const answers: Uint8Array[] = [];
+    let next = 0;
+    let answered = 0;
+    let longest = 0;
+    for (const slot of run.slots) {
+      const { command, dialect, counts, request } = slot;
+      if (request !== null && next === results.length) break;
+      answered++;
+      const reply =
+        request === null
+          ? slot.reply
+          : this.#conversation.replyTo(dialect, command, request, results[next++]);
+      if (reply === null) continue;
+      counts.durations.add(ms);
+      if (reply.type === 'error') {
+        countError(counts, reply.code);
+        totals.errors++;
+      }
+      const bytes = this.#codec.write(reply, slot, retry);
+      totals.bytesOut += bytes.length;
+      longest = Math.max(longest, bytes.length);
+      answers.push(bytes);
+    }
+    totals.commands += answered;
+    if (slowLog.isSlow(ms)) this.#logSlow(run, answered, ms);
+    run.removeAnswered(answered, next, longest);
+    return answers;
+  }
+
+  #logSlow({ slots }: PendingRun, commands: number, ms: number): void {
+    const { command, counts, request } = slots.find((slot) => slot.request !== null) ?? slots[commands - 1];
+    if (command.verb !== 'ask' || command.waitMs === 0)
+      this.#door.slowLog.add(this.#client, { name: counts.name, request, commands, ms });
+  }
+}

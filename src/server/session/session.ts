@@ -1,0 +1,380 @@
+/**
+ * One client connection: reads commands, executes them in order, and replies in order. The session controls order and flow;
+ * the codec knows the bytes, and `conversation.ts` knows what each command means.
+ *
+ * Commands execute in runs (`pending_run.ts`). One run is in flight at a time, and commands that arrive meanwhile form the
+ * next one. So a client always reads its own earlier writes, and its writes take effect in the order sent.
+ *
+ * Memory is bounded by the size of a run, by a limit on unread replies, and across clients by `client_memory.ts`.
+ */
+
+import type { Rights } from '../../access/rights.ts';
+import { toError } from '../../base/errors.ts';
+import { sometimes } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
+import { joinInSlab } from '../../codec/slab.ts';
+import type { Connection, ConnectionHandler } from '../../io/network.ts';
+import { isWrite, type ReadTerms, type Request } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { isUnavailable } from '../../kv/run.ts';
+import { plainAnswer } from '../../protocol/answer.ts';
+import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
+import type { ClientCommand } from '../../protocol/command.ts';
+import { failureReply, type Reply } from '../../protocol/reply.ts';
+import { ALLOWANCE_BYTES, type Holder } from '../front/client_memory.ts';
+import { ClientState } from '../front/client_state.ts';
+import type { FrontDoor } from '../front/front_door.ts';
+import { isFailure, LeaderWait } from '../front/leader_wait.ts';
+import { TASKS } from '../handlers/handlers.ts';
+import { DEFAULT_TIMEOUTS } from '../node_options.ts';
+import { bytesOfCommand, type CommandClass, classOf } from './command_class.ts';
+import { CommandReader } from './command_reader.ts';
+import { Conversation, isRequest } from './conversation.ts';
+import { PendingRun } from './pending_run.ts';
+import { Responder } from './responder.ts';
+
+/** The session executes no more commands while the client leaves this many bytes of replies unread. */
+const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
+/** The session stops reading from the connection while this much input waits for the current run. */
+const WAITING_BYTES = size('session-waiting-bytes', 64 * 1024, 256);
+
+const TASK_NOT_STARTED = failureReply('unavailable', 'the node is stopping');
+const TASK_INTERRUPTED = failureReply('unknown', 'unknown outcome: the node stops before this is done');
+const RIGHTS_CHANGED = errorResult('unavailable', 'the user was changed during the read: ask again');
+
+export class Session implements ConnectionHandler, Holder {
+  countedBytes = 0;
+  readonly #connection: Connection;
+  readonly #door: FrontDoor;
+  readonly #client: ClientState;
+  readonly #conversation: Conversation;
+  readonly #reader: CommandReader;
+  readonly #responder: Responder;
+  readonly #run = new PendingRun();
+  /** A parsed command that could not join the run. It starts the next one. */
+  #blocked: ClientCommand | null = null;
+  /** The rights that the run was checked against. */
+  #rights: Rights | null = null;
+  /** The result of fetching the users from the leader, if this run required that. */
+  #confirmation: Result | null = null;
+  #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
+  #isProceeding = false;
+  /** A full run was answered locally, as after MULTI. The next run waits for a later turn of the event loop. */
+  #isYielding = false;
+  #isPaused = false;
+  #ending: 'no' | 'after-answers' | 'closed' = 'no';
+  /** The connection has released its buffers. */
+  #isDestroyed = false;
+  #drainedAtMs = 0;
+  /** When the current run could start. Derived from other times, to save a clock read. */
+  #startedAtMs = 0;
+  #answeredAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(connection: Connection, door: FrontDoor, codec: ClientCodec) {
+    this.#connection = connection;
+    this.#door = door;
+    const client = new ClientState(
+      ++door.counts.clients,
+      connection,
+      codec.newParser(door.limits, door.commands),
+      new LeaderWait(door.clock, (door.node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs),
+      door.node.first,
+      door.clock.monotonicMs(),
+    );
+    client.review(door.users);
+    this.#client = client;
+    this.#conversation = new Conversation(client, door);
+    this.#reader = new CommandReader(client, this.#conversation);
+    this.#responder = new Responder(codec, client, this.#conversation, door);
+    door.clients.set(client, this);
+  }
+
+  get isStranger(): boolean {
+    return this.#client.rights === null;
+  }
+
+  get heldBytes(): number {
+    if (this.#isDestroyed) return 0;
+    const blocked = this.#blocked === null ? 0 : bytesOfCommand(this.#blocked);
+    const commands = this.#run.heldBytes + blocked + this.#conversation.heldBytes;
+    return commands + this.#client.parser.heldBytes + this.#connection.bufferedBytes;
+  }
+
+  isIdleSince(ms: number): boolean {
+    return this.#inFlight === 'nothing' && this.#activeAtMs < ms;
+  }
+
+  evict(): void {
+    this.#ending = 'closed';
+    this.#isDestroyed = true;
+    this.#client.wait.onClosed();
+    this.#client.parser.abandon();
+    this.#connection.destroy();
+  }
+
+  /** Takes no more commands, and closes the connection when the current run is answered. */
+  end(): void {
+    if (this.#ending !== 'no') return;
+    this.#ending = 'after-answers';
+    if (this.#hasUnread) this.#close();
+    else this.#door.clock.later(this.#proceed);
+  }
+
+  /** Whether the client is likely to send a request soon: it was active after `sinceMs - busyMs`, and sent none since `sinceMs`. */
+  isExpected(sinceMs: number, busyMs: number): boolean {
+    if (this.#ending !== 'no' || this.#client.heardAtMs >= sinceMs) return false;
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
+  }
+
+  /** Called at shutdown, after the routers have stopped. Answers or refuses every command received, then closes. */
+  leave(): void {
+    this.#reader.input = 'cut';
+    if (this.#inFlight === 'task') this.#onTaskDone(TASK_INTERRUPTED);
+    this.#proceed();
+    this.#close();
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.#ending !== 'no') return;
+    this.#client.heardAtMs = this.#door.clock.monotonicMs();
+    this.#door.counts.bytesIn += bytes.length;
+    this.#reader.push(bytes);
+    // Evict idle connections first, so that this client is refused only if memory is still full.
+    if (this.#door.memory.isFull) this.#door.memory.update(this);
+    this.#proceed();
+  }
+
+  onDrain(): void {
+    this.#drainedAtMs = this.#door.clock.monotonicMs();
+    if (this.#inFlight === 'nothing') this.#noteProgress(this.#drainedAtMs);
+    this.#proceed();
+  }
+
+  /** The client has finished sending but may still read, so its commands are executed and answered. */
+  onEnd(): void {
+    if (this.#reader.input === 'open') this.#reader.input = 'ended';
+    this.#client.wait.onInputEnded();
+    this.#proceed();
+  }
+
+  onClose(): void {
+    this.#ending = 'closed';
+    this.#isDestroyed = true;
+    this.#door.feedWaits.cancel(this.#client);
+    this.#client.wait.onClosed();
+    this.#door.clients.delete(this.#client);
+    this.#door.memory.update(this);
+    this.#door.backups.close(this.#client);
+    this.#door.node.connections.delete(this.#connection);
+  }
+
+  get #activeAtMs(): number {
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs);
+  }
+
+  get #hasUnread(): boolean {
+    return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
+  }
+
+  get #mustWait(): boolean {
+    return (
+      this.#inFlight !== 'nothing' || this.#hasUnread || (this.#isYielding && this.#reader.input !== 'cut')
+    );
+  }
+
+  /** Collects and executes runs until one is in flight or the input is used up. */
+  readonly #proceed = (): void => {
+    if (this.#isProceeding) return;
+    this.#isProceeding = true;
+    try {
+      while (!this.#mustWait && this.#ending !== 'closed') {
+        if (this.#run.slots.length === 0) this.#collect();
+        if (this.#run.slots.length > 0) this.#execute();
+        else if (this.#blocked !== null && this.#ending === 'no') this.#confirmUsers();
+        else {
+          if (this.#reader.input !== 'open' || this.#ending === 'after-answers') this.#close();
+          break;
+        }
+      }
+      this.#applyBackPressure();
+      this.#door.memory.update(this);
+    } catch (error) {
+      this.#door.node.onFailure(toError(error));
+    }
+    this.#isProceeding = false;
+  };
+
+  #applyBackPressure(): void {
+    if (this.#ending === 'closed') return;
+    const isFull = this.#mustWait && this.#client.parser.unreadBytes > WAITING_BYTES.value;
+    if (isFull === this.#isPaused) return;
+    this.#isPaused = isFull;
+    if (!isFull) this.#client.wait.onResume();
+    if (isFull) this.#connection.pause();
+    else this.#connection.resume();
+  }
+
+  #collect(): void {
+    const run = this.#run;
+    while (!run.isFull && this.#ending === 'no') {
+      const { isFull } = this.#door.memory;
+      if (isFull && run.heldBytes > ALLOWANCE_BYTES) return;
+      const command = this.#blocked ?? (isFull ? this.#reader.nextShort() : this.#reader.next());
+      if (command === null) return;
+      if (run.slots.length === 0) this.#client.wait.onRun(this.#client.parser.unreadBytes);
+      const isQueued = this.#conversation.isQueueing && command.verb !== 'exec' && command.verb !== 'reset';
+      const kind = isQueued ? 'local' : classOf(command);
+      this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
+      if (this.#blocked !== null) {
+        sometimes('a command waits for those before it');
+        return;
+      }
+      this.#add(command, kind);
+    }
+  }
+
+  #mayJoin(command: ClientCommand, kind: CommandClass): boolean {
+    if (this.#run.requests.length > 0)
+      return this.#run.accepts(command, kind, kind === 'read' ? this.#termsOf(command) : undefined);
+    return this.#confirmation !== null || this.#conversation.hasFreshUsersFor(command);
+  }
+
+  #termsOf(command: ClientCommand): ReadTerms | undefined {
+    return command.verb === 'ask' && 'terms' in command.request ? command.request.terms : this.#client.terms;
+  }
+
+  #add(command: ClientCommand, kind: CommandClass): void {
+    // The parser still describes this command: nothing was parsed after it.
+    const { protocol, usesCodes, rights, parser } = this.#client;
+    const { dialect } = parser;
+    const counts = this.#door.statistics.of(parser.used[0]);
+    if (this.#run.slots.length === 0) this.#startedAtMs = this.#activeAtMs;
+    const taken = this.#conversation.take(command);
+    const isForGroup = isRequest(taken);
+    const request = isForGroup ? taken : null;
+    const reply = isForGroup ? null : taken;
+    this.#run.add(
+      { command, dialect, protocol, usesCodes, counts, request, reply },
+      kind,
+      this.#termsOf(command),
+    );
+    if (isForGroup) this.#rights = rights;
+    else if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
+      this.#ending = 'after-answers';
+  }
+
+  #confirmUsers(): void {
+    this.#inFlight = 'request';
+    this.#door.users.confirm((result) => {
+      this.#inFlight = 'nothing';
+      this.#confirmation = result;
+      if (!this.#isProceeding) this.#door.clock.later(this.#proceed);
+    }, this.#client.wait);
+  }
+
+  #execute(): void {
+    const { slots, requests } = this.#run;
+    const { command, reply } = slots[slots.length - 1];
+    const [request] = requests;
+    const refusal = this.#confirmation?.type === 'error' ? this.#confirmation : null;
+    this.#confirmation = null;
+    if (command.verb === 'task' && reply === null) {
+      if (refusal === null) this.#runTask(command);
+      else this.#onTaskDone(plainAnswer(refusal));
+      return;
+    }
+    if (request === undefined || refusal !== null) {
+      if (this.#run.hasMaxCommands) this.#yieldTurn();
+      this.#answer(refusal === null ? [] : requests.map(() => refusal));
+      return;
+    }
+    this.#inFlight = 'request';
+    if (command.verb === 'ask' && command.waitMs > 0 && request.type === 'feed') {
+      this.#door.feedWaits.start(request, {
+        client: this.#client,
+        deadlineMs: this.#door.clock.monotonicMs() + command.waitMs,
+        isEnding: () => this.#ending !== 'no',
+        done: this.#onResults,
+      });
+    } else this.#client.group.router.route(requests, this.#onResults, 'nearest', this.#client.wait);
+  }
+
+  #yieldTurn(): void {
+    this.#isYielding = true;
+    this.#door.clock.later(() => {
+      this.#isYielding = false;
+      this.#proceed();
+    });
+  }
+
+  #runTask({ name, args }: Extract<ClientCommand, { verb: 'task' }>): void {
+    if (this.#reader.input === 'cut') {
+      this.#onTaskDone(TASK_NOT_STARTED);
+      return;
+    }
+    this.#inFlight = 'task';
+    TASKS[name](args, this.#client, this.#door, (reply) => {
+      // Otherwise `leave` has already answered the task.
+      if (this.#inFlight === 'task') this.#onTaskDone(reply);
+    });
+  }
+
+  #onTaskDone(reply: Reply): void {
+    if (reply.type !== 'error') this.#noteProgress(this.#door.clock.monotonicMs());
+    const { slots } = this.#run;
+    // HELLO is answered in the protocol that it selects.
+    slots[slots.length - 1] = { ...slots[slots.length - 1], reply, protocol: this.#client.protocol };
+    this.#onResults([]);
+  }
+
+  readonly #onResults = (results: readonly Result[]): void => {
+    this.#inFlight = 'nothing';
+    const { rights, parser } = this.#client;
+    const { requests } = this.#run;
+    // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
+    if (rights !== this.#rights && requests.some(isStaleOrFeed))
+      this.#answer(requests.map(() => RIGHTS_CHANGED));
+    else this.#answer(this.#door.memory.refuseLongReads(requests, results, this.#connection));
+    const hasInput = this.#blocked !== null || parser.unreadBytes > 0 || this.#reader.input !== 'open';
+    // Continue later, so that the next run does not re-enter the router or the replica.
+    if ((this.#run.slots.length > 0 || hasInput) && !this.#isProceeding)
+      this.#door.clock.later(this.#proceed);
+  };
+
+  /** Sends the replies for the executed prefix of the run, in one write. */
+  #answer(results: readonly Result[]): void {
+    this.#answeredAtMs = this.#door.clock.monotonicMs();
+    if (results.length > 0) {
+      if (isFailure(results[results.length - 1])) this.#client.wait.onFailure();
+      else this.#noteProgress(this.#answeredAtMs);
+    }
+    const ms = this.#answeredAtMs - this.#startedAtMs;
+    const answers = this.#responder.answer(this.#run, results, this.#retryAdvice(results), ms);
+    if (this.#ending === 'closed') return;
+    this.#connection.write(joinInSlab(answers));
+    this.#door.memory.update(this);
+    if (this.#ending === 'after-answers' && this.#run.slots.length === 0) this.#close();
+  }
+
+  /** go-redis repeats a whole pipeline if the first reply invites a retry. That is safe only if none of it can take effect. */
+  #retryAdvice(results: readonly Result[]): RetryAdvice {
+    if (!results.every(isUnavailable) || results.length !== this.#run.requests.length) return 'unsafe';
+    if (this.#blocked !== null || !this.#client.parser.isEmpty) return 'unsafe';
+    return this.#client.group.replica.leader === null ? 'after-election' : 'now';
+  }
+
+  /** A reply given without a leader, such as that of a stale read, does not restart the wait for a leader. */
+  #noteProgress(nowMs: number): void {
+    if (this.#client.group.replica.leader !== null) this.#client.wait.onProgress(nowMs);
+  }
+
+  #close(): void {
+    if (this.#ending === 'closed') return;
+    this.#ending = 'closed';
+    this.#connection.close();
+  }
+}
+
+function isStaleOrFeed(request: Request): boolean {
+  return !isWrite(request) && (request.type === 'feed' || request.terms?.consistency === 'stale');
+}

@@ -1,0 +1,91 @@
+/** A protocol that shares no code with text or RESP, served by the same session. */
+import { expect, it } from 'vitest';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import type { Connection } from '../../src/io/network.ts';
+import { DEFAULT_BUCKET, type Request } from '../../src/kv/request.ts';
+import { errorResult, type Result } from '../../src/kv/result.ts';
+import type { Run } from '../../src/kv/run.ts';
+import type { ClientCodec } from '../../src/protocol/client_codec.ts';
+import type { FoundCommand } from '../../src/protocol/command.ts';
+import { Session } from '../../src/server/session/session.ts';
+import { loneDoor } from './lone_door.ts';
+
+/** The frame `G k` reads the one-byte key `k`, and `D k` deletes it. Each reply is a JSON array. */
+const PAIRS: ClientCodec = {
+  newParser(_limits, commands) {
+    const input: number[] = [];
+    return {
+      bucket: DEFAULT_BUCKET,
+      dialect: 'resp',
+      used: [] as FoundCommand[],
+      get unreadBytes() {
+        return input.length;
+      },
+      get heldBytes() {
+        return input.length;
+      },
+      get isEmpty() {
+        return input.length === 0;
+      },
+      push: (bytes) => void input.push(...bytes),
+      end: () => null,
+      abandon: () => void input.splice(0),
+      next() {
+        if (input.length < 2) return null;
+        const [operation, key] = input.splice(0, 2);
+        const isRead = operation === 0x47;
+        Object.assign(this, { used: [commands.find(utf8(isRead ? 'GET' : 'DEL'))] });
+        const { bucket } = this;
+        const request: Request = isRead
+          ? { type: 'get', bucket, key: Uint8Array.of(key) }
+          : { type: 'delete', bucket, keys: [Uint8Array.of(key)] };
+        return { verb: 'ask', request, form: 'plain', waitMs: 0 };
+      },
+    };
+  },
+  write(reply, _style, retry) {
+    if (reply.type === 'error') return utf8(JSON.stringify([reply.code, retry]));
+    return utf8(
+      JSON.stringify(reply.type === 'bulk' && reply.value ? [fromUtf8(reply.value)] : [reply.type]),
+    );
+  },
+};
+
+function connect(execute: (request: Request) => Result) {
+  const seen = { runs: [] as string[][], written: '' };
+  const route = (run: Run, done: (results: readonly Result[]) => void): void => {
+    seen.runs.push(run.map(({ type }) => type));
+    done(run.map(execute));
+  };
+  const write = (bytes: Uint8Array): void => {
+    seen.written += fromUtf8(bytes);
+  };
+  const door = loneDoor(() => {}, { route });
+  return {
+    seen,
+    door,
+    session: new Session({ bufferedBytes: 0, write } as unknown as Connection, door, PAIRS),
+  };
+}
+
+it('gives another codec runs, ordered replies and statistics', () => {
+  const { seen, door, session } = connect((request) =>
+    request.type === 'get' ? { type: 'value', value: request.key } : { type: 'count', count: 1 },
+  );
+  session.onData(utf8('GaGbDaG'));
+  session.onData(utf8('c'));
+  expect(seen).toEqual({
+    runs: [['get', 'get'], ['delete'], ['get']],
+    written: '["a"]["b"]["integer"]["c"]',
+  });
+  expect(door.statistics.all.map(({ name, durations }) => `${name} ${durations.count}`)).toEqual([
+    'get 3',
+    'del 1',
+  ]);
+});
+
+it('gives another codec the error code, and says whether a retry is safe', () => {
+  const { seen, session } = connect(() => errorResult('unavailable', 'no leader'));
+  session.onData(utf8('DaGa'));
+  expect(seen.written).toBe('["unavailable","unsafe"]["unavailable","now"]');
+});
