@@ -1,4 +1,4 @@
-/** How each dialect says what the state machine answered. */
+/** Turns the state machine's results into replies, for each dialect. */
 
 import { unreachable } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
@@ -10,13 +10,13 @@ import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_commands.
 
 export type Dialect = 'text' | 'resp';
 
-/** Remembers a key at which a scan goes on, under a number below 2^53. Null: a cursor may have any length. */
+/** Stores the key at which a scan resumes, and returns a cursor below 2^53. Null if cursors may have any length. */
 type Remember = ((key: Uint8Array) => bigint) | null;
 
 export function answer(dialect: Dialect, form: AnswerForm, result: Result, remember: Remember): Reply {
   switch (form) {
     case 'deleted':
-      // A person who deletes a key wants to hear that it is gone; a Redis client wants the number.
+      // The text dialect answers DEL with OK. Redis clients expect the count.
       return result.type === 'count' && dialect === 'text' ? OK : plain(dialect, result);
     case 'page':
       return result.type === 'list'
@@ -27,7 +27,7 @@ export function answer(dialect: Dialect, form: AnswerForm, result: Result, remem
   }
 }
 
-/** What SCAN answers in a script. */
+/** The reply to SCAN inside a script. */
 export function pageForScript(result: Result, remember: Remember): Reply {
   return result.type === 'list'
     ? page('resp', result.items, remember, SCRIPT_KEY_BYTES)
@@ -83,7 +83,7 @@ function failed(code: ErrorCode, message: string): Reply {
       return message === WRONG_TYPE ? { type: 'error', text: message } : errorReply(message);
     case 'aborted':
       return { type: 'error', text: `EXECABORT ${message}` };
-    // What may still take effect is marked so that a person can tell it from what certainly did not.
+    // The prefix tells a person that this write may still take effect.
     case 'unknown':
       return failureReply(code, `unknown outcome: ${message}`);
     default:
@@ -95,7 +95,7 @@ function list(dialect: Dialect, items: readonly Result[]): Reply {
   return { type: 'array', items: items.map((item) => plain(dialect, item)) };
 }
 
-/** What SCAN answers: the cursor, and the keys. */
+/** The reply to SCAN: the cursor and the keys. */
 function page(
   dialect: Dialect,
   [next, ...rest]: readonly Result[],

@@ -1,27 +1,27 @@
-/** What has come by a connection and is not read yet: the parsers of both dialects take their bytes from here. */
+/** The unparsed bytes of a connection. The text parser and the RESP parser share this buffer. */
 import { concatBytes } from '../codec/bytes.ts';
 import type { ClientCommand } from './command.ts';
 import { joinSmallPieces } from './pieces.ts';
 
-/** What a dialect's parser reads of the input, from the start of a command on. */
+/** The outcome of parsing one command. */
 export type Reading =
   | ClientCommand
-  /** There was none: an empty line, an empty array. */
+  /** An empty line or an empty array. */
   | 'nothing'
-  /** More bytes are needed; the same parser goes on with them. */
+  /** The same parser must continue when more bytes arrive. */
   | 'incomplete';
 
 const EMPTY = new Uint8Array(0);
 
 export class ClientInput {
-  /** Being read, from `at` on. */
+  /** The current chunk. Its unread part starts at `at`. */
   buffer: Uint8Array = EMPTY;
   at = 0;
-  /** Chunks that wait behind it. */
+  /** The chunks after the current one. */
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
 
-  /** Bytes that have come and were not read. */
+  /** Number of unread bytes. */
   get bytes(): number {
     return this.#waitingBytes + this.buffer.length - this.at;
   }
@@ -40,17 +40,17 @@ export class ClientInput {
     this.#waitingBytes = 0;
   }
 
-  /** Whether there is a byte at `at`; goes on to the next chunk when the one at hand is used up. */
+  /** Moves to the next chunk if the current one is used up. Returns whether there is a byte at `at`. */
   fill(): boolean {
     if (this.at < this.buffer.length) return true;
-    // An idle connection keeps nothing of what it has read.
+    // This also releases the last chunk of an idle connection.
     this.buffer = this.#waiting.shift() ?? EMPTY;
     this.#waitingBytes -= this.buffer.length;
     this.at = 0;
     return this.buffer.length > 0;
   }
 
-  /** Whether so many bytes lie in one piece from `at` on; puts them together when they have all arrived. */
+  /** Returns whether this many unread bytes have arrived, and if so makes them contiguous. */
   has(bytes: number): boolean {
     const rest = this.buffer.length - this.at;
     if (rest >= bytes) return true;
@@ -59,7 +59,7 @@ export class ClientInput {
     return true;
   }
 
-  /** Puts all that has come in one piece; false: it was already. */
+  /** Joins all unread chunks into one. Returns false if there was only one. */
   gather(): boolean {
     if (this.#waiting.length === 0) return false;
     const rest = this.buffer.subarray(this.at);

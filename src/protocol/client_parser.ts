@@ -1,9 +1,9 @@
 /**
- * Turns the bytes of one client's connection into commands. Each command may be in another dialect, as in Redis: an array
- * begins with `*`, everything else is a line of text. Empty lines, empty arrays and UTF-8's byte order marks between
- * commands are passed over.
+ * Parses the bytes of a connection into commands. As in Redis, each command has its own dialect: a RESP array starts with
+ * `*`, and anything else is a line of text. Empty lines, empty arrays and UTF-8 byte order marks between commands are
+ * skipped.
  *
- * Holds a bounded number of bytes whatever the client sends.
+ * Memory is bounded, whatever the client sends.
  */
 
 import { UTF8_MARK } from '../codec/text_encoding.ts';
@@ -25,7 +25,7 @@ export class ClientParser implements CommandParser {
   #resp: RespParser;
   #dialect: Dialect = 'text';
   #isWithin = false;
-  /** After a fatal command nobody can tell where the next one begins. */
+  /** Set after a fatal error, when the start of the next command is unknown. */
   #isOver = false;
 
   constructor(limits: ProtocolLimits, commands: Commands = COMMAND_TABLE) {
@@ -85,8 +85,8 @@ export class ClientParser implements CommandParser {
   }
 
   /**
-   * No more bytes come, and `next` has returned null. What is left of a command is refused: a sender that was killed in
-   * the middle of a line ends its stream in order as well, and half a line may be a valid command that nobody meant.
+   * Refuses an incomplete last command. A sender that is killed in the middle of a line also closes its stream cleanly, and
+   * half a line may be a valid command that nobody meant.
    */
   end(): ClientCommand | null {
     if (this.#isOver) return null;
@@ -100,7 +100,7 @@ export class ClientParser implements CommandParser {
     return command;
   }
 
-  /** Finds the dialect of the next command; false: more bytes are needed for that. */
+  /** Finds the dialect of the next command. Returns false if that needs more bytes. */
   #begin(): boolean {
     const input = this.#input;
     while (input.fill()) {

@@ -1,10 +1,9 @@
 /**
- * Lines that are no commands because whoever sends them believes to speak with something else, or saved its text in
- * another encoding. The stream is of no use then, and is refused as a whole. What was copied with blanks that are no
- * spaces costs only its line.
+ * Recognises input that is not meant for this protocol. HTTP and UTF-16 text end the connection. A line with tabs or
+ * no-break spaces between its words is refused alone.
  *
- * HTTP comes from web pages: any of them may make a browser post to a port of the machine that it runs on, with a body of
- * the page's choice. So nothing behind a line of HTTP is ever carried out.
+ * Any web page can make a browser post a body of its choice to a local port. So nothing after a line of HTTP is ever
+ * executed.
  */
 import { utf16Of } from '../codec/text_encoding.ts';
 import { fatal, type Invalid, invalid, isWord, printable } from './arguments.ts';
@@ -12,10 +11,10 @@ import { fatal, type Invalid, invalid, isWord, printable } from './arguments.ts'
 const SPACE = 0x20;
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'CONNECT', 'OPTIONS', 'TRACE', 'PATCH'] as const;
 const VERSION_BYTES_MAX = 16;
-/** With a blank behind it. */
+/** Includes the blank after the verb. */
 const VERB_BYTES_MAX = 16;
 
-/** @param line One that is no valid command. Null: it is foreign in no way that is known. */
+/** Explains why an invalid line is foreign, or returns null if it is not. */
 export function refuseForeign(line: Uint8Array): Invalid | null {
   if (isHttp(line)) return { ...fatal('this port does not speak HTTP'), isHttp: true };
   const encoding = utf16Of(line);
@@ -26,7 +25,7 @@ export function refuseForeign(line: Uint8Array): Invalid | null {
   );
 }
 
-/** A request's first line, or the header that every request has. */
+/** Matches an HTTP request line or a Host header. */
 function isHttp(line: Uint8Array): boolean {
   if (isWord(line.subarray(0, 4), 'HOST') && line[4] === 0x3a) return true;
   const verb = verbOf(line);
@@ -42,7 +41,7 @@ function verbOf(line: Uint8Array): Uint8Array {
   return end < 0 ? line : line.subarray(0, end);
 }
 
-/** A tab, or a no-break space in UTF-8, behind what may have been meant as the verb. */
+/** Whether the start of the word has a tab or a UTF-8 no-break space. */
 function hasOtherBlank(word: Uint8Array): boolean {
   return word
     .subarray(0, VERB_BYTES_MAX)

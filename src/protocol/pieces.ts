@@ -1,12 +1,12 @@
 import { size } from '../base/sizes.ts';
 import { concatBytes } from '../codec/bytes.ts';
 
-/** Pieces this long are few enough. Joining them would copy a value of 16 MiB eight times over. */
+/** Pieces this long are not joined. Joining them would copy a value of 16 MiB eight times. */
 const LONG_BYTES = size('input-piece-bytes', 16 * 1024, 4);
 
 /**
- * Keeps a list of byte pieces short: what trickles in byte by byte must not cost an object a byte. Neighbours at the end
- * are joined while the earlier is not much larger, so each byte is copied a logarithmic number of times.
+ * Keeps a list of byte pieces short, so that input arriving byte by byte does not cost one object per byte. Joins the last
+ * two pieces while their lengths are similar, so each byte is copied a logarithmic number of times.
  */
 export function joinSmallPieces(pieces: Uint8Array[]): void {
   while (pieces.length > 1) {

@@ -1,16 +1,15 @@
-/** What a session answers, before a dialect turns it into bytes. */
+/** A reply to a client, before a codec turns it into bytes. */
 import { utf8 } from '../codec/bytes.ts';
 import type { ErrorCode } from '../kv/result.ts';
 
 export type Reply =
   | { readonly type: 'simple'; readonly text: string }
-  /** `text` goes behind `-`, with its leading `ERR`; on connections that ask for codes, the code in place of that. */
+  /** `text` starts with `ERR` or a similar word. After `ERRORS CODES`, `code` replaces `ERR`. */
   | { readonly type: 'error'; readonly text: string; readonly code?: FailureCode }
   | { readonly type: 'integer'; readonly value: number | bigint }
-  /** Null: there is nothing. */
   | { readonly type: 'bulk'; readonly value: Uint8Array | null }
   | { readonly type: 'array'; readonly items: readonly Reply[] }
-  /** Arrays in RESP2. A map has names and values by turns. */
+  /** Arrays in RESP2. The items of a map are names and values, alternating. */
   | { readonly type: 'map' | 'set'; readonly items: readonly Reply[] }
   /** A map. In RESP2 a value that is an array is replaced by its items. */
   | { readonly type: 'flat-map'; readonly items: readonly Reply[] }
@@ -20,7 +19,7 @@ export type Reply =
   | { readonly type: 'verbatim'; readonly text: string }
   /** A bulk string in RESP2. */
   | { readonly type: 'double'; readonly value: number }
-  /** In place of an array. */
+  /** A null array. */
   | { readonly type: 'no-array' };
 
 export const OK: Reply = { type: 'simple', text: 'OK' };
@@ -28,7 +27,7 @@ export const QUEUED: Reply = { type: 'simple', text: 'QUEUED' };
 export const NO_LIST: Reply = { type: 'no-array' };
 export const PONG: Reply = { type: 'simple', text: 'PONG' };
 
-/** What a program decides by: see `ErrorCode`. Left out are those that are about the command itself. */
+/** The error codes that clients see: see `ErrorCode`. Errors in the command itself have none. */
 export type FailureCode = Exclude<ErrorCode, 'invalid' | 'aborted'>;
 
 export function errorReply(message: string): Reply {
@@ -39,7 +38,7 @@ export function failureReply(code: FailureCode, message: string): Reply {
   return { type: 'error', text: `ERR ${message}`, code };
 }
 
-/** The same with codes in the place of `ERR`: `UNAVAILABLE no leader`. */
+/** Replaces `ERR` by the error code: `UNAVAILABLE no leader`. */
 export function withCodes(reply: Reply): Reply {
   if (reply.type === 'array') return { type: 'array', items: reply.items.map(withCodes) };
   if (reply.type !== 'error' || reply.code === undefined) return reply;
@@ -47,16 +46,16 @@ export function withCodes(reply: Reply): Reply {
 }
 
 /**
- * The same with Redis' codes, for RESP3. Clients repeat a command after TRYAGAIN and CLUSTERDOWN, so only one that was certainly not
- * carried out gets them; an unknown outcome stays ERR.
- * @param retry The code for such a command.
+ * Replaces `ERR` by a Redis error code, for RESP3. Clients retry after TRYAGAIN and CLUSTERDOWN, so only a command that
+ * certainly did not execute gets those. An unknown outcome stays ERR.
+ * @param retry The code for `unavailable`.
  */
 export function withRedisCodes(reply: Reply, retry: 'TRYAGAIN' | 'CLUSTERDOWN' | 'ERR'): Reply {
   if (reply.type !== 'error' || (reply.code !== 'unavailable' && reply.code !== 'overloaded')) return reply;
   return { type: 'error', text: reply.text.replace(/^ERR/, reply.code === 'overloaded' ? 'OOM' : retry) };
 }
 
-/** An error that begins with another code than ERR on every connection. */
+/** An error that starts with its own code instead of ERR, on every connection. */
 export function codedReply(
   code: 'NOAUTH' | 'WRONGPASS' | 'NOPERM' | 'NOPROTO' | 'NOSCRIPT' | 'EXECABORT' | 'CLUSTERDOWN',
   message: string,

@@ -1,6 +1,6 @@
 /**
- * Replies as bytes. Both dialects use RESP2's forms, or RESP3's after `HELLO 3`; they differ in what `answer` chooses, not in how it is written.
- * Line breaks inside a simple or error text would break the framing: they become spaces.
+ * Writes replies as RESP2, or as RESP3 after `HELLO 3`. Both dialects use these forms; they differ only in the replies that
+ * `answer` chooses. Line breaks in a simple string or an error would break the framing, so they become spaces.
  */
 
 import { copyRange, utf8 } from '../codec/bytes.ts';
@@ -20,7 +20,7 @@ const CR = 0x0d;
 const LF = 0x0a;
 const ZERO = 0x30;
 
-/** The bytes may be shared between replies: nobody may change them. */
+/** The bytes may be shared between replies, so the caller must not change them. */
 export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
   switch (reply.type) {
     case 'simple':
@@ -58,7 +58,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
   }
 }
 
-/** Bulks are written in place: KEYS may answer a million, and a view for each would take half a second. */
+/** Writes bulk strings in place: KEYS may return a million, and a view for each would take half a second. */
 function writeItems(header: Uint8Array, items: readonly Reply[], protocol: Protocol): Uint8Array {
   const others: Uint8Array[] = [];
   let length = header.length;
@@ -76,7 +76,7 @@ function writeItems(header: Uint8Array, items: readonly Reply[], protocol: Proto
   return bytes;
 }
 
-/** One copy of the value: the most frequent large reply. */
+/** Copies the value only once, since this is the most frequent large reply. */
 function writeBulk(value: Uint8Array): Uint8Array {
   const bytes = slabBytes(bulkBytes(value.length));
   putBulk(bytes, 0, value);
@@ -87,7 +87,7 @@ function bulkBytes(length: number): number {
   return 1 + digitsOf(length) + 2 + length + 2;
 }
 
-/** Returns the place after it. */
+/** Returns the offset after the bulk string. */
 function putBulk(bytes: Uint8Array, start: number, value: Uint8Array): number {
   const { length } = value;
   const digitsEnd = start + 1 + digitsOf(length);

@@ -1,8 +1,9 @@
 /**
- * RESP arrays of bulk strings, as Redis clients send commands: `*2 CRLF $3 CRLF GET CRLF $1 CRLF k CRLF`.
+ * Parses RESP arrays of bulk strings, the form in which Redis clients send commands: `*2 CRLF $3 CRLF GET CRLF $1 CRLF k
+ * CRLF`.
  *
- * A command that lies whole in one chunk is cut out of it without copying. Otherwise its bytes are kept until it is
- * whole, and only looked at again when enough have come. What is longer than a limit is skipped as it arrives.
+ * A command that lies within one chunk is not copied. Otherwise the parser buffers the bytes and resumes when enough have
+ * arrived. It skips oversized elements as they arrive.
  */
 import { fatal, inRedisWords, invalid, isWord, tooManyWords, unwatched, WORDS_MAX } from './arguments.ts';
 import type { ClientInput, Reading } from './client_input.ts';
@@ -22,11 +23,11 @@ const HEADER_BYTES_MAX = 32;
 /** Room for a verb, options and a few more keys beside the largest key and value. */
 const SPARE_BYTES = 1024 * 1024;
 
-/** Memory of a word that is kept, beside its bytes, and of one that is only counted. */
+/** Memory overhead of a stored word, and of a skipped word. */
 const VIEW_BYTES = 100;
 const POINTER_BYTES = 8;
 
-/** What reading a header can yield beside a number. */
+/** Results of reading a header, other than its number. */
 const INCOMPLETE = -2;
 const MALFORMED = -3;
 
@@ -34,17 +35,17 @@ export class RespParser {
   readonly #input: ClientInput;
   readonly #context: CommandContext;
   readonly #commandBytesMax: number;
-  /** Elements of the command under way; -1 between commands. */
+  /** Number of elements of the current command, or -1 between commands. */
   #elements = -1;
   #args: Uint8Array[] = [];
   #argBytes = 0;
-  /** Length of the bulk under way; -1 before its header. */
+  /** Length of the current bulk string, or -1 before its header. */
   #bulk = -1;
   /** Bytes of an oversized bulk, its CRLF included, still to be skipped. */
   #skip = 0;
-  /** What is wrong with the command under way; it is read to its end all the same. */
+  /** Why the current command is refused. The parser still reads it to its end. */
   #objection: string | null = null;
-  /** It is a WATCH, or may be one. */
+  /** The refused command may be a WATCH, which must then fail its transaction. */
   #mayBeWatch = false;
 
   constructor(input: ClientInput, context: CommandContext) {
@@ -53,7 +54,7 @@ export class RespParser {
     this.#commandBytesMax = context.keyBytes + context.valueBytes + SPARE_BYTES;
   }
 
-  /** Memory of the command under way. */
+  /** Memory of the current command. */
   get heldBytes(): number {
     if (this.#elements < 0) return 0;
     return this.#objection === null
@@ -76,7 +77,7 @@ export class RespParser {
     return this.#finish();
   }
 
-  /** Of a command that has begun, when no more bytes come. */
+  /** The error for a command that is cut off by the end of the input. */
   refuseRest(): ClientCommand {
     return fatal('the last command has no end and was not carried out');
   }
@@ -85,7 +86,7 @@ export class RespParser {
     this.#elements = elements;
     this.#args = [];
     this.#argBytes = 0;
-    // The words of a command that is refused are not kept, only counted.
+    // The words of a refused command are counted but not stored.
     this.#mayBeWatch = elements > WORDS_MAX;
     this.#objection = elements > WORDS_MAX ? tooManyWords(String(elements)).message : null;
   }
@@ -126,7 +127,7 @@ export class RespParser {
     return 'read';
   }
 
-  /** Judges an element by its announced length, before anything of it is stored. */
+  /** Checks an element's announced length against the limits, before storing any of it. */
   #object(length: number): void {
     if (this.#objection !== null) return;
     const { keyBytes, valueBytes } = this.#context;
@@ -136,7 +137,6 @@ export class RespParser {
     } else if (this.#argBytes + length > this.#commandBytesMax) {
       this.#objection = `command is longer than ${this.#commandBytesMax} bytes (max command bytes)`;
     }
-    // What was read of a command that is refused is not needed any more.
     if (this.#objection === null) return;
     this.#mayBeWatch = this.#args.length > 0 && isWord(this.#args[0], 'WATCH');
     this.#args.fill(EMPTY);
@@ -154,7 +154,7 @@ export class RespParser {
     return 'read';
   }
 
-  /** The number behind a marker; `*-1` and `$-1` read as -1. */
+  /** Reads the number after the marker. `*-1` and `$-1` read as -1. */
   #readHeader(marker: number): number {
     const input = this.#input;
     let end = this.#findHeaderEnd();
@@ -168,7 +168,7 @@ export class RespParser {
     return value;
   }
 
-  /** Where the CR of the header at hand is. */
+  /** Returns the offset of the CR that ends the current header. */
   #findHeaderEnd(): number {
     const { buffer, at: start } = this.#input;
     const limit = Math.min(buffer.length, start + HEADER_BYTES_MAX);

@@ -1,9 +1,9 @@
 /**
- * The text dialect: one command a line, ended by LF or CRLF. Words are separated by one or more spaces; the value that a command ends
- * in (of SET, APPEND, JSET, ...) is every byte behind the one space before it.
+ * Parses the text dialect: one command per line, ended by LF or CRLF. One or more spaces separate words. A trailing value
+ * (of SET, APPEND, JSET, ...) is the rest of the line after a single space.
  *
- * Bytes are looked at once: a line that comes in pieces is searched for its end only where it is new. Of a line beyond
- * the limit nothing is kept; it is skipped up to its end and answered with the limit's name.
+ * Each byte is scanned for the line end only once. A line over the limit is skipped without being stored, and its error
+ * names the limit.
  */
 import { concatBytes } from '../codec/bytes.ts';
 import { fatal, invalid, isWord, tooManyWords, unwatched, WORDS_MAX, wrongCount } from './arguments.ts';
@@ -27,12 +27,12 @@ const NO_ARGUMENTS: readonly Uint8Array[] = [];
 export class TextParser {
   readonly #input: ClientInput;
   readonly #context: CommandContext;
-  /** The beginning of a line whose end has not come. */
+  /** The start of an incomplete line. */
   #pieces: Uint8Array[] = [];
   #pieceBytes = 0;
-  /** The line is too long: its length so far; 0 otherwise. */
+  /** The length so far of a line that is too long, otherwise 0. */
   #skippedBytes = 0;
-  /** Its last byte so far: a CR before the LF does not count. */
+  /** The last skipped byte. A CR before the LF does not count towards the length. */
   #skippedEnd = 0;
 
   constructor(input: ClientInput, context: CommandContext) {
@@ -59,7 +59,7 @@ export class TextParser {
     return 'incomplete';
   }
 
-  /** Of a line that has begun, when no more bytes come; null: there is none, or it is blank. */
+  /** The error for a line that is cut off by the end of the input, or null if that line is blank. */
   refuseRest(): ClientCommand | null {
     const refusal = fatal('the last line has no end and was not carried out: end it with a line feed');
     if (this.#skippedBytes > 0) return refusal;
@@ -113,7 +113,7 @@ export class TextParser {
     return invalid(`line is ${bytes} bytes, the limit is ${this.#context.lineBytes} (max line bytes)`);
   }
 
-  /** @param place `carried`: behind SESSION DO. */
+  /** @param place `carried` for the command inside SESSION DO. */
   #parse(line: Uint8Array, place: 'alone' | 'carried'): ClientCommand | null {
     const verbEnd = line.indexOf(SPACE);
     const verb = verbEnd < 0 ? line : line.subarray(0, verbEnd);
@@ -143,7 +143,7 @@ export class TextParser {
     return understand(found, args, this.#context);
   }
 
-  /** The command after the terms of READ keeps its phrases. */
+  /** Finds the text form of the command inside READ, if that command has phrases. */
   #phrasesOfRead(line: Uint8Array, start: number): TextForm | undefined {
     for (const word of cut(line, start, READ_WORDS_MAX)) {
       const found = this.#context.commands.find(word);
@@ -152,7 +152,7 @@ export class TextParser {
     return undefined;
   }
 
-  /** `SESSION DO id number` and a command, which may end in a value; null when it is something else. */
+  /** Parses `SESSION DO id number command`. Returns null for other SESSION subcommands. */
   #parseOnce(line: Uint8Array, start: number): ClientCommand | null {
     const words = cut(line, start, 3);
     if (words.length < 4 || !isWord(words[0], 'DO')) return null;
@@ -169,14 +169,14 @@ function argumentsOf(line: Uint8Array, start: number, text: TextForm | undefined
 }
 
 /**
- * The words from `start` on, but no more than `wordsMax`: what follows them, behind one space, is handed out as it is.
- * Runs of spaces between words, and at the end of the line, are harmless.
+ * Splits off at most `wordsMax` words, and returns the rest of the line after one space as a last argument. Extra spaces
+ * between words and at the end of the line are ignored.
  */
 function cut(line: Uint8Array, start: number, wordsMax: number): Uint8Array[] {
   const args: Uint8Array[] = [];
   for (let at = start; at < line.length || args.length === wordsMax; ) {
     if (args.length === wordsMax) {
-      // Without the space before it there is no value; an empty one has it.
+      // A value needs a space before it, even an empty value.
       if (at <= line.length) args.push(line.subarray(at));
       break;
     }

@@ -28,7 +28,7 @@ export function memoryPlan({ memoryBytes, store = {}, log, groups }: Planned): M
     scripts: SCRIPT_CACHE_BYTES,
   };
   const taken = Object.values(fixed).reduce((sum, bytes) => sum + bytes);
-  // A program that has chosen large memtables and no budget must go on running.
+  // Without an explicit budget clients get a fixed share, so that large memtables never prevent a start.
   const clients = memoryBytes === undefined ? MEMORY_BYTES : memoryBytes - taken;
   if (clients >= CLIENT_BYTES_MIN) return { ...fixed, clients };
   throw new EnvelopeError(

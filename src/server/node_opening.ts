@@ -1,4 +1,4 @@
-/** What a node rests on is opened in this order: term and vote of each group, the log, the tables of each group. */
+/** Opens a node's files in this order: each group's term and vote, the log, each group's tables. */
 
 import { assert } from '../base/assert.ts';
 import { CorruptionError, type Outcome, toError } from '../base/errors.ts';

@@ -1,4 +1,4 @@
-/** How a node is set up. */
+/** The options of a node. */
 
 import type { Clock } from '../io/clock.ts';
 import type { Disk } from '../io/disk.ts';
@@ -22,33 +22,30 @@ import type { SlowLogLimits } from './front/slow_log.ts';
 import type { RouterTimeouts } from './routing/router_options.ts';
 import type { SecurityOptions } from './security.ts';
 
-/** `connectionsMax`, unless said otherwise. */
+/** The default of `connectionsMax`. */
 export const CONNECTIONS_MAX = 10_000;
 
 /** The wait for a leader outlasts an election with a split vote, and ends before clients time out: Jedis does after 2 s. */
 export const DEFAULT_TIMEOUTS: RouterTimeouts = { noLeaderMs: 1700, answerMs: 10_000 };
 
 export interface NodeOptions {
-  /** Place of this node in `members`, from 1; of a node that was added later, the number that it was given. */
+  /** This node's position in `members`, counted from 1. A node that joined later uses the id that it was assigned. */
   readonly id: NodeId;
-  /**
-   * The address of every node that the group was founded with, in the same order on all of them. None for a node that was
-   * added later: it is told.
-   */
+  /** The addresses of the founding members, in the same order on all of them. Empty for a node that joined later. */
   readonly members: readonly Address[];
-  /** Where to listen; `members[id - 1]` unless the node is reached under another address, or was added later. */
+  /** The address to listen on. Default: `members[id - 1]`. */
   readonly listen?: Address;
-  /** Where the others reach this node; `members[id - 1]`, or where it listens, unless said. */
+  /** The address at which peers reach this node. Default: `members[id - 1]`, else `listen`. */
   readonly address?: Address;
-  /** Where members are reached that have moved since the group's configuration was written; see `envelopedb readdress`. */
+  /** New addresses of members that have moved since the configuration was written; see `envelopedb readdress`. */
   readonly addresses?: Addresses;
-  /** What a node that was added later was told of its group: see `Hello`. */
+  /** The cluster's number, for a node that joined later; see `Hello`. */
   readonly cluster?: number;
-  /** Of the data directory, drawn when it was made: whoever has met it refuses another one under this number. 0: none. */
+  /** A random number that identifies the data directory, or 0. Peers refuse this node if it returns with another one. */
   readonly identity?: number;
   /**
-   * The groups that this node hosts, the same on all nodes; one, of the number 1, unless said. Each has its own leader,
-   * members and data; they share the log, its syncs, and one connection to each peer.
+   * The groups that this node hosts, the same on all nodes. Default: only group 1. Each group has its own leader, members
+   * and data. They share the log, its syncs and the peer connections.
    */
   readonly groups?: readonly GroupId[];
   readonly directory: string;
@@ -57,7 +54,7 @@ export interface NodeOptions {
   readonly network: Network;
   readonly random: Random;
   readonly logger: Logger;
-  /** Node's own cryptography unless said otherwise. */
+  /** Default: the cryptography of Node.js. */
   readonly secrets?: Secrets;
   readonly security?: SecurityOptions;
   /** The product's version, for INFO. */
@@ -66,12 +63,12 @@ export interface NodeOptions {
   readonly processUsage?: () => Readonly<
     Record<'id' | 'memoryBytes' | 'userSeconds' | 'systemSeconds', number>
   >;
-  /** For INFO and metrics; null: it cannot be told. */
+  /** For INFO and metrics. Returns null if the space is unknown. */
   readonly diskSpace?: () => { readonly freeBytes: number; readonly totalBytes: number } | null;
   /** `CONFIG SET loglevel` changes this. */
   readonly logging?: { level: LogLevel | 'silent' };
   readonly slowLog?: SlowLogLimits;
-  /** For memtables, caches and clients together; see `memory_plan.ts`. Left out: 1 GiB for clients. */
+  /** The budget for memtables, caches and clients together; see `memory_plan.ts`. By default clients get 1 GiB. */
   readonly memoryBytes?: number;
   readonly timing?: RaftTiming;
   readonly flow?: Partial<FlowLimits>;
@@ -80,20 +77,20 @@ export interface NodeOptions {
   readonly clockDriftPpmMax?: number | null;
   /** See `SteadyTimeOptions`. */
   readonly clockSettlingMs?: number;
-  /** See `StateDigest`; 1024 unless said. Nodes that do not agree on it do not compare what they have applied. */
+  /** See `StateDigest`. Default: 1024. Nodes with different values do not compare their states. */
   readonly digestWindowEntries?: number;
   readonly limits?: ProtocolLimits;
-  /** What clients may send; `COMMAND_TABLE` unless said otherwise. */
+  /** Default: `COMMAND_TABLE`. */
   readonly commands?: Commands;
   readonly timeouts?: RouterTimeouts;
   readonly log?: Tuning<LogOptions>;
   readonly store?: Tuning<StoreOptions>;
   readonly vectors?: VectorTuning | undefined;
-  /** Runs long scripts. Left out: they run on this thread, as in the simulator. */
+  /** Runs long scripts. By default they run on this thread, as in the simulator. */
   readonly luaRunner?: LuaRunner;
-  /** Connections at a time, those of other nodes counted; a further client is told so and its connection closed. */
+  /** Limit on open connections, including those of peers. Further clients get an error and are closed. */
   readonly connectionsMax?: number;
-  /** The node met what it cannot go on with. It has stopped. */
+  /** Called after a fatal error has stopped the node. */
   readonly onFailure: (error: Error) => void;
 }
 
@@ -103,5 +100,5 @@ export function secretsOf(options: NodeOptions): Secrets {
 
 export type Tuning<Options> = Omit<Options, 'disk' | 'directory' | 'clock' | 'logger'>;
 
-/** The group that connections address until they say otherwise, and the one that every node hosts. */
+/** Every node hosts this group, and connections address it by default. */
 export const FIRST_GROUP: GroupId = 1;

@@ -1,4 +1,4 @@
-/** What INFO, /status and /readyz say of a node. */
+/** The node's status, for INFO, /status and /readyz. */
 import { describeStored } from '../base/address.ts';
 import { memberOf } from '../raft/configuration.ts';
 import type { DiskStatus } from '../replica/disk_status.ts';
@@ -24,7 +24,7 @@ export const NOT_READY = [
 ] as const;
 export type NotReady = (typeof NOT_READY)[number];
 
-/** Why clients are better served by another node. */
+/** Lists the reasons why clients should use another node. */
 export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStatus): NotReady[] {
   const { raft, tableRepair } = replica;
   const reasons: Partial<Record<NotReady, boolean>> = {
@@ -39,7 +39,7 @@ export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStat
   return NOT_READY.filter((reason) => reasons[reason]);
 }
 
-/** Adds one to the problems that a status lists. */
+/** Appends a problem to those that the status lists. */
 function withProblem(status: Status, problem: ToldProblem | null): Status {
   if (problem === null) return status;
   const problems = Number(status.problems) + 1;

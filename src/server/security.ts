@@ -1,18 +1,18 @@
-/** The conditions on which a node takes a connection, and how nodes prove to each other that they hold the cluster's secret. */
+/** The rules for accepting connections, and the exchange by which nodes prove that they know the cluster secret. */
 import type { Connection } from '../io/network.ts';
 import type { Secrets } from '../io/secrets.ts';
 import type { NodeId } from '../raft/message.ts';
 
 /**
- * Steps by which a running cluster turns a proof on, one rolling restart each. `accept`: takes it from peers; `send`: also gives it;
- * `require`: also refuses peers without it.
+ * The stages in which a running cluster enables peer authentication, one rolling restart each. `accept`: verify a peer's
+ * proof. `send`: also send a proof. `require`: also refuse peers without one.
  */
 export const STAGES = ['accept', 'send', 'require'] as const;
 export type Stage = (typeof STAGES)[number];
 
-/** TLS itself, also that with which a node dials, is a matter of its `Network`. */
+/** TLS itself, in both directions, is configured in the node's `Network`. */
 export interface SecurityOptions {
-  /** What a client must come with; `nothing` unless said. */
+  /** Default: `nothing`. */
   readonly clientsNeed?: 'nothing' | 'tls' | 'certificate';
   readonly peersNeed?: 'nothing' | 'certificate';
   readonly clusterSecret?: { readonly secret: string; readonly stage: Stage };
@@ -20,13 +20,13 @@ export interface SecurityOptions {
   readonly tlsPort?: number;
 }
 
-/** Bytes that a connection may send, and the time that it may take, before it has said who it is. */
+/** Limits on the bytes and the time of a stranger, which is a connection that has not authenticated. */
 export const STRANGER_BYTES_MAX = 16 * 1024;
 export const STRANGER_MS = 10_000;
 
 const NONCE_BYTES = 16;
 
-/** Why a client is not served; null: it is. */
+/** Returns why a client is refused, or null. */
 export function clientRefusal(
   { tls }: Pick<Connection, 'tls'>,
   { clientsNeed = 'nothing' }: SecurityOptions,
@@ -36,7 +36,7 @@ export function clientRefusal(
   return clientsNeed === 'certificate' && tls.name === null ? 'a client certificate is required' : null;
 }
 
-/** Why a peer is not heard; null: it is. */
+/** Returns why a peer is refused, or null. */
 export function peerRefusal(
   { tls }: Connection,
   secret: 'proved' | 'not-proved',
@@ -50,12 +50,13 @@ export function peerRefusal(
 }
 
 /**
- * One side of the exchange on one connection. Both send a nonce; then the dialler signs both, and the acceptor after it, so a stranger
- * who dials gets no signature to try guesses on. A signature names its side and the node dialled: it is of no use elsewhere.
+ * One side of the challenge-response on one connection. Both sides send a nonce and sign both nonces. The dialler signs
+ * first, so an attacker who dials gets no signature for offline guessing. A signature includes its side and the dialled
+ * node, so it cannot be replayed elsewhere.
  */
 export class SecretExchange {
   readonly nonce: string;
-  /** That of the other side; null: it has not come. */
+  /** Null until the other side's nonce arrives. */
   otherNonce: string | null = null;
   readonly #secrets: Secrets;
   readonly #secret: string;

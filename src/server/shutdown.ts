@@ -1,10 +1,10 @@
 /**
- * Graceful shutdown, in three phases. Each is bounded in time, so a node whose group is stuck stops all the same.
+ * Graceful shutdown, in three phases. Each has a time limit, so a node stops even if its group is stuck.
  *
- * 1. Hand leadership over. Writes wait meanwhile and go on to the successor.
- * 2. Refuse new requests for a moment, then close the listener.
- * 3. Drain: answer what is under way, and let active clients ask once more and be refused. A request that crosses the end of
- *    its connection is lost, and its client cannot know that it was not executed.
+ * 1. Transfer leadership. Writes wait meanwhile, and then go to the successor.
+ * 2. Refuse new requests for a moment, then close the ports.
+ * 3. Drain: answer the requests in flight, and let active clients send one more and get a refusal. If the connection closed
+ * first, a client could not know that its request did not execute.
  */
 import { sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
@@ -16,10 +16,10 @@ export interface ShutdownOptions {
   readonly groups: readonly Pick<HostedGroup, 'replica' | 'router'>[];
   readonly clock: Clock;
   readonly logger: Logger;
-  /** How long handing over may take, the election included. */
+  /** Time limit for the leadership transfer, including the election. */
   readonly handOverMs: number;
   readonly listeners: Pick<Listeners, 'accepted' | 'closePorts' | 'expectsRequests'>;
-  /** It is time to close. Not called after `cancel`. */
+  /** Called after the last phase, unless the shutdown was cancelled. */
   readonly done: () => void;
 }
 
@@ -60,7 +60,7 @@ export class Shutdown {
     const sinceMs = clock.monotonicMs();
     let count = listeners.accepted;
     const until = (): boolean => {
-      // Closing resets the connections in the listener's backlog. That is empty after a turn that accepted none.
+      // Closing a port resets the connections in its backlog. The backlog is empty after a turn that accepted none.
       const isBacklogEmpty = listeners.accepted === count;
       count = listeners.accepted;
       return isBacklogEmpty && clock.monotonicMs() >= sinceMs + REFUSE_MS_MIN;
@@ -86,14 +86,14 @@ export class Shutdown {
       else poll();
     };
     const poll = (): void => {
-      // At the end of the turn: a process that was paused sees its timers before its sockets.
+      // Check at the end of the turn: after a process pause, timers fire before sockets are read.
       this.#timer = clock.after(POLL_MS, () => clock.later(check));
     };
     poll();
   }
 }
 
-/** The successor is known, so waiting writes can go there; or the transfer was given up, as when the whole cluster stops. */
+/** The successor is known, or the transfer was abandoned, as happens when the whole cluster stops. */
 function isSettled({ replica }: Pick<HostedGroup, 'replica'>): boolean {
   if (replica.isLeader) return !replica.raft.isTransferring;
   if (replica.leader !== null) sometimes('a leader that stops has handed over');

@@ -35,25 +35,24 @@ export interface DiskMonitorOptions {
   readonly timing?: RaftTiming;
 }
 
-/** What the monitor needs of the running node. */
 export interface MonitoredNode {
   readonly configuration: () => Configuration;
   readonly isUp: (peer: NodeId) => boolean;
-  /** A store holds writes up until a flush or a compaction ends. */
+  /** Whether a store blocks writes until a flush or a compaction ends. */
   readonly isWriteStalled: () => boolean;
   readonly send: (to: NodeId, report: DiskReport) => void;
 }
 
 const TICK_MS = 50;
 const CRAWL_MS = 150;
-/** Or the election timeout, if that is longer: an operator who raises it wants stalls to be waited out. */
+/** A sync is stalled after this time, or after the election timeout if that is longer. */
 const STALL_MS = 1000;
-/** Background work that holds no write up may stall for longer. */
+/** The stall threshold for background work that blocks no write. */
 const BACKGROUND_STALL_MS = 5000;
 const SLOWER_FACTOR = 4;
 const QUIET_MS = 3000;
 const HUNG_MS = 10_000;
-/** A disk stays `slow` for this long after it last was, so that the verdict does not change with every sync. */
+/** A disk stays `slow` for this long after its last slow sync, so that the verdict does not flap. */
 const RECOVERY_MS = 3000;
 const REPORT_EVERY_MS = 200;
 const REPORT_LIFE_MS = 1000;
@@ -62,7 +61,7 @@ const PROBE_EVERY_MS = 2000;
 const EAGER_PROBE_EVERY_MS = 250;
 
 export class DiskMonitor {
-  /** The node must use these two in place of those that it was given. */
+  /** The node must use this disk and this builder instead of the unmetered ones. */
   readonly disk: Disk;
   readonly runBuilder: MeteredBuilder | undefined;
   /** As of the last tick. */
@@ -77,7 +76,7 @@ export class DiskMonitor {
   readonly #reports = new Map<NodeId, DiskReport & { readonly untilMs: number }>();
   /** Null while the node opens its files. */
   #node: MonitoredNode | null = null;
-  /** For the next tick, or else for the next probe. */
+  /** The timer of the next tick, or of the next probe while idle. */
   #timer: Timer | null = null;
   #isTicking = false;
   #isStopped = false;
@@ -86,7 +85,7 @@ export class DiskMonitor {
   #writeStallMs = 0;
   #slowUntilMs = 0;
   #nextReportMs = 0;
-  /** A change of this is reported at once. */
+  /** The `isSick` of the last report. A change is reported at once. */
   #reportedSick = false;
   #nextProbeMs = 0;
 
@@ -121,7 +120,7 @@ export class DiskMonitor {
     this.#isTicking = true;
     this.#timer?.cancel();
     const { clock } = this.#options;
-    // At the end of the turn: a process that was paused sees its timers before the syncs that have completed.
+    // Tick at the end of the turn: after a process pause, timers fire before completed syncs are delivered.
     this.#timer = clock.after(TICK_MS, () => clock.later(this.#tick));
   }
 
@@ -180,7 +179,7 @@ export class DiskMonitor {
     };
   }
 
-  /** A majority could do without this node, and would be far faster. */
+  /** Whether the other nodes include a majority whose disks are far faster. */
   #isOutrun(ownMs: number): boolean {
     return this.#isQuorum((id) => id !== this.#options.id && SLOWER_FACTOR * this.#peakOf(id) <= ownMs);
   }
@@ -192,7 +191,7 @@ export class DiskMonitor {
     return ascending.find((ms) => this.#isQuorum((id) => this.#peakOf(id) <= ms)) ?? 0;
   }
 
-  /** Those that are sick themselves, or would be no gain over a disk that takes `ownMs`. */
+  /** Peers whose disks are sick, or not far faster than `ownMs`. */
   #unfitPeers(ownMs: number): ReadonlySet<NodeId> {
     const unfit = [...this.#reports].filter(
       ([, { peakMs, isSick }]) => isSick || SLOWER_FACTOR * peakMs > ownMs,
@@ -241,7 +240,7 @@ export class DiskMonitor {
       rarely('a disk is found slow');
       const why =
         'syncs take far longer than on most other nodes: look at the device and at what else uses it';
-      // A disk that hung is `slow` on its way back, which is no news.
+      // A hung disk passes through `slow` as it recovers. That is not logged again.
       const isNews = this.problem === null;
       this.problem = { ...problem, event: 'disk-slow', why };
       if (isNews) logger.log('warn', 'disk-slow', { ...fields, why });

@@ -1,6 +1,6 @@
 /**
- * Writes and syncs one byte, so that an idle node knows the state of its disk too. The file is removed as soon as it is open,
- * and so takes no place in the data directory. Errors are ignored: nothing depends on this file, and the log meets its own.
+ * Writes and syncs one byte, so that an idle node also measures its disk. The file is unlinked as soon as it is open. Errors
+ * are ignored, because nothing depends on this file and the log reports its own errors.
  */
 
 import { DiskError } from '../../base/errors.ts';
@@ -21,12 +21,12 @@ export class DiskProbe {
     this.#path = `${directory}/${NAME}`;
   }
 
-  /** Also removes a file whose name has survived a crash. */
+  /** Also removes a probe file that a crash left. */
   open(): void {
     this.#attempt(() => this.#open());
   }
 
-  /** Starts a sync, unless the disk refuses. */
+  /** Starts a sync, unless the write fails. */
   run(): void {
     this.#attempt(() => {
       const file = this.#file !== null && this.#file.position < FILE_BYTES.value ? this.#file : this.#open();

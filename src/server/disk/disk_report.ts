@@ -1,6 +1,6 @@
 /**
- * What a node tells the others while its disk is not fast: `[32, peakMs, isSick]`. It travels in a snapshot frame, where all
- * versions ignore a type that they do not know. See docs/formats.md, "Peer frames".
+ * The report that a node sends to its peers while its disk has noticeable waits: `[32, peakMs, isSick]`. It travels in a
+ * snapshot frame, where all versions ignore unknown types. See docs/formats.md, "Peer frames".
  */
 import { EnvelopeError } from '../../base/errors.ts';
 

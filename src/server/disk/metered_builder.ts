@@ -1,13 +1,13 @@
 /**
- * Reports to a meter how long flushes and compactions go without progress. Their thread has a disk of its own, so its count of
- * steps is all that this one sees.
+ * Reports to the meter how long flushes and compactions go without progress. Their thread has its own disk object, so the
+ * main thread can observe only their step counts.
  */
 import type { RunBuilder, StartedBuild } from '../../lsm/run_builder.ts';
 import type { SyncMeter, Wait } from './sync_meter.ts';
 
 interface Progress {
   steps: number;
-  /** For the next step; null until the thread is known to run. */
+  /** The wait for the next step. Null until the thread has started. */
   wait: Wait | null;
 }
 
@@ -15,7 +15,7 @@ export class MeteredBuilder implements RunBuilder {
   readonly #builder: RunBuilder;
   readonly #meter: SyncMeter;
   readonly #builds = new Map<StartedBuild, Progress>();
-  /** The thread has made a step. The time that it takes to start is not the disk's. */
+  /** The thread has completed a step. Its start-up time must not count against the disk. */
   #hasRun = false;
 
   constructor(builder: RunBuilder, meter: SyncMeter) {
@@ -45,7 +45,7 @@ export class MeteredBuilder implements RunBuilder {
     };
   }
 
-  /** Looks at the progress of each build. */
+  /** Checks the progress of each build. */
   poll(): void {
     for (const [{ steps }, progress] of this.#builds) {
       this.#hasRun ||= steps > 0;

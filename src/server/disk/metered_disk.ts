@@ -1,4 +1,4 @@
-/** A disk that reports every sync to a meter, whichever file or directory it is for. */
+/** A disk that reports every file and directory sync to a meter. */
 import type { DiskError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Access, AppendFile, Disk, ReadFile } from '../../io/disk.ts';
@@ -28,7 +28,7 @@ export class MeteredDisk implements Disk {
     return new MeteredFile(this.#disk.openAppend(path, position), this.#meter, this.#clock);
   }
 
-  /** Background work: the log goes on without its next segment. */
+  /** Counts as background work, because the log does not wait for its next segment. */
   preallocate(path: string, bytes: number, done: Done): void {
     this.#disk.preallocate(path, bytes, (error) => {
       this.#meter.endBackground(wait);
@@ -87,7 +87,7 @@ class MeteredFile implements AppendFile {
   readonly #file: AppendFile;
   readonly #meter: SyncMeter;
   readonly #clock: Clock;
-  /** Appended since the last sync began, and the longest that one of those writes blocked the process. */
+  /** Bytes appended since the last sync began, and the longest time that one of those appends blocked. */
   #bytes = 0;
   #blockedMs = 0;
 

@@ -1,37 +1,37 @@
 /**
- * Measures how long the disk keeps this node waiting: for syncs, and for work that goes on in the background.
+ * Measures how long the node waits for syncs and for background disk work.
  *
- * Time is counted in ticks, which the owner gives after the event loop has delivered what is complete. A process that is paused
- * or busy gives few ticks, so its disk is not blamed. All times are lower bounds.
+ * Time is counted in ticks, which the owner calls after the event loop has delivered completions. A paused or busy process
+ * ticks rarely, so its disk is not blamed. All times are lower bounds.
  */
 
-/** A sync, or a step of background work, that has begun. */
+/** A pending sync or step of background work. */
 export interface Wait {
   readonly sinceMs: number;
-  /** What a sound disk may need for its bytes. */
+  /** The time that a healthy disk may need for this many bytes. */
   readonly allowanceMs: number;
-  /** Spent in the writes that it covers. */
+  /** The time that the writes before this sync blocked. */
   readonly writeMs: number;
 }
 
 /** 50 MiB/s. A leader syncs larger batches than its followers, which must not make its disk look slower. */
 const ALLOWANCE_MS_PER_MIB = 20;
 const MIB = 1024 * 1024;
-/** A disk crawls if all of its latest syncs but one were slow. */
+/** A disk counts as slow if all but one of this many recent syncs were slow. */
 const SAMPLES = 5;
 const PEAK_SAMPLES = 3;
 /** Background work comes in bursts, so its longest wait is remembered for a time. */
 const BACKGROUND_PEAK_MS = 3000;
 
 export class SyncMeter {
-  /** A wait has begun: ticks are needed until `isBusy` is false. */
+  /** Called when a wait begins. The owner must then tick until `isBusy` is false. */
   onBegin: () => void = () => {};
   readonly #tickMs: number;
   #nowMs = 0;
   /** Oldest first. */
   readonly #syncs = new Set<Wait>();
   readonly #background = new Set<Wait>();
-  /** The latest syncs, oldest first: their durations, and the same less their allowances. */
+  /** The durations of recent syncs, oldest first, with and without their allowances. */
   readonly #durationsMs: number[] = Array(PEAK_SAMPLES).fill(0);
   readonly #excessesMs: number[] = Array(SAMPLES).fill(0);
   #backgroundPeak = { ms: 0, untilMs: 0 };
@@ -45,7 +45,7 @@ export class SyncMeter {
     this.#nowMs += this.#tickMs;
   }
 
-  /** Something is pending, or remembered for a time. */
+  /** A wait is pending, or a background peak has not expired yet. */
   get isBusy(): boolean {
     return this.isSyncing || this.#background.size > 0 || this.#backgroundPeakMs > 0;
   }
@@ -64,12 +64,12 @@ export class SyncMeter {
     return this.#longestOf(this.#background);
   }
 
-  /** Time since a sync last completed, as far as ticks were given. */
+  /** Time since a sync last completed. */
   get quietMs(): number {
     return this.#nowMs - this.#completedAtMs;
   }
 
-  /** All of the latest syncs but one took at least this long, beyond their allowances. */
+  /** The second-shortest duration of the recent syncs, less its allowance. */
   get usualMs(): number {
     let [lowest, second] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
     for (const ms of this.#excessesMs) {

@@ -1,6 +1,6 @@
 /**
- * BACKUP: hands the tables of this node to a client. OPEN waits until everything acknowledged is applied here, flushes, and holds the
- * tables, which then are the whole state at one index. They stay until the connection closes or falls silent.
+ * The BACKUP commands, which send this node's tables to a client. OPEN waits until all acknowledged writes are applied here,
+ * flushes, and pins the tables. They then hold the whole state at one index, until the connection closes or goes idle.
  */
 
 import { DiskError } from '../../base/errors.ts';

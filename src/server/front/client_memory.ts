@@ -1,9 +1,9 @@
 /**
- * Bounds what all connections of a node hold together: commands that are arriving or under way, transactions, unread answers.
+ * Bounds the total memory of a node's client connections: incoming and executing commands, transactions, and unread replies.
  *
- * From three quarters of the budget on it is full: long commands and long answers to reads are refused, short ones go on, and
- * connections that have sat on their memory are closed. The answer to a write cannot be refused, so past the whole budget the
- * connections that hold most are closed.
+ * Memory counts as full from three quarters of the budget. Then long commands and long replies to reads are refused, and
+ * idle connections that hold much memory are closed. The reply to a write cannot be refused, so above the whole budget the
+ * largest connections are closed.
  */
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
@@ -13,17 +13,16 @@ import { errorResult, type Result } from '../../kv/result.ts';
 import { answerBytes, type Run } from '../../kv/run.ts';
 
 export interface Holder {
-  /** Its memory now. */
   readonly heldBytes: number;
-  /** Its memory at the last count. */
+  /** `heldBytes` at the last count. */
   countedBytes: number;
-  /** It has neither sent nor taken anything since then, and does not wait for the node. */
+  /** The client has neither sent nor read anything since then, and is not waiting for the node. */
   isIdleSince(ms: number): boolean;
-  /** Closes it at once; it holds nothing then. */
+  /** Closes the connection at once and frees its memory. */
   evict(): void;
 }
 
-/** A connection may use so much while the budget is full. */
+/** Each connection may use this much even while memory is full. */
 export const ALLOWANCE_BYTES = 16 * 1024;
 export const MEMORY_FULL =
   'overloaded: the memory for clients is used up, so long commands and answers are refused (memory-bytes)';
@@ -35,9 +34,9 @@ const LOG_PAUSE_MS = 60_000;
 
 export class ClientMemory {
   readonly bytesMax: number;
-  /** Connections closed since the start. */
+  /** Number of connections evicted so far. */
   evicted = 0;
-  /** May be too high: a connection does not tell when a short answer has left. */
+  /** May be too high, because a connection does not report when a short reply has been sent. */
   #bytes = 0;
   #reviewAtMs = 0;
   #logAtMs = 0;
@@ -58,13 +57,12 @@ export class ClientMemory {
     return this.#bytes >= FULL_SHARE * this.bytesMax;
   }
 
-  /** Asks every connection. */
   recount(): number {
     for (const holder of this.#holders()) this.#count(holder);
     return this.#bytes;
   }
 
-  /** Counts a connection again. This may evict any connection. */
+  /** Recounts one connection. This may evict any connection. */
   update(holder: Holder): void {
     this.#count(holder);
     if (this.isFull) this.#review();

@@ -1,4 +1,4 @@
-/** A client's connection as commands see it: its user, its name, and what it has chosen. */
+/** The state of a client connection that commands read and change: its user, name and settings. */
 import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
@@ -11,7 +11,7 @@ import type { Users } from './users.ts';
 
 export interface Login {
   readonly name: string;
-  /** The stored password that it has matched; null: none was needed. */
+  /** The password hash that matched, or null if no password was needed. */
   readonly hash: string | null;
 }
 
@@ -26,14 +26,14 @@ export class ClientState {
   group: HostedGroup;
   protocol: Protocol = 2;
   usesCodes = false;
-  /** The terms of reads that name none; undefined: linearizable. */
+  /** The default consistency of reads. Undefined means linearizable. */
   terms: ReadTerms | undefined;
   name = '';
   libraryName = '';
   libraryVersion = '';
   lastCommand = 'NULL';
   hasAskedInfo = false;
-  /** Null: it has to log in. */
+  /** Null while the client must log in. */
   rights: Rights | null = null;
   login: Login | null = null;
 
@@ -57,13 +57,13 @@ export class ClientState {
     return this.rights?.user.name ?? DEFAULT_USER;
   }
 
-  /** @param login Null: logs out. */
+  /** @param login Null logs the client out. */
   logIn(login: Login | null, users: Users): void {
     this.login = login;
     this.review(users);
   }
 
-  /** Finds its rights: by its login, else by its certificate, else those of `default` if that needs no password. */
+  /** Sets the rights from the login, else from the certificate, else from `default` if that user needs no password. */
   review(users: Users): void {
     const certified = this.connection.tls?.name ?? null;
     if (this.login === null && certified !== null && users.table.has(certified)) {
@@ -71,7 +71,7 @@ export class ClientState {
       return;
     }
     const rights = users.rightsOf(this.login?.name ?? DEFAULT_USER);
-    // A login lasts as long as it would succeed: it may have been made by users that were out of date.
+    // Check the password again: the login may have used an outdated copy of the users.
     const hashes = rights?.user.hashes;
     this.rights = hashes === null || hashes?.includes(this.login?.hash ?? '') === true ? rights : null;
   }
@@ -93,7 +93,7 @@ export class ClientState {
       qbuf: unreadBytes,
       omem: this.connection.bufferedBytes,
       'tot-mem': unreadBytes + this.connection.bufferedBytes,
-      // Not kept here, but redis-py 4 fails without them.
+      // Constants: redis-py 4 fails without these fields.
       multi: -1,
       'qbuf-free': 0,
       'argv-mem': 0,

@@ -1,14 +1,14 @@
-/** Calls, errors and durations by command. Names come from the command table, so clients cannot make more of them. */
+/** Calls, errors and durations by command. The names come from the command table, so their number is bounded. */
 import { Histogram } from '../../base/histogram.ts';
 import type { FoundCommand } from '../../protocol/command.ts';
 import type { FailureCode } from '../../protocol/reply.ts';
 
 export interface CommandCounts {
   readonly name: string;
-  /** It reads or writes keys, and does not wait on purpose. */
+  /** The command reads or writes keys and never blocks on purpose, so it counts towards request latency. */
   readonly isRequest: boolean;
   readonly durations: Histogram;
-  /** `rejected`: the command itself was wrong or forbidden. */
+  /** `rejected` counts commands that were invalid or forbidden. */
   readonly errors: Map<FailureCode | 'rejected', number>;
 }
 
@@ -19,7 +19,7 @@ export class CommandStatistics {
     return [...this.#counts.values()];
   }
 
-  /** @param command Undefined: one that is not in the table. */
+  /** @param command Undefined for an unknown command. */
   of(command: FoundCommand | undefined): CommandCounts {
     let counts = this.#counts.get(command);
     if (counts === undefined) {

@@ -1,8 +1,9 @@
 /**
- * Cursors for clients that keep them in a double. A SCAN goes on at a key; one of more than six bytes does not fit, so
- * the node remembers it under a number. The oldest are forgotten when there are too many. A number is of use only at the
- * node that gave it out or has learnt it from a script, and only in this life of it: they begin at a place that each life draws anew.
- * It serves only the user who got it: where a scan goes on would tell another one the key.
+ * Short SCAN cursors, for clients that store a cursor in a double. A scan resumes at a key, and a key of more than six bytes
+ * does not fit, so the node stores the key under a number. The oldest entries are evicted first.
+ *
+ * A cursor is valid only on the node that issued it or learnt it from a script, and only until a restart: numbers start at a
+ * random value. Only its own user may use it, since it would reveal the key to others.
  */
 import type { Random } from '../../io/random.ts';
 import { REMEMBERED_CURSORS, SCRIPT_CURSORS } from '../../protocol/scan_commands.ts';
@@ -10,7 +11,7 @@ import type { CursorMemory } from '../../script/script_cursors.ts';
 
 export const CURSOR_BYTES_MAX = 16 * 1024 * 1024;
 const CURSORS_MAX = 10_000;
-/** Of a key that is remembered, beside its bytes. */
+/** Memory of an entry, not counting its key. */
 const OVERHEAD_BYTES = 100;
 
 export class CursorTable implements CursorMemory {
@@ -33,7 +34,7 @@ export class CursorTable implements CursorMemory {
     return this.#keys.size === 0;
   }
 
-  /** The number to ask with. */
+  /** Returns the new cursor. */
   remember(key: Uint8Array, user: string): bigint {
     this.#next ??= REMEMBERED_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 21n;
     this.#add(this.#next, key, user);
@@ -51,7 +52,7 @@ export class CursorTable implements CursorMemory {
     this.#add(cursor, new Uint8Array(key), user);
   }
 
-  /** Null: it was forgotten, or never given out here. */
+  /** Returns null if the cursor was evicted, is unknown here, or belongs to another user. */
   find(cursor: bigint, user: string): Uint8Array | null {
     const found = this.#keys.get(cursor);
     return found?.user === user ? found.key : null;

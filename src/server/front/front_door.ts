@@ -1,4 +1,4 @@
-/** What the client connections of one node share. */
+/** The state that all client connections of a node share. */
 
 import { AccessLog, type Refused } from '../../access/access_log.ts';
 import { LoginLanes } from '../../access/login_lanes.ts';
@@ -36,12 +36,12 @@ export interface NodeView {
   readonly connections: ConnectionLimit;
   readonly port: () => number;
   readonly status: () => Record<string, string | number>;
-  /** A defect: not something that a client did. */
+  /** Reports a defect of the node, never a client's mistake. */
   readonly onFailure: (error: Error) => void;
 }
 
 export type Handler = (args: readonly Uint8Array[], client: ClientState, door: FrontDoor) => Reply;
-/** `done` is called once, maybe before this returns. */
+/** Calls `done` once, possibly before returning. */
 export type TaskHandler = (
   args: readonly Uint8Array[],
   client: ClientState,
@@ -68,10 +68,10 @@ export class FrontDoor {
   readonly feedWaits: FeedWaits;
   readonly scripts = new ScriptCache();
   readonly scriptChecks: ScriptChecks;
-  /** With their sessions; `end` closes one after the answers that are under way. */
+  /** Each client with its session. `end` closes a session after its pending replies. */
   readonly clients = new Map<ClientState, Holder & { end(): void }>();
   readonly startedAtMs: number;
-  /** Since the start. */
+  /** Totals since the node started. */
   readonly counts = {
     clients: 0,
     rejected: 0,
@@ -105,7 +105,10 @@ export class FrontDoor {
     this.startedAtMs = clock.monotonicMs();
   }
 
-  /** The users have changed. A client that has lost its user or its password is closed; one that never had either only has to log in. */
+  /**
+   * Updates every client's rights after the users changed. Closes clients whose user or password was removed. An anonymous
+   * client stays connected, and may have to log in.
+   */
   reviewClients(): void {
     for (const [client, session] of this.clients) {
       const { userName } = client;

@@ -6,7 +6,7 @@ const PAUSE_MS = 60_000;
 export class HttpRefusals {
   readonly #options: Pick<NodeOptions, 'id' | 'clock' | 'logger'>;
   #toldAtMs = Number.NEGATIVE_INFINITY;
-  /** Since the log was told. */
+  /** Refusals since the last log line. */
   #untold = 0;
 
   constructor(options: NodeOptions) {

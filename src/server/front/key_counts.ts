@@ -1,4 +1,4 @@
-/** The numbers of keys for INFO. Counting reads them all, so it is done in the background, on demand, for a hundredth of the time at most. */
+/** Key counts for INFO. Counting reads every key, so it runs on demand, in the background, and at most 1 % of the time. */
 import type { Clock } from '../../io/clock.ts';
 import { DEFAULT_MAX_AGE_MS, type Read } from '../../kv/request.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -11,7 +11,7 @@ const CENSUS: Read = {
 };
 
 export class KeyCounts {
-  /** By bucket, as last counted. */
+  /** The latest counts, by bucket. */
   readonly counted = new Map<string, { readonly keys: number; readonly expiring: number }>();
   readonly #replica: Pick<Replica, 'read'>;
   readonly #clock: Clock;

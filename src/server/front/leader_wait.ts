@@ -1,11 +1,11 @@
 /**
- * Says from when a connection's next run waits for a leader, and whether its client still waits.
+ * Tracks when a connection's next run started to wait for a leader, and whether its client still waits.
  *
- * The wait counts from the arrival of the run's first command, so the commands of a pipeline share one wait. Time spent behind
- * commands that a leader served does not count: a long pipeline gets the whole wait when the leader changes.
+ * The wait counts from the arrival of the run's first command, so the commands of a pipeline share one wait. It restarts
+ * whenever a leader serves a run, so a long pipeline gets the whole wait after a leader change.
  *
- * A client that times out closes its connection, which looks the same as `nc -N` ending its input. Such a client has given up
- * only if its last run failed and the wait is over.
+ * A client that times out closes its connection, which looks the same as `nc -N` ending its input. Such a client has given
+ * up only if its last run failed and the wait is over.
  */
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -14,11 +14,11 @@ import type { Requester } from '../routing/router_job.ts';
 
 /** Input that arrives within this time shares one record. */
 const RESOLUTION_MS = 20;
-/** After a pause, input is taken for backlog from the system's buffers until it stops for this long. */
+/** After reading resumes, input counts as backlog from the kernel's buffers until there is a gap of this length. */
 const BACKLOG_GAP_MS = 100;
 
 interface Arrival {
-  /** Position in the input after its last byte. */
+  /** Offset in the input just after these bytes. */
   end: number;
   readonly atMs: number;
 }
@@ -26,10 +26,10 @@ interface Arrival {
 export class LeaderWait implements Requester {
   readonly #clock: Clock;
   readonly #limitMs: number;
-  /** Oldest first; covers at least the input that is not parsed yet. */
+  /** Oldest first. Covers at least the unparsed input. */
   readonly #arrivals = new Queue<Arrival>();
   #receivedBytes = 0;
-  /** Input before this time may have waited since the connection was paused. */
+  /** Input that arrives before this time may have waited since the connection was paused. */
   #backlogUntilMs = Number.NEGATIVE_INFINITY;
   #runArrivedAtMs = Number.NEGATIVE_INFINITY;
   #progressAtMs = Number.NEGATIVE_INFINITY;
@@ -56,7 +56,7 @@ export class LeaderWait implements Requester {
     );
   }
 
-  /** @param unparsedBytes Of the input before these bytes. */
+  /** @param unparsedBytes Unparsed input before these bytes arrived. */
   onData(bytes: number, unparsedBytes: number, nowMs: number): void {
     this.#forgetParsed(unparsedBytes);
     this.#receivedBytes += bytes;
@@ -67,25 +67,25 @@ export class LeaderWait implements Requester {
     else this.#arrivals.push({ end: this.#receivedBytes, atMs: nowMs });
   }
 
-  /** The connection is read again after a pause. */
+  /** Reading from the connection resumes after a pause. */
   onResume(): void {
     this.#backlogUntilMs = this.#clock.monotonicMs() + BACKLOG_GAP_MS;
   }
 
-  /** The command that was parsed last begins a run. It arrived with its last byte. */
+  /** The command that was parsed last starts a run. Its arrival time is that of its last byte. */
   onRun(unparsedBytes: number): void {
     this.#forgetParsed(unparsedBytes);
     this.#runArrivedAtMs = this.#arrivals.first?.atMs ?? this.#runArrivedAtMs;
   }
 
-  /** The connection was served under a leader. */
+  /** The connection was served while a leader was known. */
   onProgress(nowMs: number): void {
     this.#progressAtMs = nowMs;
     this.#hasFailed = false;
     this.#backlogUntilMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** A run was answered with a result for which `isFailure` holds. */
+  /** A run ended with a result that `isFailure` matches. */
   onFailure(): void {
     this.#hasFailed = true;
   }
@@ -98,14 +98,14 @@ export class LeaderWait implements Requester {
     this.#isClosed = true;
   }
 
-  /** Keeps the record of the last byte that was parsed. */
+  /** Drops the records of parsed input, except that of the last parsed byte. */
   #forgetParsed(unparsedBytes: number): void {
     const parsedBytes = this.#receivedBytes - unparsedBytes;
     while ((this.#arrivals.first?.end ?? parsedBytes) < parsedBytes) this.#arrivals.shift();
   }
 }
 
-/** No leader has decided the request. */
+/** Whether the request failed for lack of a working leader. */
 export function isFailure(result: Result): boolean {
   return result.type === 'error' && (result.code === 'unavailable' || result.code === 'unknown');
 }

@@ -1,4 +1,7 @@
-/** Compiles the scripts of SCRIPT LOAD, in order of arrival: a few short ones in each turn, and long ones on the thread. */
+/**
+ * Compiles the scripts of SCRIPT LOAD in order of arrival: a few short ones per event loop turn, long ones on the Lua
+ * thread.
+ */
 import { toError } from '../../base/errors.ts';
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -14,7 +17,7 @@ export interface ScriptChecksOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** Of sources that one turn compiles. Each counts as some more. */
+/** Source bytes compiled per turn. Each script also counts `OVERHEAD_BYTES`. */
 const TURN_BYTES = 2 * IN_PLACE_SOURCE_BYTES;
 const OVERHEAD_BYTES = 128;
 const WAIT_MS = 1;
@@ -29,13 +32,13 @@ export class ScriptChecks {
     this.#options = options;
   }
 
-  /** `done` is called once, later, with why the script does not compile; null: it does. */
+  /** Calls `done` later with the compile error, or with null. */
   check(source: Uint8Array, done: (error: Result | null) => void): void {
     this.#waiting.push(this.#check(source, done));
     if (this.#waiting.size === 1) this.#options.clock.later(this.#proceed);
   }
 
-  /** For a transaction, which cannot wait. What does not fit into this turn passes unchecked, and fails when it is run. */
+  /** For transactions, which cannot wait. A script over this turn's budget is not checked, and fails only when it runs. */
   checkAtOnce(source: Uint8Array): Result | null {
     if (source.length > IN_PLACE_SOURCE_BYTES || !this.#takeShare(source)) return null;
     return errorOf(runLua(jobOf(source), noCall));
@@ -53,7 +56,7 @@ export class ScriptChecks {
     done(errorOf(runLua(jobOf(source), noCall)));
   }
 
-  /** False: this turn has compiled enough. */
+  /** Returns false if this turn's budget is used up. */
   #takeShare(source: Uint8Array): boolean {
     if (this.#turnBytes >= TURN_BYTES) return false;
     if (this.#turnBytes === 0) this.#options.clock.later(this.#renewShare);

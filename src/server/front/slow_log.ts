@@ -8,7 +8,7 @@ import type { Plain } from '../../protocol/reply.ts';
 import type { ClientState } from './client_state.ts';
 
 export interface SlowLogLimits {
-  /** Negative: nothing is kept. */
+  /** A negative value turns the slow log off. */
   readonly slowMs: number;
   readonly entriesMax: number;
 }
@@ -29,7 +29,7 @@ export class SlowLog {
   entriesMax: number;
   /** Oldest first. */
   #entries: Plain[] = [];
-  /** Since the start. */
+  /** Number of entries added since the node started. */
   count = 0;
   readonly #clock: Clock;
 

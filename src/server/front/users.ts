@@ -1,9 +1,9 @@
 /**
- * The users as one node knows them. They are one value in the first group, changed by compare-and-set.
+ * This node's copy of the users. They are stored as one value in the first group, and changed by compare-and-set.
  *
- * A node learns of a change when it applies it. That is not enough: a node that has just started or joined, or that cannot apply, still
- * forwards requests. So it also asks the leader: before its first request, then once a second while there are requests. A request
- * waits if the last answer is more than `TRUSTED_MS` old.
+ * A node sees a change when it applies it. But a node that has just started or joined, or that cannot apply, still forwards
+ * requests. So it also confirms its copy with the leader: before its first request, then once a second while requests
+ * arrive. A request waits if the last confirmation is older than `TRUSTED_MS`.
  */
 import { Rights } from '../../access/rights.ts';
 import {

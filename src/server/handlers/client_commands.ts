@@ -1,4 +1,4 @@
-/** CLIENT: names of connections, and the list of them. */
+/** The CLIENT commands: name, list and close connections. */
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { isWord, printable } from '../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
@@ -8,7 +8,7 @@ import type { FrontDoor, Handler } from '../front/front_door.ts';
 const NAME_BYTES_MAX = 1024;
 export const SYNTAX_ERROR = errorReply('syntax error');
 
-/** Null: it can stand in a line of CLIENT LIST. */
+/** Returns an error if the name cannot be shown in CLIENT LIST, otherwise null. */
 export function refuseName(name: Uint8Array): Reply | null {
   if (name.length > NAME_BYTES_MAX) return errorReply(`a name has at most ${NAME_BYTES_MAX} bytes`);
   return name.every((byte) => byte > 0x20 && byte < 0x7f)
@@ -84,6 +84,6 @@ export const CLIENT_HANDLERS = {
       : SYNTAX_ERROR;
   },
   'client|kill': kill,
-  // No client is ever evicted.
+  // Accepted for compatibility, and has no effect.
   'client|no-evict': ([word]) => (isWord(word, 'ON') || isWord(word, 'OFF') ? OK : SYNTAX_ERROR),
 } satisfies Record<string, Handler>;

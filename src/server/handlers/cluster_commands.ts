@@ -1,4 +1,4 @@
-/** CLUSTER: the group as one shard of a Redis Cluster, with all slots, whose master is the leader. */
+/** The CLUSTER commands. They present the group as a Redis Cluster with one shard, whose master is the leader. */
 import { parseAddress } from '../../base/address.ts';
 import { codedReply, replyOf } from '../../protocol/reply.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -9,7 +9,7 @@ import { formatFields } from './info.ts';
 const SLOTS = 16_384;
 const NAME_CHARACTERS = 40;
 const [OPEN, CLOSE] = [0x7b, 0x7d];
-/** 0.0.0.0 or ::, in any spelling. Such a member runs on this machine, and a client reaches it where it reached this node. */
+/** Matches 0.0.0.0 and ::. Such a member runs on this machine, so it has the address that the client dialled. */
 const WILDCARD = /^[0.:]+$/;
 const DOWN = codedReply('CLUSTERDOWN', 'The cluster is down: no leader');
 
@@ -27,7 +27,8 @@ function slotOf(key: Uint8Array): number {
   const close = open < 0 ? -1 : key.indexOf(CLOSE, open);
   let crc = 0;
   const hashed = close > open + 1 ? key.subarray(open + 1, close) : key;
-  // A byte at a time, since the word may have 16 MiB. The shifts are the terms of x^16 + x^12 + x^5 + 1.
+  // Table-free and a byte at a time, since a key argument may have 16 MiB. The shifts are the terms of x^16 + x^12 + x^5 +
+  // 1.
   for (let at = 0; at < hashed.length; at++) {
     let top = (crc >> 8) ^ hashed[at];
     top ^= top >> 4;
@@ -40,7 +41,7 @@ function nameOf(id: NodeId): string {
   return id.toString(16).padStart(NAME_CHARACTERS, '0');
 }
 
-/** The leader first; none without one. */
+/** Returns the members with the leader first, or an empty list if there is no leader. */
 function nodesOf({ group, connection }: ClientState, { node }: FrontDoor): ShardNode[] {
   const {
     leader,

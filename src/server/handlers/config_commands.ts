@@ -1,4 +1,4 @@
-/** CONFIG: those of Redis' settings that mean something here. A change holds for this node, until it restarts. */
+/** The CONFIG commands, for the Redis settings that apply here. A change affects only this node, until it restarts. */
 import { utf8 } from '../../codec/bytes.ts';
 import { LOG_LEVELS } from '../../io/logger.ts';
 import { Glob } from '../../kv/glob.ts';
@@ -11,7 +11,7 @@ import { CONNECTIONS_MAX } from '../node_options.ts';
 
 interface Setting {
   readonly value: string;
-  /** Returns what makes the change, or why it cannot be made. */
+  /** Returns a function that applies the change, or an error message. */
   readonly parse: (name: string, text: string) => (() => void) | string;
 }
 

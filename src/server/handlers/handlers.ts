@@ -1,4 +1,4 @@
-/** The implementation of each entry of `protocol/node_commands.ts`. */
+/** The handlers of the commands that the node answers itself, without its group. */
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
@@ -32,13 +32,13 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
     return OK;
   },
   time: (_none, _client, { clock }) => timeReply(clock.wallMs()),
-  // A write is answered only when a majority holds it: there is nothing left to wait for.
+  // A write is acknowledged only after a majority has it, so WAIT returns at once.
   wait: (args, { group }) => {
     if (args.some((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER) === null))
       return errorReply(NOT_AN_INTEGER.message);
     return replyOf(Math.floor(group.replica.raft.configuration.voters.length / 2));
   },
-  // In a transaction. Elsewhere it is a task.
+  // Used inside a transaction. Otherwise SCRIPT LOAD is a task.
   'script|load': ([source], _client, { scripts, scriptChecks }) => {
     const refusal = checkScript(source);
     if (refusal !== null) return errorReply(refusal.message);
@@ -73,7 +73,7 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   flush: maintenance('flush'),
 };
 
-/** Works on this node's own store: not a matter of the group. */
+/** Acts only on this node's store, and is not replicated. */
 function maintenance(verb: 'merge' | 'flush'): TaskHandler {
   return (_none, { group }, _door, done) =>
     group.store[verb]((error) => done(error === null ? OK : failureReply('internal', error.message)));

@@ -1,4 +1,4 @@
-/** INFO: this node's own fields, and sections with Redis' names for its tools. */
+/** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
 import { BOUNDS_MS } from '../../base/histogram.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { bucketOfDatabase, DATABASES } from '../../protocol/key_commands.ts';
@@ -11,13 +11,13 @@ type Fields = Readonly<Record<string, string | number>>;
 export const info: Handler = (args, client, door) => {
   const asked = new Set(args.map((word) => printable(word).toLowerCase()));
   const isAll = asked.size === 0 || ['all', 'default', 'everything'].some((word) => asked.has(word));
-  // Many clients send one plain INFO when they connect: that counts no keys.
+  // Many clients send one plain INFO when they connect, so the first one does not start a key count.
   if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) door.keyCounts.refresh();
   client.hasAskedInfo = true;
   const sections = Object.entries(redisSections(client, door)).filter(
     ([name]) => isAll || asked.has(name.toLowerCase()),
   );
-  // Both this node's section and Redis' have a field `role`, and an answer has only one.
+  // Our section and the Replication section both define `role`. A reply contains only one of the two.
   const all =
     !isAll && asked.has('replication') && !asked.has('envelopedb')
       ? sections.map(
@@ -72,13 +72,13 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
     Replication: replicationFields(door),
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
     Commandstats: commandStatistics(door),
-    // CLUSTER answers. The mode above stays that of HELLO: clients that follow it would give up SELECT and keys of several slots.
+    // `redis_mode` stays standalone, as in HELLO. Otherwise clients would stop using SELECT and keys of several slots.
     Cluster: { cluster_enabled: 1 },
     Keyspace: client.rights?.seesAll === true ? keyspace(door) : {},
   };
 }
 
-/** How many reads and writes took at most each bound: `0.1=12,0.25=40,...,inf=97`. */
+/** Cumulative counts of reads and writes by latency bound: `0.1=12,0.25=40,...,inf=97`. */
 function requestLatency({ statistics }: FrontDoor): string {
   const counts = statistics.all
     .filter(({ isRequest }) => isRequest)

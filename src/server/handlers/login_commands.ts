@@ -15,7 +15,7 @@ import { ROLE } from './replication.ts';
 
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
 const WRONG = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
-/** Clients know it by these words. */
+/** Clients match this text. */
 const NEEDLESS = errorReply('AUTH <password> called without any password configured for the default user');
 
 export const auth: TaskHandler = (args, client, door, done) => {
@@ -25,7 +25,8 @@ export const auth: TaskHandler = (args, client, door, done) => {
     else if (args.length === 1 && users.isOpen) done(NEEDLESS);
     else logIn(args, client, door, done);
   };
-  // The user may have been made a moment ago at another node. Without a leader the known users must do: operators need INFO then.
+  // Ask the leader, since another node may have just created the user. Without a leader use the local copy, because
+  // operators then need INFO.
   if (users.revision > 0 && node.first.replica.leader === null) check({ type: 'ok' });
   else users.confirm(check, client.wait);
 };
@@ -54,7 +55,7 @@ interface Claim {
   readonly isAbandoned: () => boolean;
 }
 
-/** `done` gets null for a wrong one, after a pause that slows guessing down. */
+/** Calls `done` with the login, or with null for a wrong password. A delay after a wrong password slows down guessing. */
 export function checkPassword(
   door: FrontDoor,
   { name, password, remote, isAbandoned }: Claim,
@@ -63,7 +64,7 @@ export function checkPassword(
   const { users, passwords } = door;
   const host = remote.replace(/:\d+$/, '');
   let matched: string | null = null;
-  // Asked again at the end: the user may change meanwhile.
+  // Checked again at the end, because the user may change while the password is hashed.
   const isRight = (): boolean => {
     const hashes = users.rightsOf(name)?.user.hashes;
     return hashes === null || (matched !== null && hashes?.includes(matched) === true);

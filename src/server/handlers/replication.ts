@@ -1,8 +1,8 @@
 /**
  * ROLE and `INFO replication`, for clients that look for a master and its replicas.
  *
- * Every node takes writes, so each calls itself the master, as HELLO does: clients refuse to write to a replica. Every node also
- * serves reads, so the other members are its replicas.
+ * Every node accepts writes, and clients refuse to write to a replica, so every node calls itself the master. Every node
+ * also serves reads, so it lists the other members as its replicas.
  */
 import { type Address, parseAddress } from '../../base/address.ts';
 import { replyOf } from '../../protocol/reply.ts';
@@ -16,7 +16,7 @@ export const role: Handler = (_none, _client, door) => {
   return replyOf([ROLE, offset, replicas]);
 };
 
-/** A replica is given this node's offset, since a read there sees every acknowledged write. */
+/** Reports this node's offset for every replica, since a read there sees every acknowledged write. */
 export function replicationFields(door: FrontDoor): Record<string, string | number> {
   const offset = door.node.first.replica.appliedIndex;
   const replicas = replicasOf(door).map(({ host, port }, at) => [
@@ -26,7 +26,7 @@ export function replicationFields(door: FrontDoor): Record<string, string | numb
   return { connected_slaves: replicas.length, ...Object.fromEntries(replicas), master_repl_offset: offset };
 }
 
-/** The other members that answer. */
+/** The other members that are reachable. */
 function replicasOf({ node }: FrontDoor): Address[] {
   const { raft } = node.first.replica;
   const unreachable = String(node.status().unreachable).split(' ').map(Number);

@@ -1,4 +1,4 @@
-/** ACL. The session has confirmed the users with the leader before it runs one of the tasks. */
+/** The ACL commands. The session confirms the users with the leader before it runs any of these tasks. */
 import type { AccessEntry } from '../../access/access_log.ts';
 import { leavesOf } from '../../access/command_rules.ts';
 import { CATEGORIES } from '../../access/redis_names.ts';

@@ -1,25 +1,24 @@
 /**
- * How many connections a node takes. Each costs a file descriptor, which its files need as well, so there is a limit; but
- * clients must not keep the other nodes out by being many.
+ * Limits the connections of a node, since its files need file descriptors too. Clients must not be able to crowd out peers.
  *
- * Who is there is known from the first byte that comes. So a few more than the limit are let in to be heard. A client among
- * them is told that it is one too many, and goes; another node stays. Whoever of them has said nothing yet, or has been told
- * and does not go, makes room for the next: nodes speak at once.
+ * Only the first byte tells a peer from a client, so a few connections over the limit are accepted provisionally. A peer
+ * among them stays; a client gets an error. When there are too many provisional connections, the oldest is closed. Peers
+ * send their first byte at once, so they are rarely the oldest.
  */
 import type { Connection } from '../../io/network.ts';
 
-/** Beyond the limit: other nodes, with two connections each. */
+/** Extra places for peers, which have two connections each. */
 const PEERS_SPARE = 32;
-/** Beyond both: who has not been heard yet, or is to go. */
+/** Extra places for connections that have sent nothing yet or were refused. */
 const PASSING_MAX = 32;
 
 export class ConnectionLimit implements Iterable<Connection> {
   max: number;
   readonly #all = new Set<Connection>();
-  /** Those that count for nothing, oldest first. */
+  /** Connections that do not count towards the limit, oldest first. */
   readonly #passing = new Set<Connection>();
 
-  /** @param max Connections at a time, those of other nodes counted. */
+  /** @param max Includes connections from peers. */
   constructor(max: number) {
     this.max = max;
   }
@@ -32,7 +31,7 @@ export class ConnectionLimit implements Iterable<Connection> {
     return this.#all.values();
   }
 
-  /** Takes in one by which nothing has come yet; it has a handler. */
+  /** Adds a new connection, which must already have a handler. */
   add(connection: Connection): void {
     const isFull = this.#taken >= this.max;
     this.#all.add(connection);
@@ -44,7 +43,7 @@ export class ConnectionLimit implements Iterable<Connection> {
     oldest.destroy();
   }
 
-  /** Whether who is heard may stay. */
+  /** Decides, after its first byte, whether a connection may stay. */
   admits(connection: Connection, who: 'client' | 'peer'): boolean {
     if (!this.#passing.has(connection)) return true;
     if (this.#taken >= this.max + (who === 'peer' ? PEERS_SPARE : 0)) return false;
@@ -52,7 +51,7 @@ export class ConnectionLimit implements Iterable<Connection> {
     return true;
   }
 
-  /** It is gone. Idempotent. */
+  /** Idempotent. */
   delete(connection: Connection): void {
     this.#all.delete(connection);
     this.#passing.delete(connection);

@@ -1,10 +1,9 @@
-/** A connection by which nothing has come yet: its first byte tells who speaks. */
+/** The handler of a connection until its first byte, which selects the protocol. */
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
 
 export interface NewConnectionOptions {
-  /** Monotonic, in milliseconds. */
   readonly acceptedAtMs: number;
-  /** What goes on with the connection, and is handed what has come. */
+  /** Returns the handler that takes over. It also receives the first bytes. */
   readonly handlerFor: (firstByte: number) => ConnectionHandler;
   readonly onClose: () => void;
 }
@@ -18,7 +17,7 @@ export class NewConnection implements ConnectionHandler {
     this.#options = options;
   }
 
-  /** As `Session.isExpected`: whoever has connected a moment ago is about to ask. */
+  /** Like `Session.isExpected`: a client that has just connected is about to send a request. */
   isExpected(sinceMs: number, busyMs: number): boolean {
     return this.#options.acceptedAtMs >= sinceMs - busyMs;
   }

@@ -1,4 +1,4 @@
-/** Cuts off connections that do not say who they are in time. One timer serves all, and only on a node that asks for that. */
+/** Closes connections that do not authenticate in time. One timer serves all of them. */
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Connection } from '../../io/network.ts';
 import { STRANGER_MS } from '../security.ts';
@@ -8,7 +8,7 @@ const LOOK_MS = 1000;
 export class StrangerWatch {
   readonly #clock: Clock;
   readonly #strangers: () => readonly Connection[];
-  /** How often each was found in a row. Looks are counted, not time: a process that stood still has read nothing meanwhile. */
+  /** Consecutive checks that found each stranger. Counting checks instead of time tolerates a pause of this process. */
   #looks = new Map<Connection, number>();
   #timer: Timer | null = null;
 

@@ -1,4 +1,4 @@
-/** Tells two groups apart by the lists of `--peers` that they were founded with. */
+/** Identifies a cluster by the `--peers` list that it was founded with. */
 
 import { describeStored, storedAddress } from '../../base/address.ts';
 import { utf8 } from '../../codec/bytes.ts';
@@ -9,11 +9,11 @@ import type { NodeId } from '../../raft/message.ts';
 export interface Founded {
   readonly id: NodeId;
   readonly address: string;
-  /** Addresses with commas between them; empty: not known. */
+  /** Comma-separated addresses, or empty if unknown. */
   readonly founders: string;
 }
 
-/** Why two nodes of different groups do not talk, in the same words on both. */
+/** Explains why two nodes of different clusters refuse each other. Both nodes produce the same text. */
 export function describeOtherGroup(...nodes: readonly [Founded, Founded]): string {
   const [a, b] = nodes.toSorted((one, other) => (one.address < other.address ? -1 : 1));
   const who = `node ${a.id} at ${describeStored(a.address)} and node ${b.id} at ${describeStored(b.address)}`;

@@ -1,15 +1,15 @@
-/** Frames on their way out by one connection: those of one turn of the loop leave together. */
+/** Batches the outgoing frames of a connection: all frames of one event loop turn are written together. */
 import { size } from '../../base/sizes.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Connection } from '../../io/network.ts';
 import { encodePeerFrameInParts, type PeerFrame } from './peer_protocol.ts';
 
-/** More unsent bytes than this: the peer does not keep up, and the connection is given up. */
+/** The connection is dropped when more bytes than this are unsent. */
 const BUFFER_BYTES_MAX = 128 * 1024 * 1024;
-/** A part of this length gets a write of its own, which costs less than copying it. */
+/** A part this long is written separately, which is cheaper than copying it. */
 const LONG_BYTES = size('frame-long-part-bytes', 64 * 1024, 256);
-/** The system's buffers hide what is still on its way, so that is estimated for a slow link: 10 Mbit/s. */
+/** Kernel buffers hide how much data is in flight, so congestion is estimated for a link of 10 Mbit/s. */
 const SLOW_BYTES_PER_MS = 1250;
 const CONGESTED_MS = 20;
 
@@ -19,22 +19,22 @@ export class FrameBatch {
   readonly #onOverflow: () => void;
   #parts: Uint8Array[] = [];
   #flushIsPlanned = false;
-  /** Of all frames pushed, and of those that are not written yet. */
+  /** Bytes of all frames ever pushed, and of the frames not yet written. */
   #pushedBytes = 0;
   #gatheredBytes = 0;
-  /** When a slow link would have carried all that was written. */
+  /** When a slow link would finish sending all bytes written so far. */
   #carriedAtMs = Number.NEGATIVE_INFINITY;
   /** `#pushedBytes` after the last long chunk of a snapshot. */
   #chunkEnd = 0;
 
-  /** @param onOverflow The peer does not take what it is sent. */
+  /** @param onOverflow Called when the peer does not read fast enough. */
   constructor(clock: Clock, connection: Connection, onOverflow: () => void) {
     this.#clock = clock;
     this.#connection = connection;
     this.#onOverflow = onOverflow;
   }
 
-  /** A frame that is pushed now may wait noticeably behind earlier ones. */
+  /** A frame pushed now may be noticeably delayed by earlier frames. */
   get isCongested(): boolean {
     if (this.#connection.bufferedBytes > 0) return true;
     const writtenMs = Math.max(0, this.#carriedAtMs - this.#clock.monotonicMs());
@@ -43,7 +43,7 @@ export class FrameBatch {
 
   push(frame: PeerFrame): void {
     if (frame.kind === 'snapshot' && frame.message.some(isLong)) {
-      // A fetcher repeats its request until the chunk has arrived. On a slow link the copies would pile up.
+      // Drop this chunk while the last one is unsent. A fetcher repeats its request, so copies would pile up on a slow link.
       const sentBytes = this.#pushedBytes - this.#gatheredBytes - this.#connection.bufferedBytes;
       if (this.#chunkEnd > 0 && sentBytes < this.#chunkEnd) return;
       this.#add(frame);
@@ -51,7 +51,6 @@ export class FrameBatch {
     } else this.#add(frame);
   }
 
-  /** Sends now what has been gathered. */
   flush(): void {
     const parts = this.#parts;
     if (parts.length === 0) return;
@@ -69,7 +68,7 @@ export class FrameBatch {
     if (this.#connection.bufferedBytes > BUFFER_BYTES_MAX) this.#onOverflow();
   }
 
-  /** Drops what has been gathered: the connection is gone. */
+  /** Drops the unwritten frames. */
   clear(): void {
     this.#parts = [];
     this.#gatheredBytes = 0;

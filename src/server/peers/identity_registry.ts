@@ -1,10 +1,10 @@
 /**
- * Which data directory each member of the group had when this node met it first: for the nodes that the group was founded
- * with, of which no configuration says it. With its directory such a node has lost its vote and what it has acknowledged;
- * coming back empty under its old number it would undo both. So whoever has met it once refuses any other directory.
+ * Records the identity of each founding member's data directory at first contact; the configuration has it only for members
+ * that joined later. A member that loses its directory loses its vote and its acknowledged entries, so it must not return
+ * empty under its old id. Every node that has met it refuses any other directory.
  *
- * A file for each, `identity-N`, durable before the node is let in, and written again by each start (`io/replace_file.ts`):
- * a frame (see `codec/frame.ts`) of the two numbers as varints.
+ * Each member has a file `identity-N`: a frame (`codec/frame.ts`) of id and identity as varints. The file is durable before
+ * the member is admitted, and is rewritten at every start (`io/replace_file.ts`).
  */
 import { CorruptionError } from '../../base/errors.ts';
 import { rarely } from '../../base/rare.ts';
@@ -17,7 +17,7 @@ import { replaceFile } from '../../io/replace_file.ts';
 import type { NodeId } from '../../raft/message.ts';
 
 const BODY_BYTES_MAX = 2 * VARINT_BYTES_MAX;
-/** After there was no space, or no descriptor, for a file. */
+/** Delay before retrying a write that failed for lack of space or file descriptors. */
 const SHORTAGE_RETRY_MS = 1000;
 const NAME = /^identity-(\d+)$/;
 
@@ -25,11 +25,10 @@ export class IdentityRegistry {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #known = new Map<NodeId, number>();
-  /** Being written. */
+  /** Members whose file is being written. */
   readonly #pending = new Set<NodeId>();
   readonly #clock: Pick<Clock, 'after'>;
   readonly #onFailure: (error: Error) => void;
-  /** Files that are written again later, since the system lacked something. */
   readonly #retries = new Map<NodeId, Timer>();
   #isStopped = false;
 
@@ -45,17 +44,17 @@ export class IdentityRegistry {
     }
   }
 
-  /** Writes all again that was read: it may be in the system's memory alone. */
+  /** Rewrites all files, because they may have been read from the page cache and never synced. */
   renew(): void {
     for (const [id, identity] of this.#known) this.#write(id, identity, () => {});
   }
 
-  /** Null: this node has not met it, or is still writing down that it has. */
+  /** Returns null if the member is unknown, or its file is not durable yet. */
   identityOf(id: NodeId): number | null {
     return this.#known.get(id) ?? null;
   }
 
-  /** Writes it down, unless that is under way: `identityOf` tells it once it is durable. Only for a node that is not known. */
+  /** Starts to record an unknown member. `identityOf` returns the identity once it is durable. */
   note(id: NodeId, identity: number): void {
     if (this.#pending.has(id) || this.#known.has(id)) return;
     this.#pending.add(id);
@@ -66,7 +65,6 @@ export class IdentityRegistry {
     });
   }
 
-  /** Writes no more. */
   stop(): void {
     for (const timer of this.#retries.values()) timer.cancel();
     this.#retries.clear();
@@ -83,7 +81,7 @@ export class IdentityRegistry {
     });
   }
 
-  /** Until then the node is not let in, unless it was known. */
+  /** A new member is not admitted until the write succeeds. */
   #writeLater(id: NodeId, identity: number, written: () => void): void {
     if (this.#isStopped) return;
     rarely('the identity of a member waits for space');

@@ -1,13 +1,12 @@
 /**
- * What a node has read of the requests that came by one connection. A node that stops says it as the last word there
- * (the frame `goodbye`), and reads nothing more: so whoever sent requests behind that knows that they were not executed,
- * and hands them to the next leader.
+ * Tracks the last request that a node has read from a peer connection. At shutdown the node reports it in a `goodbye` frame
+ * and stops reading. The peer then knows that later requests did not execute, and sends them to the next leader.
  *
- * Requests of a group ascend by id on a connection, and a connection loses nothing in its middle, so one id a group says it.
+ * One id per group is enough, because ids ascend on a connection and a connection has no gaps.
  */
 import type { GroupId } from '../../log/entry.ts';
 
-/** By group, the id of the last request that was read; groups of which none was are left out. */
+/** The id of the last request read, by group. Groups without any are absent. */
 export type LastRead = ReadonlyMap<GroupId, number>;
 
 /** Below every id. */
@@ -16,7 +15,7 @@ export const NONE_READ = -1;
 export class ReadRequests {
   readonly #last = new Map<GroupId, number>();
 
-  /** @returns false when the id is not above that of the request before it: then nothing could be said of it. */
+  /** Returns false if the id does not ascend, which would make the goodbye ambiguous. */
   note(group: GroupId, id: number): boolean {
     if (id <= lastReadOf(this.#last, group)) return false;
     this.#last.set(group, id);
@@ -28,7 +27,6 @@ export class ReadRequests {
   }
 }
 
-/** The id of the last request of a group that was read; `NONE_READ`: none was. */
 export function lastReadOf(last: LastRead, group: GroupId): number {
   return last.get(group) ?? NONE_READ;
 }

@@ -1,22 +1,21 @@
 /**
- * Tells an operator what has been wrong for longer than a moment: once when it has lasted for `GRACE_MS`, again at growing
- * intervals, and once when it is over. What is wrong for the same reason at the same time is told in one line.
+ * Logs problems that persist: first after `GRACE_MS`, then at growing intervals, and once more when they end. Problems with
+ * the same cause that are due together share one line.
  */
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { NodeId } from '../../raft/message.ts';
 
 export interface Problem {
-  /** The log's name for it, and for its end; null: its end is of no interest. */
+  /** The log events for the problem and for its end. A null `endEvent` logs nothing. */
   readonly event: string;
   readonly endEvent: string | null;
-  /** Whom it is about, as `2 at 10.0.0.2:9001`. */
+  /** The affected node or directory, such as `2 at 10.0.0.2:9001`. */
   readonly subject: string;
   /** The cause, and what to do about it. */
   readonly why: string;
 }
 
-/** One that has been told. */
 export interface ToldProblem extends Problem {
   readonly since: string;
 }
@@ -24,10 +23,10 @@ export interface ToldProblem extends Problem {
 interface Entry {
   problem: Problem;
   readonly sinceMs: number;
-  /** Until then it is over, unless it is noted again. */
+  /** The problem ends at this time unless it is noted again. */
   endsAtMs: number;
   tellAtMs: number;
-  /** As it was told last; null: it was not. */
+  /** The cause that was logged last, or null before the first log line. */
   toldWhy: string | null;
   toldAtMs: number;
   intervalMs: number;
@@ -39,11 +38,11 @@ export interface OngoingProblemsOptions {
   readonly logger: Logger;
 }
 
-/** Longer than a node takes to start again. */
+/** Longer than a node takes to restart. */
 export const GRACE_MS = 5000;
 const REPEAT_MIN_MS = 60_000;
 const REPEAT_MAX_MS = 60 * 60_000;
-/** Problems that are due within this time are told together. */
+/** Problems that are due within this time are logged together. */
 const TOGETHER_MS = 1500;
 
 export class OngoingProblems {
@@ -57,7 +56,7 @@ export class OngoingProblems {
     this.#options = options;
   }
 
-  /** Those that have been told and go on. */
+  /** The current problems that have been logged. */
   get told(): readonly ToldProblem[] {
     const told = [...this.#entries.values()].filter(({ toldWhy }) => toldWhy !== null);
     return told.map(({ problem, sinceMs }) => ({ ...problem, since: this.#wallTime(sinceMs) }));
@@ -67,14 +66,14 @@ export class OngoingProblems {
     return (this.#entries.get(key)?.toldWhy ?? null) !== null;
   }
 
-  /** As it was noted last; null: nothing is wrong there. */
+  /** The latest cause of the problem, or null if there is no such problem. */
   whyOf(key: string): string | null {
     return this.#entries.get(key)?.problem.why ?? null;
   }
 
   /**
-   * Something is wrong, or still is.
-   * @param lastsMs It is over when it has not been noted again for so long. Default: only `end` ends it.
+   * Records that a problem has started or continues.
+   * @param lastsMs The problem ends if it is not noted again within this time. By default only `end` ends it.
    */
   note(key: string, problem: Problem, lastsMs = Number.POSITIVE_INFINITY): void {
     if (this.#isStopped) return;
@@ -94,7 +93,7 @@ export class OngoingProblems {
     } else {
       entry.problem = problem;
       entry.endsAtMs = endsAtMs;
-      // Another cause is news, but not more than once a minute.
+      // A changed cause is logged early, but at most once a minute.
       if (entry.toldWhy !== null && entry.toldWhy !== problem.why) {
         entry.tellAtMs = Math.min(entry.tellAtMs, Math.max(nowMs, entry.toldAtMs + REPEAT_MIN_MS));
       }
@@ -102,7 +101,7 @@ export class OngoingProblems {
     this.#setTimer(nowMs);
   }
 
-  /** Nothing is wrong there, or not any more. */
+  /** Ends the problem, if there is one. */
   end(key: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -114,7 +113,7 @@ export class OngoingProblems {
     logger.log('info', problem.endEvent, { node, about: problem.subject, since });
   }
 
-  /** Whom it is about is of no interest any more. */
+  /** Drops the problem without logging its end. */
   forget(key: string): void {
     this.#entries.delete(key);
   }
@@ -132,7 +131,7 @@ export class OngoingProblems {
     this.#timer?.cancel();
     this.#timerAtMs = atMs;
     this.#timer = this.#options.clock.after(Math.max(0, atMs - nowMs), () => {
-      // Behind what has come meanwhile: after a sleep of the process that may end it all.
+      // Wait for the end of the turn: after a process pause, pending input may end the problem.
       this.#options.clock.later(this.#onTimer);
     });
   }
@@ -181,7 +180,7 @@ export class OngoingProblems {
   }
 }
 
-/** Subjects begin with the number of a node, or with an address. */
+/** Subjects start with a node id or an address. */
 function byNumber(a: string, b: string): number {
   return a.localeCompare(b, 'en', { numeric: true });
 }

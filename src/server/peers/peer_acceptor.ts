@@ -1,6 +1,6 @@
 /**
- * The incoming half of the talk with a peer: checks the greeting, then hands over what the peer says. Pings and requests
- * are answered on the same connection, and goodbye is said there; everything else goes out over our own link to that peer.
+ * An inbound connection from a peer: checks the hello, then delivers the peer's frames. Pongs, responses and the goodbye
+ * return on this connection. All other frames go out on this node's own link to the peer.
  */
 
 import { sometimes } from '../../base/rare.ts';
@@ -24,41 +24,43 @@ import {
 
 export interface Refusal {
   readonly why: string;
-  /** `for-good`: the peer is told, since it is of no use to ask again. */
+  /** `for-good` tells the peer to stop retrying. */
   readonly holds: 'for-good' | 'for-now' | 'for-a-moment';
 }
 
-/** Takes the answer to a request, at any time. */
+/** Sends the response to a request. May be called at any later time. */
 export type Answer = (response: PeerFrame) => void;
 
 export interface PeerAcceptorOptions {
   readonly self: NodeId;
-  /** Why a peer is not let in; null: it is. */
+  /** Returns why the peer is refused, or null. */
   readonly refusalOf: (hello: Hello) => Refusal | null;
-  /** Left out: this node has no cluster secret. */
+  /** Absent if this node has no cluster secret. */
   readonly exchange?: SecretExchange | undefined;
-  /** Why what the peer has proved is not enough; null: it is. Asked before anything of its hello is believed. */
+  /** Returns why the peer's authentication is insufficient, or null. Checked before any field of the hello is trusted. */
   readonly denialOf: (secret: 'proved' | 'not-proved') => string | null;
   readonly onDenied: (why: string) => void;
   readonly frameBytesMax: number;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** A peer is not let in for now, and is told why. */
+  /** The peer was refused `for-now`. */
   readonly onTurnedAway: (hello: Hello, why: string) => void;
-  /** A peer has been let in. */
+  /** The peer was admitted. */
   readonly onGreeted: (from: NodeId) => void;
-  /** Something has come from a peer that was let in. */
+  /** Bytes have arrived from an admitted peer. */
   readonly onHeard: (from: NodeId) => void;
-  /** May throw: a malformed message breaks the connection, anything else is the owner's to handle. */
+  /** The owner handles errors, and closes the connection after a malformed message. */
   readonly onFrame: (from: NodeId, frame: PeerFrame, answer: Answer) => void;
-  /** Sends an answer over our own link: this connection has ended, or the peer expects none here. */
+  /** Sends a response on the outbound link, when this connection has ended or the peer is too old to expect it here. */
   readonly answerByLink: (to: NodeId, response: PeerFrame) => void;
-  /** @param from Who has spoken by it; null: nobody who was let in. */
+  /** @param from The peer, or null if none was admitted. */
   readonly onClose: (connection: Connection, from: NodeId | null) => void;
 }
 
 const PONG = encodePeerFrame({ kind: 'pong', revision: PEER_REVISION });
-/** A ping may wait for seconds behind bulk data. So the arrival of this many bytes is answered like a ping, at most this often. */
+/**
+ * Bulk data can delay a ping for seconds. So this many received bytes also trigger a pong, at most once per `PROGRESS_MS`.
+ */
 const PROGRESS_BYTES = 64 * 1024;
 const PROGRESS_MS = 100;
 
@@ -70,12 +72,12 @@ export class PeerAcceptor implements ConnectionHandler {
   readonly #answers: FrameBatch;
   #preambleSeen = 0;
   #from: NodeId | null = null;
-  /** The peer knows answers on this connection. */
+  /** The peer accepts responses on this connection. */
   #takesAnswers = false;
   #isOpen = true;
   #secret: 'proved' | 'not-proved' = 'not-proved';
   #strangerBytes = 0;
-  /** Received since progress was last reported, and when that was. */
+  /** Bytes received since the last progress pong, and the time of that pong. */
   #progressBytes = 0;
   #progressAtMs = Number.NEGATIVE_INFINITY;
 
@@ -121,12 +123,9 @@ export class PeerAcceptor implements ConnectionHandler {
     this.#connection.destroy();
   }
 
-  /**
-   * Closes in order. Nothing more is read here, and the peer is told which request was the last that was: what is still on
-   * its way need not be given up for lost.
-   */
+  /** Closes cleanly: stops reading, and tells the peer the last request read, so that it can safely resend later ones. */
   close(): void {
-    // Before that it might be anybody who speaks here.
+    // Before the preamble, the other side may not be a peer at all.
     if (this.#isOpen && this.#preambleSeen === PREAMBLE.length) {
       this.#answers.flush();
       this.#connection.write(encodePeerFrame({ kind: 'goodbye', lastRead: this.#requests.last }));
@@ -151,7 +150,7 @@ export class PeerAcceptor implements ConnectionHandler {
     this.#connection.write(PONG);
   }
 
-  /** A frame that is damaged or malformed ends the connection: behind it nothing can be trusted. */
+  /** A damaged or malformed frame ends the connection, because the bytes after it cannot be trusted. */
   #next(): PeerFrame | null {
     try {
       const body = this.#reader.next();
@@ -218,7 +217,7 @@ export class PeerAcceptor implements ConnectionHandler {
     }
     const { why, holds } = refusal;
     if (holds === 'for-a-moment') {
-      // Once for each node that is new here, and nothing to look after.
+      // This happens once for each new peer, and needs no attention.
       this.#refuse(why, 'debug');
       return;
     }

@@ -1,12 +1,12 @@
 /**
- * Two connections to one peer, so that heartbeats, votes and their answers never wait behind bulk data.
+ * Two links to one peer, so that bulk data never delays heartbeats, votes and their responses.
  *
- * The main link carries everything, in order, and alone decides whether the peer is reachable. The express link is open while the
- * peer answers on the main one. When the main link is congested, Raft messages without entries take the express link.
+ * The main link carries everything in order, and alone decides whether the peer is reachable. The express link is open while
+ * the peer answers on the main link. When the main link is congested, Raft messages without entries take the express link.
  *
- * Such a message may overtake appends, or be lost by itself. Raft allows both: a heartbeat's commit index is capped at what its
- * receiver has acknowledged, and unanswered messages are repeated. Appends keep their order, and so do forwarded runs, on which
- * `goodbye` rests. The receiver cannot tell the links apart, so earlier versions accept both.
+ * Such a message may overtake appends, or be lost alone. Raft allows both: a heartbeat's commit index is capped at the
+ * receiver's match index, and unanswered messages are repeated. Appends stay in order, and so do forwarded runs, as
+ * `goodbye` requires. The receiver cannot tell the links apart, so earlier versions accept both.
  */
 import { maybe, sometimes } from '../../base/rare.ts';
 import { DISK_REPORT_TYPE } from '../disk/disk_report.ts';
@@ -20,7 +20,7 @@ export class PeerLanes {
   readonly #options: PeerLinkOptions;
   #express: PeerLink | null = null;
 
-  /** @param options Of the main link. */
+  /** @param options The options of the main link. */
   constructor(options: PeerLinkOptions) {
     this.#options = options;
     this.main = new PeerLink({
@@ -36,7 +36,7 @@ export class PeerLanes {
     });
   }
 
-  /** As `PeerLink.send`. */
+  /** See `PeerLink.send`. */
   send(frame: PeerFrame): boolean {
     const express = this.#express;
     if (express?.isAnswering !== true || !isUrgent(frame)) return this.main.send(frame);
@@ -73,7 +73,10 @@ export class PeerLanes {
   }
 }
 
-/** Entries travel as a byte string. A late disk report would make the leader think that only its own disk is slow. */
+/**
+ * A Raft message without a byte string has no entries. A late disk report would make the leader think only its own disk is
+ * slow.
+ */
 function isUrgent(frame: PeerFrame): boolean {
   if (frame.kind === 'snapshot') return frame.message[0] === DISK_REPORT_TYPE;
   return frame.kind === 'raft' && !frame.message.some((field) => field instanceof Uint8Array);

@@ -1,16 +1,12 @@
 /**
- * The outgoing half of the talk with one peer: dials, greets, queues frames and sends those of one turn together,
- * redials with back-off when the connection breaks. Nothing is kept for a peer that is not connected: Raft repeats
- * what matters, and a forwarded request must fail rather than arrive late.
+ * The outbound connection to one peer: dials, sends the hello, batches frames, and redials with back-off. Frames for a
+ * disconnected peer are dropped: Raft repeats its messages, and a forwarded request must fail rather than arrive late.
  *
- * Liveness: the link pings while it is open; a peer that leaves `PINGS_MAX` pings unanswered is taken for gone, because a
- * half-open connection would otherwise swallow everything for minutes. Pings are counted, not time: a process that has
- * stood still has sent none meanwhile, and reads what has come before it counts the next.
+ * The link drops a connection after `PINGS_MAX` unanswered pings, because a half-open connection would swallow frames for
+ * minutes. It counts pings instead of time, so a pause of this process does not count against the peer.
  *
- * Answers to requests that were sent by a connection come back by it (`onAnswer`).
- *
- * A peer that stops says as its last word which request it has read last. That holds for this very connection, so it is
- * told along with its end, or not at all.
+ * Responses to forwarded requests return on the same connection (`onAnswer`). So does the goodbye of a peer that shuts down.
+ * The goodbye is valid only for that connection, so `onDown` reports both together.
  */
 
 import { sometimes } from '../../base/rare.ts';
@@ -32,41 +28,40 @@ export interface PeerLinkOptions {
   readonly self: NodeId;
   readonly peer: NodeId;
   readonly address: Address;
-  /** How this node greets. */
   readonly hello: Hello;
-  /** Left out: no cluster secret is proved. */
+  /** Absent if this node does not prove a cluster secret. */
   readonly newExchange?: (() => SecretExchange) | undefined;
-  /** Of what the peer sends back; longer ones end the connection. */
+  /** A longer frame from the peer ends the connection. */
   readonly frameBytesMax: number;
-  /** How long a peer that is doubted may leave pings unanswered. */
+  /** How long a peer may leave pings unanswered after `doubt`. */
   readonly doubtMs: number;
   readonly network: Network;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The peer will never listen to this node, and says why. */
+  /** The peer refuses this node permanently. */
   readonly onRefused: (why: string) => void;
-  /** Something has come from the peer. */
+  /** Data has arrived from the peer. */
   readonly onHeard: () => void;
-  /** It takes what is sent by this connection. */
+  /** The peer has admitted this connection. */
   readonly onAnswered: () => void;
-  /** It could not be dialled, has turned this node away for now, or the connection has ended; see `PeerWatch.onFailed`. */
+  /** Dialling failed, the peer refused this node for now, or the connection ended; see `PeerWatch.onFailed`. */
   readonly onFailed: (why: string | null) => void;
-  /** The answer to a request has come. Returns false when it is malformed: that ends the connection. */
+  /** Delivers a response. Returns false if it is malformed, which ends the connection. */
   readonly onAnswer: (response: Response) => boolean;
-  /** The link has opened: what was sent over an earlier connection may be lost. */
+  /** A new connection is open. Frames sent on an earlier one may be lost. */
   readonly onUp: () => void;
   /**
-   * The link was lost, or its buffer overflowed and was dropped.
-   * @param lastRead Null: how far the peer has read is not known.
+   * The connection was lost, or dropped because its buffer overflowed.
+   * @param lastRead From the peer's goodbye, or null if there was none.
    */
   readonly onDown: (lastRead: LastRead | null) => void;
 }
 
 const PING_MS = 1000;
-/** Unanswered pings after which the peer is taken for gone when the next one is due. */
+/** The connection is dropped when a ping is due and this many are unanswered. */
 const PINGS_MAX = 2;
-/** A long answer may take longer than that to arrive: so much of it between two pings is an answer to them as well. */
+/** A long response can delay pongs, so receiving this many bytes also counts as a pong. */
 const PROGRESS_BYTES = 64 * 1024;
 const DIAL_MS = 3000;
 const REDIAL_MIN_MS = 50;
@@ -77,26 +72,25 @@ const PING = encodePeerFrame({ kind: 'ping' });
 export class PeerLink {
   readonly #options: PeerLinkOptions;
   #connection: Connection | null = null;
-  /** Of the connection. */
   #frames: FrameBatch | null = null;
   #isUp = false;
   #closed = false;
   #redialMs = REDIAL_MIN_MS;
   #timer: Timer | null = null;
-  /** Pings since something came last. */
+  /** Pings sent since the peer was last heard. */
   #unanswered = 0;
-  /** Of a frame that has not come whole, since then. */
+  /** Bytes of an incomplete frame received since the peer was last heard. */
   #partBytes = 0;
   #isDoubted = false;
-  /** Of this connection: the peer has let this node in. */
+  /** The peer has admitted the current connection. */
   #isAnswered = false;
-  /** What the peer understands, as it has said by this connection: see `PEER_REVISION`. */
+  /** The protocol revision that the peer announced on the current connection; see `PEER_REVISION`. */
   #revision = 0;
-  /** The same by any connection; null: it has never said. */
+  /** The last revision that the peer announced on any connection, or null. */
   lastRevision: number | null = null;
-  /** Null: the peer has proved the secret, or need not. */
+  /** Null once the peer has proved the secret, or if it need not. */
   #exchange: SecretExchange | null = null;
-  /** Why it ends, if that is known better than by its end. */
+  /** The reason for ending the connection, if a specific one is known. */
   #failure: string | null = null;
   #hurriedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -112,7 +106,7 @@ export class PeerLink {
     return this.#isUp;
   }
 
-  /** The peer has let this node in, and has not fallen silent. */
+  /** The peer has admitted this node and still responds. */
   get isAnswering(): boolean {
     return this.#isUp && this.#isAnswered;
   }
@@ -131,9 +125,9 @@ export class PeerLink {
   }
 
   /**
-   * The peer is there: it has spoken to this node. A link that waits before it dials again need not, nor one whose dialling
-   * has begun when nobody was there to answer. Not more than once a second: two that let each other in, and throw each
-   * other out, would go on without a pause.
+   * Redials now, because the peer has just connected to this node and so is alive. This skips the back-off and abandons a
+   * pending dial. It happens at most once a second, or two nodes that admit and then drop each other would loop without
+   * pause.
    */
   hurry(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -141,16 +135,13 @@ export class PeerLink {
     sometimes('a link dials since its peer has spoken');
     this.#hurriedAtMs = nowMs;
     const hanging = this.#connection;
-    // What becomes of it is of no interest any more.
+    // Ignore further events of the old connection.
     this.#connection = null;
     hanging?.destroy();
     this.#dial();
   }
 
-  /**
-   * The peer may hang: another node leads where it did, and requests that it has been sent wait for an answer. Unless it
-   * says something soon, it is taken for gone.
-   */
+  /** Probes a deposed leader that still owes responses, since it may hang. Drops the connection unless it answers soon. */
   doubt(): void {
     if (!this.#isUp || this.#isDoubted) return;
     sometimes('a link doubts its peer');
@@ -159,25 +150,25 @@ export class PeerLink {
     this.#ping();
   }
 
-  /** Returns whether the frame was taken; false: certainly not sent. */
+  /** Returns false if the frame was certainly not sent. */
   send(frame: PeerFrame): boolean {
     if (!this.#isUp || this.#frames === null) return false;
     this.#frames.push(frame);
     return true;
   }
 
-  /** Sends the gathered frames now instead of at the end of the turn. */
+  /** Sends the batched frames now instead of at the end of the turn. */
   flush(): void {
     this.#frames?.flush();
   }
 
-  /** @param how `in-order`: what was sent, answers among it, still leaves. */
+  /** @param how `in-order` first sends the pending frames. */
   close(how: 'in-order' | 'at-once'): void {
     if (how === 'in-order' && this.#isUp) this.#frames?.flush();
     this.#closed = true;
     this.#timer?.cancel();
     const connection = this.#connection;
-    // Nothing that becomes of it is of interest any more.
+    // Ignore further events of this connection.
     this.#connection = null;
     if (how === 'in-order' && this.#isUp) connection?.close();
     else connection?.destroy();
@@ -216,7 +207,7 @@ export class PeerLink {
       );
   }
 
-  /** Nothing that the peer says counts before its proof. False: the connection is dropped. */
+  /** Accepts only the challenge and then the proof. Returns false if it dropped the connection. */
   #onExchange(exchange: SecretExchange, frame: PeerFrame): boolean {
     if (frame.kind === 'challenge' && exchange.otherNonce === null) {
       exchange.otherNonce = frame.nonce;
@@ -239,7 +230,7 @@ export class PeerLink {
     this.#partBytes = 0;
     this.#isDoubted = false;
     const hello = encodePeerFrame(this.#options.hello);
-    // The answer to the ping tells that the peer takes this node.
+    // The pong will confirm that the peer has admitted this node.
     this.#connection?.write(concatBytes([...before, hello, PING]));
     this.#options.logger.log('debug', 'peer-link-up', { node: self, peer });
     this.#setTimer(PING_MS, this.#pingSoon);
@@ -273,7 +264,7 @@ export class PeerLink {
     }
   }
 
-  /** Bytes alone prove nothing: when the length of a frame was damaged, all that comes behind it is taken for that frame. */
+  /** A few bytes alone do not prove liveness: after a damaged frame length, all later pongs look like part of that frame. */
   #onHeard(): void {
     this.#unanswered = 0;
     this.#partBytes = 0;
@@ -281,7 +272,7 @@ export class PeerLink {
     this.#options.onHeard();
   }
 
-  /** Null: nothing more has come whole, or what has come is damaged, and the connection dropped. */
+  /** Returns null if no frame is complete. A damaged frame drops the connection. */
   #next(reader: FrameReader): PeerFrame | null {
     try {
       const body = reader.next();
@@ -292,7 +283,7 @@ export class PeerLink {
     }
   }
 
-  /** The peer takes this node: a connection that it closes at once must not be retried in a hurry. */
+  /** Resets the back-off only after admission, so that a peer that closes every connection is not redialled rapidly. */
   #onAnswered(): void {
     if (this.#isAnswered) return;
     this.#isAnswered = true;
@@ -313,7 +304,7 @@ export class PeerLink {
     this.#setTimer(delayMs, () => this.#dial());
   }
 
-  /** Ends a connection that is of no use any more; its `onClose` redials. */
+  /** Destroys the connection. Its `onClose` then redials. */
   #drop(lastRead: LastRead | null): void {
     this.#connection?.destroy();
     this.#lost(lastRead);
@@ -339,8 +330,8 @@ export class PeerLink {
   readonly #pingSoon = (): void => this.#afterReading(() => this.#ping());
 
   /**
-   * Calls `task` behind whatever has come by this connection: after a sleep of the process timers are seen first, an answer
-   * or a goodbye may have come long ago, and a write to a connection that has ended can cost what has not been read of it.
+   * Runs `task` after pending input has been read. After a process pause timers fire first, although a pong or a goodbye may
+   * be waiting. A write to a closed connection could discard that unread input.
    */
   #afterReading(task: () => void): void {
     const connection = this.#connection;

@@ -1,13 +1,12 @@
 /**
- * What nodes say to each other over a peer connection: frames (see `codec/frame.ts`) of MessagePack arrays whose first
- * element is the kind. The node that dialled speaks; the other one answers pings and requests, says why it will never
- * listen, or, when it stops, up to where it has listened.
+ * The peer protocol: frames (`codec/frame.ts`) of MessagePack arrays whose first element is the kind. The dialling node
+ * sends messages and requests. The accepting node sends only pongs, responses, a refusal, or a goodbye.
  *
- * A frame may grow by fields at its end: nodes take no notice of those that they do not know. So a hello tells which
- * revision of this protocol its sender knows, and it is sent nothing newer.
+ * A frame may gain fields at its end, since nodes ignore unknown ones. Each node announces its protocol revision, and is
+ * sent nothing newer.
  *
- * The dialling node opens with `PREAMBLE`, whose first byte no client dialect begins with, then a `hello`. With a cluster
- * secret, challenges and proofs come between the two: see `security.ts`.
+ * The dialling node starts with `PREAMBLE`, whose first byte no client protocol uses, and then a `hello`. With a cluster
+ * secret, challenges and proofs come between the two; see `security.ts`.
  */
 
 import { Decoder } from '@msgpack/msgpack';
@@ -23,10 +22,14 @@ import type { LastRead } from './last_read.ts';
 export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03]);
 
 /**
- * What a node understands beyond what every node of this version does. 0: nothing; the field is missing then. 1: answers to
- * its requests on the way back. 2: why it is turned away for now. 3: runs of requests. 4: the
- * cluster secret, and more requests (see `revisionNeeded`). 5: vectors. 6: erasing entries. The dialling node states
- * its revision in the hello, and the accepting node in each pong.
+ * The protocol revision of this node. The dialling node announces it in the hello, and the accepting node in each pong.
+ * - 0: the base protocol, without the revision field
+ * - 1: responses on the connection of their request
+ * - 2: the `turned-away` frame
+ * - 3: runs
+ * - 4: the cluster secret, and more requests (see `revisionNeeded`)
+ * - 5: vectors
+ * - 6: erasing entries
  */
 export const PEER_REVISION = 6;
 
@@ -47,25 +50,25 @@ export const FrameKind = {
   Proof: 20,
 } as const;
 
-/** Frames larger than this are refused: the largest value or answer, with room for what is around it. */
+/** The frame size limit: the largest value or result, plus room for its envelope. */
 export function frameBytesMax(valueBytesMax: number): number {
-  // Another node may take longer values from its clients than this one.
+  // Another node may have a higher value limit than this one.
   return Math.max(2 * valueBytesMax, 2 * DEFAULT_LIMITS.valueBytes, ANSWER_BYTES_MAX) + 4 * 1024 * 1024;
 }
 
 export interface Hello {
   readonly kind: 'hello';
-  /** A checksum over the members that the group was founded with: nodes of different groups must not talk. */
+  /** A checksum of the founding members. Nodes of different clusters refuse each other. */
   readonly cluster: number;
   readonly from: NodeId;
   readonly to: NodeId;
-  /** Where the sender is reached: the receiver may not know it yet. */
+  /** The sender's address, which the receiver may not know yet. */
   readonly address: string;
-  /** Of the sender's data directory. */
+  /** The identity of the sender's data directory. */
   readonly identity: number;
   /** See `PEER_REVISION`. */
   readonly revision: number;
-  /** The list behind `cluster`, as text; empty: the sender has joined later, or does not say. */
+  /** The list that `cluster` was computed from. Empty if the sender joined later or is too old to send it. */
   readonly founders: string;
 }
 
@@ -84,7 +87,7 @@ export type PeerFrame =
       readonly id: number;
       readonly result: readonly unknown[];
     }
-  /** Requests that are carried out in their order; see `run_frames.ts`. */
+  /** Requests that execute in order; see `run_frames.ts`. */
   | {
       readonly kind: 'run';
       readonly group: number;
@@ -97,15 +100,15 @@ export type PeerFrame =
       readonly id: number;
       readonly results: readonly (readonly unknown[])[];
       readonly refusal: readonly unknown[] | null;
-      /** False: more results of the same run follow. */
+      /** False if more results of the same run follow. */
       readonly isLast: boolean;
     }
   | { readonly kind: 'snapshot'; readonly group: number; readonly message: readonly unknown[] }
-  /** In answer to a hello that is turned down for good. */
+  /** Refuses a hello permanently. */
   | { readonly kind: 'refused'; readonly why: string }
-  /** In answer to a hello that is turned down for now. */
+  /** Refuses a hello for now. */
   | { readonly kind: 'turned-away'; readonly why: string }
-  /** The last word of a node that stops, by each connection that it was spoken to by: it reads nothing more there. */
+  /** The last frame on each inbound connection of a node that shuts down. */
   | { readonly kind: 'goodbye'; readonly lastRead: LastRead }
   | { readonly kind: 'challenge'; readonly nonce: string }
   | { readonly kind: 'proof'; readonly proof: string }
@@ -118,7 +121,9 @@ export function encodePeerFrame(frame: PeerFrame): Uint8Array {
   return writeFrame(lendPacked(fieldsOf(frame)));
 }
 
-/** The same bytes. Very long byte strings of the frame are not copied, and must never change. */
+/**
+ * Produces the same bytes as `encodePeerFrame` without copying very long byte strings, which must therefore never change.
+ */
 export function encodePeerFrameInParts(frame: PeerFrame): Uint8Array[] {
   const fields = fieldsOf(frame);
   return holdsLongBytes(fields) ? writeFrameInParts(packInParts(fields)) : [writeFrame(lendPacked(fields))];
@@ -247,7 +252,7 @@ function atLeastOne<Item>(items: readonly Item[]): readonly Item[] {
   return items;
 }
 
-/** Groups and ids by turns. */
+/** Decodes alternating groups and ids. */
 function lastRead(fields: readonly unknown[]): LastRead {
   if (fields.length % 2 !== 0) throw malformed('a group has no id');
   const last = new Map<number, number>();
@@ -256,7 +261,7 @@ function lastRead(fields: readonly unknown[]): LastRead {
   return last;
 }
 
-/** What `decodePeerFrame` throws, and who finds what a frame holds malformed. */
+/** Matches the errors for a malformed frame or a malformed message inside one. */
 export function isFormatError(error: unknown): error is EnvelopeError {
   return error instanceof Error && (error as Partial<EnvelopeError>).code === 'FORMAT';
 }

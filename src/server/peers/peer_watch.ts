@@ -1,31 +1,30 @@
 /**
- * Knows which peers this node has a working connection with, and since when, how long and why it has none; and tells an
- * operator (`ongoing_problems.ts`). The links and the acceptors report, the log and INFO show.
- *
- * Three things can be wrong, each in a line of its own: this node does not get through to a peer, or is turned away there
- * (`peer-unreachable`); a peer answers it, but does not come to it (`node-unreachable`); it turns somebody away itself
- * (`peer-refused`).
+ * Tracks which peers are reachable, and reports the cause and duration of each failure to the log and INFO
+ * (`ongoing_problems.ts`). There are three problems:
+ * - `peer-unreachable`: this node cannot connect to a peer, or the peer refuses it;
+ * - `node-unreachable`: a peer answers this node, but does not connect back;
+ * - `peer-refused`: this node refuses a peer.
  */
 import { describeStored, isSameStored } from '../../base/address.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { describeProblem, OngoingProblems, type OngoingProblemsOptions } from './ongoing_problems.ts';
 
-/** Who is turned away tries again every second or two. */
+/** A refused peer retries every second or two, so the problem is over after this long without a refusal. */
 const REFUSED_FOR_MS = 10_000;
 
 interface Peer {
   readonly address: string;
-  /** By whatever connection. */
+  /** When data last arrived from the peer, on any connection. */
   heardAtMs: number;
-  /** It answers on the connection that this node has made. */
+  /** The peer answers on this node's outbound link. */
   isAnswering: boolean;
 }
 
 export interface PeerWatchOptions extends OngoingProblemsOptions {
-  /** Where others reach this node. */
+  /** This node's own address. */
   readonly address: string;
-  /** Where the members believe that they do; null: this node has not heard. */
+  /** This node's address in the group's configuration, or null if it is not listed. */
   readonly knownAddress: () => string | null;
 }
 
@@ -35,7 +34,7 @@ export class PeerWatch {
   readonly #problems: OngoingProblems;
   readonly #peers = new Map<NodeId, Peer>();
   #isMember = false;
-  /** Connections that each node has made to this one. */
+  /** Number of open inbound connections from each peer. */
   readonly #comings = new Map<NodeId, number>();
 
   constructor(options: PeerWatchOptions) {
@@ -44,39 +43,36 @@ export class PeerWatch {
     this.#problems = new OngoingProblems(options);
   }
 
-  /** From now on this node dials the peer. */
   add(peer: NodeId, address: string): void {
     const heardAtMs = Number.NEGATIVE_INFINITY;
     this.#peers.set(peer, { address, heardAtMs, isAnswering: false });
   }
 
-  /** It is no member any more. */
   remove(peer: NodeId): void {
     this.#peers.delete(peer);
     this.#problems.forget(`to ${peer}`);
     this.#problems.forget(`from ${peer}`);
   }
 
-  /** Something has come from it, by whatever connection. */
   onHeard(peer: NodeId): void {
     const known = this.#peers.get(peer);
     if (known !== undefined) known.heardAtMs = this.#clock.monotonicMs();
   }
 
-  /** How long nothing has come from it. */
+  /** Time since data last arrived from the peer. */
   silentMs(peer: NodeId): number {
     return this.#clock.monotonicMs() - (this.#peers.get(peer)?.heardAtMs ?? Number.NEGATIVE_INFINITY);
   }
 
-  /** It takes what this node sends. */
+  /** The peer has admitted this node's link. */
   onAnswered(peer: NodeId): void {
     this.#problems.end(`to ${peer}`);
     this.#setAnswering(peer, true);
   }
 
   /**
-   * It could not be dialled, has turned this node away, or the connection has ended.
-   * @param why Null: it has ended the connection before it said anything.
+   * Dialling failed, the peer refused this node, or the connection ended.
+   * @param why Null if the peer closed the connection without sending anything.
    */
   onFailed(peer: NodeId, why: string | null): void {
     const known = this.#peers.get(peer);
@@ -91,23 +87,21 @@ export class PeerWatch {
     this.#setAnswering(peer, false);
   }
 
-  /** It speaks to this node by a connection of its own. */
   onCome(peer: NodeId): void {
     this.#comings.set(peer, (this.#comings.get(peer) ?? 0) + 1);
     this.#reviewComing(peer);
   }
 
-  /** Such a connection has ended. */
   onGone(peer: NodeId): void {
     this.#comings.set(peer, (this.#comings.get(peer) ?? 1) - 1);
     this.#reviewComing(peer);
   }
 
-  /** Somebody who says that he is reached there was turned away. */
+  /** This node has refused a peer that claims this address. */
   onRefused(address: string, why: string): void {
     for (const [peer, known] of this.#peers) {
       if (known.address !== address || known.isAnswering) continue;
-      // It turns this node away as well: that is one problem, not two.
+      // The refusal is mutual, so report it as one problem.
       this.onFailed(peer, why);
       return;
     }
@@ -115,14 +109,14 @@ export class PeerWatch {
     this.#problems.note(`refused ${address}`, problem, REFUSED_FOR_MS);
   }
 
-  /** What this node knows of its own place; `unknown`: nobody has told it yet who the members are. */
+  /** @param place `unknown` until this node has received a configuration. */
   onMembership(place: 'member' | 'no-member' | 'unknown'): void {
     this.#isMember = place === 'member';
     if (this.#isMember) {
       this.#problems.end('member');
       return;
     }
-    // They have no reason to come.
+    // Peers do not connect to a node that is not a member.
     for (const peer of this.#peers.keys()) this.#problems.forget(`from ${peer}`);
     const why =
       place === 'unknown'
@@ -136,7 +130,7 @@ export class PeerWatch {
     });
   }
 
-  /** What INFO shows: who is not reached, and each problem as the log has told it. */
+  /** The INFO fields: unreachable peers, and the problems that were logged. */
   status(): Record<string, string | number> {
     const { told } = this.#problems;
     const unreachable = [...this.#peers.keys()].filter((peer) => this.#problems.isTold(`to ${peer}`));

@@ -1,4 +1,4 @@
-/** The other nodes, as this one knows them: a link to each of them, and whom it talks to. */
+/** Keeps a link to every other member, and decides which peers to admit. */
 
 import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
@@ -23,7 +23,7 @@ import { frameBytesMax, type Hello, isFormatError, PEER_REVISION, type PeerFrame
 import { PeerWatch } from './peer_watch.ts';
 
 export class Peers {
-  /** The number that nodes of one group have in common. */
+  /** The number that all nodes of this cluster share. */
   readonly cluster: number;
   readonly watch: PeerWatch;
   readonly #options: NodeOptions;
@@ -31,13 +31,13 @@ export class Peers {
   readonly #onFailure: (error: Error) => void;
   readonly #links = new Map<NodeId, PeerLanes>();
   readonly #identities: IdentityRegistry;
-  /** Where others reach this node. */
+  /** This node's own address. */
   readonly #address: string;
-  /** Where each peer says that it is reached. */
+  /** The address that each peer announced in its hello. */
   readonly #saidAddresses = new Map<NodeId, string>();
   #hasStarted = false;
 
-  /** @param groups That this node hosts; filled later, before anything is asked. */
+  /** @param groups The hosted groups. The owner fills the map before it calls any method. */
   constructor(
     options: NodeOptions,
     groups: ReadonlyMap<GroupId, HostedGroup>,
@@ -59,7 +59,7 @@ export class Peers {
     });
   }
 
-  /** Dials, and goes on dialling whoever is added. */
+  /** Starts dialling. Members that are added later are dialled at once. */
   start(): void {
     this.#hasStarted = true;
     this.#options.clock.later(() => this.#identities.renew());
@@ -67,17 +67,16 @@ export class Peers {
     for (const link of this.#links.values()) link.main.start();
   }
 
-  /** @returns whether it is on its way, which says nothing of its arrival. */
+  /** Returns false if the frame was certainly not sent. True does not guarantee delivery. */
   send(to: NodeId, frame: PeerFrame): boolean {
     return this.#links.get(to)?.send(frame) ?? false;
   }
 
-  /** See `PeerLink.flush`. */
   flush(): void {
     for (const link of this.#links.values()) link.flush();
   }
 
-  /** As the peer has said by the connection that it is sent to by. */
+  /** The protocol revision that the peer announced on the main link's current connection. */
   revisionOf(peer: NodeId): number {
     return this.#links.get(peer)?.main.revision ?? 0;
   }
@@ -104,21 +103,20 @@ export class Peers {
   }
 
   /**
-   * A node that led and leads no more. One that has handed over was heard a moment ago, and is there; one that was silent for
-   * long enough to lose its voters may hang: see `PeerLink.doubt`.
+   * Probes a deposed leader (`PeerLink.doubt`), but only if it has been silent. One that transferred leadership is alive.
    */
   doubt(peer: NodeId): void {
     const { timing = DEFAULT_TIMING } = this.#options;
     if (this.watch.silentMs(peer) > timing.electionTimeoutMs / 2) this.#links.get(peer)?.main.doubt();
   }
 
-  /** A link to every member. */
+  /** Adds a link to every member that has none. */
   linkMembers(): void {
     for (const member of this.#known()) this.#addLink(member.id, member.address);
     if (this.#hasStarted) this.#reviewMembership();
   }
 
-  /** Closes the links to nodes that have left the group. One that this node has not heard of may be about to join. */
+  /** Closes the links to removed members. A node with an id above `lastId` keeps its link, since it may be joining. */
   unlinkRemoved(): void {
     const known = new Set(this.#known().map((member) => member.id));
     const { lastId } = this.#firstGroup.replica.raft.configuration;
@@ -136,19 +134,18 @@ export class Peers {
     for (const link of this.#links.values()) link.close(how);
   }
 
-  /** A peer speaks to this node by a new connection. */
+  /** A peer has opened an inbound connection. */
   onGreeted(peer: NodeId): void {
     this.watch.onCome(peer);
     if (this.#hasStarted) this.#links.get(peer)?.main.hurry();
   }
 
-  /** The connection by which a peer spoke to this node has ended. */
   onInboundClosed(peer: NodeId): void {
     this.watch.onGone(peer);
     for (const { replica } of this.#groups.values()) replica.onPeerLost(peer);
   }
 
-  /** Whether this node talks to who greets it so; null: it does. */
+  /** Returns why the sender of this hello is refused, or null. */
   refusalOf({ cluster, from, to, address, identity, founders }: Hello): Refusal | null {
     const { id } = this.#options;
     if (cluster !== this.cluster) {
@@ -161,7 +158,7 @@ export class Peers {
       );
     }
     const member = this.#known().find((one) => one.id === from);
-    // The configuration says it of those who have joined.
+    // The configuration has the identity of members that joined later.
     const known =
       member === undefined || member.identity === 0 ? this.#identities.identityOf(from) : member.identity;
     if (known !== null && known !== identity) {
@@ -175,9 +172,9 @@ export class Peers {
     }
     const { lastId } = this.#firstGroup.replica.raft.configuration;
     if (member === undefined && (from < 1 || from === id)) return forNow(`node ${from} is not a member`);
-    // This node needs to answer. It has not been told of the member yet, or of where that has moved to.
+    // This node needs a link to respond, and may not know the member or its new address yet.
     if (member !== undefined || from > lastId) this.#follow(from, address);
-    // Until the link to it is given up, it may still learn that it has left.
+    // A removed member is admitted while its link exists, so that it can learn of its removal.
     if (member === undefined && !this.#links.has(from)) {
       const advice = 'stop it; it can join anew with an empty directory (--join, --clear)';
       return forNow(`node ${from} was removed from the group: ${advice}`);
@@ -192,7 +189,7 @@ export class Peers {
     this.watch.onMembership(isMember ? 'member' : isTold ? 'no-member' : 'unknown');
   }
 
-  /** Of the committed configuration and of those behind it, but for this node. */
+  /** The other members of the committed configuration and of all later ones. */
   #known(): readonly Member[] {
     const known = new Map<NodeId, Member>();
     for (const { replica } of this.#groups.values()) {
@@ -203,7 +200,7 @@ export class Peers {
     return [...known.values()];
   }
 
-  /** Empty: this node has joined later. */
+  /** Empty if this node joined later. */
   get #founders(): string {
     return this.#options.members.map(storedAddress).join(',');
   }
@@ -217,7 +214,7 @@ export class Peers {
   #onLinkFailed(peer: NodeId, why: string | null): void {
     this.watch.onFailed(peer, why);
     const said = this.#saidAddresses.get(peer);
-    // It may have moved, and said so while this node still took the link for whole.
+    // The peer may have announced a new address while the old link still seemed to be up.
     if (said !== undefined && this.#links.has(peer)) {
       this.#options.clock.later(() => {
         if (this.#links.has(peer)) this.#follow(peer, said);
@@ -225,7 +222,7 @@ export class Peers {
     }
   }
 
-  /** Returns false when it is malformed. */
+  /** Returns false if the response is malformed. */
   #onAnswer(from: NodeId, response: Response): boolean {
     try {
       this.#groups.get(response.group)?.router.onResponse(from, response);
@@ -237,7 +234,7 @@ export class Peers {
     }
   }
 
-  /** A peer has said where it is reached. A link that reaches it elsewhere stays until it fails. */
+  /** Adopts the address that a peer announced. A working link to another address stays until it fails. */
   #follow(peer: NodeId, text: string): void {
     this.#saidAddresses.set(peer, text);
     const link = this.#links.get(peer);
@@ -257,7 +254,7 @@ export class Peers {
 
   #addLink(peer: NodeId, text: string): void {
     const address = parseAddress(text);
-    // A node that has replaced another one at the same address may still find it in the list of members.
+    // The member list may still have the node that this one replaced at the same address.
     if (!address.ok || this.#links.has(peer) || isSameStored(text, this.#address)) return;
     this.watch.add(peer, text);
     const link = this.#makeLink(peer, address.value);

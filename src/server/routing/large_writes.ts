@@ -1,9 +1,9 @@
 /**
  * Admits runs of large writes a few at a time, in order of arrival.
  *
- * A value of 16 MiB holds the event loop for tens of milliseconds at each step, and is copied several times. Admitted together,
- * such writes delay heartbeats, multiply the memory in use and overflow the connection to the leader. Here they wait instead, and
- * each starts in a turn of its own, not in the one that parsed it. Smaller runs never wait.
+ * A value of 16 MiB blocks the event loop for tens of milliseconds at each step, and is copied several times. Many such
+ * writes at once would delay heartbeats, multiply memory use and overflow the connection to the leader. So they queue here,
+ * and each starts in its own turn of the event loop. Smaller runs never wait.
  */
 
 import { Queue } from '../../base/queue.ts';

@@ -1,4 +1,4 @@
-/** What the router keeps of a run until it is answered. */
+/** The router's record of a run, and the errors that it answers with. */
 import { isWrite, type Request, revisionNeeded } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run } from '../../kv/run.ts';

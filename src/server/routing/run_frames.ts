@@ -1,6 +1,6 @@
 /**
- * Runs and their outcomes as nodes send them to each other. A node of before revision 3 knows single requests: it is sent the
- * first one of a run, and asked for the next when that is answered.
+ * Encodes runs and their outcomes as peer frames. A node before protocol revision 3 understands only single requests, so it
+ * gets the requests of a run one at a time.
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
@@ -35,7 +35,6 @@ const PART_BYTES = size('outcome-frame-bytes', 1024 * 1024, 8);
 
 /** Frames that ask. */
 export type Question = PeerFrame & { readonly kind: 'request' | 'run' };
-/** Frames that answer. */
 export type Response = PeerFrame & { readonly kind: 'response' | 'outcome' };
 
 export function isQuestion(frame: PeerFrame): frame is Question {

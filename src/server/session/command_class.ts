@@ -1,4 +1,4 @@
-/** What commands of one connection may travel together, and what they weigh. */
+/** Classifies commands by which others they may share a run with, and estimates their size. */
 
 import { itemsAsked } from '../../kinds/vector_set/requests.ts';
 import {
@@ -11,10 +11,10 @@ import {
 } from '../../kv/request.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 
-/** `local`: it is answered at once and only keeps its place among the answers; `alone`: nothing travels with it. */
+/** A `local` command is answered without the group, and joins any run. An `alone` command shares its run with no request. */
 export type CommandClass = 'read' | 'write' | 'script' | 'alone' | 'local';
 
-/** A run is cut by the bytes of its values, not by their number: a scan that may return more items goes alone. */
+/** Runs are limited by bytes, not by result items, so a scan that may return more items than this runs alone. */
 const SCAN_ITEMS_MAX = 1000;
 
 export function classOf(command: ClientCommand): CommandClass {
@@ -43,7 +43,7 @@ function classOfRequest(request: Request): CommandClass {
   return request.type === 'transaction' ? 'write' : 'alone';
 }
 
-/** Whether the answer may be as long as a value, or longer. */
+/** Whether the reply may be as long as a value, or longer. */
 export function answersValues(command: ClientCommand): boolean {
   return command.verb === 'exec' || (command.verb === 'ask' && requestAnswersValues(command.request));
 }
@@ -54,7 +54,7 @@ export function bytesOfCommand(command: ClientCommand): number {
 }
 
 export function bytesOfRequest(request: Request): number {
-  // The usual ones: the others are looked through field by field.
+  // Fast path for the two most common requests.
   if (request.type === 'get') return request.key.length;
   return request.type === 'set' ? request.key.length + request.value.length : bytesOfFields(request);
 }

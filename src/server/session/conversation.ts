@@ -1,6 +1,6 @@
 /**
- * Gives the commands of one connection their meaning: checks the user's rights, follows MULTI, USE and the like, and says what to ask
- * the group and how to word its answer. Order and flow are `session.ts`'s job.
+ * Interprets the commands of one connection: checks the user's rights, tracks MULTI, USE and similar state, builds the
+ * request for the group, and turns its result into a reply. `session.ts` controls order and flow.
  */
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';

@@ -1,6 +1,6 @@
 /**
- * What a connection has gathered for one transaction: the keys that it watches, with the revisions that they had, and the
- * commands between MULTI and EXEC. The group knows nothing of it before EXEC sends it, as one request.
+ * Collects one transaction of a connection: the watched keys with their revisions, and the commands between MULTI and EXEC.
+ * EXEC sends all of it to the group as one request.
  */
 import type { Rights } from '../../access/rights.ts';
 import {
@@ -21,19 +21,19 @@ export interface Queued {
   readonly used: readonly FoundCommand[];
 }
 
-/** Beyond the largest key and value. */
+/** A transaction may exceed the largest key plus the largest value by this much. */
 const SPARE_BYTES = 1024 * 1024;
-/** Counted for a command that the node answers itself, such as INFO: its answer is made at EXEC. */
+/** Reserved for the reply of a node command such as INFO, which is built at EXEC. */
 const NODE_ANSWER_BYTES = 64 * 1024;
-/** Counted for each key or value of a list, beside what `bytesOfFields` counts: each is an object. */
+/** Object overhead of each key or value in a list, in addition to `bytesOfFields`. */
 const LISTED_BYTES = 48;
 
 export class TransactionQueue {
   readonly watched: Guard[] = [];
   readonly commands: Queued[] = [];
-  /** The bucket in use at MULTI; null: MULTI has not come. */
+  /** The bucket in use at MULTI, or null before MULTI. */
   bucketBefore: string | null = null;
-  /** A command was refused: EXEC will not carry out the others. */
+  /** A command was refused, so EXEC will fail. */
   isBroken = false;
   readonly #bytesMax: number;
   #bytes = 0;
@@ -60,7 +60,7 @@ export class TransactionQueue {
     return OK;
   }
 
-  /** @param revisions Those of the keys, as they were read. */
+  /** @param revisions The current revision of each key. */
   watch({ bucket, keys }: OfKeys, revisions: readonly number[]): Reply {
     for (const [at, key] of keys.entries()) {
       const refusal = this.#count(bucket.length + key.length);
@@ -86,7 +86,7 @@ export class TransactionQueue {
   #count(bytes: number): Reply | null {
     this.#bytes += COMMAND_OVERHEAD_BYTES + bytes;
     if (this.#bytes <= this.#bytesMax) return null;
-    // Nothing of it will be carried out, so it need not be kept.
+    // The transaction will never execute, so free its memory now.
     this.watched.length = 0;
     this.commands.length = 0;
     this.#bytes = 0;
@@ -95,7 +95,7 @@ export class TransactionQueue {
   }
 }
 
-/** Commands of named keys enter the log as they are; with a script or a scan among them the leader evaluates them. */
+/** Commands on named keys go into the log unchanged. With a script or a scan among them, the leader evaluates them first. */
 export function requestOf(
   { watched: guards, commands }: TransactionQueue,
   rights: Rights,
@@ -108,7 +108,7 @@ export function requestOf(
     : { type: 'program', guards, steps };
 }
 
-/** Small commands are views of what the network delivered at a time: one that waits must not keep all of that. */
+/** Makes a deep copy. A small command is a view of a network chunk, and must not keep the whole chunk alive while queued. */
 function detached(part: unknown): unknown {
   if (part instanceof Uint8Array) return part.slice();
   if (Array.isArray(part)) return part.map(detached);
