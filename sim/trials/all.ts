@@ -1,4 +1,4 @@
-/** The trials that each seed runs beside its world, some of them only now and then. */
+/** The trials that a seed runs in addition to its world. Some run with only a share of the seeds. */
 
 import { toError } from '../../src/base/errors.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
@@ -12,7 +12,7 @@ import type { Mark } from './trial.ts';
 
 const TRIALS = [...STORAGE_TRIALS, ...RAFT_TRIALS, ...EMBEDDED_TRIALS, ...COMMAND_TRIALS, ...CLUSTER_TRIALS];
 
-/** Runs them in turn up to the first that fails; null: none did. */
+/** Runs the trials in order and returns the first failure, or null. */
 export function runTrials(
   random: SimRandom,
   mark: Mark,
@@ -25,7 +25,7 @@ export function runTrials(
       const problem = run(permille < 1000 ? draws.fork('trial') : draws, mark);
       if (problem !== null) return { name, problem };
     } catch (error) {
-      // It fails its seed, not the whole campaign.
+      // An exception fails this seed, not the whole campaign.
       return { name, problem: toError(error).stack ?? String(error) };
     } finally {
       setRareProbe(null);

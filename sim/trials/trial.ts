@@ -1,17 +1,18 @@
-/** What all trials have in common: how one is run, and how what it comes by is told. */
+/** Runs one trial, collects its coverage marks, and turns its exceptions into failures. */
 import { setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import type { SimRandom } from '../env/random.ts';
+import { drawTinySizes } from '../env/tiny_sizes.ts';
 import { InvariantViolation } from '../world/checks/invariants.ts';
 
-/** Told of each `sometimes` of `src/base/rare.ts` that is reached. */
+/** Receives the name of each `sometimes` mark (`src/base/rare.ts`) that a trial reaches. */
 export type Mark = (name: string) => void;
 
 export interface Trial {
   readonly name: string;
-  /** What went wrong, or null. */
+  /** Returns the failure, or null if every check held. */
   readonly run: (random: SimRandom, mark: Mark) => string | null;
-  /** Of a thousand seeds, how many run it. Those of whole nodes take as long as a world. */
+  /** The share of seeds that run this trial. Expensive trials have a smaller share. */
   readonly permille: number;
 }
 
@@ -20,8 +21,8 @@ const EACH_PERMILLE = 200;
 const OFTEN_PERMILLE = 500;
 
 /**
- * Runs one trial during which some of `maybes`, see `src/base/rare.ts`, are taken now and then.
- * @param often Every other time they can be, these are.
+ * Runs one trial. A random subset of the `maybe` branches named in `maybes` (see `src/base/rare.ts`) is taken occasionally.
+ * @param often These branches are taken half of the time.
  * @param touches Is called for each record that a store reads or writes.
  */
 export function runTrial(
@@ -49,4 +50,19 @@ export function runTrial(
     setRareProbe(null);
     setTinySizes([]);
   }
+}
+
+/** As `runTrial`, with a random subset of the internal sizes made tiny. `trial` returns its failure, or null. */
+export function runWithTinySizes(
+  random: SimRandom,
+  mark: Mark | undefined,
+  trial: () => string | null,
+  often: readonly string[] = [],
+): string | null {
+  let failure: string | null = null;
+  const run = (): void => {
+    setTinySizes(drawTinySizes(random.fork('sizes')));
+    failure = trial();
+  };
+  return runTrial(random, mark, [], run, often) ?? failure;
 }

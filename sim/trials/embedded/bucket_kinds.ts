@@ -1,29 +1,29 @@
-/** Keys and values of each encoding, as programs hand them in, and the bytes that they must come to. */
+/** Draws keys and values of each encoding, and gives the bytes that they must encode to. */
 import type { Encoding, ValueEncoding } from '../../../src/embedded/encoding.ts';
 import type { SimRandom } from '../../env/random.ts';
 
 export interface Kind {
   readonly encoding: ValueEncoding;
-  /** @param bytes About so many. */
+  /** @param bytes The approximate length. */
   readonly draw: (random: SimRandom, bytes: number) => unknown;
   readonly bytesOf: (value: unknown) => Uint8Array;
-  /** Of the type that is handed out. */
+  /** Whether a value that a read returned has the right type. */
   readonly isRight: (value: unknown) => boolean;
-  /** Refused with a TypeError. */
+  /** Values that must be refused with a `TypeError`. */
   readonly wrong: readonly unknown[];
 }
 
-/** Some are longer in UTF-8 than others that come behind them in UTF-16. */
+/** These letters sort differently in UTF-8 and in UTF-16. */
 const LETTERS = ['a', 'b', '\0', '\u00fc', '\uffee', '\u{1f600}'];
 const BYTES = [0, 1, 0x61, 0xfe, 0xff];
 
-/** Whole numbers, in their order. */
+/** A custom encoding that keeps integers in order. */
 const numbers: Encoding<number> = {
   encode: (value) => new Uint8Array([value >>> 8, value]),
   decode: (bytes) => (bytes[0] << 8) | bytes[1],
 };
 
-/** Long ones go on as they have begun. */
+/** Longer values repeat this many random items. */
 const DRAWN_MAX = 8;
 
 function drawBytes(random: SimRandom, length: number): Uint8Array {
@@ -36,7 +36,7 @@ function drawText(random: SimRandom, length: number): string {
   return drawn.join('').repeat(Math.ceil(length / DRAWN_MAX));
 }
 
-const UTF8: Kind = {
+export const UTF8: Kind = {
   encoding: 'utf8',
   draw: drawText,
   bytesOf: (value) => Buffer.from(value as string),

@@ -1,8 +1,7 @@
 /**
- * One attempt to copy a store, as a task in steps. In some of them an operation on the disk fails, or somebody asks for a
- * stop; what the attempt says at its end must be the reason, and it is said once.
+ * One attempt to copy a store. In some attempts a disk operation fails or the caller cancels. The attempt must end exactly
+ * once, and its error must name that cause.
  */
-
 import { CorruptionError, DiskError, EnvelopeError, type Outcome } from '../../../src/base/errors.ts';
 import type { CopyProgress } from '../../../src/embedded/backup/live_copy.ts';
 import { INCOMPLETE } from '../../../src/embedded/backup/paths.ts';
@@ -11,97 +10,95 @@ import { Target } from '../../../src/embedded/backup/target.ts';
 import type { Disk } from '../../../src/io/disk.ts';
 import { TaskDisk } from '../../env/disk/task_disk.ts';
 import type { SimRandom } from '../../env/random.ts';
-import type { LoneMachine } from '../storage/lone_machine.ts';
+import type { StoreMachine } from '../storage/store_machine.ts';
 
-/** `reads`: from then on no read of that file succeeds. `occupied`: something else has a name that the copy needs. */
-const TROUBLES = ['failure', 'failure', 'reads', 'no-space', 'no-links', 'stop', 'stop', 'occupied'] as const;
-export type Trouble = 'none' | (typeof TROUBLES)[number];
+/** With `reads`, every later read of one file fails. With `occupied`, a foreign file has a name that the copy needs. */
+const FAULTS = ['failure', 'failure', 'reads', 'no-space', 'no-links', 'stop', 'stop', 'occupied'] as const;
+export type CopyFault = 'none' | (typeof FAULTS)[number];
 
-const TROUBLED_PERMILLE = 600;
-/** How many of them meet it when the copy has got its name, and that is about to become durable. */
+const FAULT_PERMILLE = 600;
+/** The share of faults that strike after the copy is renamed, just before its name becomes durable. */
 const LATE_PERMILLE = 350;
-/** How many go into a directory that exists, as a mount point does. */
+/** The share of copies whose target directory already exists, as a mount point does. */
 const MOUNTED_PERMILLE = 400;
 const FOREIGN = 'notes.txt';
-/** Operations on the disk of one attempt, more or less. */
+/** Roughly the number of disk operations in one attempt. */
 const OPERATIONS_MAX = 90;
-/** A copy goes piece by piece: an event of it reads and writes no more than some pieces of up to a mebibyte. */
+/** A copy must yield regularly. One event may read and write only a few pieces of up to 1 MiB. */
 const EVENT_BYTES_MAX = 5 * 1024 * 1024;
 
 export class CopyAttempt<T> {
   readonly path: string;
-  readonly trouble: Trouble;
-  /** Null: it has not ended. */
+  readonly fault: CopyFault;
+  /** Null until the attempt ends. */
   outcome: Outcome<T> | null = null;
-  /** What it has done that it must not do; null: nothing so far. */
-  problem: string | null = null;
-  /** The operation that has met the trouble; null: none has. */
-  struck: string | null = null;
-  /** A file of what is copied that is damaged, or missing: it is named. */
+  /** The operation at which the fault struck, or null. */
+  faultAt: string | null = null;
+  /** A source file that is corrupt or missing. The error must name it. */
   damaged: string | null = null;
   /** The source store is closed, so verifying the copy in one turn blocks no client. */
   isOffline = false;
-  /** It has made a directory. Before that it removes nothing. */
+  /** The attempt has created a directory. Until then it removes nothing. */
   hasBegun = false;
-  /** Its directory existed when it began. */
+  /** The target directory existed when the attempt began. */
   isInPlace = false;
-  /** What it has told last. */
+  /** The last progress report. */
   progress: CopyProgress | null = null;
-  readonly #machine: LoneMachine;
+  readonly #machine: StoreMachine;
   readonly #disk: TaskDisk;
   readonly #isMounted: boolean;
-  /** Number of the operation; 0: the first that syncs the name of the copy. */
+  /** The fault strikes at the operation with this number. 0 means the first sync of the copy's final name. */
   readonly #strikesAt: number;
-  /** The copy has been given its name. */
+  /** The copy has its final name. */
   #isNamed = false;
-  /** A file that is not the copy's. */
+  /** A file in the way that does not belong to the copy. */
   #foreign: string | null = null;
-  /** Where there may be something foreign. */
+  /** The paths at which a foreign file may be placed. */
   readonly #places: readonly string[];
-  /** The path as it is given to the task. */
+  /** The target path as the caller spells it. */
   readonly #spelled: string;
   #reason: Error | null = null;
   #unreadable = '';
   #operations = 0;
   #bytesInEvent = 0;
-  /** An operation has taken place in this event. */
+  /** The current event has already used the disk. */
   #isInEvent = false;
-  /** Events with an operation that began after the stop was asked for. */
+  /** Counts the events that used the disk after the cancellation. */
   #eventsSinceStop = 0;
 
-  constructor(machine: LoneMachine, random: SimRandom, path: string) {
+  constructor(machine: StoreMachine, random: SimRandom, path: string) {
     this.path = path;
     this.#machine = machine;
-    this.trouble = random.chance(TROUBLED_PERMILLE) ? random.pick(TROUBLES) : 'none';
+    this.fault = random.chance(FAULT_PERMILLE) ? random.pick(FAULTS) : 'none';
     this.#strikesAt = random.chance(LATE_PERMILLE) ? 0 : random.between(1, OPERATIONS_MAX);
     const disk = machine.disk.attach(machine.process);
     this.#disk = new TaskDisk(disk, machine.clock, (operation, at, bytes) =>
       this.#onOperation(operation, at, bytes),
     );
-    if (this.trouble === 'stop' && this.#strikesAt > 0 && random.chance(400)) this.#stop('the start');
+    if (this.fault === 'stop' && this.#strikesAt > 0 && random.chance(400)) this.#stop('the start');
     this.#places = [
       path,
       `${path}/${FOREIGN}`,
       `${path}.partial/${FOREIGN}`,
       `${path}.partial/log/${FOREIGN}`,
     ];
-    if (this.trouble === 'occupied') this.#foreign = random.pick(this.#places);
+    if (this.fault === 'occupied') this.#foreign = random.pick(this.#places);
     this.#spelled = random.pick([path, path, `${path}/`, path.slice(1)]);
     this.#isMounted = random.fork(`mounted ${path}`).chance(MOUNTED_PERMILLE);
   }
 
-  /** In the process. `onEnd` is called when it ends. */
-  run(make: (disk: Disk, target: Target) => Steps<T>, onEnd: () => void): void {
+  /** Starts the attempt. Call this inside the process. */
+  run(make: (disk: Disk, target: Target) => Steps<T>, onEnd: () => void = () => {}): void {
     const disk = this.#machine.disk.attach(this.#machine.process);
-    this.clear();
+    this.removeForeignFiles();
     if (this.#isMounted) disk.makeDirectory(this.path);
     this.isInPlace = disk.exists(this.path);
     if (this.isInPlace) this.#foreign &&= this.#foreign.replace('.partial', '');
-    // An earlier attempt may have been refused by what was in a directory of that name.
+    // An earlier, refused attempt may have left a directory at this path.
     if (this.#foreign === this.path && disk.exists(this.path)) this.#foreign = `${this.path}/${FOREIGN}`;
     if (this.#foreign !== null) occupy(disk, this.#foreign);
     const steps = make(this.#disk, new Target(this.#disk, this.#spelled));
-    const whyStop = (): Error | null => (this.trouble === 'stop' ? this.#reason : null);
+    const whyStop = (): Error | null => (this.fault === 'stop' ? this.#reason : null);
     runSteps(steps, this.#machine.clock, whyStop, (outcome) => {
       if (this.outcome !== null) this.#fail('has ended twice');
       this.outcome = outcome;
@@ -111,40 +108,42 @@ export class CopyAttempt<T> {
     });
   }
 
-  /** Removes what is foreign, so that no crash brings it back. */
-  clear(): void {
+  /** Removes the foreign files durably, so that no crash brings them back. */
+  removeForeignFiles(): void {
     const { disk } = this.#machine;
     for (const path of [...this.#places, `${this.path}/log/${FOREIGN}`])
       if (disk.files().includes(path)) disk.loseName(path);
   }
 
-  /** How far it says that it is. */
   readonly onProgress = (progress: CopyProgress): void => {
     const { copiedBytes, checkedBytes, totalBytes } = progress;
     const before = this.progress ?? { copiedBytes: 0, checkedBytes: 0, totalBytes };
     this.progress = progress;
     const isForward = copiedBytes >= before.copiedBytes && checkedBytes >= before.checkedBytes;
     if (!isForward || totalBytes !== before.totalBytes || Math.max(copiedBytes, checkedBytes) > totalBytes)
-      this.#fail(`tells ${JSON.stringify(progress)} after ${JSON.stringify(before)}`);
+      this.#fail(`reports ${JSON.stringify(progress)} after ${JSON.stringify(before)}`);
   };
 
-  /** When it has ended, and the time has passed that files take to be closed. */
-  get leak(): string | null {
-    return this.#disk.openFiles === 0 ? null : `${this.#disk.openFiles} files that it has opened stay open`;
+  /** Call this once the attempt has had time to finish and to close its files. */
+  checkEnded(): void {
+    if (this.#machine.isStopped) return;
+    if (this.outcome === null) this.#fail(`never ends; its fault struck at ${this.faultAt}`);
+    if (this.#disk.openFiles > 0)
+      this.#fail(`leaves ${this.#disk.openFiles} files open; its fault struck at ${this.faultAt}`);
   }
 
-  /** What is not the copy's stays as it is, until somebody else removes it. */
+  /** The copy must be refused, and must leave the foreign file alone. */
   #judgeRefusal(disk: Disk, foreign: string, outcome: Outcome<T>): void {
     if (outcome.ok || !(outcome.error instanceof EnvelopeError) || outcome.error.code !== 'EXISTS')
       this.#fail(`is not refused by ${foreign}: ${outcome.ok ? 'it is made' : outcome.error.stack}`);
-    if (disk.exists(foreign)) this.clear();
+    if (disk.exists(foreign)) this.removeForeignFiles();
     else this.#fail(`has removed ${foreign}`);
   }
 
   #judge(outcome: Outcome<T>): void {
     if (outcome.ok) {
-      if (this.#reason !== null && this.trouble === 'stop' && this.#eventsSinceStop > 0)
-        this.#fail(`has gone on after a stop was asked for at ${this.struck}`);
+      if (this.#reason !== null && this.fault === 'stop' && this.#eventsSinceStop > 0)
+        this.#fail(`continued after its cancellation at ${this.faultAt}`);
       return;
     }
     const { error } = outcome;
@@ -152,7 +151,7 @@ export class CopyAttempt<T> {
     if (this.damaged !== null && error instanceof CorruptionError && error.path === this.damaged) return;
     if (this.#reason === null) this.#fail(`has failed: ${error.stack ?? error.message}`);
     else if (!error.message.includes(this.#reason.message))
-      this.#fail(`has failed by '${this.#reason.message}', and says: ${error.stack}`);
+      this.#fail(`failed with '${this.#reason.message}', but reports ${error.stack}`);
   }
 
   #onOperation(operation: string, path: string, bytes: number): void {
@@ -162,15 +161,15 @@ export class CopyAttempt<T> {
     if (operation === 'renameDirectory' || (operation === 'remove' && path.endsWith(INCOMPLETE)))
       this.#isNamed = true;
     const isRead = operation === 'open' || operation === 'view';
-    if (this.trouble === 'no-links' && operation === 'link') this.#throw(operation, path, 'EXDEV');
+    if (this.fault === 'no-links' && operation === 'link') this.#throw(operation, path, 'EXDEV');
     if (isRead && path === this.#unreadable) this.#throw(operation, path, 'EIO');
     const isLate = this.#strikesAt === 0;
     if (this.#reason !== null || this.#operations < this.#strikesAt) return;
     if (isLate && (!this.#isNamed || operation !== 'syncDirectory')) return;
-    if (this.trouble === 'stop') this.#stop(`${operation} ${path}`);
-    if (this.trouble === 'failure') this.#throw(operation, path, 'EIO');
-    if (this.trouble === 'no-space' && operation === 'append') this.#throw(operation, path, 'ENOSPC');
-    if (this.trouble === 'reads' && isRead) {
+    if (this.fault === 'stop') this.#stop(`${operation} ${path}`);
+    if (this.fault === 'failure') this.#throw(operation, path, 'EIO');
+    if (this.fault === 'no-space' && operation === 'append') this.#throw(operation, path, 'ENOSPC');
+    if (this.fault === 'reads' && isRead) {
       this.#unreadable = path;
       this.#throw(operation, path, 'EIO');
     }
@@ -187,23 +186,23 @@ export class CopyAttempt<T> {
     }
     this.#bytesInEvent += bytes;
     if (this.#bytesInEvent > EVENT_BYTES_MAX)
-      this.#fail(`reads and writes ${this.#bytesInEvent} bytes without giving way`);
+      this.#fail(`reads and writes ${this.#bytesInEvent} bytes without yielding`);
   }
 
   #stop(where: string): void {
-    this.struck = where;
-    this.#reason = new EnvelopeError('ABORTED', 'nobody wants this copy any more');
+    this.faultAt = where;
+    this.#reason = new EnvelopeError('ABORTED', 'the copy was cancelled');
   }
 
   #throw(operation: string, path: string, errno: string): never {
-    this.struck ??= `${operation} ${path}`;
-    const error = new DiskError(operation, path, errno, 'this one fails');
+    this.faultAt ??= `${operation} ${path}`;
+    const error = new DiskError(operation, path, errno, 'injected');
     this.#reason ??= error;
     throw error;
   }
 
   #fail(what: string): void {
-    this.problem ??= `the copy ${this.path} ${what}`;
+    this.#machine.fail(`the copy ${this.path} ${what}`);
   }
 }
 

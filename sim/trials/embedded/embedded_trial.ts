@@ -1,412 +1,348 @@
 /**
- * The embedded store as programs use it: several lives with other options each, of writes, deletes, ranges and values that
- * expire, beside snapshots and cursors that are held over flushes and merges, and moved by hand. Each answer is compared with
- * a map in memory.
+ * Tests the embedded database against an ordered map, over several lives with different options. Each round draws writes,
+ * reads, cursors, snapshots, flushes and compactions. Healthy lives also use buckets of every encoding and make invalid calls.
+ * In faulty lives the disk fails, fills up or slows down, and the store may be closed at any moment.
  *
- * After a quiet spell all that was written survives a power failure; without one what is lost is the end of it, and nothing
- * that was told to be durable. One trial in thirty is of thousands of keys, in tables of hundreds of blocks.
+ * After each restart the store must hold a prefix of the writes. The prefix includes every write that was reported durable or
+ * was followed by a quiet period, and no refused write.
  */
-import { utf8 } from '../../../src/codec/bytes.ts';
-import { Bucket, type If } from '../../../src/embedded/bucket.ts';
-import type { Cursor } from '../../../src/embedded/cursor.ts';
-import { encodingOf } from '../../../src/embedded/encoding.ts';
-import type { Engine, EngineOptions, Moment } from '../../../src/embedded/engine.ts';
-import type { Range } from '../../../src/embedded/range.ts';
-import type { Write } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import { DiskError } from '../../../src/base/errors.ts';
+import { bucketNames } from '../../../src/embedded/bucket_names.ts';
+import { Engine, type EngineOptions } from '../../../src/embedded/engine.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { expectEqual, WriteHistory } from '../storage/ordered_model.ts';
 import { StoreMachine, SYNC_US } from '../storage/store_machine.ts';
-import { type Contents, EmbeddedModel, ModelCursor } from './embedded_model.ts';
-import { openEngine } from './open_engine.ts';
+import { type Mark, runWithTinySizes } from '../trial.ts';
+import { KEY_KINDS, UTF8, VALUE_KINDS } from './bucket_kinds.ts';
+import { BucketReads } from './bucket_reads.ts';
+import { BucketWrite, SHORT_TTL_MS, writeCommand } from './bucket_writes.ts';
+import { type EmbeddedRun, EngineClient, UNIQUE_BUCKET } from './engine_client.ts';
+import {
+  checkNoUselessFiles,
+  checkStatisticsAtRest,
+  checkVerify,
+  checkVerifyFindsDamage,
+} from './file_checks.ts';
+import { stateOf } from './promise_state.ts';
+import { Subject } from './subject.ts';
+import { checkWritePace } from './write_pace.ts';
+import { checkClosed, checkWrongCalls } from './wrong_calls.ts';
 
-const LIVES_MAX = 4;
-const ROUNDS_MAX = 14;
-const BUCKET = 'b';
-const CLOSING_US = 60_000_000;
-/** Some expire at once, some between lives. */
-const TTLS_MS_MAX = [4, 40, 400];
-/** A buffered write is durable when its time, a sync under way and its own have passed; a new segment has its name synced. */
+const DIRECTORY = '/db';
+/** A buffered write is durable after its delay, a running sync, its own sync, and the sync of a new segment's name. */
 const QUIET_US = 4 * SYNC_US.max;
-/** All that expires is gone. */
-const LONG_US = 400_000;
-const LARGE_PERMILLE = 30;
-const HELD_MAX = 4;
-const ENDS_WHEN_TOLD_PERMILLE = 250;
+/** Every short-lived value expires within this time. */
+const EXPIRY_US = 400_000;
+const FAULT_US_MAX = 3_000_000;
+/** A timer that retries after a full disk may outlive the store by this long. */
+const RETRY_US = 1_100_000;
 
-/** What a trial is sized by. */
-interface Scale {
-  readonly keys: number;
-  readonly batchMax: number;
-  readonly valueBytesMax: number;
-  /** Of memtables, blocks, tables and segments: powers of two. */
-  readonly memtable: readonly [number, number];
-  readonly block: readonly [number, number];
-  readonly table: readonly [number, number];
-  readonly segment: readonly [number, number];
-}
+/** The sizes of memtables, tables and segments are ranges of powers of two. */
+const SCALES = {
+  small: {
+    keys: 24,
+    writesMax: 10,
+    valueBytes: [0, 1, 20, 63, 64, 65],
+    memtable: [8, 11],
+    table: [8, 11],
+    segment: [9, 12],
+  },
+  // Values are copied in different ways from 64 and from 2048 bytes on. The longest fill several turns of the event loop.
+  'long values': {
+    keys: 24,
+    writesMax: 4,
+    valueBytes: [1, 1, 100, 400, 2047, 2048, 2049, 5000],
+    memtable: [11, 15],
+    table: [13, 16],
+    segment: [13, 15],
+  },
+  'many keys': {
+    keys: 4000,
+    writesMax: 900,
+    valueBytes: [80],
+    memtable: [14, 16],
+    table: [15, 17],
+    segment: [13, 15],
+  },
+  paced: { keys: 1, writesMax: 0, valueBytes: [1], memtable: [17, 17], table: [20, 20], segment: [16, 16] },
+} as const;
+type ScaleName = keyof typeof SCALES;
 
-const SMALL: Scale = {
-  keys: 24,
-  batchMax: 10,
-  valueBytesMax: 60,
-  memtable: [8, 11],
-  block: [6, 9],
-  table: [8, 11],
-  segment: [9, 12],
-};
-const LARGE: Scale = {
-  keys: 4000,
-  batchMax: 900,
-  valueBytesMax: 80,
-  memtable: [14, 16],
-  block: [7, 9],
-  table: [15, 17],
-  segment: [13, 15],
-};
+/** A life with `failing reads` makes no reads of its own, and no writes that depend on the state. */
+type Health = 'healthy' | 'faulty' | 'failing reads';
+type Options = Partial<EngineOptions> & Pick<EngineOptions, 'bufferedMs'>;
 
-/** Runs a trial; what went wrong, or null. */
-export function tryEmbedded(random: SimRandom): string | null {
-  return new EmbeddedTrial(random).run();
-}
-
-interface Snapshot {
-  readonly moment: Moment;
-  readonly contents: Contents;
-}
-
-interface HeldCursor {
-  readonly cursor: Cursor<string, string>;
-  readonly model: ModelCursor;
-}
-
-interface Live {
-  readonly engine: Engine;
-  readonly bucket: Bucket<string, string>;
-  readonly bufferedMs: number;
-  readonly snapshots: Snapshot[];
-  readonly cursors: HeldCursor[];
-  isClosing: boolean;
+export function tryEmbedded(random: SimRandom, mark?: Mark): string | null {
+  const scales: ScaleName[] = [random.chance(30) ? 'many keys' : 'small', 'long values'];
+  if (random.chance(500)) scales.push('paced');
+  for (const scale of scales) {
+    const draws = random.fork(scale);
+    const failure = runWithTinySizes(draws, mark, () => new EmbeddedTrial(draws, scale).run());
+    if (failure !== null) return `${scale}: ${failure}`;
+  }
+  return null;
 }
 
 class EmbeddedTrial {
-  readonly #random: SimRandom;
-  readonly #machine: StoreMachine;
-  readonly #scale: Scale;
-  readonly #model = new EmbeddedModel();
-  #written = 0;
-  /** Writes of this life, in the order in which they were called. */
-  #called = 0;
-  #carriedOut = 0;
-  /** Of this life: syncs, flushes and merges that were asked for, and that nobody has been told of yet. */
-  #untold = 0;
-  /** It has just been told that something is durable, and the power fails. */
-  #endsHere = false;
+  readonly #run: EmbeddedRun;
+  readonly #scale: (typeof SCALES)[ScaleName];
+  /** Written by engine commands. */
+  readonly #plain: Subject;
+  /** Written through the `Bucket` API. Their names extend that of `#plain`. */
+  readonly #typed: readonly Subject[];
+  readonly #all: readonly Subject[];
+  /** Promises of this life that must be fulfilled once it is quiet. */
+  #puts: Promise<unknown>[] = [];
 
-  constructor(random: SimRandom) {
-    this.#random = random;
-    this.#machine = new StoreMachine(random);
-    this.#scale = random.chance(LARGE_PERMILLE) ? LARGE : SMALL;
+  constructor(random: SimRandom, scale: ScaleName) {
+    const machine = new StoreMachine(random, { poisonViews: random.chance(300) });
+    this.#run = { random, machine, history: new WriteHistory() };
+    this.#scale = SCALES[scale];
+    // Some keys are prefixes of others.
+    const drawKey = (): string =>
+      `k${String(random.below(this.#scale.keys)).padStart(3, '0')}${random.chance(100) ? '/x' : ''}`;
+    this.#plain = new Subject('b', UTF8, UTF8, drawKey);
+    this.#typed = ['b1', 'b12'].map((name) => {
+      const keys = random.pick(KEY_KINDS);
+      return new Subject(name, keys, random.pick(VALUE_KINDS), () => keys.draw(random, random.below(3)));
+    });
+    this.#all = [this.#plain, ...this.#typed, new Subject(UNIQUE_BUCKET, UTF8, UTF8, drawKey)];
   }
 
   run(): string | null {
-    const random = this.#random;
-    const machine = this.#machine;
-    for (let lives = random.between(2, LIVES_MAX); lives > 0 && machine.failure === null; lives--) {
-      const live = this.#open();
-      if (live === null) break;
-      for (
-        let rounds = random.between(1, ROUNDS_MAX);
-        rounds > 0 && machine.failure === null && !this.#endsHere;
-        rounds--
-      ) {
-        machine.guarded(() => this.#round(live));
-        this.#pass(random.chance(100) ? LONG_US : random.below(4 * SYNC_US.max));
-      }
-      this.#end(live);
+    const { random, machine, history } = this.#run;
+    const isPaced = this.#scale === SCALES.paced;
+    // The last start only checks what the last life left.
+    for (let left = isPaced ? 1 : random.between(2, 3); left >= 0; left--) {
+      const options = this.#drawOptions();
+      if (random.chance(200)) this.#failStart(options);
+      const engine = machine.mustOpen<Engine>((seams, done) =>
+        Engine.open({ ...seams, directory: DIRECTORY, ...options }, done),
+      );
+      if (engine === null) break;
+      machine.guarded(() =>
+        history.recover(new Map(this.#all.flatMap((subject) => subject.contents(engine))), engine.timeMs),
+      );
+      const client = new EngineClient(this.#run, engine);
+      if (left === 0) machine.restart('kill');
+      else if (isPaced) {
+        checkWritePace(client);
+        this.#endHealthy(client, options);
+      } else this.#live(client, options);
     }
+    if (random.chance(500)) machine.guarded(() => checkVerifyFindsDamage(machine, DIRECTORY, random));
     return machine.failure;
   }
 
-  #pass(us: number): void {
-    const { scheduler } = this.#machine;
-    const end = scheduler.nowUs + us;
-    while (!this.#endsHere && scheduler.stepUntil(end)) {
-      // Until then.
-    }
-  }
-
-  /** With options that the lives before may not have had. */
-  #drawOptions(): Partial<EngineOptions> & { readonly bufferedMs: number } {
-    const random = this.#random;
-    const { memtable, block, table, segment } = this.#scale;
-    return {
-      bufferedMs: random.pick([0, 1, 20, 100]),
-      segmentBytes: 1 << random.between(...segment),
-      store: {
-        memtableBytes: 1 << random.between(...memtable),
-        immutableMemtablesMax: random.pick([1, 2, 4]),
-        blockBytes: 1 << random.between(...block),
-        compaction: random.pick(['levelled', 'levelled', 'size-tiered']),
-        mergeAtTables: random.between(2, 4),
-        tableBytes: 1 << random.between(...table),
-        levelBytes: 1 << (random.between(...table) + 1),
-        reclaimAfterMs: random.fork('reclaim').pick([1, 5, 5000]),
-      },
+  #drawOptions(): Options {
+    const { random } = this.#run;
+    const power = ([low, high]: readonly [number, number]): number => 1 << random.between(low, high);
+    const { memtable, table, segment } = this.#scale;
+    const sizes = { memtableBytes: power(memtable), tableBytes: power(table), levelBytes: 2 * power(table) };
+    const segmentBytes = power(segment);
+    if (this.#scale === SCALES.paced) return { bufferedMs: 1, segmentBytes, store: sizes };
+    const store = {
+      ...sizes,
+      immutableMemtablesMax: random.pick([1, 2, 4]),
+      blockBytes: power([6, 9]),
+      compaction: random.pick(['levelled', 'levelled', 'size-tiered'] as const),
+      mergeAtTables: random.between(2, 4),
+      slowAtRuns: random.pick([4, 12]),
+      blockCacheBytes: random.pick([0, 0, 4000]),
+      reclaimAfterMs: random.pick([1, 5, 5000]),
     };
+    return { bufferedMs: random.pick([0, 1, 20, 100]), segmentBytes, store };
   }
 
-  #open(): Live | null {
-    const options = this.#drawOptions();
-    this.#called = 0;
-    this.#carriedOut = 0;
-    this.#untold = 0;
-    this.#endsHere = false;
-    const engine = openEngine(this.#machine, options);
-    if (engine === null) return null;
-    const bucket = this.#bucketOf(engine, null);
-    this.#machine.guarded(() => {
-      const problem = this.#model.recover(contentsOf(bucket), engine.timeMs);
-      if (problem !== null) this.#machine.fail(problem);
-    });
-    return this.#machine.failure === null
-      ? { engine, bucket, bufferedMs: options.bufferedMs, snapshots: [], cursors: [], isClosing: false }
-      : null;
+  /** Fails a sync or a write of a start. The start must report a `DiskError` and release everything. */
+  #failStart(options: Options): void {
+    const { random, machine } = this.#run;
+    const after = random.between(1, 8);
+    if (random.chance(500)) machine.disk.failSync({ seen: 'at-crash', after });
+    else machine.disk.failWrite({ after });
+    const opened = machine.open<Engine>((seams, done) =>
+      Engine.open({ ...seams, directory: DIRECTORY, ...options }, done),
+    );
+    machine.disk.heal();
+    if (opened instanceof Engine) {
+      const client = new EngineClient({ ...this.#run, history: new WriteHistory() }, opened);
+      machine.guarded(() => client.close());
+      client.waitForCalls();
+    } else if (opened !== null && !(opened instanceof DiskError)) throw opened;
+    machine.checkReleased(20_000);
   }
 
-  #bucketOf(engine: Engine, moment: Moment | null): Bucket<string, string> {
-    return new Bucket(engine, BUCKET, encodingOf('utf8'), encodingOf('utf8'), moment);
-  }
-
-  #round(live: Live): void {
-    const random = this.#random;
-    const { engine, snapshots, cursors } = live;
-    for (let count = random.between(0, this.#scale.batchMax); count > 0; count--) this.#write(live);
-    if (random.chance(150)) this.#markDurable(live);
-    // While the sync of what was buffered is under way, which does not cover it.
-    if (random.chance(500))
-      this.#machine.clock.after(random.below(2 * SYNC_US.max) / 1000, () => {
-        if (!live.isClosing) this.#write(live, 'then sync');
+  #live(client: EngineClient, options: Options): void {
+    const { random, machine } = this.#run;
+    const health = random.pick<Health>([
+      'healthy',
+      'healthy',
+      'healthy',
+      'faulty',
+      'faulty',
+      'failing reads',
+    ]);
+    const reads = new BucketReads(client);
+    client.haltPermille = random.pick([0, 0, 50, 250]);
+    for (let left = random.between(1, 12); left > 0 && !machine.isStopped; left--) {
+      if (health !== 'healthy' && random.chance(250)) this.#injectFault(health);
+      machine.guarded(() => {
+        if (health !== 'failing reads') this.#useModelledBucket(client, reads);
+        this.#makeCalls(client, options);
+        if (health !== 'healthy' && random.chance(60)) client.close();
       });
-    if (random.chance(100)) engine.flush(this.#awaitTold());
-    if (random.chance(50)) engine.compact(this.#awaitTold());
-    for (let reads = 5; reads > 0; reads--) this.#readOne(live);
-    if (random.chance(200) && snapshots.length < HELD_MAX) {
-      const moment = engine.moment();
-      snapshots.push({ moment, contents: this.#model.contentsAt(moment.timeMs) });
+      machine.pass(random.chance(100) ? EXPIRY_US : random.below(4 * SYNC_US.max));
+      if (health === 'healthy' && random.chance(400)) this.#useTypedBucket(client, reads);
     }
-    if (random.chance(300) && cursors.length < HELD_MAX) cursors.push(this.#openCursor(live));
-    for (const held of cursors) this.#moveCursor(held);
-    if (random.chance(200)) cursors.shift()?.cursor.close();
-    if (random.chance(200)) this.#checkSnapshot(live, snapshots.shift());
-  }
-
-  /** A callback that has to come before a quiet end. */
-  #awaitTold(): () => void {
-    this.#untold++;
-    return () => {
-      this.#untold--;
-    };
-  }
-
-  /** Buffered: it is told at once when it is carried out, and the model follows then. */
-  #write(live: Live, then: 'then sync' | 'and no more' = 'and no more'): void {
-    const { engine, bucket } = live;
-    const random = this.#random;
-    const write = this.#drawWrite(bucket);
-    const number = ++this.#called;
-    engine.write(write.request, 'buffered', (outcome) => {
-      if (!outcome.ok) {
-        // The end of the process refuses what still waits.
-        if (engine.failure !== null) this.#machine.fail(`a write fails: ${outcome.error.stack}`);
-        return;
-      }
-      if (number !== ++this.#carriedOut)
-        this.#machine.fail(`write ${number} is carried out as the ${this.#carriedOut}th`);
-      const problem = write.onDone(outcome.value, engine.timeMs);
-      if (problem !== null) this.#machine.fail(problem);
-    });
-    if (random.chance(50)) this.#readOne(live);
-    if (then === 'then sync') this.#markDurable(live);
-  }
-
-  #drawWrite(bucket: Bucket<string, string>): {
-    readonly request: Write;
-    readonly onDone: (result: Result, nowMs: number) => string | null;
-  } {
-    const random = this.#random;
-    const model = this.#model;
-    const key = this.#drawKey();
-    const at = { bucket: BUCKET, key: utf8(key) };
-    const value = `${++this.#written}`.padEnd(random.below(this.#scale.valueBytesMax), '.');
-    const draw = random.below(1000);
-    if (draw < 200) {
-      const request: Write = { type: 'delete', bucket: BUCKET, keys: [at.key] };
-      return { request, onDone: (result, nowMs) => model.delete(key, nowMs, countOf(result)) };
+    machine.guarded(() => reads.releaseAll());
+    if (health === 'healthy') this.#endHealthy(client, options);
+    else {
+      machine.disk.heal();
+      client.waitForCalls();
+      machine.guarded(() => client.close());
+      client.waitForCalls();
+      machine.checkReleased(RETRY_US);
+      machine.restart('power loss');
     }
-    if (draw < 220) {
-      const [from, to] = [key, this.#drawKey()].sort();
-      const request: Write = { type: 'delete-range', bucket: BUCKET, from: utf8(from), to: utf8(to) };
-      return { request, onDone: () => model.deleteRange(from, to) };
-    }
-    if (draw < 450) {
-      const ttlMs = random.between(1, random.pick(TTLS_MS_MAX));
-      const condition: If<string> = random.pick([{ type: 'absent' }, { type: 'present' }]);
-      const isFree = random.chance(500);
-      const request: Write = {
-        type: 'set-if',
-        ...at,
-        value: utf8(value),
-        condition: isFree ? { type: 'always' } : (condition as { type: 'absent' }),
-        expiry: { type: 'after', ms: ttlMs },
-        answer: 'flag',
-      };
-      const wanted = isFree ? null : condition.type === 'present';
-      return {
-        request,
-        // The key expires by the time at which it was carried out, which the store tells.
-        onDone: (result, nowMs) => {
-          const told = countOf(result) === 1 ? bucket.entry(key) : undefined;
-          return model.putIf(key, value, {
-            wanted,
-            nowMs,
-            ttlMs,
-            count: countOf(result),
-            expiresAtMs: told?.expiresAtMs ?? null,
-          });
-        },
-      };
-    }
-    return { request: { type: 'set', ...at, value: utf8(value) }, onDone: () => model.put(key, value) };
   }
 
-  #drawKey(): string {
-    const random = this.#random;
-    // Some keys begin with others.
-    const key = `k${String(random.below(this.#scale.keys)).padStart(3, '0')}`;
-    return random.chance(100) ? `${key}/x` : key;
+  #injectFault(health: Health): void {
+    const { random, machine } = this.#run;
+    const { disk, scheduler } = machine;
+    const after = random.between(1, 6);
+    const fault =
+      health === 'failing reads' && random.chance(600)
+        ? 'read'
+        : random.pick(['sync', 'write', 'slow', 'full', 'space-at-sync', 'descriptors'] as const);
+    if (fault === 'read') disk.failRead({ after });
+    else if (fault === 'sync') disk.failSync({ seen: 'at-crash', after });
+    else if (fault === 'write') disk.failWrite({ after });
+    else if (fault === 'slow') disk.slow(20, FAULT_US_MAX);
+    else {
+      if (fault === 'full') disk.fill(random.below(20_000));
+      else disk.lack(fault);
+      scheduler.after(random.below(FAULT_US_MAX), () => disk.restoreSpace());
+    }
   }
 
-  /** All that was written before is durable when this one is. */
-  #markDurable({ engine }: Live): void {
-    const request: Write = { type: 'delete', bucket: 'none', keys: [utf8('none')] };
-    this.#untold++;
-    // Asked for when those before it have been carried out.
-    engine.afterWrites((error) => {
-      const { count } = this.#model;
-      if (error !== null) this.#untold--;
+  #useModelledBucket(client: EngineClient, reads: BucketReads): void {
+    const { random } = this.#run;
+    const { writesMax } = this.#scale;
+    for (let count = random.between(0, writesMax); count > 0; count--) {
+      writeCommand(client, this.#plain, 80);
+      if (client.isUsable && random.chance(50)) reads.checkGets(this.#plain);
+    }
+    if (!client.isUsable) return;
+    reads.checkGets(this.#plain);
+    if (random.chance(200)) reads.checkScans(this.#plain);
+    if (random.chance(250)) reads.holdSnapshot(this.#plain);
+    if (random.chance(300)) reads.holdCursor(this.#plain);
+    if (random.chance(200)) reads.releaseSnapshot();
+    reads.moveCursors(Math.max(10, writesMax));
+  }
+
+  #makeCalls(client: EngineClient, { bufferedMs }: Options): void {
+    const { random } = this.#run;
+    const durabilities = random.pick([['sync', 'buffered'], ['buffered']] as const);
+    for (let count = random.below(5); count > 0; count--) {
+      const draw = random.below(100);
+      if (draw < 55) client.putUnique(random.pick(durabilities), random.pick(this.#scale.valueBytes));
+      else if (draw < 75) client.decideNothing(random.pick(durabilities));
+      else if (draw < 80) client.afterWrites();
+      else if (draw < 88) client.flush();
+      else if (draw < 94) client.compact();
+      else client.hold();
+    }
+    // This write may arrive during the sync of the buffered ones, which does not cover it.
+    const delayMs = random.pick([0, bufferedMs]) + random.below(SYNC_US.max) / 1000;
+    if (random.chance(400)) client.after(delayMs, () => client.putUnique('sync', 1));
+  }
+
+  #useTypedBucket(client: EngineClient, reads: BucketReads): void {
+    const { random, machine } = this.#run;
+    const subject = random.pick(this.#typed);
+    const drawWrite = (): BucketWrite =>
+      new BucketWrite(client, subject, random.pick(this.#scale.valueBytes));
+    this.#waitUntilIdle(client);
+    machine.guarded(() => {
+      if (random.chance(200)) reads.holdSnapshot(subject);
+      if (random.chance(300)) reads.holdCursor(subject);
+      if (random.chance(150)) drawWrite().sendExpiring();
       else
-        engine.write(request, 'sync', (outcome) => {
-          this.#untold--;
-          if (!outcome.ok) return;
-          this.#model.onDurable(count);
-          this.#endsHere ||= this.#random.chance(ENDS_WHEN_TOLD_PERMILLE);
-        });
+        for (let count = random.between(2, 8); count > 0; count--)
+          this.#puts.push(drawWrite().send() ?? Promise.resolve());
+    });
+    this.#waitUntilIdle(client);
+    machine.guarded(() => {
+      reads.checkGets(subject);
+      reads.checkScans(subject);
+      if (random.chance(200)) checkWrongCalls(client, subject);
     });
   }
 
-  #readOne({ engine, bucket }: Pick<Live, 'engine' | 'bucket'>): void {
-    const key = this.#drawKey();
-    const found = bucket.get(key);
-    const expected = this.#model.find(key, engine.timeMs);
-    if (found !== expected) this.#machine.fail(`${key} has ${expected}; read: ${found}`);
-  }
-
-  #openCursor({ engine, bucket }: Live): HeldCursor {
-    const random = this.#random;
-    const range: Range<string> = {
-      ...(random.chance(400) ? { [random.pick(['gt', 'gte'])]: this.#drawKey() } : {}),
-      ...(random.chance(400) ? { [random.pick(['lt', 'lte'])]: this.#drawKey() } : {}),
-      ...(random.chance(400) ? { limit: random.below(random.pick([4, this.#scale.keys])) } : {}),
-      ...(random.chance(500) ? { reverse: true } : {}),
-    };
-    const contents = this.#model.contentsAt(engine.timeMs);
-    return { cursor: bucket.cursor(range), model: new ModelCursor(contents, range) };
-  }
-
-  #moveCursor({ cursor, model }: HeldCursor): void {
-    const random = this.#random;
-    for (let steps = random.between(0, this.#scale.batchMax); steps > 0; steps--) {
-      if (random.chance(150)) {
-        const key = this.#drawKey();
-        cursor.seek(key);
-        model.seek(key);
-      }
-      const found = cursor.next() ? `${cursor.key}=${cursor.value}` : 'the end';
-      const expected = model.next();
-      if (found !== expected) {
-        this.#machine.fail(`a cursor goes to ${found}, and not to ${expected}`);
+  /** Waits until short-lived values of typed buckets have expired, no write is waiting, and the next one would not wait. */
+  #waitUntilIdle({ engine }: EngineClient): void {
+    const { machine } = this.#run;
+    for (let tries = 0; tries < 10_000 && !machine.isStopped; tries++) {
+      const { appliedIndex } = engine.store;
+      machine.pass((SHORT_TTL_MS + 2) * 1000);
+      if (
+        engine.store.appliedIndex === appliedIndex &&
+        engine.store.writable &&
+        engine.statistics().waitingWrites === 0
+      )
         return;
-      }
     }
+    if (!machine.isStopped) machine.fail('writes are still waiting on a healthy disk');
   }
 
-  #checkSnapshot({ engine }: Live, snapshot: Snapshot | undefined): void {
-    if (snapshot === undefined) return;
-    const { moment, contents } = snapshot;
-    const found = contentsOf(this.#bucketOf(engine, moment));
-    const problem = differenceOf(found, contents);
-    if (problem !== null) this.#machine.fail(`a snapshot: ${problem}`);
+  #endHealthy(client: EngineClient, { bufferedMs }: Options): void {
+    const { random, machine, history } = this.#run;
+    const { engine } = client;
+    const ending = random.pick(['close', 'flush and close', 'quiet', 'quiet', 'power loss', 'kill'] as const);
+    if (ending === 'quiet' || ending === 'flush and close') {
+      client.waitForCalls();
+      machine.pass(bufferedMs * 1000 + QUIET_US);
+      machine.guarded(() => {
+        history.markDurable(history.writes.length);
+        for (const put of this.#puts) expectEqual('a put after a quiet period', stateOf(put), 'fulfilled');
+        this.#checkBucketNames(engine);
+      });
+    }
+    if (ending === 'flush and close') {
+      machine.guarded(() => {
+        client.putUnique('sync', 1);
+        client.flush();
+      });
+      client.waitForCalls();
+      machine.pass(RETRY_US);
+      machine.guarded(() => {
+        if (engine.statistics().backgroundJobs > 0) return;
+        checkNoUselessFiles(machine, engine, 'open');
+        checkStatisticsAtRest(machine, engine);
+      });
+    }
+    if (ending === 'close' || ending === 'flush and close') {
+      machine.guarded(() => checkClosed(client, this.#typed));
+      client.waitForCalls();
+      machine.checkReleased(20_000);
+    }
+    if (engine.failure !== null) machine.fail(`the store failed on a healthy disk: ${engine.failure.stack}`);
+    machine.restart(ending === 'kill' && !machine.isHalted ? 'kill' : 'power loss');
+    if (random.chance(300)) machine.guarded(() => checkVerify(machine, DIRECTORY));
+    this.#puts = [];
+  }
+
+  #checkBucketNames(engine: Engine): void {
+    const moment = engine.moment();
+    const expected = this.#all.filter(
+      (subject) => this.#run.history.current.scan(subject.modelRange(), moment.timeMs).length > 0,
+    );
+    expectEqual(
+      'the names of the buckets',
+      bucketNames(engine, moment),
+      expected.map(({ name }) => name),
+    );
     moment.view.release();
   }
-
-  /** In order, or by a power failure: after a quiet spell, or in the middle of it all. */
-  #end(live: Live): void {
-    const random = this.#random;
-    const { scheduler, process, disk } = this.#machine;
-    if (this.#machine.failure !== null) return;
-    this.#machine.guarded(() => {
-      for (const { cursor } of live.cursors) cursor.close();
-      while (live.snapshots.length > 0) this.#checkSnapshot(live, live.snapshots.shift());
-    });
-    const ending = this.#endsHere
-      ? 'power'
-      : random.pick(['closed', 'quiet', 'quiet', 'power', 'power', 'killed'] as const);
-    if (ending === 'closed') {
-      let isClosed = false;
-      live.isClosing = true;
-      this.#machine.guarded(() =>
-        live.engine.close((error) => {
-          isClosed = true;
-          if (error !== null) this.#machine.fail(`the store does not close: ${error.stack}`);
-        }),
-      );
-      const end = scheduler.nowUs + CLOSING_US;
-      while (!isClosed && this.#machine.failure === null && scheduler.stepUntil(end)) {
-        // Until it is closed.
-      }
-      if (!isClosed) this.#machine.fail('the store does not close in time');
-    }
-    if (ending === 'quiet') {
-      // Writes that wait for room are not carried out yet.
-      const isBusy = (): boolean => live.engine.statistics().waitingWrites > 0 || this.#untold > 0;
-      for (const end = scheduler.nowUs + CLOSING_US; isBusy() && scheduler.stepUntil(end); ) {
-        // Until all is told.
-      }
-      scheduler.runUntil(scheduler.nowUs + live.bufferedMs * 1000 + QUIET_US);
-    }
-    if (ending === 'closed' || ending === 'quiet') {
-      this.#model.onDurable(this.#model.count);
-      if (this.#untold > 0) this.#machine.fail(`of ${this.#untold} syncs, flushes or merges nobody was told`);
-    }
-    process.crash();
-    if (ending !== 'killed') disk.crash();
-    process.restart();
-  }
-}
-
-function countOf(result: Result): number | null {
-  return result.type === 'count' ? result.count : null;
-}
-
-function contentsOf(bucket: Bucket<string, string>): Contents {
-  return new Map(bucket.entries());
-}
-
-function differenceOf(found: Contents, expected: Contents): string | null {
-  for (const [key, value] of expected) {
-    if (found.get(key) !== value) return `${key} has ${value}; found: ${found.get(key)}`;
-  }
-  if (found.size === expected.size) return null;
-  for (const key of found.keys()) if (!expected.has(key)) return `${key} is there, and should not be`;
-  return null;
 }

@@ -1,7 +1,7 @@
-/** What has become of a promise by now, without waiting: trials have no turns of an event loop. */
+/** Reads a promise's state synchronously, because a trial never yields to the real event loop. */
 import { inspect } from 'node:util';
 
-/** `pending`, `fulfilled`, or what it was rejected with: an error's code, or its name when it has none. */
+/** Returns `pending`, `fulfilled`, or the code of the rejection's error (its name if it has no code). */
 export function stateOf(promise: Promise<unknown>): string {
   const text = inspect(promise, { depth: 1 });
   if (text.startsWith('Promise { <pending>')) return 'pending';
@@ -9,9 +9,9 @@ export function stateOf(promise: Promise<unknown>): string {
   return /\bcode: '(\w+)'/.exec(text)?.[1] ?? /\b\w*Error\b/.exec(text)?.[0] ?? text;
 }
 
-/** What a call is refused with, as above, at once or by its promise; null: it is taken. */
+/** Returns the code or name of the error that a call throws or rejects with, or null if the call is accepted. */
 export function refusalOf(call: () => unknown): string | null {
-  // Finding out where an error comes from costs more than all the rest.
+  // Capturing stack traces would take most of the time.
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;
   try {

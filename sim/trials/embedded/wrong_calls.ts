@@ -1,4 +1,4 @@
-/** Calls as people get them wrong, and how docs/embedding.md says that they are refused. None of them may change anything. */
+/** Makes invalid calls. Each must be refused as docs/embedding.md says, and must change nothing. */
 import type { EnvelopeError } from '../../../src/base/errors.ts';
 import { fromUtf8, strictUtf8 } from '../../../src/codec/bytes.ts';
 import { Batch } from '../../../src/embedded/batch.ts';
@@ -7,29 +7,36 @@ import { encodingOf } from '../../../src/embedded/encoding.ts';
 import type { Engine } from '../../../src/embedded/engine.ts';
 import { type Transaction, transact } from '../../../src/embedded/transaction.ts';
 import type { SimRandom } from '../../env/random.ts';
-import type { Subject } from './bucket_scans.ts';
+import { bytesOf } from '../storage/ordered_model.ts';
+import type { EngineClient } from './engine_client.ts';
 import { refusalOf } from './promise_state.ts';
+import type { Subject } from './subject.ts';
 
 const KEY_BYTES_MAX = 64 * 1024;
 const VALUE_BYTES_MAX = 16 * 1024 * 1024;
-/** Values are long: few trials make one. */
+/** Oversized values are expensive, so few trials try one. */
 const LONG_VALUE_PERMILLE = 20;
 
-/** What a caller that nothing checks may hand in. */
+type AnyBucket = Bucket<unknown, unknown>;
+
+/** Bypasses the type checker, as a JavaScript caller does. */
 function any(value: unknown): never {
   return value as never;
 }
 
-/** @throws Error when one is taken, or refused in another way */
+/** @throws Error if a call is accepted, or refused with another code. */
 function expectRefusals(code: string, calls: readonly (() => unknown)[]): void {
   for (const call of calls) {
     const refused = refusalOf(call);
-    if (refused !== code) throw new Error(`${call} is refused by ${refused}, and not by ${code}`);
+    if (refused !== code) throw new Error(`${call} ends with ${refused}, expected ${code}`);
   }
 }
 
-export function checkWrongCalls(random: SimRandom, engine: Engine, subject: Subject): void {
-  const { bucket, keys, values } = subject;
+export function checkWrongCalls(client: EngineClient, subject: Subject): void {
+  const { engine } = client;
+  const { random } = client.run;
+  const { keys, values } = subject;
+  const bucket = subject.bucket(engine);
   const [key, value] = [keys.draw(random, 1), values.draw(random, 1)];
   const limit = random.pick([-1, 1.5, Number.NaN, '5', null]);
   const ttlMs = random.pick([0, -1, 1.5, '5', Number.POSITIVE_INFINITY, Number.NaN, null]);
@@ -65,18 +72,20 @@ export function checkWrongCalls(random: SimRandom, engine: Engine, subject: Subj
     () => transact(engine, any(5), {}),
     () => transact(engine, () => null, any({ durability: 'never' })),
   ]);
-  checkWrongTypes(random, subject);
+  checkWrongTypes(random, bucket, subject);
   checkLimits(random, engine, subject);
-  checkStanding(subject);
-  checkTransaction(engine, subject, key, value);
-  checkOtherEncoding(engine, subject);
+  checkCursorPosition(bucket);
+  checkTransaction(engine, bucket, key, value);
+  checkOtherEncoding(client, subject);
 }
 
-/** What is no JSON is named by its place. */
-function checkOtherEncoding(engine: Engine, { bucket, keys, model }: Subject): void {
+/** Reading a value that is not JSON as JSON must fail with an error that names its key and bucket. */
+function checkOtherEncoding({ engine, run }: EngineClient, subject: Subject): void {
+  const bucket = subject.bucket(engine);
   const asJson = new Bucket(engine, bucket.name, Bucket.encodingsOf(bucket).keys, encodingOf('json'), null);
-  for (const [keyBytes, value] of model.within({}, keys.bytesOf)) {
-    if (isJson(value)) continue;
+  for (const [key, value] of run.history.current.scan(subject.modelRange(), engine.timeMs)) {
+    if (isJson(bytesOf(value))) continue;
+    const keyBytes = subject.keyBytes(key);
     const name = strictUtf8(keyBytes) ?? `0x${Buffer.from(keyBytes).toString('hex')}`;
     const place = `the value of ${name.startsWith('0x') ? name : `'${name}'`} in bucket '${bucket.name}': `;
     try {
@@ -86,7 +95,7 @@ function checkOtherEncoding(engine: Engine, { bucket, keys, model }: Subject): v
       if (code === 'ENCODING' && message.startsWith(place)) return;
       throw error;
     }
-    throw new Error(`${place}it is no JSON, and is read as such`);
+    throw new Error(`${place}invalid JSON was accepted`);
   }
 }
 
@@ -99,7 +108,7 @@ function isJson(bytes: Uint8Array): boolean {
   }
 }
 
-function checkWrongTypes(random: SimRandom, { bucket, keys, values }: Subject): void {
+function checkWrongTypes(random: SimRandom, bucket: AnyBucket, { keys, values }: Subject): void {
   const good = keys.draw(random, 1);
   for (const wrong of keys.wrong) {
     expectRefusals('TypeError', [
@@ -118,10 +127,12 @@ function checkWrongTypes(random: SimRandom, { bucket, keys, values }: Subject): 
   ]);
 }
 
-function checkLimits(random: SimRandom, engine: Engine, { bucket, keys, values }: Subject): void {
+function checkLimits(random: SimRandom, engine: Engine, subject: Subject): void {
+  const { keys, values } = subject;
+  const bucket = subject.bucket(engine);
   if (keys.encoding === 'view') {
     const [longest, tooLong] = [KEY_BYTES_MAX, KEY_BYTES_MAX + 1].map((length) => new Uint8Array(length));
-    if (bucket.has(longest)) throw new Error('a key is there that was never written');
+    if (bucket.has(longest)) throw new Error('a key exists that was never written');
     expectRefusals('LIMIT', [() => bucket.get(tooLong), () => bucket.delete(tooLong)]);
   }
   if (values.encoding !== 'view' || !random.chance(LONG_VALUE_PERMILLE)) return;
@@ -132,8 +143,8 @@ function checkLimits(random: SimRandom, engine: Engine, { bucket, keys, values }
   ]);
 }
 
-/** A cursor is read where it stands, and nowhere else. */
-function checkStanding({ bucket }: Subject): void {
+/** A cursor can only be read while it is positioned on an entry. */
+function checkCursorPosition(bucket: AnyBucket): void {
   const cursor = bucket.cursor();
   const expectNowhere = (): void =>
     expectRefusals('INVALID', [
@@ -147,21 +158,21 @@ function checkStanding({ bucket }: Subject): void {
     const first = cursor.key;
     cursor.seek(first);
     expectNowhere();
-    if (!cursor.next()) throw new Error('a cursor does not find again where it stood');
+    if (!cursor.next()) throw new Error('a cursor cannot seek to its own key');
     while (cursor.next()) {
-      // To the end.
+      // Move to the end.
     }
     expectNowhere();
     cursor.seek(first);
-    if (!cursor.next()) throw new Error('a cursor is not led back from its end');
+    if (!cursor.next()) throw new Error('a cursor cannot seek back from its end');
   }
   cursor.close();
   expectNowhere();
-  if (cursor.next()) throw new Error('a closed cursor goes on');
+  if (cursor.next()) throw new Error('a closed cursor returns an entry');
 }
 
-/** Nobody uses it when it is over, and one that has to wait for something is refused. */
-function checkTransaction(engine: Engine, { bucket }: Subject, key: unknown, value: unknown): void {
+/** An asynchronous transaction is refused, and its handle cannot be used afterwards. */
+function checkTransaction(engine: Engine, bucket: AnyBucket, key: unknown, value: unknown): void {
   const kept: Transaction[] = [];
   const work = (txn: Transaction): Promise<void> => {
     kept.push(txn);
@@ -180,23 +191,22 @@ function checkTransaction(engine: Engine, { bucket }: Subject, key: unknown, val
   }
 }
 
-/** Closes the store. */
-export function checkClosed(engine: Engine, subjects: readonly Subject[]): void {
-  const cursors = subjects.map(({ bucket }) => bucket.cursor());
-  const scans = subjects.map(({ bucket }) => bucket.entries());
-  for (const scan of scans) scan.close();
-  engine.close(() => {});
-  for (const [at, { bucket, model, keys }] of subjects.entries()) {
-    const [pair] = model.within({}, keys.bytesOf);
-    expectRefusals('CLOSED', [
-      () => cursors[at].next(),
-      () => bucket.cursor(),
-      () => bucket.approximateBytes(),
-      () => engine.moment(),
-    ]);
-    if (scans[at].next().done !== true) throw new Error('a closed scan of a closed store goes on');
-    cursors[at].close();
-    if (pair === undefined || keys.encoding !== 'view') continue;
-    expectRefusals('CLOSED', [() => bucket.get(pair[0]), () => bucket.has(pair[0])]);
-  }
+/** Closes the store, and checks that it refuses reads afterwards. */
+export function checkClosed(client: EngineClient, subjects: readonly Subject[]): void {
+  const { engine } = client;
+  const subject = client.run.random.pick(subjects);
+  const [bucket, key] = [subject.bucket(engine), subject.drawKey()];
+  const [cursor, scan] = [bucket.cursor(), bucket.entries()];
+  scan.close();
+  client.close();
+  expectRefusals('CLOSED', [
+    () => cursor.next(),
+    () => bucket.cursor(),
+    () => bucket.approximateBytes(),
+    () => bucket.get(key),
+    () => bucket.has(key),
+    () => engine.moment(),
+  ]);
+  if (scan.next().done !== true) throw new Error('a closed scan of a closed store returns an item');
+  cursor.close();
 }

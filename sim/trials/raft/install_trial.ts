@@ -7,6 +7,7 @@
  * At each moment the store holds what a map says of the entry up to which it has applied, and that only grows; and so does
  * a copy that is kept by the change feed. When all is well again, everything is applied.
  */
+import type { Outcome } from '../../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { Write } from '../../../src/kv/request.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
@@ -14,7 +15,7 @@ import { encodeWrite } from '../../../src/kv/write_codec.ts';
 import { EntryKind, type Index, type Term } from '../../../src/log/entry.ts';
 import type { GroupLog } from '../../../src/log/group_log.ts';
 import { Log } from '../../../src/log/log.ts';
-import type { Store, StoreOptions } from '../../../src/lsm/store.ts';
+import { Store, type StoreOptions } from '../../../src/lsm/store.ts';
 import { Applier } from '../../../src/replica/applier.ts';
 import { Proposals } from '../../../src/replica/proposals.ts';
 import { checkFit, dropCovered } from '../../../src/replica/repair/log_damage.ts';
@@ -23,7 +24,7 @@ import { readSnapshotIdentity } from '../../../src/replica/transfer/snapshot_fil
 import { finishInstall, Snapshots, snapshotPath } from '../../../src/replica/transfer/snapshots.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { FeedCopy } from '../storage/feed_copy.ts';
-import { LoneMachine } from '../storage/lone_machine.ts';
+import { type Seams, StoreMachine } from '../storage/store_machine.ts';
 import { type Mark, runTrial } from '../trial.ts';
 
 /** Tried one after the other: what goes wrong here goes wrong rarely, and a node costs little. */
@@ -37,7 +38,6 @@ const KEYS = 6;
 /** A slow one takes longer than the way of a message and back. */
 const SYNC_MIN_US = 50;
 const SYNC_US_MAX = [2000, 20_000];
-const OPENING_US = 10_000_000;
 const STRIKE_PERMILLE = 30;
 const WORST_STRIKE_PERMILLE = 500;
 const STRIKE_US_MAX = 1000;
@@ -78,7 +78,7 @@ interface Live {
 
 class InstallTrial {
   readonly #random: SimRandom;
-  readonly #machine: LoneMachine;
+  readonly #machine: StoreMachine;
   readonly #tuning: Partial<StoreOptions>;
   readonly #offerPermille: number;
   readonly #appendPermille: number;
@@ -99,14 +99,9 @@ class InstallTrial {
     this.#random = random;
     const syncUsMax = random.pick(SYNC_US_MAX);
     this.#roundUsMax = ROUND_SYNCS_MAX * syncUsMax;
-    this.#machine = new LoneMachine({
-      random,
-      name: 'node',
-      faults: { syncUs: { min: SYNC_MIN_US, max: syncUsMax } },
-      onPanic: (error) => {
-        throw error;
-      },
-    });
+    this.#machine = new StoreMachine(random, { syncUs: { min: SYNC_MIN_US, max: syncUsMax } });
+    // An exception ends the trial at once.
+    this.#machine.process.onPanic = null;
     this.#tuning = { memtableBytes: 1 << random.between(8, 11), mergeAtTables: random.between(2, 5) };
     this.#offerPermille = random.pick([100, 400]);
     this.#chunkBytes = random.pick(CHUNK_BYTES);
@@ -147,41 +142,19 @@ class InstallTrial {
   }
 
   #openStore(directory: string): Store {
-    const store = this.#machine.openStore(directory, this.#tuning);
-    if (store === null || store instanceof Error)
-      throw new Error(`${directory} does not open: ${store?.stack ?? 'not in time'}`);
+    const store = this.#mustOpen<Store>((seams, done) =>
+      Store.open({ ...seams, directory, ...this.#tuning }, done),
+    );
     store.onFailure = (error) => {
       throw error;
     };
     return store;
   }
 
-  #openLog(): Log {
-    const { process, disk, clock, scheduler } = this.#machine;
-    let opened: Log | Error | null = null;
-    process.run(() =>
-      Log.open(
-        {
-          disk: disk.attach(process),
-          directory: `${NODE}/log`,
-          clock,
-          logger: { log: () => {} },
-          segmentBytes: 1 << 12,
-          cacheBytes: 1 << 12,
-        },
-        (outcome) => {
-          opened = outcome.ok ? outcome.value : outcome.error;
-        },
-      ),
-    );
-    const end = scheduler.nowUs + OPENING_US;
-    while (opened === null && scheduler.stepUntil(end)) {
-      // Until it is open.
-    }
-    const log = opened as Log | Error | null;
-    if (log === null || log instanceof Error)
-      throw new Error(`the log does not open: ${log?.stack ?? 'not in time'}`);
-    return log;
+  #mustOpen<T>(open: (seams: Seams, done: (outcome: Outcome<T>) => void) => void): T {
+    const opened = this.#machine.mustOpen(open);
+    if (opened === null) throw new Error(`${this.#machine.failure}`);
+    return opened;
   }
 
   /** As a node does that starts (`src/server/node.ts`). */
@@ -189,7 +162,8 @@ class InstallTrial {
     const { process, disk } = this.#machine;
     const source = this.#openStore(SOURCE);
     const store = this.#openStore(`${NODE}/store`);
-    const log = this.#openLog();
+    const options = { directory: `${NODE}/log`, segmentBytes: 1 << 12, cacheBytes: 1 << 12 };
+    const log = this.#mustOpen<Log>((seams, done) => Log.open({ ...seams, ...options }, done));
     const group = log.group(GROUP);
     let live: Live | null = null;
     process.run(() => {

@@ -1,36 +1,25 @@
-/**
- * The encodings that everything else rests on, with values around their borders: varints, frames, checksums, copies and
- * comparisons of bytes, text. What they answer is compared with what Node's own functions say, or with the definition.
- */
+/** Compares the encodings of `src/codec` with Node's own functions or with their definitions, mostly at boundary values. */
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { compareBytes, concatBytes, copyRange, copyWords, sharedBytes } from '../../../src/codec/bytes.ts';
-import { crc32Range } from '../../../src/codec/crc32_range.ts';
-import { FRAME_HEADER_BYTES, FrameError, FrameReader, writeFrame } from '../../../src/codec/frame.ts';
-import { decodeText, UTF8_MARK } from '../../../src/codec/text_encoding.ts';
-import { VarintReader, varintSize, writeVarint } from '../../../src/codec/varint.ts';
-import { lastNonZero } from '../../../src/codec/zeros.ts';
-import type { SimRandom } from '../../env/random.ts';
+import { it } from 'vitest';
+import type { SimRandom } from '../../sim/env/random.ts';
+import { compareBytes, concatBytes, copyRange, copyWords, sharedBytes } from '../../src/codec/bytes.ts';
+import { crc32Range } from '../../src/codec/crc32_range.ts';
+import { FRAME_HEADER_BYTES, FrameError, FrameReader, writeFrame } from '../../src/codec/frame.ts';
+import { decodeText, UTF8_MARK } from '../../src/codec/text_encoding.ts';
+import { VarintReader, varintSize, writeVarint } from '../../src/codec/varint.ts';
+import { lastNonZero } from '../../src/codec/zeros.ts';
+import { forSeeds } from './seeds.ts';
 
-const ROUNDS = 12;
 const BYTES_MAX = 400;
 const TEXTS = ['a', 'plain text', 'ümläut', '\u{1f600} and more', ''];
 
-/** Runs a trial; what went wrong, or null. */
-export function tryCodecs(random: SimRandom): string | null {
-  for (let round = 0; round < ROUNDS; round++) {
-    const problem =
-      tryVarints(random) ??
-      tryFrames(random) ??
-      tryRanges(random) ??
-      tryComparison(random) ??
-      tryText(random);
-    if (problem !== null) return problem;
-  }
-  return null;
-}
+it('sizes and reads varints around every power of two', () => forSeeds(300, tryVarints));
+it('refuses a frame that is one byte too long, after any valid stream', () => forSeeds(100, tryFrames));
+it('checksums and copies exactly the given range', () => forSeeds(300, tryRanges));
+it('orders byte strings and finds their common prefix', () => forSeeds(300, tryComparison));
+it('decodes text in UTF-8 and UTF-16, with or without a byte order mark', () => forSeeds(100, tryText));
 
-/** Seven bits a byte. */
 function tryVarints(random: SimRandom): string | null {
   const values = Array.from({ length: 4 }, () => {
     const border = 2 ** random.between(0, 53);
@@ -50,7 +39,7 @@ function tryVarints(random: SimRandom): string | null {
     const found = reader.read();
     if (found !== value) return `the varint ${value} is read as ${found}`;
   }
-  if (reader.read() !== -1) return 'a varint is read behind the end';
+  if (reader.read() !== -1) return 'a varint is read past the end';
   const overlong = new Uint8Array(12).fill(0x80);
   const cut = new VarintReader(bytes, 0, end - 1);
   for (const _value of values.slice(1)) cut.read();
@@ -59,7 +48,6 @@ function tryVarints(random: SimRandom): string | null {
   return new VarintReader(overlong).read() === -1 ? null : 'a varint is read that does not end';
 }
 
-/** A stream in pieces; then a frame that is too long by a byte, or has changed. */
 function tryFrames(random: SimRandom): string | null {
   const bodies = Array.from({ length: random.between(1, 4) }, () => drawBytes(random, BYTES_MAX));
   const reader = new FrameReader(BYTES_MAX);
@@ -86,7 +74,6 @@ function tryFrames(random: SimRandom): string | null {
   return 'a frame that is too long, or has changed, is taken';
 }
 
-/** Nothing but the range is read or written. */
 function tryRanges(random: SimRandom): string | null {
   const source = drawBytes(random, BYTES_MAX);
   const start = random.between(0, source.length);
@@ -124,7 +111,6 @@ function tryComparison(random: SimRandom): string | null {
   return isShared && isAll ? null : `${a} and ${b} do not have ${shared} bytes in common`;
 }
 
-/** As editors save it. */
 function tryText(random: SimRandom): string | null {
   const text = random.pick(TEXTS);
   const little = Buffer.from(`\ufeff${text}`, 'utf16le');
@@ -138,7 +124,6 @@ function tryText(random: SimRandom): string | null {
   return found === text ? null : `${JSON.stringify(text)} is read as ${found}`;
 }
 
-/** Some of them zero. */
 function drawBytes(random: SimRandom, most: number): Uint8Array {
   const bytes = new Uint8Array(random.between(1, most));
   for (let at = 0; at < bytes.length; at++) bytes[at] = random.below(256);

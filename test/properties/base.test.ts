@@ -1,11 +1,8 @@
-/** What all folders stand on, each thing by itself: queues, errors, reads that are tried again, and arguments that are refused. */
-import {
-  checkDirectory,
-  checkFields,
-  checkLongWork,
-  checkObject,
-  told,
-} from '../../../src/base/arguments.ts';
+/** The errors, read retries and argument checks of `src/base`, and its queue against an array. */
+
+import { it } from 'vitest';
+import type { SimRandom } from '../../sim/env/random.ts';
+import { checkDirectory, checkFields, checkLongWork, checkObject, told } from '../../src/base/arguments.ts';
 import {
   AssertionError,
   CorruptionError,
@@ -13,32 +10,25 @@ import {
   EnvelopeError,
   LimitError,
   toError,
-} from '../../../src/base/errors.ts';
-import { Queue } from '../../../src/base/queue.ts';
-import { isReadError, readStubbornly } from '../../../src/base/read_error.ts';
-import { isShortage } from '../../../src/base/shortage.ts';
-import type { SimRandom } from '../../env/random.ts';
-import { type Mark, runTrial } from '../trial.ts';
+} from '../../src/base/errors.ts';
+import { Queue } from '../../src/base/queue.ts';
+import { isReadError, readStubbornly } from '../../src/base/read_error.ts';
+import { isShortage } from '../../src/base/shortage.ts';
+import { forSeeds } from './seeds.ts';
 
 const STEPS = 200;
-/** A read that goes on failing is given up soon. */
+/** A read that keeps failing is abandoned within this many tries. */
 const TRIES_MAX = 16;
 
-/** What went wrong, or null. */
-export function tryBase(random: SimRandom, mark?: Mark): string | null {
-  return runTrial(random, mark, [], () => {
-    tryQueue(random);
-    tryErrors();
-    tryReads();
-    tryArguments();
-  });
-}
+it('keeps a queue equal to an array through growth, truncation and clearing', () => forSeeds(25, tryQueue));
+it('gives each error its code, message and fields', tryErrors);
+it('retries a read a few times after EIO, and after no other error', tryReads);
+it('refuses invalid arguments and describes them', tryArguments);
 
-/** Against an array. */
 function tryQueue(random: SimRandom): void {
   const queue = new Queue<number>();
   let model: number[] = [];
-  // Most grow over several lengths, and shrink again.
+  // The queue first grows and then shrinks.
   for (let step = 0; step < STEPS; step++) {
     const draw = random.below(1000);
     if (draw < (step < STEPS / 2 ? 600 : 300)) {
@@ -62,7 +52,6 @@ function tryQueue(random: SimRandom): void {
   expectSame('shift', queue.shift(), null);
 }
 
-/** Programs go by codes and fields, people by messages. */
 function tryErrors(): void {
   const details = { at: 7n };
   const errors: readonly (readonly [EnvelopeError, string, string, object])[] = [

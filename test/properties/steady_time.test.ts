@@ -1,35 +1,40 @@
 /**
- * The time of a group on its own (`kv/steady_time.ts`): two nodes that lead by turns and tell each other the time, on wall clocks
- * that are set at will. It must never run back, pass within 1 % of how time really does once it is settled, whatever the wall
- * clocks show, near that of who leads all the same, and follow one that is set ahead at once as long as it is not settled.
- * The log must tell of a wall clock that is far off, once in ten minutes at most, and of its end.
+ * Two nodes take turns as leader and send each other the group's time, while their wall clocks jump. The time must never run
+ * back and must approach the leader's wall clock. Once settled, it must pass within 1 % of real speed. Before that, it must
+ * follow a forward jump at once. The log must report a wall clock that is far off, without repeating itself, and its recovery.
  */
-import { ClockAlarm } from '../../../src/kv/clock_alarm.ts';
-import { SteadyTime } from '../../../src/kv/steady_time.ts';
-import type { SimRandom } from '../../env/random.ts';
+
+import { it } from 'vitest';
+import type { SimRandom } from '../../sim/env/random.ts';
+import { ClockAlarm } from '../../src/kv/clock_alarm.ts';
+import { SteadyTime } from '../../src/kv/steady_time.ts';
+import { forSeeds } from './seeds.ts';
 
 const STEPS = 60;
 const STEP_MS_MAX = 5000;
 const SETTLING_MS = 60_000;
 const START_MS = 1_700_000_000_000;
-/** What a machine without a battery shows at first. */
+/** The initial wall clock of a machine without a battery. */
 const UNSET_MS = 3_600_000;
-/** What has been set shows a later date. */
+/** A clock that has been set shows at least this date. */
 const SET_FROM_MS = 1_577_836_800_000;
 const JUMP_PERMILLE = 200;
 const CHANGE_PERMILLE = 100;
-/** Much more or less than what the steps take. */
+/** Jumps much shorter and much longer than a step. */
 const JUMPS_MS = [-3_600_000, -20, 20, 5000, 3_600_000];
 const SHARE = 0.01;
-/** The log tells of more. */
+/** The log reports a larger offset. */
 const OFF_MS = 10_000;
-/** Clocks are looked at so often. */
+/** The interval between clock checks. */
 const LOOK_MS = 1000;
-/** It is told in whole milliseconds. */
+/** Nodes send the time in whole milliseconds. */
 const ROUNDING_MS = 2;
 
-/** What went wrong, or null. */
-export function tryPace(random: SimRandom): string | null {
+it('keeps the time of a group steady and reports wrong clocks, however the wall clocks jump', () => {
+  forSeeds(200, tryPace);
+});
+
+function tryPace(random: SimRandom): string | null {
   let passedMs = 0;
   const nodes = [0, 1].map(() => {
     const clock = { offsetMs: random.chance(300) ? UNSET_MS : START_MS + random.below(10_000) };
@@ -43,7 +48,7 @@ export function tryPace(random: SimRandom): string | null {
   const [watched] = nodes;
   const events: string[] = [];
   const alarm = new ClockAlarm({ log: (_level, event) => events.push(event) }, {});
-  // What is stored may hold a time to come.
+  // The stored time may be in the future.
   const storedMs = random.pick([0, START_MS + 3_600_000]);
   let lastMs = leader.time.nowMs(storedMs);
   if (lastMs !== Math.max(storedMs, leader.wallMs()))

@@ -1,8 +1,10 @@
 /**
- * Addresses as people write them, held to a model that knows each as numbers and letters: a place is written in several ways,
- * all of which must be read as the same place, and another place must not be. What is written for people, or for files, is read
- * again. Texts that are no addresses are refused by a message that names them and what is wrong.
+ * Compares address parsing with a structured model of hosts and ports. All spellings of an address must parse as the same
+ * address, and no other. An error must quote the invalid text and say what is wrong with it.
  */
+
+import { it } from 'vitest';
+import type { SimRandom } from '../../sim/env/random.ts';
 import {
   type Address,
   describeStored,
@@ -16,19 +18,18 @@ import {
   parseHost,
   parsePort,
   storedAddress,
-} from '../../../src/base/address.ts';
-import type { SimRandom } from '../../env/random.ts';
-import { type Mark, runTrial } from '../trial.ts';
+} from '../../src/base/address.ts';
+import { forSeeds } from './seeds.ts';
 
 const PLACES = 8;
 const PORT_MAX = 65_535;
 const HOST_CHARACTERS_MAX = 253;
-/** An error message shows so many characters of the text that it refuses. */
+/** An error message quotes at most this many characters. */
 const SHOWN_MAX = 80;
 const AROUND = ['', '', ' ', '\t', '\r\n', '\ufeff', '  '];
 const BETWEEN = [',', ', ', ' ', '\n', ' ,\r\n', ',,'];
 const ZONES = ['eth0', 'eth1', 'en0'];
-/** With what the message says of each. */
+/** Invalid characters, and how the error message names each. */
 const ODD: readonly (readonly [character: string, named: string])[] = [
   ['/', "'/'"],
   ['@', "'@'"],
@@ -44,10 +45,11 @@ const ODD: readonly (readonly [character: string, named: string])[] = [
   ['\u2028', 'the invisible character U+2028'],
 ];
 
-/** What went wrong, or null. */
-export function tryAddresses(random: SimRandom, mark?: Mark): string | null {
-  return runTrial(random, mark, [], () => new AddressTrial(random).run());
-}
+it('parses every spelling of an address, and tells different addresses apart', () => {
+  forSeeds(100, (random) => new AddressCheck(random).run());
+});
+
+it('names the text and the reason when it refuses an address', checkRefusals);
 
 type Host =
   | { readonly type: 'name'; readonly labels: readonly string[] }
@@ -59,7 +61,7 @@ interface Place {
   readonly port: number;
 }
 
-class AddressTrial {
+class AddressCheck {
   readonly #random: SimRandom;
 
   constructor(random: SimRandom) {
@@ -80,7 +82,6 @@ class AddressTrial {
       places.set(JSON.stringify(place), place);
     }
     this.#checkList([...places.values()]);
-    checkRefusals();
   }
 
   #drawHost(): Host {
@@ -90,11 +91,11 @@ class AddressTrial {
         const drawLabel = (): string => {
           const length = random.between(1, 6);
           const rest = Array.from({ length }, () => random.pick([...'abcxyz0189-_\u00fc']));
-          // What begins and ends with these is no number, of whatever kind.
+          // These first and last letters keep the label from being parsed as a number.
           return `${random.pick(['g', 'h', 'node'])}${rest.join('')}z`;
         };
         const labels = Array.from({ length: random.between(1, 3) }, drawLabel);
-        // URLs know no such host.
+        // A URL parser would refuse a numeric last label.
         return { type: 'name', labels: random.chance(200) ? [...labels, '999'] : labels };
       }
       case 'ipv4':
@@ -116,7 +117,7 @@ class AddressTrial {
     return Array.from({ length }, () => this.#random.below(256));
   }
 
-  /** One of the ways in which people write it; IPv6 without brackets. */
+  /** A random spelling of the host. IPv6 has no brackets. */
   #write(host: Host): string {
     const random = this.#random;
     const inAnyCase = (text: string): string =>
@@ -134,7 +135,7 @@ class AddressTrial {
   #writeGroups(groups: readonly number[]): string {
     const random = this.#random;
     const texts = groups.map((group) => group.toString(16).padStart(random.pick([1, 1, 4]), '0'));
-    // The last two may be written as IPv4.
+    // The last two groups may be written as IPv4.
     if (random.chance(200)) {
       const [high, low] = groups.slice(-2);
       texts.splice(-2, 2, [high >> 8, high & 0xff, low >> 8, low & 0xff].join('.'));
@@ -157,7 +158,7 @@ class AddressTrial {
     return this.#random.pick(AROUND) + text + this.#random.pick(AROUND);
   }
 
-  /** Read as it was written, and what is made of it is read again. */
+  /** The address parses as written, and its displayed and stored forms parse again. */
   #checkReading(place: Place): void {
     const { text, address } = this.#writeAddress(place);
     const isIpv6 = place.host.type === 'ipv6';
@@ -173,7 +174,7 @@ class AddressTrial {
     const host = isIpv6 && this.#random.chance(500) ? `[${address.host}]` : address.host;
     expectValue(parseHost(this.#around(host)), address.host, host);
     expectValue(parsePort(this.#around(`${place.port}`)), place.port, `${place.port}`);
-    if (isLoopback(address.host) !== isOfThisMachine(place.host))
+    if (isLoopback(address.host) !== isLoopbackHost(place.host))
       throw new Error(`isLoopback('${address.host}') is ${isLoopback(address.host)}`);
   }
 
@@ -192,7 +193,7 @@ class AddressTrial {
     if (describeStored(none) !== none) throw new Error(`'${none}' is shown as ${describeStored(none)}`);
   }
 
-  /** Another place, by the least that can differ. */
+  /** An address that differs as little as possible. */
   #changed({ host, port }: Place): Place {
     const random = this.#random;
     if (random.chance(300)) return { host, port: port === 1 ? 2 : port - 1 };
@@ -246,7 +247,6 @@ class AddressTrial {
   }
 }
 
-/** Of every kind of text that is no address. */
 function checkRefusals(): void {
   for (const none of ['g', ':1', 'g:', '[::1]', ''])
     expectRefusal(parseAddress(none), none, 'is not host:port, such as');
@@ -269,7 +269,7 @@ function checkRefusals(): void {
   expectRefusal(parseHost(`${longest}g`), `${longest}g`, `more than ${HOST_CHARACTERS_MAX}`);
 }
 
-function isOfThisMachine(host: Host): boolean {
+function isLoopbackHost(host: Host): boolean {
   switch (host.type) {
     case 'name':
       return host.labels.join('.') === 'localhost';
@@ -285,7 +285,7 @@ function expectValue<Value>(parsed: Parsed<Value>, expected: Value, text: string
   if (found !== JSON.stringify(expected)) throw new Error(`${text} is read as ${found}`);
 }
 
-/** The message shows the text, as far as it can be shown, and says what is wrong. */
+/** The message must quote the printable part of the text and give the reason. */
 function expectRefusal(parsed: Parsed<unknown>, text: string, why: string): void {
   if (parsed.ok) throw new Error(`${JSON.stringify(text)} is no address, and is taken`);
   const visible = text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '?');
