@@ -1,9 +1,9 @@
 /**
- * Addresses as text: on the command line, in the configuration of a group, between nodes.
+ * Parses and formats addresses, for the command line, group configurations and messages between nodes.
  *
- * People may write blanks around them, and IPv6 with brackets or without. `formatAddress` is for people. `storedAddress` is for
- * files and other nodes, and never changes: it puts no brackets, and leaves names in the letter case in which they were
- * written, because the number of a cluster is a checksum of it.
+ * Input may have surrounding spaces, and IPv6 with or without brackets. `formatAddress` is for people. `storedAddress` is
+ * for files and other nodes, and must never change, because the cluster id is a checksum of it. It adds no brackets and
+ * keeps letter case.
  */
 
 export interface Address {
@@ -12,18 +12,18 @@ export interface Address {
   readonly port: number;
 }
 
-/** `why` names the text, the part of it that is wrong, and the cause. */
+/** `why` quotes the text and says what is wrong with it. */
 export type Parsed<Value> =
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly why: string };
 
 const PORT_MAX = 65_535;
-/** Of a name in DNS. */
+/** The maximum length of a DNS name. */
 const HOST_CHARACTERS_MAX = 253;
 const SHOWN_CHARACTERS_MAX = 80;
 const EXAMPLES = 'such as 10.0.0.1:9001, db-1:9001 or [::1]:9001';
 const BETWEEN = /[\s,]+/;
-/** Brackets, colons and `%` are those of IPv6. */
+/** Brackets, colons and `%` are allowed for IPv6. */
 const NAME_CHARACTER = /^[\p{L}\p{M}\p{Nd}._:%[\]-]$/u;
 const ASCII = /^[!-~]$/;
 const UNSEEN = /^[\p{Z}\p{C}]$/u;
@@ -31,8 +31,8 @@ const UNSEEN = /^[\p{Z}\p{C}]$/u;
 export function parseAddress(text: string): Parsed<Address> {
   const trimmed = text.trim();
   const refused = (why: string): Parsed<Address> => ({ ok: false, why: `${quoted(trimmed)} ${why}` });
-  const odd = oddCharacter(trimmed);
-  if (odd !== null) return refused(`has ${odd}: an address is host:port, ${EXAMPLES}`);
+  const invalid = invalidCharacter(trimmed);
+  if (invalid !== null) return refused(`has ${invalid}: an address is host:port, ${EXAMPLES}`);
   const colon = trimmed.lastIndexOf(':');
   if (colon < 1 || colon === trimmed.length - 1 || trimmed.endsWith(']')) {
     return refused(`is not host:port, ${EXAMPLES}`);
@@ -44,7 +44,7 @@ export function parseAddress(text: string): Parsed<Address> {
   return { ok: true, value: { host: host.value, port: port.value } };
 }
 
-/** Addresses between commas, blanks or line ends; none of them twice. */
+/** Parses addresses separated by commas or whitespace. Duplicates are an error. */
 export function parseAddresses(text: string): Parsed<readonly Address[]> {
   const addresses: Address[] = [];
   for (const word of text.split(BETWEEN)) {
@@ -66,8 +66,8 @@ export function parseAddresses(text: string): Parsed<readonly Address[]> {
 export function parseHost(text: string): Parsed<string> {
   const trimmed = text.trim();
   const refused = (why: string): Parsed<string> => ({ ok: false, why: `${quoted(trimmed)} ${why}` });
-  const odd = oddCharacter(trimmed);
-  if (odd !== null) return refused(`has ${odd}`);
+  const invalid = invalidCharacter(trimmed);
+  if (invalid !== null) return refused(`has ${invalid}`);
   const inner = /^\[(.*)\]$/.exec(trimmed)?.[1];
   const host = inner ?? trimmed;
   if (host === '') return refused('names no host');
@@ -87,40 +87,39 @@ export function parsePort(text: string): Parsed<number> {
   return { ok: false, why: `${quoted(trimmed)} is not a port, a number from 1 to ${PORT_MAX}` };
 }
 
-/** For people. */
 export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** For files and other nodes, of any version. */
+/** The stable form for files and for other nodes, of any version. */
 export function storedAddress({ host, port }: Address): string {
   return `${host}:${port}`;
 }
 
-/** For people, of what `storedAddress` has written. */
+/** Formats a `storedAddress` for people. */
 export function describeStored(stored: string): string {
   const parsed = parseAddress(stored);
   return parsed.ok ? formatAddress(parsed.value) : stored;
 }
 
-/** Whether both are written for the same host and port. What names stand for is not looked up. */
+/** Whether both name the same host and port. Host names are not resolved. */
 export function isSameAddress(a: Address, b: Address): boolean {
   return a.port === b.port && canonicalHost(a.host) === canonicalHost(b.host);
 }
 
-/** As `isSameAddress`, of stored ones. */
+/** Like `isSameAddress`, for stored addresses. */
 export function isSameStored(a: string, b: string): boolean {
   if (a === b) return true;
   const [left, right] = [parseAddress(a), parseAddress(b)];
   return left.ok && right.ok && isSameAddress(left.value, right.value);
 }
 
-/** This machine, for itself alone. */
+/** Whether the host is reachable only from this machine. */
 export function isLoopback(host: string): boolean {
   return /^(localhost|127\.[\d.]+|\[::1\])$/.test(canonicalHost(host));
 }
 
-/** In the letter case, and the form of an IP address, that URLs have. */
+/** Normalizes letter case and IP notation, as URLs do. */
 function canonicalHost(host: string): string {
   const [address = '', zone] = host.toLowerCase().split('%');
   const inUrl = host.includes(':') ? `[${address}]` : address;
@@ -133,17 +132,17 @@ function isIpv6(host: string): boolean {
   return address.includes(':') && zones.length < 2 && URL.canParse(`http://[${address}]`);
 }
 
-/** What a terminal might obey is not shown. */
+/** Quotes and shortens the text, and replaces control characters that a terminal might interpret. */
 function quoted(text: string): string {
   const shown = text.length > SHOWN_CHARACTERS_MAX ? `${text.slice(0, SHOWN_CHARACTERS_MAX)}...` : text;
   return `'${shown.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '?')}'`;
 }
 
 /**
- * What no address has, as people read it; null: nothing. Names may have letters of any script. Letters and digits that only
- * look like others, as full-width ones do, belong to no name, and come from an editor or an input method.
+ * Describes the first character that no address may contain, or returns null. Letters of any script are allowed. Look-alikes
+ * such as full-width digits are not: they usually come from an editor or an input method.
  */
-function oddCharacter(text: string): string | null {
+function invalidCharacter(text: string): string | null {
   for (const character of text) {
     const plain = character.normalize('NFKC');
     if (NAME_CHARACTER.test(character) && plain === character) continue;

@@ -1,10 +1,10 @@
-/** What callers hand in, looked at before it is used: an error names what is wrong, and what there is. */
+/** Validates arguments of the public API. Each error says what is wrong and what is allowed. */
 import { EnvelopeError } from './errors.ts';
 
 /** @throws EnvelopeError `INVALID` */
 export function checkObject(what: string, value: unknown): void {
   if (typeof value === 'object' && value !== null) return;
-  throw new EnvelopeError('INVALID', `${what} an object, not ${told(value)}`);
+  throw new EnvelopeError('INVALID', `${what} an object, not ${describeValue(value)}`);
 }
 
 /** @throws EnvelopeError `INVALID` */
@@ -16,14 +16,14 @@ export function checkLongWork({
   readonly onProgress?: unknown;
 }): void {
   if (signal !== undefined && !isSignal(signal)) {
-    throw new EnvelopeError('INVALID', `signal is an AbortSignal, not ${told(signal)}`);
+    throw new EnvelopeError('INVALID', `signal is an AbortSignal, not ${describeValue(signal)}`);
   }
   if (onProgress !== undefined && typeof onProgress !== 'function') {
-    throw new EnvelopeError('INVALID', `onProgress is a function, not ${told(onProgress)}`);
+    throw new EnvelopeError('INVALID', `onProgress is a function, not ${describeValue(onProgress)}`);
   }
 }
 
-/** By what is used of it: those of another realm, as a test's browser has, are as good. */
+/** Checks by shape, so that signals from another realm, such as a test's browser, are accepted. */
 function isSignal(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
   const { aborted, throwIfAborted, addEventListener, removeEventListener } = value as Partial<AbortSignal>;
@@ -36,14 +36,11 @@ export function checkDirectory(directory: string): void {
   if (typeof directory === 'string' && directory !== '' && !directory.includes('\0')) return;
   throw new EnvelopeError(
     'INVALID',
-    `the path of a directory is a string that is not empty, not ${told(directory)}`,
+    `the path of a directory is a string that is not empty, not ${describeValue(directory)}`,
   );
 }
 
-/**
- * What nobody knows would be left out, a time to live for example.
- * @throws EnvelopeError `INVALID`
- */
+/** Rejects unknown fields. Ignoring them could silently drop a misspelled time to live. @throws EnvelopeError `INVALID` */
 export function checkFields(what: string, value: object, known: ReadonlySet<string>): void {
   for (const name in value) {
     if (known.has(name)) continue;
@@ -51,9 +48,11 @@ export function checkFields(what: string, value: object, known: ReadonlySet<stri
   }
 }
 
-/** Short, and of whatever was handed in. */
-export function told(value: unknown): string {
+/** Describes any value briefly, for an error message. */
+export function describeValue(value: unknown): string {
   if (typeof value === 'string') return `'${value.length > 40 ? `${value.slice(0, 40)}...` : value}'`;
   if (typeof value === 'object' && value !== null) return 'an object';
   return typeof value === 'function' ? 'a function' : String(value);
 }
+
+export { describeValue as told } from './arguments.ts'; // FORWARD

@@ -1,11 +1,10 @@
 import { AssertionError } from './errors.ts';
 
 /**
- * States an invariant where it is relied upon. Stays on in production: a broken invariant stops the
- * operation before it can turn into a wrong answer.
- *
- * @param details Values that help to find the cause; printed as JSON behind the message.
- * @throws AssertionError when `condition` is false.
+ * States an invariant. Assertions stay on in production, so a broken invariant stops the operation before it can give a
+ * wrong answer.
+ * @param details Values that help to find the cause. They are appended to the message as JSON.
+ * @throws AssertionError if `condition` is false.
  */
 export function assert(
   condition: boolean,

@@ -12,7 +12,7 @@ export class EnvelopeError extends Error {
   }
 }
 
-/** An invariant of the program does not hold: a defect of ours, never of the input. */
+/** A broken invariant. It is always a bug in this program, never caused by input. */
 export class AssertionError extends EnvelopeError {
   readonly details: Readonly<Record<string, unknown>> | undefined;
 
@@ -75,7 +75,7 @@ function describe(details: Readonly<Record<string, unknown>>): string {
   }
 }
 
-/** What was thrown, which need not be an error. */
+/** Converts any thrown value to an Error. */
 export function toError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown));
 }

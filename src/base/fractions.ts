@@ -1,6 +1,6 @@
 /**
- * Numbers from 0 and below 1 that follow from a seed alone, by a linear congruential generator. For draws whose seed comes with a
- * request or from a script, where the `Random` seam would not do; never for secrets.
+ * A seeded generator of numbers in [0, 1), by linear congruence. Use it instead of the `Random` seam when the seed comes
+ * from a request or a script. Never use it for secrets.
  */
 export function fractions(seed: number): () => number {
   let state = seed;

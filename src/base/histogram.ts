@@ -1,6 +1,6 @@
 /** Counts durations in fixed buckets. Recording allocates nothing, so it stays on in every node. */
 
-/** Upper bounds, each included; a last bucket has none. */
+/** Inclusive upper bounds. One more bucket takes everything above. */
 export const BOUNDS_MS: readonly number[] = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000,
 ];
@@ -10,7 +10,7 @@ export class Histogram {
   sumMs = 0;
   readonly #buckets = new Float64Array(BOUNDS_MS.length + 1);
 
-  /** The commands of a run have one duration: its bucket is searched once. */
+  /** Caches the last bucket, because all commands of a batch report the same duration. */
   #lastMs = 0;
   #lastBucket = 0;
 
@@ -26,7 +26,7 @@ export class Histogram {
     this.sumMs += ms * times;
   }
 
-  /** How many were at most each bound, and then how many there were. */
+  /** The number of samples at or below each bound, followed by the total. */
   cumulative(): number[] {
     let count = 0;
     return Array.from(this.#buckets, (more) => {

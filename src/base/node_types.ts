@@ -1,7 +1,4 @@
-/**
- * Types of Node's globals in the package's declarations. A program that is compiled without `@types/node` does not know them;
- * there they are what can be said without.
- */
+/** Types of Node's globals for the package's declarations, with fallbacks for programs compiled without `@types/node`. */
 type Globals = typeof globalThis;
 
 /** `AbortSignal` */

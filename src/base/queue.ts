@@ -1,7 +1,6 @@
 /**
- * First in, first out, over a ring: the array's length is a power of two and doubles when it is full. Places that were
- * taken from are emptied, so that nothing is kept alive; setting an array's length, as a simpler queue would, was a
- * tenth of the cost of a delivery.
+ * A FIFO queue on a ring buffer, whose length is a power of two and doubles when full. Vacated slots are cleared, so they
+ * keep no objects alive. A plain array was slower: setting its length took a tenth of the cost of a message delivery.
  */
 const RING_MIN = 8;
 
@@ -14,17 +13,15 @@ export class Queue<T> {
     return this.#size;
   }
 
-  /** The next to be taken, or null. */
   get first(): T | null {
     return this.#size === 0 ? null : this.#ring[this.#head];
   }
 
-  /** The one pushed last, or null. */
   get last(): T | null {
     return this.#size === 0 ? null : this.at(this.#size - 1);
   }
 
-  /** @param position From 0, the next to be taken. */
+  /** @param position 0 is the oldest item. */
   at(position: number): T | null {
     return position < this.#size ? this.#ring[(this.#head + position) & (this.#ring.length - 1)] : null;
   }
@@ -35,7 +32,7 @@ export class Queue<T> {
     this.#size++;
   }
 
-  /** Takes the oldest; null when there is none. */
+  /** Removes and returns the oldest item, or null if the queue is empty. */
   shift(): T | null {
     if (this.#size === 0) return null;
     const item = this.#ring[this.#head];

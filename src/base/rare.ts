@@ -1,14 +1,12 @@
 /**
- * Marks for the simulator inside the production code.
+ * Marks for the simulator inside the production code, after FoundationDB's TEST and BUGGIFY (Zhou et al., SIGMOD 2021,
+ * section 4).
  *
- * `sometimes(name)` says: a good test reaches this place. A campaign counts which marks its runs reached; one that goes
- * dark is a hole in the tests, however green they are. `maybe(name)` says: here the code may take the rarer of two
- * ways that are both right; a run may widen a race by taking it often. (The idea is FoundationDB's BUGGIFY and TEST;
- * Zhou et al., SIGMOD 2021, section 4.)
+ * - `sometimes(name)`: tests should reach this line. A campaign reports the marks that it never reached.
+ * - `maybe(name)`: both branches are correct, and the simulator may take the rare one often. False in production.
+ * - `touches(bytes)`: a record of this size is read or written. The simulator may charge virtual time for it.
  *
- * `touches(bytes)` says: a record of this size is read or written here. A run may charge virtual time for it.
- *
- * Without a simulator they do nothing, and `npm run build` removes each statement that starts with one of them.
+ * Without a simulator the marks do nothing, and `npm run build` removes each statement that starts with one.
  */
 export interface RareProbe {
   sometimes(name: string): void;
@@ -18,7 +16,7 @@ export interface RareProbe {
 
 let probe: RareProbe | null = null;
 
-/** For the simulator: from now on marks go there; null: nowhere. */
+/** For the simulator: sends all marks to this probe, or to none. */
 export function setRareProbe(next: RareProbe | null): void {
   probe = next;
 }
@@ -27,12 +25,11 @@ export function sometimes(name: string): void {
   if (probe !== null) probe.sometimes(name);
 }
 
-/** As `sometimes`, of a place that only long campaigns can be expected to reach. */
+/** Like `sometimes`, for a line that only long campaigns are expected to reach. */
 export function rarely(name: string): void {
   if (probe !== null) probe.sometimes(name);
 }
 
-/** False without a simulator. */
 export function maybe(name: string): boolean {
   return probe?.maybe(name) ?? false;
 }

@@ -1,18 +1,15 @@
-/**
- * Reads that a disk refuses (EIO). One that fails for once says nothing of the bytes, so it is tried again; what still
- * fails then is an error of the disk.
- */
+/** Retries reads that fail with EIO, since one failure may be transient. A persistent failure is a disk error. */
 import { DiskError } from './errors.ts';
 
-/** Of one read, the first included. */
+/** Includes the first attempt. */
 const TRIES_MAX = 4;
 
 export function isReadError(error: unknown): error is DiskError {
   return error instanceof DiskError && error.errno === 'EIO';
 }
 
-/** @throws DiskError `EIO` when every try fails so; what `read` throws otherwise, at once. */
-export function readStubbornly<T>(read: () => T): T {
+/** @throws DiskError `EIO` if every attempt fails with it. Other errors are thrown at once. */
+export function readWithRetries<T>(read: () => T): T {
   for (let left = TRIES_MAX - 1; left > 0; left--) {
     try {
       return read();
@@ -22,3 +19,5 @@ export function readStubbornly<T>(read: () => T): T {
   }
   return read();
 }
+
+export { readWithRetries as readStubbornly } from './read_error.ts'; // FORWARD

@@ -1,10 +1,9 @@
 /**
- * What a system may lack for a while: space (ENOSPC), a part of what this user may have of it (EDQUOT), or descriptors, of
- * this process (EMFILE) or of all (ENFILE). Whoever writes waits, and writes the same again; all else that a disk refuses to
- * write is final.
+ * A shortage is a temporary lack of disk space (ENOSPC), quota (EDQUOT) or file descriptors (EMFILE, ENFILE). The writer
+ * waits and then writes the same bytes again. Every other write error is final.
  *
- * Some file systems say so at a sync only (NFS, thin volumes). Then the bytes are lost as by any failed sync, see
- * `io/disk.ts`: they have to be written again, through a file opened anew.
+ * Some file systems (NFS, thin volumes) report a shortage only at the sync. The bytes are then lost, as after any failed
+ * sync (see `io/disk.ts`), and must be rewritten through a newly opened file.
  */
 import { DiskError } from './errors.ts';
 
@@ -15,7 +14,7 @@ export function isShortage(error: unknown): error is DiskError {
   return error instanceof DiskError && ERRNOS.has(error.errno);
 }
 
-/** Nothing was tried, so nothing is lost. */
+/** Without a descriptor the operation never started, so no data was lost. */
 export function lacksDescriptors(error: DiskError): boolean {
   return OF_DESCRIPTORS.has(error.errno);
 }

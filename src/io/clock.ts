@@ -1,21 +1,19 @@
 /**
  * The clock seam: time and timers.
  *
- * Promises: `monotonicMs` never goes back while the process lives, and counts the time in which the machine sleeps; a
- * timer never fires before its delay has passed on it. A timer may fire any time later (a paused process wakes late), so
- * whoever acts on one reads the clock again. `wallMs` may jump either way: it is shown to people, and the time by which
- * keys expire follows it (`kv/steady_time.ts`).
+ * `monotonicMs` never goes back within a process, and includes the time that the machine was suspended. A timer never fires
+ * early by that clock, but may fire arbitrarily late, so its task should read the clock again. `wallMs` may jump either way.
+ * It is used for display, and drives key expiry (`kv/steady_time.ts`).
  */
 export interface Clock {
   /** Milliseconds since an arbitrary start, with fractions. */
   monotonicMs(): number;
   /** Milliseconds since the Unix epoch. */
   wallMs(): number;
-  /** Calls `task` once, no sooner than `delayMs` (>= 0) from now. */
   after(delayMs: number, task: () => void): Timer;
   /**
-   * Calls `task` once, after everything that is ready in this turn of the loop has been handled, and before
-   * time passes: the place to send, in one piece, what a turn has gathered. Tasks run in the order given.
+   * Calls `task` once, after all events that are ready in this turn of the loop, and before time advances. Use it to send a
+   * turn's output as one batch. Tasks run in order.
    */
   later(task: () => void): void;
 }

@@ -1,15 +1,14 @@
-/** The seam behind which blocks of tables are compressed: the core knows no format of compression. */
+/** The seam for compressing table blocks. The core knows no compression format. */
 
 export interface Compression {
-  /** By which tables name it, 1 to 255; what it stands for never changes. */
+  /** Identifies the compression in table files, 1 to 255. An id never changes its meaning. */
   readonly id: number;
-  /** By which people name it. */
   readonly name: string;
-  /** Memory of its own, or a view that is valid until the next call. */
+  /** The result may be a view that is valid only until the next call. */
   compress(bytes: Uint8Array): Uint8Array;
   /**
-   * Exactly `length` bytes, which is what went in. Never makes more than that, whatever the input says.
-   * @throws any error when the input does not give so many.
+   * Returns exactly `length` bytes, and never produces more, whatever the input claims.
+   * @throws any error if the input does not decompress to that length.
    */
   decompress(bytes: Uint8Array, length: number): Uint8Array;
 }

@@ -1,8 +1,7 @@
 /**
- * Makes the names of a directory's files durable, one sync at a time. A sync that fails may have dropped any name that was
- * not durable yet, and a later one knows nothing of that: it would say that all is well. So nobody's sync overlaps with
- * another's, and after a failure every one fails. After a shortage (`base/shortage.ts`) it fails for whoever had made a name by
- * then: they make it anew.
+ * Syncs a directory, one sync at a time. A failed sync may drop any name that was not durable yet, and a later sync would
+ * still report success. So syncs never overlap, and after a failure all later ones fail too. After a shortage
+ * (`base/shortage.ts`) a sync fails only for callers that had already created a file. They must create it again.
  */
 import type { DiskError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
@@ -11,7 +10,7 @@ import type { Disk } from './disk.ts';
 
 type Done = (error: DiskError | null) => void;
 
-interface Asked {
+interface SyncRequest {
   readonly losses: number;
   readonly done: Done;
 }
@@ -19,10 +18,10 @@ interface Asked {
 export class DirectorySync {
   readonly #disk: Disk;
   readonly #directory: string;
-  /** They are told by the sync under way, and by the one after it. */
-  #told: Asked[] = [];
-  #waiting: Asked[] = [];
-  #isUnderWay = false;
+  /** The callers served by the running sync, and by the next one. */
+  #served: SyncRequest[] = [];
+  #waiting: SyncRequest[] = [];
+  #isSyncing = false;
   #failure: DiskError | null = null;
   #losses = 0;
   #lastShortage: DiskError | null = null;
@@ -32,40 +31,38 @@ export class DirectorySync {
     this.#directory = directory;
   }
 
-  /** How often names may have been lost for a shortage. Whoever makes a name notes it before, and asks by it. */
+  /** How often a shortage may have dropped names. Read it before creating a file, and pass it to `sync`. */
   get losses(): number {
     return this.#losses;
   }
 
-  /**
-   * `done` comes later, without an error when the names are durable that were made since there were so many `losses`; left
-   * out: just now.
-   */
+  /** Calls `done` later. Success means that all names created since `losses` was read are durable. */
   sync(done: Done, losses = this.#losses): void {
     this.#waiting.push({ losses, done });
-    if (this.#isUnderWay) rarely('names of tables wait for the sync of others');
+    if (this.#isSyncing) rarely('names of tables wait for the sync of others');
     else this.#start();
   }
 
   #start(): void {
-    this.#isUnderWay = true;
-    this.#told = this.#waiting;
+    this.#isSyncing = true;
+    this.#served = this.#waiting;
     this.#waiting = [];
     this.#disk.syncDirectory(this.#directory, this.#onSynced);
   }
 
   readonly #onSynced = (error: DiskError | null): void => {
-    this.#isUnderWay = false;
+    this.#isSyncing = false;
     if (isShortage(error)) {
       this.#losses++;
       this.#lastShortage = error;
     } else this.#failure ??= error;
     const failure = this.#failure ?? error;
-    // What has come meanwhile is lost with the names that this sync should have kept.
-    const told = failure === null ? this.#told : [...this.#told, ...this.#waiting];
+    // Callers that arrived during a failed sync may have lost their names too.
+    const served = failure === null ? this.#served : [...this.#served, ...this.#waiting];
     if (failure !== null) this.#waiting = [];
-    this.#told = [];
+    this.#served = [];
     if (this.#waiting.length > 0) this.#start();
-    for (const { losses, done } of told) done(failure ?? (losses < this.#losses ? this.#lastShortage : null));
+    for (const { losses, done } of served)
+      done(failure ?? (losses < this.#losses ? this.#lastShortage : null));
   };
 }

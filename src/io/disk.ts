@@ -1,31 +1,28 @@
 /**
- * The disk seam: append-only files while they are written, immutable files afterwards.
+ * The disk seam. Files are append-only while they are written, and immutable afterwards.
  *
- * Every call but the ones with a `done` callback completes before it returns. Reads are synchronous; writes
- * are buffered by the disk; only durability is asynchronous. Paths are strings with `/` between the parts.
+ * Calls without a `done` callback complete before they return. Reads are synchronous, writes are buffered, and only
+ * durability is asynchronous. Paths use `/` as the separator.
  *
- * What is promised about durability, and nothing more:
- * - bytes appended to a file are durable once a `sync` that was started after the append has called back
- *   without an error; a crash before that may keep, lose or tear any of them, in any order;
- * - a file's name (after `create`, `preallocate`, `link`, `rename`, `remove`) is durable once a `syncDirectory` of its
- *   directory that was started after it has called back without an error; before that a crash may keep or
- *   undo it, each name by itself;
- * - so is the directory's own name then, and are those of all above it, whoever made them: an existing directory may be one
- *   that an earlier process made and never synced. A crash may undo the making of any other, with all that is in it. When
- *   such a sync fails, a later process may try it again;
- * - a failed sync is final for what it covered: that may be lost although everybody still reads it and later syncs succeed,
- *   those of other processes included. It can only become durable by being written again, through a file opened anew:
- *   the one whose sync has failed takes no further writes.
+ * These are the only durability guarantees:
+ * - Appended bytes are durable once a `sync` started after the append has succeeded. An earlier crash may keep, lose or tear
+ *   any of them, in any order.
+ * - A file's name (after `create`, `preallocate`, `link`, `rename` or `remove`) is durable once a later `syncDirectory` has
+ *   succeeded. An earlier crash may keep or undo each name independently.
+ * - That sync also makes the names of the directory and all its ancestors durable, since an earlier process may have created
+ *   them without syncing. A crash may undo any other new directory, with its contents. If such a sync fails, a later process
+ *   may retry it.
+ * - A failed sync is final. The data may be lost even though reads still return it and later syncs succeed, in any process.
+ *   It must be rewritten through a newly opened file, because the failed file accepts no more writes.
  *
- * Every failing call throws a `DiskError`, or hands one to its callback. Callbacks come later, never before
- * the call has returned, on the same thread.
+ * A failing call throws a `DiskError` or passes one to its callback. Callbacks run on the same thread, after the call has
+ * returned.
  */
 import type { DiskError } from '../base/errors.ts';
 
 /**
- * How a file is going to be read. `random`: short pieces at any place, again and again; it may be mapped into memory. But
- * where the device cannot give a page of a mapping, the system ends the process. `in-order`, the default: it is read, and
- * what the device cannot give is a `DiskError` of that read.
+ * How a file will be read. `random`: many short reads. The file may be mapped, and a device error then kills the process.
+ * `in-order` (default): the file is not mapped, and a device error is a `DiskError`.
  */
 export type Access = 'in-order' | 'random';
 
@@ -33,38 +30,36 @@ export interface Disk {
   /** Names (not paths) of the entries of a directory, sorted by code unit. */
   list(directory: string): string[];
   exists(path: string): boolean;
-  /** Makes the directory and its missing parents; an existing one is fine. Durable as the names in it are, by their sync. */
+  /** Creates the directory and any missing parents, unless it exists. `syncDirectory` makes it durable. */
   makeDirectory(path: string): void;
-  /** Opens a file whose bytes no longer change (or whose appending end is in other hands). */
+  /** Opens a file for reading. Its existing bytes must not change, though another handle may append. */
   open(path: string, access?: Access): ReadFile;
   /** Makes an empty file for appending. Throws `DiskError` with `EEXIST` when the name is taken. */
   create(path: string): AppendFile;
   /**
-   * Opens an existing file for appending at `position` bytes from its start (0 <= position <= size). What the
-   * file holds behind the position stays there until it is overwritten or truncated.
+   * Opens an existing file for appending at `position` (0 <= position <= size). Bytes after that position remain until they
+   * are overwritten or truncated.
    */
   openAppend(path: string, position: number): AppendFile;
   /**
-   * Makes a file of `bytes` zero bytes, space allocated and contents durable when `done` is called; the
-   * name needs `syncDirectory` as ever. Appending over allocated zeros makes a sync cheaper than growing a file.
+   * Creates a file of `bytes` zeros, which are allocated and durable when `done` is called. The name still needs
+   * `syncDirectory`. Overwriting allocated zeros makes a sync cheaper than growing a file does.
    */
   preallocate(path: string, bytes: number, done: (error: DiskError | null) => void): void;
-  /** Replaces `to` if it exists; atomic for readers and, by name, at a crash. */
+  /** Replaces `to` if it exists. Atomic for readers, and for each name across a crash. */
   rename(from: string, to: string): void;
   remove(path: string): void;
   /**
-   * Gives a file whose bytes no longer change a second name; its bytes go with its last name. Throws `EEXIST` when the name
-   * is taken, and `EXDEV`, `EPERM`, `EMLINK`, `ENOTSUP` or `ENOSYS` where this file cannot have another name there: then a
-   * copy is the way.
+   * Creates a hard link to an immutable file. Throws `EEXIST` if the name is taken. Throws `EXDEV`, `EPERM`, `EMLINK`,
+   * `ENOTSUP` or `ENOSYS` if linking is impossible there, and the caller should copy instead.
    */
   link(from: string, to: string): void;
   /**
-   * Gives a directory another name beside its old one, with all that is in it. Atomic, and durable with the next sync of the
-   * directory that both names are in; until then a crash leaves one of them. `to` does not exist, or is an empty directory
-   * that is replaced; else `EEXIST` (a file) or `ENOTEMPTY`. `EINVAL` when it would move to another directory.
+   * Renames a directory within its parent. Atomic, and durable after the next sync of the parent. `to` must be absent or an
+   * empty directory: a file gives `EEXIST`, and a non-empty directory `ENOTEMPTY`. A different parent gives `EINVAL`.
    */
   renameDirectory(from: string, to: string): void;
-  /** `ENOTEMPTY` unless it is empty. A crash may undo it until the directory that it was in is synced. */
+  /** Throws `ENOTEMPTY` unless the directory is empty. A crash may undo the removal until the parent is synced. */
   removeDirectory(path: string): void;
   /** Makes durable the names in the directory, and the path to it. */
   syncDirectory(path: string, done: (error: DiskError | null) => void): void;
@@ -75,14 +70,14 @@ export interface ReadFile {
   /** Size in bytes when it was opened. */
   readonly size: number;
   /**
-   * All bytes of the file, where the disk has them in memory at no cost, under the rules of `view`; null where it has not,
-   * and once closed. Ask for it anew in each turn. It saves who reads many short pieces the making of views.
+   * The whole file if it is mapped and open, otherwise null. The rules of `view` apply, so read this field again in each
+   * turn. It lets short reads avoid creating views.
    */
   readonly mapped: Uint8Array | null;
   /**
-   * The bytes `[offset, offset + length)`. A view of the disk's own memory where that is possible, so: never
-   * write to it, and do not use it after `close` or after control has returned to the event loop, unless a
-   * copy was made. Throws `DiskError` when the range cannot be read (`EIO`) or lies outside the file (`EINVAL`).
+   * The bytes `[offset, offset + length)`, possibly as a view of the disk's own memory. Never write to the result, and copy
+   * it to keep it past `close` or the current turn. Throws `DiskError` on a read error (`EIO`) or a range outside the file
+   * (`EINVAL`).
    */
   view(offset: number, length: number): Uint8Array;
   /** Idempotent. Views taken before must no longer be used. */
@@ -100,12 +95,12 @@ export interface AppendFile {
    * keeps the buffer. On an error (`ENOSPC`, `EIO`) the position stays and any part may have been written.
    */
   append(bytes: Uint8Array): void;
-  /** Starts a sync that covers every append before this call. Several may be under way. */
+  /** Starts a sync that covers every earlier append. Several syncs may be in flight. */
   sync(done: (error: DiskError | null) => void): void;
   /** Cuts or zero-extends the file to `size` bytes; `position` becomes at most `size`. Durable with the next sync. */
   truncate(size: number): void;
-  /** As `ReadFile.view`; sees every append before the call. */
+  /** Like `ReadFile.view`. Sees every earlier append. */
   view(offset: number, length: number): Uint8Array;
-  /** Idempotent; does not sync. Syncs under way still call back. */
+  /** Idempotent, and does not sync. Syncs in flight still call back. */
   close(): void;
 }

@@ -1,7 +1,6 @@
-/** Where the layers report what an operator should know. One event is one line; `fields` are flat. */
+/** The logging seam, for events that an operator should know of. Each event is one line with flat fields. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
-/** The least severe events that are written. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const;
 
 export type LogFields = Readonly<Record<string, string | number | boolean | null>>;

@@ -1,11 +1,10 @@
 /**
- * The network seam: ordered byte streams between addresses.
+ * The network seam: ordered byte streams between addresses, with the guarantees of TCP.
  *
- * Promises, those of TCP: bytes arrive in order, without gaps and without repeats, as long as the connection
- * lasts; it may break at any time, on one side before the other, and what was written last may then be lost
- * without a word. Message borders are not kept. The checksum is weak: whoever must know checks the bytes.
- * Callbacks come on the same thread, never from inside the call that caused them. After `onClose` no other
- * callback follows.
+ * Bytes arrive in order, without gaps or repeats, while the connection lasts. It may break at any time, on one side first,
+ * and silently lose the last bytes written. Message boundaries are not preserved. The checksum is weak, so protocols that
+ * care must add their own. Callbacks run on the same thread, never inside the call that caused them. `onClose` is the last
+ * callback.
  */
 import type { Address } from '../base/address.ts';
 
@@ -21,7 +20,7 @@ export interface Network {
     onConnection: (connection: Connection) => void,
     onError: (error: Error) => void,
   ): Listener;
-  /** Starts to connect; `handler.onOpen` or `handler.onClose` tells how it went. */
+  /** Starts connecting. The result arrives as `handler.onOpen` or `handler.onClose`. */
   connect(address: Address, handler: ConnectionHandler): Connection;
 }
 
@@ -33,21 +32,21 @@ export interface Listener {
 }
 
 export interface ConnectionHandler {
-  /** Only for outgoing connections: bytes written before this wait for it. */
+  /** Called for outgoing connections only. Earlier writes are buffered until then. */
   onOpen?(): void;
   /** The bytes are the handler's to keep; they are never reused, and nobody may write to them. */
   onData(bytes: Uint8Array): void;
-  /** What was buffered beyond the high-water mark has left; sent after `write` returned false. */
+  /** Called when the send buffer has drained, after `write` returned false. */
   onDrain?(): void;
   /** The peer has finished sending. The connection can still write until `close`. */
   onEnd?(): void;
-  /** The connection is gone, in order (null) or with an error. The last callback. */
+  /** The connection has closed, cleanly (null) or with an error. This is the last callback. */
   onClose(error: Error | null): void;
 }
 
-/** What TLS has established of the other side. */
+/** The peer's identity, as established by TLS. */
 export interface TlsIdentity {
-  /** The common name of its verified certificate; null: it has shown none. */
+  /** The common name in the peer's verified certificate, or null if it presented none. */
   readonly name: string | null;
   /** The certificate is that of a node of the cluster. */
   readonly isNode: boolean;
@@ -64,15 +63,15 @@ export interface Connection {
   /** Bytes accepted by `write` that have not left yet. */
   readonly bufferedBytes: number;
   /**
-   * Queues bytes; they belong to the connection from here on and nobody may change them. Returns false when more
-   * is buffered than the high-water mark: a polite caller waits for `onDrain`. Ignored after `close`.
+   * Queues bytes, which must not change afterwards. Returns false above the high-water mark, and the caller should then wait
+   * for `onDrain`. Ignored after `close`.
    */
   write(bytes: Uint8Array): boolean;
   /** Stops, and starts again, the delivery of `onData`; TCP then slows the sender down. */
   pause(): void;
   resume(): void;
-  /** Sends what is buffered, then closes in order. */
+  /** Sends the buffered bytes, then closes cleanly. */
   close(): void;
-  /** Closes at once; what is buffered is dropped. */
+  /** Closes at once and drops the buffered bytes. */
   destroy(): void;
 }

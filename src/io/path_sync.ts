@@ -1,9 +1,8 @@
 /**
- * Syncs directories so that what is in them can be found after a crash: the names in a directory, and its own name and
- * those of the directories above it, up to the root. Any of them may be new: made by this process, or by one that ended
- * before it had synced them. What is durable once is not synced again, so that later syncs of a directory are one call.
+ * Syncs a directory and all its ancestors, so that its files can be found after a crash. Any ancestor may be new, created by
+ * this process or by one that died before syncing it. Durable paths are remembered, so later syncs take one call.
  *
- * Every disk syncs through this, so nobody who makes a directory has to think of it.
+ * Every disk syncs directories through this class, so code that creates a directory need not care.
  */
 import { DiskError } from '../base/errors.ts';
 import { isShortage, lacksDescriptors } from '../base/shortage.ts';
@@ -13,15 +12,15 @@ type Done = (error: DiskError | null) => void;
 export interface SingleSync {
   /** Makes the names in this directory durable, and no others. `done` comes later. */
   syncOne(directory: string, done: Done): void;
-  /** The directory that holds the name of this one; null at the root, and where nothing above can be new. */
+  /** The parent directory, or null at the root and where no ancestor can be new. */
   parentOf(directory: string): string | null;
 }
 
 export class PathSync {
   readonly #single: SingleSync;
-  /** Directories whose own names are durable, with those of all above them. */
+  /** Directories whose whole path is durable. */
   #durable = new Set<string>();
-  /** Whose directories above are still to be synced; the first one's are being synced. */
+  /** Directories whose ancestors still need a sync. The first is being processed. */
   readonly #waiting: { readonly directory: string; readonly done: Done }[] = [];
   #failure: DiskError | null = null;
 
@@ -40,25 +39,25 @@ export class PathSync {
     });
   }
 
-  /** Directories were made, renamed or removed: the same paths may mean others now. */
+  /** Call after creating, renaming or removing a directory, since cached paths may now name other directories. */
   forget(): void {
-    // What is being synced notes its paths in the set that it began with.
+    // Replace the set instead of clearing it, so that a running sync adds its paths to the old one.
     this.#durable = new Set();
   }
 
   /**
-   * One after the other, and none after a failure: a sync that fails may have dropped any name that was not durable yet, and
-   * one beside it or after it knows nothing of that.
+   * Syncs never overlap, and none follows a failure. A failed sync may drop any unsynced name, and another sync would still
+   * report success.
    */
   #syncNext(): void {
     const [first] = this.#waiting;
     if (first === undefined) return;
     this.#syncAbove(first.directory, (error) => {
-      const told = this.#failure ?? error;
-      const isPassing = error !== null && lacksDescriptors(error);
-      if (!isPassing) this.#failure ??= finalOf(error);
-      // Still the first: what is asked for in there waits for its turn.
-      first.done(told);
+      const reported = this.#failure ?? error;
+      const isTransient = error !== null && lacksDescriptors(error);
+      if (!isTransient) this.#failure ??= finalOf(error);
+      // Stay first in the queue during the callback, so that syncs requested by it wait their turn.
+      first.done(reported);
       this.#waiting.shift();
       this.#syncNext();
     });
@@ -84,7 +83,7 @@ export class PathSync {
   }
 }
 
-/** The name of a directory is not made anew, as that of a file is after a shortage: nobody must wait for space for it. */
+/** Turns a shortage into a final error. Callers recreate files after a shortage, but never directories. */
 function finalOf(error: DiskError | null): DiskError | null {
   if (!isShortage(error)) return error;
   const why = `${error.errno}: names of directories may be lost`;

@@ -1,10 +1,10 @@
-/** Writes a small file as a whole: whatever happens, its name stands for what it held or for what it is to hold. */
+/** Replaces a small file atomically. After any crash it has either the old or the new contents. */
 import { type DiskError, toError } from '../base/errors.ts';
 import type { Disk } from './disk.ts';
 
 /**
- * `done` comes when file and name are durable, or with the error: at once where a call fails. What is there already is
- * written again as well: after a failed sync it may be in the system's memory alone, whatever later syncs say.
+ * Calls `done` when the file and its name are durable, or with an error, possibly at once. Unchanged contents are rewritten
+ * too, because after a failed sync they may exist only in the page cache.
  */
 export function replaceFile(
   disk: Disk,
@@ -15,7 +15,7 @@ export function replaceFile(
 ): void {
   const path = `${directory}/${name}`;
   const fresh = `${path}.new`;
-  /** The step that follows a sync, also where that has failed. */
+  /** Makes a sync's callback, which runs the next step or reports the error. */
   const then =
     (step: () => void) =>
     (error: DiskError | null): void => {
@@ -34,7 +34,7 @@ export function replaceFile(
         }),
       );
     } finally {
-      // A sync under way still calls back.
+      // The running sync still calls back.
       file.close();
     }
   }, done);

@@ -1,8 +1,8 @@
 /**
  * The seam for cryptography. Results are hexadecimal text.
  *
- * Promises: nobody can foresee `random`; `stretch` is slow on purpose and calls back later; `isSame` takes as long for any two
- * texts of one length.
+ * `random` is unpredictable. `stretch` is deliberately slow, and calls back later. `isSame` takes constant time for a given
+ * length.
  */
 export interface Secrets {
   random(bytes: number): string;

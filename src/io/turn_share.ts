@@ -1,4 +1,4 @@
-/** Gives short steps of work a bounded share of each turn of the event loop. Those that find it used up wait, in order. */
+/** Limits short steps of work to a share of each turn of the event loop. Steps over the limit wait, in order. */
 import { Queue } from '../base/queue.ts';
 import type { Clock } from './clock.ts';
 
@@ -7,7 +7,6 @@ const SHARE_MS = 0.75;
 export class TurnShare {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'later'>;
   readonly #waiting = new Queue<() => void>();
-  /** Null: no step has run in this turn. */
   #endsMs: number | null = null;
 
   constructor(clock: Pick<Clock, 'monotonicMs' | 'later'>) {

@@ -1,22 +1,23 @@
 /**
- * Holds the end of the log in memory: the batch that is gathered for the next write, and behind it the bytes written
- * lately, so that entries are read from memory while followers and the state machine still need them.
+ * Holds the end of the log in memory: the batch being built, and recently written bytes. Followers and the state machine
+ * read new entries from here.
  *
- * It is a list of blocks, each a copy of a contiguous piece of one segment. The batch is always contiguous at the end of
- * the last block, so that it goes to the file in one write; where a block gets too small for it, it moves to a larger
- * one. Bytes that were handed out are never changed: views of a block stay valid as long as someone holds them. A block
- * of which there never was a view is used again when it is dropped: a log that nobody reads allocates nothing. What was taken
- * to be written stays until `release`: it may have to be written again.
+ * The buffer is a list of blocks, each a copy of a contiguous piece of one segment. The batch is contiguous at the end of
+ * the last block, so it takes one write. It moves to a larger block when needed. Bytes never change once handed out, so
+ * views stay valid. A dropped block that was never viewed is reused, so an unread log allocates nothing. A batch stays until
+ * `release`, because it may have to be written again.
  */
-import { assert } from '../base/assert.ts';
 
-const BLOCK_BYTES_MIN = 1024;
+import { assert } from '../base/assert.ts';
+import { size } from '../base/sizes.ts';
+
+const BLOCK_BYTES_MIN = size('log-buffer-block-bytes', 1024, 64);
 const BLOCK_BYTES_MAX = 256 * 1024;
-/** Blocks that the cache is divided into: the share of it that is dropped at once. */
+/** The cache is divided into this many blocks, and evicts one at a time. */
 const BLOCKS_PER_CACHE = 16;
-/** Larger blocks are not kept when they are dropped. */
+/** Larger blocks are not reused. */
 const SPARE_BYTES_MAX = 4 * BLOCK_BYTES_MAX;
-const LONG_BLOCK_BYTES = 4 * 1024 * 1024;
+const LONG_BLOCK_BYTES = size('log-long-block-bytes', 4 * 1024 * 1024, 2048);
 
 interface Block {
   readonly segment: number;
@@ -24,7 +25,7 @@ interface Block {
   readonly start: number;
   readonly bytes: Uint8Array;
   used: number;
-  /** Somebody may hold a view of it. */
+  /** True if a reader may hold a view of the block. */
   isLent: boolean;
 }
 
@@ -34,48 +35,46 @@ export class BatchBuffer {
   /** Oldest first, which is the order of the log. */
   readonly #blocks: Block[] = [];
   #capacity = 0;
-  /** Of a block that was dropped: any bytes. */
+  /** The memory of a dropped block, for reuse. Not zeroed. */
   #spare: Uint8Array | null = null;
   #last: Block;
   /** Where in the last block the batch starts. */
   #batchStart = 0;
-  /** With the first batch that was taken and not released; null: there is none. */
+  /** The block with the first unreleased batch, or null. */
   #held: Block | null = null;
 
-  /** `cacheBytes` bounds what is kept beside the last block and one very long one. */
+  /** `cacheBytes` bounds the memory used, not counting the last block and one very long block. */
   constructor(cacheBytes: number) {
     this.#cacheBytes = cacheBytes;
     this.#blockBytes = Math.min(
       BLOCK_BYTES_MAX,
-      Math.max(BLOCK_BYTES_MIN, Math.ceil(cacheBytes / BLOCKS_PER_CACHE)),
+      Math.max(BLOCK_BYTES_MIN.value, Math.ceil(cacheBytes / BLOCKS_PER_CACHE)),
     );
     this.#last = this.#addBlock(0, 0, 0);
   }
 
-  /** Segment that the batch belongs to. */
   get segment(): number {
     return this.#last.segment;
   }
 
-  /** Size of the batch in bytes. */
   get batchBytes(): number {
     return this.#last.used - this.#batchStart;
   }
 
-  /** The memory that `reserve` gives places in; another one after each call of it. */
+  /** The array that `reserve` returns offsets into. It may change with each call of `reserve`. */
   get target(): Uint8Array {
     return this.#last.bytes;
   }
 
-  /** Says where in the log the next batch will be. Only while the batch is empty. */
+  /** Sets the log position of the next batch. The current batch must be empty. */
   begin(segment: number, offset: number): void {
-    assert(this.batchBytes === 0, 'a batch begins where the one before has ended');
+    assert(this.batchBytes === 0, 'a batch begins only when the previous one was taken');
     const last = this.#last;
     if (last.segment !== segment || last.start + last.used !== offset) this.#addBlock(segment, offset, 0);
     this.#batchStart = this.#last.used;
   }
 
-  /** Makes room for `bytes` zero bytes at the end of the batch; returns their place in `target`. */
+  /** Appends `bytes` zeros to the batch, and returns their offset in `target`. */
   reserve(bytes: number): number {
     if (this.#last.used + bytes > this.#last.bytes.length) this.#moveBatch(bytes);
     const at = this.#last.used;
@@ -83,12 +82,11 @@ export class BatchBuffer {
     return at;
   }
 
-  /** Offset in the segment of a place in `target`. */
   offsetOf(at: number): number {
     return this.#last.start + at;
   }
 
-  /** The batch, which is empty from here on. The bytes are not to be changed, and stay at least until `release`. */
+  /** Returns the batch and starts an empty one. The bytes must not be changed, and stay valid at least until `release`. */
   takeBatch(): Uint8Array {
     this.#held ??= this.#last;
     const batch = this.#last.bytes.subarray(this.#batchStart, this.#last.used);
@@ -96,14 +94,14 @@ export class BatchBuffer {
     return batch;
   }
 
-  /** All batches that were taken are durable. */
+  /** Call when all batches taken so far are durable. */
   release(): void {
     this.#held = null;
   }
 
-  /** The block with the `bytes` bytes at a place of the log; null when they are not held any more. Views of it stay valid. */
+  /** The block that holds this range of the log, or null if it was evicted. Views of the block stay valid. */
   find(segment: number, offset: number, bytes: number): Pick<Block, 'start' | 'bytes'> | null {
-    // From the end: nearly everything that is read was written a moment ago.
+    // Search from the end, since most reads are of recent entries.
     for (let at = this.#blocks.length - 1; at >= 0; at--) {
       const block = this.#blocks[at];
       if (segment !== block.segment || offset < block.start) continue;
@@ -114,7 +112,7 @@ export class BatchBuffer {
     return null;
   }
 
-  /** Whether a record there may be held; where this is false, `find` finds nothing. */
+  /** A quick test. If it is false, `find` returns null for this position. */
   mayHold(segment: number, offset: number): boolean {
     const { used, segment: firstSegment, start } = this.#blocks[0];
     return used > 0 && (segment > firstSegment || (segment === firstSegment && offset >= start));
@@ -124,7 +122,7 @@ export class BatchBuffer {
     const from = this.#last;
     const batch = from.bytes.subarray(this.#batchStart, from.used);
     const needed = batch.length + bytes;
-    // Doubled, so that a batch of many records is moved a few times only.
+    // Doubling keeps a growing batch from being moved often.
     const capacity = needed > this.#blockBytes ? Math.max(needed, 2 * batch.length) : this.#blockBytes;
     from.used = this.#batchStart;
     const to = this.#addBlock(from.segment, from.start + from.used, capacity);
@@ -137,7 +135,7 @@ export class BatchBuffer {
     const bytes = this.#makeBytes(Math.max(capacity, this.#blockBytes));
     const block = { segment, start, bytes, used: 0, isLent: false };
     if (this.#blocks.length > 0 && this.#last.used === 0) {
-      // Nothing in it: it would stand in the way of the search, as two blocks would start at one place.
+      // Drop the empty block. Two blocks with the same start would confuse `find`.
       this.#blocks.pop();
       this.#drop(this.#last);
     }
@@ -148,7 +146,7 @@ export class BatchBuffer {
       if (this.#blocks[0] === this.#held) break;
       // A very long entry stays until the cache has filled after it. Reading it back to apply it would triple that turn.
       const { length } = this.#blocks[0].bytes;
-      if (length > LONG_BLOCK_BYTES && this.#capacity - bytes.length - length < this.#cacheBytes) break;
+      if (length > LONG_BLOCK_BYTES.value && this.#capacity - bytes.length - length < this.#cacheBytes) break;
       const dropped = this.#blocks.shift();
       if (dropped !== undefined) this.#drop(dropped);
     }
@@ -158,7 +156,7 @@ export class BatchBuffer {
   #makeBytes(length: number): Uint8Array {
     const spare = this.#spare;
     this.#spare = null;
-    // One that is too small is forgotten: soon there is one that is as large as batches are.
+    // A spare that is too small is discarded. A block large enough for the batches will soon replace it.
     return spare !== null && spare.length >= length ? spare.fill(0) : new Uint8Array(length);
   }
 

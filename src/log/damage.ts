@@ -1,35 +1,36 @@
 /**
- * What a group's log says about damage. The identity of a damaged entry, index and term, is as good as that of any other:
- * logs are compared by it. Its bytes can't be read until somebody else has given them.
+ * The damage in a group's log. A damaged entry's index and term are still reliable, and are used to compare logs. Its
+ * payload is unreadable until it is refetched from a peer.
  */
 import type { Entry, Index, Term } from './entry.ts';
 
 export interface LogDamage {
-  /** The lowest damaged index; infinity: all can be read. */
+  /** The lowest damaged index, or Infinity if there is none. */
   readonly firstDamaged: Index;
   readonly damagedCount: number;
   isDamaged(index: Index): boolean;
-  /** The lowest damaged index at or above `index`; infinity: there is none. */
+  /** The lowest damaged index at or after `index`, or Infinity if there is none. */
   damagedFrom(index: Index): Index;
-  /** Of a damaged index: its entry may hold a configuration. */
+  /** Whether this damaged entry may be a configuration change. */
   mayBeConfiguration(index: Index): boolean;
-  /** Takes in a damaged entry, of the same index and term. It is damaged until that is durable. */
+  /**
+   * Stores a good copy of a damaged entry, with the same index and term. The entry stays damaged until the copy is durable.
+   */
   repair(entry: Entry): void;
   /**
-   * Drops the entries from `index` on, none of which is or will be committed. They may be there again after a crash, as
-   * long as nothing has been appended in their place.
+   * Drops the entries from `index` on. None of them may ever be committed. They can reappear after a crash, until other
+   * entries replace them.
    */
   discard(index: Index): void;
-  /**
-   * Entries of terms up to this one may have been at the end of the log, may have been acknowledged, and nobody can name
-   * them; 0: no such thing has ever happened.
-   */
+  /** The log may have lost acknowledged entries of terms up to this one, without knowing which. 0 if that never happened. */
   readonly fenceTerm: Term;
-  /** That still matters: the log holds no entry of a later term, which would vouch for all that was committed before. */
+  /**
+   * True until the log holds an entry of a term after `fenceTerm`. Such an entry proves that no committed entry is missing.
+   */
   readonly isFenced: boolean;
 }
 
-/** Of a log that takes no harm. */
+/** For in-memory logs, which are never damaged. */
 export const NO_DAMAGE: LogDamage = {
   firstDamaged: Number.POSITIVE_INFINITY,
   damagedCount: 0,
@@ -43,5 +44,5 @@ export const NO_DAMAGE: LogDamage = {
 };
 
 function never(): never {
-  throw new Error('this log takes no harm');
+  throw new Error('this log is never damaged');
 }

@@ -1,7 +1,4 @@
-/**
- * The units of a log: who wrote what, where. The optional brands let plain numbers in but keep a term from being
- * handed over as an index.
- */
+/** The basic types of a log. The optional brands accept plain numbers, but stop a term from being passed as an index. */
 
 /** Position of an entry in its group's log, from 1. 0 stands for "before the first". */
 export type Index = number & { readonly unit?: 'index' };
@@ -13,11 +10,11 @@ export type Term = number & { readonly unit?: 'term' };
 export type GroupId = number & { readonly unit?: 'group' };
 
 export const EntryKind = {
-  /** What a new leader writes to commit its predecessors' entries; no payload. */
+  /** An empty entry that a new leader appends, to commit the entries of earlier terms. */
   Noop: 0,
   /** A command for the state machine. */
   Command: 1,
-  /** A change of membership; reserved. */
+  /** A change of membership. */
   Configuration: 2,
 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];

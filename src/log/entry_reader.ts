@@ -1,10 +1,12 @@
 /**
- * Reads entries back: from the bytes written last, which are in memory, or from their segments, where each record is
- * checked and must be the one that was written there. Neighbours are read from the disk together.
+ * Reads entries back, from memory if they are recent, otherwise from their segments. A record read from disk is verified,
+ * and must be the expected one. Adjacent records are read together.
  */
+
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
-import { isReadError, readStubbornly } from '../base/read_error.ts';
+import { isReadError, readWithRetries } from '../base/read_error.ts';
+import { size } from '../base/sizes.ts';
 import type { AppendFile } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import type { BatchBuffer } from './batch_buffer.ts';
@@ -18,21 +20,20 @@ import { segmentPath } from './segment_header.ts';
 export interface EntryReaderOptions {
   readonly directory: string;
   readonly logger: Logger;
-  /** As `LogOptions.damage`. */
+  /** See `LogOptions.damage`. */
   readonly damage: 'refuse' | 'name';
   readonly batch: BatchBuffer;
   readonly sealed: SealedSegments;
-  /** The segment that is written to. */
-  readonly current: () => { readonly segment: number; readonly file: AppendFile };
+  readonly tail: { readonly segment: number; readonly file: AppendFile };
 }
 
-/** Bytes of a segment that are read together at most; a record that is longer is read alone. */
-const AHEAD_BYTES_MAX = 64 * 1024;
-/** Between two entries stand markers and other groups' records: where these are longer, the entries are no neighbours. */
+/** The most bytes read ahead at once. A longer record is read alone. */
+const AHEAD_BYTES_MAX = size('log-read-ahead-bytes', 64 * 1024, 256);
+/** Read-ahead stops when markers and other groups' records leave a longer gap than this between two entries. */
 const GAP_BYTES_MAX = 512;
 
-/** A piece of a segment that begins and ends with a record: a copy. */
-interface Ahead {
+/** A copy of consecutive records of a segment. */
+interface ReadAhead {
   readonly segment: number;
   readonly start: number;
   readonly bytes: Uint8Array;
@@ -41,17 +42,17 @@ interface Ahead {
 
 export class EntryReader {
   readonly #options: EntryReaderOptions;
-  /** What the disk did not read the last time: there each entry is read by itself, since a disk may take seconds to fail. */
+  /** The range whose last read failed. Entries in it are read singly, because each failure may take seconds. */
   #unreadable = { segment: 0, start: 0, end: 0 };
 
   constructor(options: EntryReaderOptions) {
     this.#options = options;
   }
 
-  /** As `GroupLog.entries`. */
+  /** See `GroupLog.entries`. */
   readEntries(state: GroupState, from: Index, toExclusive: Index, maxBytes: number): Entry[] {
     const entries: Entry[] = [];
-    let ahead: Ahead | null = null;
+    let ahead: ReadAhead | null = null;
     let bytes = 0;
     for (let index = from; index < toExclusive; index++) {
       const payloadBytes = state.payloadBytesAt(index);
@@ -72,12 +73,12 @@ export class EntryReader {
   }
 
   /**
-   * What an entry is, is known of those in the log even when nothing of their records can be read any more: it becomes one
-   * of the damaged ones. Its kind is not known, which matters to nobody who has read it before.
+   * Returns null, and marks the entry as damaged, if its record is corrupt. Its index and term are still known from memory.
+   * Its kind is not, which does not matter to a caller that has read it before.
    */
-  #readIfIntact(state: GroupState, index: Index, ahead: Ahead | null): Entry | null {
+  #readIfIntact(state: GroupState, index: Index, ahead: ReadAhead | null): Entry | null {
     if (this.#options.damage !== 'name') return this.#read(state, index, ahead);
-    if (state.holes.has(index)) return null;
+    if (state.damaged.has(index)) return null;
     try {
       return this.#read(state, index, ahead);
     } catch (error) {
@@ -85,20 +86,23 @@ export class EntryReader {
       sometimes('an entry is found damaged while the log is in use');
       const { path, offset, message } = error;
       this.#options.logger.log('warn', 'log-damaged', { path, offset, why: message });
-      state.holes.add(index, null);
+      state.damaged.add(index, null);
       return null;
     }
   }
 
-  #read(state: GroupState, index: Index, ahead: Ahead | null): Entry {
+  #read(state: GroupState, index: Index, ahead: ReadAhead | null): Entry {
     const term = state.termAt(index);
-    const mended = state.mendedAt(index);
-    const segment = mended === null ? state.segmentAt(index) : mended.segment;
-    const offset = mended === null ? state.offsetAt(index) : mended.offset;
+    const refetched = state.refetchedAt(index);
+    const segment = refetched === null ? state.segmentAt(index) : refetched.segment;
+    const offset = refetched === null ? state.offsetAt(index) : refetched.offset;
     const payloadBytes = state.payloadBytesAt(index);
-    if (state.holes.has(index)) {
-      const name = `group ${state.group} index ${index} term ${term}`;
-      throw new CorruptionError(this.#path(segment), offset, `the record of ${name} is damaged`);
+    if (state.damaged.has(index)) {
+      throw new CorruptionError(
+        this.#path(segment),
+        offset,
+        `the record of ${nameOf(state, index)} is damaged`,
+      );
     }
     const cached = this.#options.batch.find(segment, offset, RECORD_HEADER_BYTES + payloadBytes);
     if (cached !== null) {
@@ -108,18 +112,21 @@ export class EntryReader {
       return { index, term, kind, payload: cached.bytes.subarray(from, from + payloadBytes) };
     }
     sometimes('an entry is read back from its segment');
-    const isAhead = ahead !== null && mended === null && holds(ahead, state, index);
+    const isAhead = ahead !== null && refetched === null && holds(ahead, state, index);
     const { start, bytes, records } = isAhead ? ahead : this.#readAlone(state, index, segment, offset);
     const isExpected =
       records.read(offset) === 'intact' &&
-      (records.recordKind === RecordKind.Entry || records.recordKind === RecordKind.Mend) &&
+      (records.recordKind === RecordKind.Entry || records.recordKind === RecordKind.Refetch) &&
       records.group === state.group &&
       records.index === index &&
       records.term === term &&
       records.payloadBytes === payloadBytes;
     if (!isExpected) {
-      const name = `group ${state.group} index ${index} term ${term}`;
-      throw new CorruptionError(this.#path(segment), offset, `the record of ${name} is not what was written`);
+      throw new CorruptionError(
+        this.#path(segment),
+        offset,
+        `the record of ${nameOf(state, index)} is not what was written`,
+      );
     }
     const at = offset - start + RECORD_HEADER_BYTES;
     const payload = bytes.subarray(at, at + payloadBytes);
@@ -127,22 +134,23 @@ export class EntryReader {
   }
 
   /**
-   * The record of an entry and those of as many behind it as stand there in a row; null where that is no more than one, or
-   * where they are in memory, or cannot be read together.
+   * Reads the consecutive records from `from` on in one piece. Null if there are fewer than two, they are in memory, or the
+   * read fails.
    */
-  #readAhead(state: GroupState, from: Index, toExclusive: Index, maxBytes: number): Ahead | null {
+  #readAhead(state: GroupState, from: Index, toExclusive: Index, maxBytes: number): ReadAhead | null {
     const segment = state.segmentAt(from);
     const start = state.offsetAt(from);
     if (this.#options.batch.mayHold(segment, start)) return null;
     let end = start;
     let payloads = 0;
     let index = from;
-    for (; index < toExclusive && this.#isInRow(state, index, segment); index++) {
+    for (; index < toExclusive && this.#isContiguous(state, index, segment); index++) {
       const offset = state.offsetAt(index);
       const payloadBytes = state.payloadBytesAt(index);
       const nextEnd = offset + recordBytes(payloadBytes);
       payloads += payloadBytes;
-      if (payloads > maxBytes || offset - end > GAP_BYTES_MAX || nextEnd - start > AHEAD_BYTES_MAX) break;
+      if (payloads > maxBytes || offset - end > GAP_BYTES_MAX || nextEnd - start > AHEAD_BYTES_MAX.value)
+        break;
       end = nextEnd;
     }
     const { segment: badSegment, start: badStart, end: badEnd } = this.#unreadable;
@@ -157,39 +165,38 @@ export class EntryReader {
     }
   }
 
-  #isInRow(state: GroupState, index: Index, segment: number): boolean {
+  #isContiguous(state: GroupState, index: Index, segment: number): boolean {
     return (
       state.segmentAt(index) === segment &&
-      state.mendedAt(index) === null &&
-      !state.holes.has(index) &&
+      state.refetchedAt(index) === null &&
+      !state.damaged.has(index) &&
       !this.#options.batch.mayHold(segment, state.offsetAt(index))
     );
   }
 
-  #readAlone(state: GroupState, index: Index, segment: number, offset: number): Ahead {
+  #readAlone(state: GroupState, index: Index, segment: number, offset: number): ReadAhead {
     const bytes = recordBytes(state.payloadBytesAt(index));
     let view: Uint8Array;
     try {
       view = this.#view(segment, offset, bytes);
     } catch (error) {
       if (!isReadError(error)) throw error;
-      const name = `group ${state.group} index ${index} term ${state.termAt(index)}`;
-      view = this.#viewAgain(segment, offset, bytes, name);
+      view = this.#viewAgain(segment, offset, bytes, nameOf(state, index));
     }
     return makeAhead(segment, offset, view);
   }
 
   #view(segment: number, offset: number, bytes: number): Uint8Array {
-    const current = this.#options.current();
-    return segment === current.segment
-      ? current.file.view(offset, bytes)
+    const { tail } = this.#options;
+    return segment === tail.segment
+      ? tail.file.view(offset, bytes)
       : this.#options.sealed.view(segment, offset, bytes);
   }
 
-  /** What the disk has refused to read. @throws DiskError that says what stands there, when it refuses on. */
+  /** Retries a failed read. @throws DiskError, naming the entry, if it keeps failing. */
   #viewAgain(segment: number, offset: number, bytes: number, name: string): Uint8Array {
     try {
-      return readStubbornly(() => this.#view(segment, offset, bytes));
+      return readWithRetries(() => this.#view(segment, offset, bytes));
     } catch (error) {
       if (!isReadError(error)) throw error;
       const what = `the record of ${name} at offset ${offset} cannot be read`;
@@ -203,14 +210,18 @@ export class EntryReader {
 }
 
 /** @param view Only valid until control returns to the event loop. */
-function makeAhead(segment: number, start: number, view: Uint8Array): Ahead {
+function makeAhead(segment: number, start: number, view: Uint8Array): ReadAhead {
   const bytes = view.slice();
   return { segment, start, bytes, records: new RecordReader(bytes, segment, start) };
 }
 
-/** Whether the record of the entry, the first one where it was mended, is in the piece. */
-function holds({ segment, start, bytes }: Ahead, state: GroupState, index: Index): boolean {
+/** Whether the piece contains the entry's original record. */
+function holds({ segment, start, bytes }: ReadAhead, state: GroupState, index: Index): boolean {
   const offset = state.offsetAt(index);
   const end = offset + recordBytes(state.payloadBytesAt(index));
   return state.segmentAt(index) === segment && offset >= start && end <= start + bytes.length;
+}
+
+function nameOf(state: GroupState, index: Index): string {
+  return `group ${state.group} index ${index} term ${state.termAt(index)}`;
 }

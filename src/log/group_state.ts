@@ -1,16 +1,15 @@
 /**
- * Where the entries of one group are: term, place and payload size by index, in pages of typed arrays, so that an entry
- * costs twenty bytes and no object. Shared by the log, which moves durability on, and the group's `GroupLog`.
+ * The in-memory index of one group's entries: term, location and payload size. It uses pages of typed arrays, so an entry
+ * costs twenty bytes and no object. `BatchBuilder` updates it, and `GroupLog` reads it.
  */
 import { assert } from '../base/assert.ts';
+import { DamagedEntries } from './damaged_entries.ts';
 import type { EntryKind, GroupId, Index, Term } from './entry.ts';
-import { Holes } from './holes.ts';
 
-/** Pages are made as a whole, and many a log is short: 20 KiB. */
+/** A page takes 20 KiB. It is allocated whole, and many logs are short. */
 const PAGE_ENTRIES = 1024;
 const PAGE_MASK = PAGE_ENTRIES - 1;
 
-/** Of an entry. Not by a shift: an index may be above 2^32. */
 function pageOf(index: Index): number {
   return Math.floor((index - 1) / PAGE_ENTRIES);
 }
@@ -23,7 +22,6 @@ interface Page {
   readonly payloadBytes: Uint32Array;
 }
 
-/** Where a record is. */
 export interface Place {
   readonly segment: number;
   readonly offset: number;
@@ -32,26 +30,25 @@ export interface Place {
 
 export class GroupState {
   readonly group: GroupId;
-  /** Entries whose identity is known and whose bytes are damaged. */
-  readonly holes = new Holes();
-  /** Those whose second record waits to be durable. */
-  readonly mending = new Set<Index>();
-  /** Where entries that were damaged stand a second time. The pages keep their first places: those ascend with the index. */
-  readonly #mended = new Map<Index, Place>();
+  /** Entries with a known index and term, but a damaged record. */
+  readonly damaged = new DamagedEntries();
+  /** Damaged entries whose new copy is not durable yet. */
+  readonly refetching = new Set<Index>();
+  /** Locations of refetched entries. The pages keep the original locations, which ascend with the index. */
+  readonly #refetched = new Map<Index, Place>();
   /**
-   * Recovery has met bytes that it can't name and, of this group, nothing behind them: entries may be missing at its end,
-   * also such as replaced what is left. Ends with a fence or a reset.
+   * True if recovery found a gap that it could not resolve, so entries may be missing at the end. A fence or a reset clears
+   * it.
    */
   isOpen = false;
-  /** See `isFenced`; 0: there never was a fence. */
+  /** See `isFenced`. 0 if there never was a fence. */
   fenceTerm: Term = 0;
-  /** Where the fence stands. */
   fenceSegment = 0;
-  /** Lowest index held; the entries below were compacted, or a snapshot stands for them. */
+  /** The lowest index held. Earlier entries were compacted, or replaced by a raft snapshot. */
   firstIndex: Index = 1;
-  /** Of the entry at `firstIndex - 1`; 0 when that is 0. */
+  /** The term of entry `firstIndex - 1`, or 0 for index 0. */
   #baseTerm: Term = 0;
-  /** The segments before this one hold nothing that is needed of what is at or before `firstIndex - 1`. 0: no entries. */
+  /** The first segment that this group needs, or 0 if it has no entries. */
   baseSegment = 0;
   lastIndex: Index = 0;
   lastTerm: Term = 0;
@@ -59,20 +56,19 @@ export class GroupState {
   durableIndex: Index = 0;
   /** What `durableIndex` becomes when the sync in flight completes; falls with a replaced suffix as well. */
   writtenIndex: Index = 0;
-  /** Number of the batch with the last reset; 0: that is durable, or there was none since the log was opened. */
+  /** The number of the batch that holds the last reset, or 0 if no reset awaits a sync. */
   resetBatch = 0;
-  /** Among the groups of the batch that is being gathered. */
+  /** True if the group has records in the batch being built. */
   isInBatch = false;
   #pages: Page[] = [];
-  /** Number of the first of them. */
   #firstPage = 0;
 
   constructor(group: GroupId) {
     this.group = group;
   }
 
-  /** Why an entry with this index and term can't come next, for people; null when it can. */
-  objection(index: Index, term: Term): string | null {
+  /** Explains why an entry with this index and term cannot be appended, or returns null if it can. */
+  appendProblem(index: Index, term: Term): string | null {
     if (!Number.isSafeInteger(index) || index < this.firstIndex || index > this.lastIndex + 1) {
       return `index ${index} of group ${this.group} does not continue a log of the indices ${this.firstIndex} to ${this.lastIndex}`;
     }
@@ -83,7 +79,7 @@ export class GroupState {
     return null;
   }
 
-  /** Takes note of an entry that `objection` does not object to; drops the suffix from its index on. */
+  /** Records an entry that passed `appendProblem`, and drops any suffix from its index on. */
   append(index: Index, term: Term, segment: number, offset: number, payloadBytes: number): void {
     if (this.baseSegment === 0) this.baseSegment = segment;
     if (this.durableIndex >= index) this.durableIndex = index - 1;
@@ -99,7 +95,7 @@ export class GroupState {
     this.lastTerm = term;
   }
 
-  /** Everything up to `index`, whose entry was of `term`, is void; `segment` is where that is written. */
+  /** Discards all entries and continues after (`index`, `term`). `segment` holds the reset record. */
   reset(index: Index, term: Term, segment: number): void {
     this.#forgetFrom(0);
     this.isOpen = false;
@@ -114,37 +110,39 @@ export class GroupState {
     this.#firstPage = pageOf(index + 1);
   }
 
-  /** Forgets the entries up to `index`, one of them. */
+  /** Forgets the entries up to `index`, which must be in the log. */
   compact(index: Index): void {
     this.#baseTerm = this.termAt(index);
     this.baseSegment = this.segmentAt(index);
     this.firstIndex = index + 1;
-    this.holes.dropTo(index);
-    for (const mended of this.#mended.keys()) if (mended <= index) this.#mended.delete(mended);
-    // The page of the next entry stays, or is made.
+    this.damaged.dropTo(index);
+    for (const refetched of this.#refetched.keys()) if (refetched <= index) this.#refetched.delete(refetched);
+    // Keep the page that the next entry belongs to.
     const unused = Math.min(pageOf(index + 1) - this.#firstPage, this.#pages.length);
     this.#pages.splice(0, unused);
     this.#firstPage += unused;
   }
 
-  /** Takes note of a damaged entry at the end. `kind`: null when that is lost as well. */
+  /** Appends a damaged entry. `kind` is null if the header is lost too. */
   appendDamaged(index: Index, term: Term, place: Place, kind: EntryKind | null): void {
     this.append(index, term, place.segment, place.offset, place.payloadBytes);
-    this.holes.add(index, kind);
+    this.damaged.add(index, kind);
   }
 
-  /** A damaged entry stands, intact, at another place. Nothing happens when it has been replaced meanwhile. */
-  mend(index: Index, term: Term, place: Place): boolean {
-    if (!this.holes.has(index) || this.termAt(index) !== term) return false;
-    this.holes.remove(index);
-    this.#mended.set(index, place);
+  /** Records the location of a damaged entry's good copy. Returns false if the entry has been replaced meanwhile. */
+  noteRefetched(index: Index, term: Term, place: Place): boolean {
+    if (!this.damaged.has(index) || this.termAt(index) !== term) return false;
+    this.damaged.remove(index);
+    this.#refetched.set(index, place);
     this.#page(index).payloadBytes[(index - 1) & PAGE_MASK] = place.payloadBytes;
     return true;
   }
 
-  /** Drops the entries from `index` on, of which none is committed. */
+  /** Drops the entries from `index` on. None of them may be committed. */
   truncate(index: Index): void {
-    assert(index >= this.firstIndex && index <= this.lastIndex, 'what is dropped is in the log', { index });
+    assert(index >= this.firstIndex && index <= this.lastIndex, 'the truncated index is in the log', {
+      index,
+    });
     this.#forgetFrom(index);
     this.lastTerm = this.termAt(index - 1);
     this.lastIndex = index - 1;
@@ -152,35 +150,35 @@ export class GroupState {
     this.writtenIndex = Math.min(this.writtenIndex, this.lastIndex);
   }
 
-  /** From here on, until an entry of a later term is held, what is there may lack entries that once were acknowledged. */
+  /** Marks the log as possibly lacking acknowledged entries, until it holds an entry of a later term. */
   fence(term: Term, segment: number): void {
     this.isOpen = false;
     this.fenceTerm = Math.max(this.fenceTerm, term);
     this.fenceSegment = segment;
   }
 
-  /** Entries of terms up to `fenceTerm` may have been here, were perhaps acknowledged, and are not known any more. */
+  /** True while acknowledged entries of terms up to `fenceTerm` may be missing. */
   get isFenced(): boolean {
     return this.fenceTerm > 0 && this.lastTerm <= this.fenceTerm;
   }
 
-  /** Every entry up to it can be read and survives a crash. */
+  /** Every entry up to this index is readable and survives a crash. */
   get readableIndex(): Index {
-    return Math.min(this.durableIndex, this.holes.first - 1);
+    return Math.min(this.durableIndex, this.damaged.first - 1);
   }
 
-  /** Where the record to read is instead of the first one; null: that one is to be read. */
-  mendedAt(index: Index): Place | null {
-    return this.#mended.size === 0 ? null : (this.#mended.get(index) ?? null);
+  /** The location of the entry's refetched copy, or null if it has none. */
+  refetchedAt(index: Index): Place | null {
+    return this.#refetched.size === 0 ? null : (this.#refetched.get(index) ?? null);
   }
 
   #forgetFrom(index: Index): void {
-    this.holes.dropFrom(index);
-    if (this.#mended.size === 0) return;
-    for (const mended of this.#mended.keys()) if (mended >= index) this.#mended.delete(mended);
+    this.damaged.dropFrom(index);
+    if (this.#refetched.size === 0) return;
+    for (const refetched of this.#refetched.keys()) if (refetched >= index) this.#refetched.delete(refetched);
   }
 
-  /** From `firstIndex - 1`; 0 for index 0. */
+  /** Valid from `firstIndex - 1` on. Index 0 has term 0. */
   termAt(index: Index): Term {
     if (!(index >= this.firstIndex - 1 && index <= this.lastIndex)) this.#refuse(index);
     return index < this.firstIndex ? this.#baseTerm : this.#page(index).terms[(index - 1) & PAGE_MASK];
@@ -190,12 +188,12 @@ export class GroupState {
     return this.#page(index).segments[(index - 1) & PAGE_MASK];
   }
 
-  /** Where the last entry is, or what stands for it. Needed as long as there is none behind it. */
+  /** The segment with the last entry or, if the log is empty, with its base. */
   get lastSegment(): number {
     return this.lastIndex < this.firstIndex ? this.baseSegment : this.segmentAt(this.lastIndex);
   }
 
-  /** Of the entry that is the first in that segment or behind it; `lastIndex` if there is none. */
+  /** The first index stored in this segment or a later one, or `lastIndex` if there is none. */
   firstIndexIn(segment: number): Index {
     let low = this.firstIndex;
     let high = Math.max(low, this.lastIndex);

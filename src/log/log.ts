@@ -1,17 +1,15 @@
 /**
- * The log: the one thing that makes writes durable. All groups of a node share it, and its syncs.
+ * The log, which makes all writes durable. All groups of a node share it and its syncs.
  *
- * Appends gather in a batch. `flush` writes the batch with one append to the file and starts one sync; while that is in
- * flight the next batch gathers, and is written when it has completed (group commit). As no batch is written before the
- * sync of the one before has completed, each starts by attesting that all before it is durable: with a marker, or, at
- * the start of a segment, with the segment's header. Recovery tells damage from a torn tail by these (`recovery.ts`). A
- * log that has nothing to write leaves a marker, unsynced, a moment after its last sync.
+ * Appends collect in a batch (`batch_builder.ts`). `flush` writes the batch in one call and starts one sync. The next batch
+ * collects meanwhile, and is written when that sync completes (group commit). So each batch can begin with an attestation
+ * that everything before it is durable: a marker, or the header of a new segment. Recovery uses attestations to tell damage
+ * from a torn tail (`recovery.ts`). An idle log writes an unsynced marker shortly after its last sync.
  *
- * A segment is full when a batch has reached or crossed its end; the next batch goes to a new one. So the sync that
- * covers the last batch of a segment seals it.
+ * A segment is full once a batch reaches its size limit, and the next batch starts a new segment.
  *
- * A failed write or sync is final, but where space or descriptors are lacking: then the batch is written again until it is
- * durable (`tail_writer.ts`), and what comes meanwhile gathers behind it, as much as the owner lets in (`outOfSpace`).
+ * A failed write or sync is final, unless space or descriptors ran out. The batch is then retried until it is durable
+ * (`tail_writer.ts`), and the owner should limit further appends (`outOfSpace`).
  */
 
 import { assert } from '../base/assert.ts';
@@ -22,44 +20,34 @@ import { DirectorySync } from '../io/directory_sync.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import { BatchBuffer } from './batch_buffer.ts';
-import type { Entry, GroupId, Index, Term } from './entry.ts';
+import { BatchBuilder } from './batch_builder.ts';
+import type { GroupId } from './entry.ts';
 import { EntryReader } from './entry_reader.ts';
-import { type EntryStorage, GroupLog } from './group_log.ts';
-import { GroupState, type Place } from './group_state.ts';
+import { GroupLog } from './group_log.ts';
+import { GroupState } from './group_state.ts';
 import { type OpenedLog, openSegments } from './opening.ts';
-import { FENCE_PAYLOAD_BYTES, PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES, recordBytes } from './record.ts';
-import { RecordWriter } from './record_writer.ts';
 import { SealedSegments } from './sealed_segments.ts';
-import { SEGMENT_HEADER_BYTES, writeSegmentHeader } from './segment_header.ts';
-import { SegmentRow } from './segment_row.ts';
+import { SegmentList } from './segment_list.ts';
 import { SpareSegment } from './spare_segment.ts';
 import { TailWriter } from './tail_writer.ts';
 
 export interface LogOptions {
   readonly disk: Disk;
-  /** Made if it is missing. Nothing else may write to it. */
+  /** Created if missing. Nothing else may write to it. */
   readonly directory: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Size from which on a segment is full; it may exceed it by one batch and a marker. Default 16 MiB. */
+  /** The size at which a segment is full. It may be exceeded by one batch and a marker. Default 16 MiB. */
   readonly segmentBytes?: number;
   /** Recently written bytes kept in memory, for reading. Default 8 MiB. */
   readonly cacheBytes?: number;
   /** Whether segments are allocated ahead of their use. Default `ahead`. */
   readonly preallocate?: 'ahead' | 'never';
   /**
-   * What becomes of damage: the log does not open (default), or it opens, and the groups say what they can't read
-   * (`GroupLog.damage`). The latter is for who can fetch entries from elsewhere, and waits with what needs them.
+   * How to handle damage. `refuse` (default): the log does not open. `name`: it opens, and each group reports its unreadable
+   * entries (`GroupLog.damage`). Use `name` only if the owner can refetch entries from peers.
    */
   readonly damage?: 'refuse' | 'name';
-}
-
-/** A damaged entry whose second record waits to be durable. */
-interface Mending {
-  readonly state: GroupState;
-  readonly index: Index;
-  readonly term: Term;
-  readonly place: Place;
 }
 
 export interface LogStatistics {
@@ -76,62 +64,49 @@ const MIB = 1024 * 1024;
 const SEGMENT_BYTES_DEFAULT = 16 * MIB;
 const SEGMENT_BYTES_MIN = 64;
 export const CACHE_BYTES_DEFAULT = 8 * MIB;
-/** How long after a sync a log with nothing to write leaves its marker: a busy one has written a batch by then. */
+/** An idle log writes its marker this long after a sync. A busy log has written another batch by then. */
 const MARKER_DELAY_MS = 5;
 
 export class Log {
   readonly #options: LogOptions;
   readonly #segmentBytes: number;
   readonly #states: Map<GroupId, GroupState>;
-  /** A group that is not known may have had entries that nobody can name any more. */
+  /** True if recovery found a gap, so even an unknown group may have had entries. */
   readonly #hasGaps: boolean;
-  /** Why what is not known of a group may be there all the same. */
-  readonly #gone: EnvelopeError | null;
+  /** Set if a gap may be temporary: a read error, or a missing segment file. */
+  readonly #unavailable: EnvelopeError | null;
   readonly #logs = new Map<GroupId, GroupLog>();
-  readonly #storage: EntryStorage;
   readonly #batch: BatchBuffer;
-  readonly #writer = new RecordWriter();
+  readonly #builder: BatchBuilder;
   readonly #spare: SpareSegment;
   readonly #sealed: SealedSegments;
-  readonly #segments: SegmentRow;
+  readonly #segments: SegmentList;
   readonly #reader: EntryReader;
 
   readonly #tail: TailWriter;
-  /** The log ends in an attestation of all before it, so that the next batch needs none. */
-  #endsAttested: boolean;
-  /** And that attestation has been synced. */
+  /** The log ends with an attestation that has been synced. */
   #endIsDurable: boolean;
-  #spareWasAsked = false;
+  #isSpareRequested = false;
 
-  #stateOfLife: 'open' | 'closing' | 'closed' = 'open';
+  #lifecycle: 'open' | 'closing' | 'closed' = 'open';
   #failure: Error | null = null;
-  #failureIsReported = false;
   readonly #closeListeners: ((error: Error | null) => void)[] = [];
 
   #flushIsWanted = false;
-  /** Batches written so far. */
-  #batches = 0;
-  /** Groups with entries or a reset in the batch being gathered, and in the one being synced. */
-  #batchGroups: GroupState[] = [];
-  #writtenGroups: GroupState[] = [];
-  #batchMends: Mending[] = [];
-  #writtenMends: Mending[] = [];
   #markerTimer: Timer | null = null;
 
   #syncs = 0;
-  /** From writing a batch until it is durable. */
+  /** The time from writing a batch until it is durable. */
   readonly syncDurations = new Histogram();
-  /** Null: no batch is being synced. */
   #writtenAtMs: number | null = null;
-  #records: number;
 
   /**
-   * Called once, later than any call that caused it, when a write or a sync has failed. Nothing more becomes durable, and from
-   * the report on `append` and `flush` throw; what is in the log can still be read.
+   * Called once, asynchronously, after a write or sync has failed. Nothing more becomes durable, and `append` and `flush`
+   * throw from then on. Reads still work.
    */
   onFailure: (error: Error) => void = ignore;
 
-  /** Called each time that nothing has been written for some milliseconds, when all that was written before is durable. */
+  /** Called whenever everything is durable and nothing has been written for a few milliseconds. */
   onRest: () => void = ignore;
 
   /** Called each time that `outOfSpace` has become null again. */
@@ -144,72 +119,37 @@ export class Log {
     this.#spare = spare;
     this.#states = recovered.groups;
     this.#hasGaps = recovered.hasGaps;
-    this.#gone = recovered.gone;
-    this.#storage = {
-      append: (state, entry) => this.#append(state, entry),
-      read: (state, index) => this.#reader.read(state, index),
-      readEntries: (state, from, toExclusive, maxBytes) =>
-        this.#reader.readEntries(state, from, toExclusive, maxBytes),
-      reset: (state, index, term) => this.#reset(state, index, term),
-      mend: (state, entry) => this.#mend(state, entry),
-      fence: (state, term) => this.#fence(state, term),
-      compacted: () => this.#segments.removeUseless(),
-      bytes: () => this.#segments.bytes + this.#tail.end,
-      firstSegmentWithin: (bytes) => this.#segments.firstWithin(bytes, this.#tail.end),
-      outOfSpace: () => this.outOfSpace,
-    };
+    this.#unavailable = recovered.unavailable;
     this.#batch = new BatchBuffer(options.cacheBytes ?? CACHE_BYTES_DEFAULT);
     this.#sealed = new SealedSegments(options.disk, options.directory, opened.segment);
-    this.#endsAttested = recovered.endsAttested;
     this.#endIsDurable = recovered.endsAttested;
     const { disk, directory, clock, logger, damage = 'refuse' } = options;
     const names = new DirectorySync(disk, directory);
-    this.#tail = new TailWriter(
-      {
-        disk,
-        directory,
-        names,
-        clock,
-        logger,
-        spare,
-        onDurable: () => this.#onDurable(),
-        onRecovered: () => this.#onRecovered(),
-        onFailure: (error) => this.#onFailed(error),
-      },
-      opened.segment,
-      opened.file,
-    );
-    this.#segments = new SegmentRow(
-      {
-        disk,
-        directory,
-        names,
-        clock,
-        logger,
-        sealed: this.#sealed,
-        firstNeeded: () => this.#firstNeeded(),
-        onFailure: (error) => this.#onFailed(error),
-      },
-      recovered.firstSegment,
-      recovered.sealedEnds,
-    );
-    this.#reader = new EntryReader({
+    const shared = {
+      disk,
       directory,
+      names,
+      clock,
       logger,
-      damage,
-      batch: this.#batch,
-      sealed: this.#sealed,
-      current: () => this.#tail,
-    });
-    this.#records = recovered.records;
+      onFailure: (error: Error) => this.#onFailed(error),
+    };
+    const events = { onDurable: () => this.#onDurable(), onRecovered: () => this.#onRecovered() };
+    const [batch, sealed] = [this.#batch, this.#sealed];
+    const tail = new TailWriter({ ...shared, ...events, spare }, opened.segment, opened.file);
+    const removal = { ...shared, sealed, firstNeeded: () => this.#firstNeeded() };
+    this.#tail = tail;
+    this.#segments = new SegmentList(removal, recovered.firstSegment, recovered.sealedEnds);
+    this.#reader = new EntryReader({ directory, logger, damage, batch, sealed, tail });
+    this.#builder = new BatchBuilder(batch, tail, segmentBytes);
+    this.#builder.endsAttested = recovered.endsAttested;
+    this.#builder.records = recovered.records;
     for (const state of this.#states.values()) state.durableIndex = state.lastIndex;
     this.#planMarker();
   }
 
   /**
-   * Opens the log in a directory, a new one if there is none: reads it all, cuts a torn tail, and makes what it has
-   * read durable. `done` is called later, with the log, or with a `CorruptionError` on damage, a `DiskError`, or an
-   * `EnvelopeError` of the code `LOG_FORMAT` when a later version of the program wrote the log.
+   * Opens or creates the log: reads it all, cuts a torn tail, and makes the rest durable. Calls `done` later with the log,
+   * or with a `CorruptionError`, a `DiskError`, or EnvelopeError `LOG_FORMAT` if a newer version wrote the log.
    */
   static open(options: LogOptions, done: (outcome: Outcome<Log>) => void): void {
     const { disk, clock, logger, directory, preallocate = 'ahead' } = options;
@@ -226,9 +166,8 @@ export class Log {
   }
 
   /**
-   * The log of one group, the same object each time. A group not seen before is empty.
-   * @throws DiskError `EIO`, CorruptionError when the group may have entries that the disk did not give when the log was opened, or
-   * that stand in a segment which is missing.
+   * The log of one group, the same object each time. A new group is empty.
+   * @throws DiskError `EIO` or CorruptionError if the group may have entries in an unreadable sector or a missing segment.
    */
   group(id: GroupId): GroupLog {
     let log = this.#logs.get(id);
@@ -236,12 +175,12 @@ export class Log {
     assert(id >>> 0 === id, 'a group id is an unsigned 32-bit integer', { id });
     let state = this.#states.get(id);
     if (state === undefined) {
-      if (this.#hasGaps && this.#gone !== null) throw this.#gone;
+      if (this.#hasGaps && this.#unavailable !== null) throw this.#unavailable;
       state = new GroupState(id);
       state.isOpen = this.#hasGaps;
       this.#states.set(id, state);
     }
-    log = new GroupLog(state, this.#storage);
+    log = new GroupLog(state, this.#builder, this.#reader, this.#segments, this.#tail);
     this.#logs.set(id, log);
     return log;
   }
@@ -254,17 +193,20 @@ export class Log {
   }
 
   /**
-   * Writes what was appended, as one write, and starts to sync it. While a sync is in flight it only takes note: the
-   * completion writes everything appended by then. A write that fails is reported through `onFailure`.
+   * Writes the batch and starts its sync. If a sync is in flight, the batch is written when that completes. Write errors are
+   * reported through `onFailure`.
    */
   flush(): void {
-    this.#assertUsable();
+    this.#builder.assertUsable();
     if (this.#batch.batchBytes === 0 || this.#failure !== null) return;
     if (this.#tail.isBusy) this.#flushIsWanted = true;
     else this.#writeBatch();
   }
 
-  /** Why nothing becomes durable at present; null: it does. It goes on by itself. Until then nothing more should be appended. */
+  /**
+   * The error while the log waits for disk space, otherwise null. Retries are automatic. Callers should stop appending
+   * meanwhile.
+   */
   get outOfSpace(): Error | null {
     return this.#tail.outOfSpace;
   }
@@ -279,111 +221,42 @@ export class Log {
       segments: this.#tail.segment - this.#segments.first + 1,
       bytes: this.#segments.bytes + this.#tail.end,
       syncs: this.#syncs,
-      records: this.#records,
+      records: this.#builder.records,
     };
   }
 
   /**
-   * Makes durable what was appended, flushed or not, and closes the files. From the call on nothing can be appended.
-   * `done` is called later, with the error if the log has failed, before or in the course of it: also when there is no space.
+   * Makes all appended entries durable, flushed or not, and closes the files. Further appends throw. Calls `done` later,
+   * with an error if the log has failed or is out of space.
    */
   close(done: (error: Error | null) => void): void {
     this.#closeListeners.push(done);
-    if (this.#stateOfLife === 'closed') this.#reportClosed();
-    if (this.#stateOfLife !== 'open') return;
-    this.#stateOfLife = 'closing';
+    if (this.#lifecycle === 'closed') this.#reportClosed();
+    if (this.#lifecycle !== 'open') return;
+    this.#lifecycle = 'closing';
+    this.#builder.refusal ??= () => new EnvelopeError('LOG_CLOSED', 'the log is closed');
     this.#markerTimer?.cancel();
-    this.#tail.hurry();
+    this.#tail.retryNow();
     this.#continueClosing();
   }
 
-  #append(state: GroupState, entry: Entry): void {
-    this.#assertUsable();
-    const { index, term, payload } = entry;
-    const objection = state.objection(index, term);
-    if (objection !== null) assert(false, objection);
-    if (payload.length > PAYLOAD_BYTES_MAX) {
-      assert(false, 'a payload is at most 1 GiB', { bytes: payload.length });
-    }
-    const batch = this.#batch;
-    if (batch.batchBytes === 0) this.#beginBatch();
-    const at = batch.reserve(recordBytes(payload.length));
-    const offset = batch.offsetOf(at);
-    const termBefore = state.termAt(index - 1);
-    this.#writer.writeEntry(batch.target, at, batch.segment, offset, state.group, entry, termBefore);
-    state.append(index, term, batch.segment, offset, payload.length);
-    this.#records++;
-    this.#addToBatch(state);
-  }
-
-  #reset(state: GroupState, index: Index, term: Term): void {
-    this.#assertUsable();
-    const batch = this.#batch;
-    if (batch.batchBytes === 0) this.#beginBatch();
-    const at = batch.reserve(RECORD_HEADER_BYTES);
-    const offset = batch.offsetOf(at);
-    this.#writer.writeReset(batch.target, at, batch.segment, offset, { group: state.group, index, term });
-    state.reset(index, term, batch.segment);
-    state.resetBatch = this.#batches + 1;
-    this.#addToBatch(state);
-  }
-
-  #addToBatch(state: GroupState): void {
-    if (state.isInBatch) return;
-    state.isInBatch = true;
-    this.#batchGroups.push(state);
-  }
-
-  /** Writes a damaged entry again. It counts as mended when that is durable. */
-  #mend(state: GroupState, entry: Entry): void {
-    this.#assertUsable();
-    const { index, term, payload } = entry;
-    assert(state.holes.has(index) && state.termAt(index) === term, 'only what is damaged is mended', {
-      index,
-      term,
-    });
-    if (state.mending.has(index)) return;
-    state.mending.add(index);
-    const batch = this.#batch;
-    if (batch.batchBytes === 0) this.#beginBatch();
-    const at = batch.reserve(recordBytes(payload.length));
-    const { segment } = batch;
-    const offset = batch.offsetOf(at);
-    this.#writer.writeMend(batch.target, at, segment, offset, state.group, entry);
-    const place = { segment, offset, payloadBytes: payload.length };
-    this.#batchMends.push({ state, index, term, place });
-    this.#records++;
-  }
-
-  #fence(state: GroupState, term: Term): void {
-    this.#assertUsable();
-    const batch = this.#batch;
-    if (batch.batchBytes === 0) this.#beginBatch();
-    const at = batch.reserve(recordBytes(FENCE_PAYLOAD_BYTES));
-    const offset = batch.offsetOf(at);
-    const { segment } = batch;
-    const { group, lastIndex, lastTerm } = state;
-    this.#writer.writeFence(batch.target, at, segment, offset, { group, index: lastIndex, term }, lastTerm);
-    state.fence(term, segment);
-  }
-
-  /** It may be inside a call that comes from anywhere: who listens hears of it when that is over. */
+  /** May run inside any call, so `onFailure` is deferred. */
   #onFailed(error: Error): void {
-    if (this.#failure !== null || this.#stateOfLife === 'closed') return;
+    if (this.#failure !== null || this.#lifecycle === 'closed') return;
     const { clock, logger } = this.#options;
     this.#failure = error;
     this.#markerTimer?.cancel();
     logger.log('error', 'log-failed', { path: this.#tail.file.path, why: error.message });
     clock.later(() => {
-      this.#failureIsReported = true;
+      this.#builder.refusal = () => error;
       this.onFailure(error);
     });
     this.#continueClosing();
   }
 
-  /** Number of the first segment with something that a group needs; never beyond the one that is written to. Null: none is removed any more. */
+  /** The first segment that any group needs, at most the current one. Null if no segment may be removed any more. */
   #firstNeeded(): number | null {
-    if (this.#stateOfLife !== 'open' || this.#failure !== null) return null;
+    if (this.#lifecycle !== 'open' || this.#failure !== null) return null;
     let needed = this.#tail.segment;
     for (const { baseSegment, isFenced, fenceSegment } of this.#states.values()) {
       if (baseSegment > 0) needed = Math.min(needed, baseSegment);
@@ -392,61 +265,30 @@ export class Log {
     return needed;
   }
 
-  /**
-   * Starts a batch with an attestation. It is made now and true when it is written, which is after the sync in flight
-   * has completed: where the batch will stand is known already.
-   */
-  #beginBatch(): void {
-    const { segment, end } = this.#tail;
-    if (end >= this.#segmentBytes) {
-      this.#batch.begin(segment + 1, 0);
-      const at = this.#batch.reserve(SEGMENT_HEADER_BYTES);
-      writeSegmentHeader(this.#batch.target, at, { segment: segment + 1, previousEnd: end });
-      return;
-    }
-    this.#batch.begin(segment, end);
-    if (!this.#endsAttested) this.#addMarker(end);
-  }
-
-  #addMarker(offset: number): void {
-    const at = this.#batch.reserve(RECORD_HEADER_BYTES);
-    this.#writer.writeMarker(this.#batch.target, at, this.#tail.segment, offset);
-  }
-
   #writeBatch(): void {
     assert(!this.#tail.isBusy, 'one sync is in flight at a time');
     this.#flushIsWanted = false;
-    this.#batches++;
     this.#writtenAtMs = this.#options.clock.monotonicMs();
-    this.#writtenGroups = this.#batchGroups;
-    this.#batchGroups = [];
-    this.#writtenMends = this.#batchMends;
-    this.#batchMends = [];
-    for (const state of this.#writtenGroups) {
-      state.isInBatch = false;
-      state.writtenIndex = state.lastIndex;
-    }
-    this.#endsAttested = false;
     this.#endIsDurable = false;
     const { segment } = this.#batch;
     if (segment !== this.#tail.segment) {
       this.#segments.seal(this.#tail.end);
-      this.#spareWasAsked = false;
+      this.#isSpareRequested = false;
     }
-    this.#tail.append(segment, this.#batch.takeBatch());
+    this.#tail.append(segment, this.#builder.take());
     this.#tail.sync();
     this.#prepareSpare();
   }
 
-  /** Asks for the next segment's file once, when this one is half full. */
+  /** Requests the next segment's file once, when the current segment is half full. */
   #prepareSpare(): void {
-    if (this.#spareWasAsked || this.#tail.end * 2 < this.#segmentBytes) return;
-    this.#spareWasAsked = true;
+    if (this.#isSpareRequested || this.#tail.end * 2 < this.#segmentBytes) return;
+    this.#isSpareRequested = true;
     this.#spare.prepare();
   }
 
   #onRecovered(): void {
-    // A marker alone may have waited, and a batch behind it.
+    // A batch may be queued after a lone marker that was waiting for space.
     if (this.#flushIsWanted && !this.#tail.isBusy) this.#writeBatch();
     this.#continueClosing();
     this.#planMarker();
@@ -454,43 +296,17 @@ export class Log {
   }
 
   #onDurable(): void {
-    this.#batch.release();
     this.#syncs++;
     if (this.#writtenAtMs !== null)
       this.syncDurations.add(this.#options.clock.monotonicMs() - this.#writtenAtMs);
     this.#writtenAtMs = null;
-    this.#endIsDurable = this.#endsAttested;
-    const advanced = this.#writtenGroups;
-    this.#writtenGroups = [];
-    let count = 0;
-    for (const state of advanced) {
-      const isReset = state.resetBatch === this.#batches;
-      if (isReset) state.resetBatch = 0;
-      else if (state.writtenIndex <= state.durableIndex) continue;
-      state.durableIndex = state.writtenIndex;
-      advanced[count++] = state;
-    }
-    if (this.#writtenMends.length > 0) count = this.#takeMends(advanced, count);
-    // The disk works on the next batch while the news of this one spreads.
+    this.#endIsDurable = this.#builder.endsAttested;
+    const advanced = this.#builder.onDurable();
+    // Start the next batch first, so that the disk works while the callbacks run.
     if (this.#flushIsWanted) this.#writeBatch();
-    for (let i = 0; i < count; i++) this.#logs.get(advanced[i].group)?.onDurable(advanced[i].readableIndex);
+    for (const state of advanced) this.#logs.get(state.group)?.onDurable(state.readableIndex);
     this.#continueClosing();
     this.#planMarker();
-  }
-
-  /** Of the first `count` of `advanced` it is known that they have got further; those that are mended join them. */
-  #takeMends(advanced: GroupState[], count: number): number {
-    const mends = this.#writtenMends;
-    this.#writtenMends = [];
-    let end = count;
-    for (const { state, index, term, place } of mends) {
-      state.mending.delete(index);
-      if (!state.mend(index, term, place)) continue;
-      let at = 0;
-      while (at < end && advanced[at] !== state) at++;
-      if (at === end) advanced[end++] = state;
-    }
-    return end;
   }
 
   #planMarker(): void {
@@ -500,34 +316,25 @@ export class Log {
       if (!this.#wantsMarker()) return;
       this.#writeMarker();
       if (this.#failure !== null) return;
-      // A segment is sealed, its last marker included, before the next one is begun.
+      // A full segment must be durable, including its last marker, before the next one begins.
       if (this.#tail.end >= this.#segmentBytes) this.#tail.sync();
       this.onRest();
     });
   }
 
-  /** Everything written is durable and nothing says so. */
+  /** True if everything written is durable but no marker attests it yet. */
   #wantsMarker(): boolean {
-    if (this.#failure !== null || this.#stateOfLife !== 'open') return false;
-    return !this.#tail.isBusy && this.#batch.batchBytes === 0 && !this.#endsAttested;
+    if (this.#failure !== null || this.#lifecycle !== 'open') return false;
+    return !this.#tail.isBusy && this.#batch.batchBytes === 0 && !this.#builder.endsAttested;
   }
 
   #writeMarker(): void {
-    const { segment, end } = this.#tail;
-    this.#batch.begin(segment, end);
-    this.#addMarker(end);
-    this.#endsAttested = true;
-    this.#tail.append(segment, this.#batch.takeBatch());
+    this.#tail.append(this.#tail.segment, this.#builder.takeMarker());
   }
 
-  #assertUsable(): void {
-    if (this.#failureIsReported) throw this.#failure;
-    if (this.#stateOfLife !== 'open') throw new EnvelopeError('LOG_CLOSED', 'the log is closed');
-  }
-
-  /** Does what is next for closing; called again whenever something it waits for has happened. */
+  /** Takes the next step of closing. Called again after each event that closing waits for. */
   #continueClosing(): void {
-    if (this.#stateOfLife !== 'closing') return;
+    if (this.#lifecycle !== 'closing') return;
     if (this.#failure === null) {
       if (this.#tail.isBusy) return;
       if (this.#batch.batchBytes > 0) {
@@ -535,7 +342,7 @@ export class Log {
         return;
       }
       if (!this.#endIsDurable) {
-        if (!this.#endsAttested) this.#writeMarker();
+        if (!this.#builder.endsAttested) this.#writeMarker();
         if (this.#failure === null) this.#tail.sync();
         return;
       }
@@ -544,8 +351,8 @@ export class Log {
   }
 
   #finishClosing(): void {
-    if (this.#stateOfLife === 'closed') return;
-    this.#stateOfLife = 'closed';
+    if (this.#lifecycle === 'closed') return;
+    this.#lifecycle = 'closed';
     this.#tail.close();
     this.#sealed.close();
     try {

@@ -1,34 +1,35 @@
 /**
- * Opens a log: reads what is there, and makes durable what the log is going to rest on.
+ * Opens a log: reads it, and makes everything that it will rely on durable.
  *
- * What was read may be in the system's memory only, and a sync alone does not change that: after one that has failed the
- * system takes what it could not write for clean, shows it to the next process, and lets its syncs succeed (Rebello et al.,
- * "Can applications recover from fsync failures?", USENIX ATC 2020). So whatever no attestation vouches for is written again
- * before it is synced:
- * - the last segment from its last attestation on, the same bytes to the same place;
- * - without an attestation in it, all of it, which is one batch at most, to a new file that takes its name; so is the first
- *   segment of a new log, and one that a crash kept from being begun;
- * - zeros over a torn tail, to the end of the file. Before these are durable a mark at their beginning, which is no record,
- *   has the next opening do it again: the old bytes must never come back to life behind new records;
- * - the last removal of a segment.
- * A crash in between leaves what was there, or a torn tail that nothing attests.
+ * The bytes read may exist only in the page cache, and a sync does not fix that. After a failed sync the kernel marks the
+ * lost pages clean, serves them to the next process, and lets its syncs succeed (Rebello et al., "Can applications recover
+ * from fsync failures?", USENIX ATC 2020). So everything without an attestation is rewritten before it is synced:
+ * - The last segment from its last attestation on, in place.
+ * - A segment without any attestation (at most one batch), to a new file that takes its name. The first segment of a new
+ *   log, and a segment whose creation was interrupted, are written the same way.
+ * - Zeros over a torn tail, up to the end of the file. Until they are durable, a mark at their start makes the next opening
+ *   repeat this. The old bytes must never reappear after new records.
+ * - The last removal of a segment.
+ *
+ * A crash during these steps leaves the old contents, or an unattested torn tail.
  */
 
 import { EnvelopeError, type Outcome } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
-import { readStubbornly } from '../base/read_error.ts';
+import { readWithRetries } from '../base/read_error.ts';
+import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import type { AppendFile, Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import { type RecoveredLog, recoverLog } from './recovery.ts';
 import { SEGMENT_HEADER_BYTES, segmentPath, writeSegmentHeader } from './segment_header.ts';
-import { repeatRemoval } from './segment_row.ts';
+import { repeatRemoval } from './segment_list.ts';
 import type { SpareSegment } from './spare_segment.ts';
 
-const PIECE_BYTES = 256 * 1024;
+const PIECE_BYTES = size('log-rewrite-bytes', 256 * 1024, 1024);
 /** No record begins like this. */
 const CUT_MARK = new Uint8Array([0xff]);
-/** Bad places that the node's log names one by one. */
+/** At most this many damaged places are logged individually. */
 const REPORTED_MAX = 100;
 
 export interface OpeningOptions {
@@ -42,9 +43,8 @@ export interface OpeningOptions {
 
 export interface OpenedLog {
   readonly recovered: RecoveredLog;
-  /** Number of the segment that the log goes on in. */
+  /** The segment to append to. */
   readonly segment: number;
-  /** That segment's file, at the place where the next record goes. All before that place is durable. */
   readonly file: AppendFile;
 }
 
@@ -74,7 +74,7 @@ class Opening {
       spare.clear();
       const recovered = recoverLog(disk, directory, damage);
       this.#report(recovered);
-      // Were the one before it to come back when it is gone, there would be a gap.
+      // Repeat the last removal. If that segment reappeared after its successor was removed, the log would have a gap.
       if (recovered.firstSegment > 1) repeatRemoval(disk, this.#path(recovered.firstSegment - 1));
       if (recovered.attestedEnd > 0) {
         this.#writeTail(recovered);
@@ -85,7 +85,7 @@ class Opening {
     });
   }
 
-  /** A line for each bad place, up to a bound, and one for a torn tail. */
+  /** Logs a torn tail, and each damaged place up to a limit. */
   #report({ damage, segment, position, dirtyEnd }: RecoveredLog): void {
     const { logger } = this.#options;
     if (dirtyEnd > position) {
@@ -134,7 +134,7 @@ class Opening {
       return;
     }
     file.append(CUT_MARK);
-    const zeros = new Uint8Array(PIECE_BYTES);
+    const zeros = new Uint8Array(PIECE_BYTES.value);
     while (file.position < file.size) {
       file.append(zeros.subarray(0, Math.min(zeros.length, file.size - file.position)));
     }
@@ -150,19 +150,18 @@ class Opening {
     );
   }
 
-  /** Appends what stands in a file from `start` to `end`: where it stands already, it is written once more. */
+  /** Copies the bytes `[start, end)` of a file to `to`, which may be the same file at the same offset. */
   #copy(path: string, start: number, end: number, to: AppendFile): void {
     const from = this.#options.disk.open(path);
     try {
-      for (let at = start; at < end; at += PIECE_BYTES) {
-        to.append(readStubbornly(() => from.view(at, Math.min(PIECE_BYTES, end - at))));
+      for (let at = start; at < end; at += PIECE_BYTES.value) {
+        to.append(readWithRetries(() => from.view(at, Math.min(PIECE_BYTES.value, end - at))));
       }
     } finally {
       from.close();
     }
   }
 
-  /** Makes all durable and reports. */
   #finish(recovered: RecoveredLog, segment: number, file: AppendFile): void {
     const { disk, directory } = this.#options;
     this.#file = file;
@@ -177,7 +176,7 @@ class Opening {
     disk.syncDirectory(directory, onSynced);
   }
 
-  /** The callback of a sync: goes on with the next step, or ends with the error. */
+  /** Makes a sync's callback, which runs the next step or reports the error. */
   #then(step: () => void): (error: Error | null) => void {
     return (error) => {
       if (this.#isOver) return;
@@ -186,7 +185,7 @@ class Opening {
     };
   }
 
-  /** Runs a step; what it throws about the log or the disk is the outcome, anything else is not ours to handle. */
+  /** Runs a step. Log and disk errors become the outcome, and other exceptions propagate. */
   #attempt(step: () => void): void {
     try {
       step();

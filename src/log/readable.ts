@@ -1,20 +1,20 @@
-/** Reads a segment of which the disk may refuse to give some sectors. */
+/** Reads a segment that may have unreadable sectors. */
 import type { DiskError } from '../base/errors.ts';
-import { isReadError, readStubbornly } from '../base/read_error.ts';
+import { isReadError, readWithRetries } from '../base/read_error.ts';
 import type { ReadFile } from '../io/disk.ts';
 
-/** What a disk reads, or fails to read, at a time; if it is more, the neighbours of what is lost seem lost as well. */
+/** The assumed unit of a read failure. If the real unit is larger, neighbouring sectors fail too. */
 const SECTOR_BYTES = 512;
 
 export interface Readable {
   readonly bytes: Uint8Array;
-  /** Behind the last sector that could not be read. */
+  /** The offset after the last unreadable sector. */
   readonly unreadableEnd: number;
-  /** Null: all could be read. */
+  /** Null if everything was readable. */
   readonly error: DiskError | null;
 }
 
-/** The first bytes of a file; zeros stand for the sectors that the disk cannot give any more. @throws DiskError */
+/** The first `bytes` of a file, with zeros in place of unreadable sectors. @throws DiskError */
 export function viewReadable(file: ReadFile, bytes: number): Readable {
   try {
     return { bytes: file.view(0, bytes), unreadableEnd: 0, error: null };
@@ -28,7 +28,7 @@ export function viewReadable(file: ReadFile, bytes: number): Readable {
     try {
       const length = Math.min(SECTOR_BYTES, bytes - at);
       readable.set(
-        readStubbornly(() => file.view(at, length)),
+        readWithRetries(() => file.view(at, length)),
         at,
       );
     } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Decodes records from bytes that are not to be trusted; the layout is in `record.ts`. The fields of the reader are
- * those of the record read last, so that recovery makes no object per record.
+ * Decodes records from untrusted bytes. The layout is in `record.ts`. The reader's fields describe the last record read, so
+ * recovery allocates no object per record.
  */
 import { EnvelopeError } from '../base/errors.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -35,13 +35,12 @@ export class RecordReader {
 
   version = 0;
   recordKind = 0;
-  /** An `EntryKind` once the record is understood. */
   entryKind = 0;
   group: GroupId = 0;
   index: Index = 0;
   term: Term = 0;
   payloadBytes = 0;
-  /** Of the term of the entry before, see `termMark`; 0: none was written. */
+  /** The `termMark` of the previous entry, or 0 if none was written. */
   termBefore = 0;
 
   /** `bytes` start at offset `base` of the segment; the reader neither changes nor copies them. */
@@ -83,7 +82,7 @@ export class RecordReader {
     return this.payloadBytes <= PAYLOAD_BYTES_MAX;
   }
 
-  /** Of an intact fence that was read last, at `offset`: the term of the entry that it stands behind. */
+  /** The term of the entry that precedes the intact fence at `offset`. */
   fencedTerm(offset: number): Term {
     return getUint53(this.#view, offset - this.#base + RECORD_HEADER_BYTES);
   }
@@ -113,7 +112,7 @@ export class RecordReader {
   }
 
   get #holdsEntry(): boolean {
-    return this.recordKind === RecordKind.Entry || this.recordKind === RecordKind.Mend;
+    return this.recordKind === RecordKind.Entry || this.recordKind === RecordKind.Refetch;
   }
 
   #hasMagic(at: number): boolean {

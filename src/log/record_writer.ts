@@ -1,4 +1,3 @@
-/** Encodes records; the layout is in `record.ts`. */
 import { copyRange } from '../codec/bytes.ts';
 import { crc32Range } from '../codec/crc32_range.ts';
 import type { Entry, GroupId, Index, Term } from './entry.ts';
@@ -16,7 +15,6 @@ import {
 
 const NOTHING = new Uint8Array(0);
 
-/** A place in a group's log. */
 export interface GroupPoint {
   readonly group: GroupId;
   readonly index: Index;
@@ -24,7 +22,6 @@ export interface GroupPoint {
 }
 
 export class RecordWriter {
-  /** Headers are put together here. */
   readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
   readonly #view = new DataView(this.#header.buffer);
 
@@ -34,8 +31,8 @@ export class RecordWriter {
   }
 
   /**
-   * Writes an entry's record to `target` from `at` on, where `recordBytes(payload.length)` zero bytes are free.
-   * `segment` and `offset` are the record's place in the log; `termBefore` is the term of the entry before its index.
+   * Writes an entry's record at `target[at]`, where `recordBytes(payload.length)` zeros must be free. `segment` and `offset`
+   * are its location in the log. `termBefore` is the term of the previous entry.
    */
   writeEntry(
     target: Uint8Array,
@@ -46,11 +43,12 @@ export class RecordWriter {
     entry: Entry,
     termBefore: Term,
   ): void {
-    this.#writeEntry(RecordKind.Entry, target, at, segment, offset, group, entry, termMark(termBefore));
+    this.#setHeader(RecordKind.Entry, group, entry.index, entry.term, entry.kind, termMark(termBefore));
+    this.#write(target, at, segment, offset, entry.payload);
   }
 
-  /** As `writeEntry`, of an entry whose first record is damaged. */
-  writeMend(
+  /** Like `writeEntry`, for a new copy of an entry whose first record is damaged. */
+  writeRefetch(
     target: Uint8Array,
     at: number,
     segment: number,
@@ -58,51 +56,22 @@ export class RecordWriter {
     group: GroupId,
     entry: Entry,
   ): void {
-    this.#writeEntry(RecordKind.Mend, target, at, segment, offset, group, entry, 0);
+    this.#setHeader(RecordKind.Refetch, group, entry.index, entry.term, entry.kind, 0);
+    this.#write(target, at, segment, offset, entry.payload);
   }
 
-  #writeEntry(
-    recordKind: RecordKind,
-    target: Uint8Array,
-    at: number,
-    segment: number,
-    offset: number,
-    group: GroupId,
-    entry: Entry,
-    mark: number,
-  ): void {
-    const { payload } = entry;
-    this.#header[RecordField.RecordKind] = recordKind;
-    this.#header[RecordField.EntryKind] = entry.kind;
-    this.#view.setUint16(RecordField.TermBefore, mark, true);
-    this.#view.setUint32(RecordField.Group, group, true);
-    this.#view.setUint32(RecordField.Length, payload.length, true);
-    setUint53(this.#view, RecordField.Index, entry.index);
-    setUint53(this.#view, RecordField.Term, entry.term);
-    this.#view.setUint32(RecordField.PayloadCrc, crc32Range(payload, 0, payload.length), true);
-    this.#seal(target, at, segment, offset);
-    copyRange(target, at + RECORD_HEADER_BYTES, payload, 0, payload.length);
-  }
-
-  /** Writes a marker that attests everything before its own place. */
+  /** Writes a marker, which attests that everything before it is durable. */
   writeMarker(target: Uint8Array, at: number, segment: number, offset: number): void {
-    this.#header[RecordField.RecordKind] = RecordKind.Marker;
-    this.#header[RecordField.EntryKind] = 0;
-    this.#view.setUint16(RecordField.TermBefore, 0, true);
-    this.#view.setUint32(RecordField.Group, 0, true);
-    this.#view.setUint32(RecordField.Length, 0, true);
-    setUint53(this.#view, RecordField.Index, offset);
-    setUint53(this.#view, RecordField.Term, segment);
-    this.#view.setUint32(RecordField.PayloadCrc, 0, true);
-    this.#seal(target, at, segment, offset);
+    this.#setHeader(RecordKind.Marker, 0, offset, segment, 0, 0);
+    this.#write(target, at, segment, offset, NOTHING);
   }
 
-  /** Writes that a group goes on behind `index`, whose entry was of `term`. */
   writeReset(target: Uint8Array, at: number, segment: number, offset: number, reset: GroupPoint): void {
-    this.#writePoint(RecordKind.Reset, target, at, segment, offset, reset, NOTHING);
+    this.#setHeader(RecordKind.Reset, reset.group, reset.index, reset.term, 0, 0);
+    this.#write(target, at, segment, offset, NOTHING);
   }
 
-  /** Writes that entries of terms up to `term` may be missing behind `index`, whose entry is of `lastTerm`. */
+  /** @param lastTerm The term of the entry at `fence.index`. */
   writeFence(
     target: Uint8Array,
     at: number,
@@ -113,33 +82,32 @@ export class RecordWriter {
   ): void {
     const payload = new Uint8Array(FENCE_PAYLOAD_BYTES);
     setUint53(new DataView(payload.buffer), 0, lastTerm);
-    this.#writePoint(RecordKind.Fence, target, at, segment, offset, fence, payload);
+    this.#setHeader(RecordKind.Fence, fence.group, fence.index, fence.term, 0, 0);
+    this.#write(target, at, segment, offset, payload);
   }
 
-  #writePoint(
-    recordKind: RecordKind,
-    target: Uint8Array,
-    at: number,
-    segment: number,
-    offset: number,
-    { group, index, term }: GroupPoint,
-    payload: Uint8Array,
+  #setHeader(
+    kind: RecordKind,
+    group: GroupId,
+    index: number,
+    term: number,
+    entryKind: number,
+    mark: number,
   ): void {
-    this.#header[RecordField.RecordKind] = recordKind;
-    this.#header[RecordField.EntryKind] = 0;
-    this.#view.setUint16(RecordField.TermBefore, 0, true);
+    this.#header[RecordField.RecordKind] = kind;
+    this.#header[RecordField.EntryKind] = entryKind;
+    this.#view.setUint16(RecordField.TermBefore, mark, true);
     this.#view.setUint32(RecordField.Group, group, true);
-    this.#view.setUint32(RecordField.Length, payload.length, true);
     setUint53(this.#view, RecordField.Index, index);
     setUint53(this.#view, RecordField.Term, term);
-    this.#view.setUint32(RecordField.PayloadCrc, crc32Range(payload, 0, payload.length), true);
-    this.#seal(target, at, segment, offset);
-    target.set(payload, at + RECORD_HEADER_BYTES);
   }
 
-  #seal(target: Uint8Array, at: number, segment: number, offset: number): void {
+  #write(target: Uint8Array, at: number, segment: number, offset: number, payload: Uint8Array): void {
+    this.#view.setUint32(RecordField.Length, payload.length, true);
+    this.#view.setUint32(RecordField.PayloadCrc, crc32Range(payload, 0, payload.length), true);
     const crc = crc32Range(this.#header, 0, RecordField.HeaderCrc, placeSeed(segment, offset));
     this.#view.setUint32(RecordField.HeaderCrc, crc, true);
     copyRange(target, at, this.#header, 0, RECORD_HEADER_BYTES);
+    copyRange(target, at + RECORD_HEADER_BYTES, payload, 0, payload.length);
   }
 }

@@ -1,29 +1,25 @@
 /**
- * Reads a log's segments back and decides, at the first bad place, between a torn tail and damage.
+ * Reads a log's segments, and decides whether the first bad record is a torn tail or damage.
  *
- * A crash may keep, lose or tear every unsynced sector by itself, so intact records behind a bad place prove nothing
- * by themselves. What proves something is an attestation, written only after a sync had completed:
- * - a marker behind the bad place, intact, that says the bad place was durable when the marker was written;
- * - a later segment, which is only begun when the one before is durable as a whole.
- * With an attestation the bytes were durable once and are not what was written: damage, an error, never cut.
- * Without one, nothing behind the bad place was ever reported durable: a torn tail, cut by `Log`.
+ * A crash may keep, lose or tear each unsynced sector independently, so intact records after a bad one prove nothing. Only
+ * an attestation does, because it is written after a completed sync. It is either an intact later marker or a later segment.
+ * A bad record with an attestation was once durable, so it is damage and is never cut. Without one, nothing after it was
+ * reported durable, so it is a torn tail.
  *
- * Damage is an error; or, where it is asked for, named (`damage: 'name'`). Then
- * - an entry whose header is intact and whose payload is not becomes a hole: its group knows it and cannot read it;
- * - where a header is lost, reading goes on at the next intact one. What stood between the two may have been anything, of
- *   any group: `gap_resolution.ts` says what each group can still know.
+ * Damage is an error, unless the mode is `name`. Then:
+ * - An entry with an intact header and a bad payload becomes a damaged entry, which its group knows but cannot read.
+ * - After a lost header, reading resumes at the next intact one. `gap_resolution.ts` works out what each group still knows.
  *
- * What the disk refuses to read (EIO) after some tries counts as damage as long as nothing is forgotten by that: where
- * the entries are known by name, or by their neighbours. Otherwise it is the error, since the disk may give it next time.
- * So with a segment whose file is missing between two others: somebody may put it back.
+ * A persistent read error (EIO) or a missing segment file counts as damage only if all affected entries can be identified.
+ * Otherwise it is an error, because the next read may succeed or the file may be restored.
  *
- * A last segment whose header is not intact and of which nothing is attested was being created when the crash came; it
- * is begun again. Records are looked for at every multiple of eight behind a bad place; an intact header's payload is
- * stepped over, since what lies in a payload is not part of the log.
+ * A last segment with a bad header and no attestation was being created during a crash, and is created again. After a bad
+ * record, the scan tries every multiple of eight. It skips the payloads of intact headers, since bytes in a payload are not
+ * log records.
  */
 import { CorruptionError, DiskError, type EnvelopeError } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
-import { readStubbornly } from '../base/read_error.ts';
+import { readWithRetries } from '../base/read_error.ts';
 import type { Disk } from '../io/disk.ts';
 import type { EntryKind, GroupId, Index } from './entry.ts';
 import { Gaps } from './gap_resolution.ts';
@@ -40,7 +36,7 @@ import {
 } from './segment_header.ts';
 import { type ScanEnd, SegmentScan } from './segment_scan.ts';
 
-/** More segments that are missing are another directory's, or no log. */
+/** More missing segments than this suggest foreign files in the directory. */
 const MISSING_MAX = 1000;
 
 export interface RecoveredLog {
@@ -49,41 +45,40 @@ export interface RecoveredLog {
   readonly segment: number;
   /** Number of the first segment; those before it were removed. */
   readonly firstSegment: number;
-  /** Where the last segment goes on: behind its last record, or 0 when its header must be written again. */
+  /** The append offset in the last segment, or 0 if its header must be rewritten. */
   readonly position: number;
   /**
-   * Where the last attestation in the last segment stands: all before it is durable, the file's name included. 0: there is
-   * none. What follows, and the attestation itself, may be in the system's memory only.
+   * Offset of the last attestation in the last segment, or 0 if there is none. Everything before it is durable, including
+   * the file's name. The rest may exist only in the page cache.
    */
   readonly attestedEnd: number;
-  /** Bytes from `position` up to here may not be zero and must be made so before anything is written behind them. */
+  /** The bytes from `position` up to here may be non-zero, and must be zeroed before appending. */
   readonly dirtyEnd: number;
   /** Where the segment before the last one ends. */
   readonly previousEnd: number;
-  /** The log ends in a marker or a segment header: nothing stands behind its last attestation. */
+  /** True if the log ends with a marker or a segment header. */
   readonly endsAttested: boolean;
   /** Entries read, superseded ones included. */
   readonly records: number;
   /** The ends of all segments before the last. */
   readonly sealedEnds: number[];
-  /** In the order of the log; none unless damage is to be named. */
+  /** In log order. Empty unless the mode is `name`. */
   readonly damage: readonly CorruptionError[];
-  /** Records may be missing that nobody can name: a group that is not in `groups` may have had entries. */
+  /** True if unidentified records may be missing, so a group absent from `groups` may have had entries. */
   readonly hasGaps: boolean;
   /**
-   * A part could not be read, or its file is missing, which counts as damage: a group that is not in `groups` may be all
-   * there.
+   * Set if a sector was unreadable or a segment file is missing. A group absent from `groups` may be stored entirely there.
    */
-  readonly gone: EnvelopeError | null;
+  readonly unavailable: EnvelopeError | null;
 }
 
-/** What becomes of damage. */
+/** See `LogOptions.damage`. */
 export type DamageMode = 'refuse' | 'name';
 
 /**
- * Reads every segment in `directory`, at once and to the end.
- * @throws CorruptionError on damage, of which only some can be named; EnvelopeError `LOG_FORMAT` on what a later version
- * wrote; DiskError.
+ * Reads all segments in `directory` synchronously.
+ * @throws CorruptionError on damage that the mode does not tolerate, EnvelopeError `LOG_FORMAT` for a newer format, or
+ * DiskError.
  */
 export function recoverLog(disk: Disk, directory: string, mode: DamageMode = 'refuse'): RecoveredLog {
   return new Recovery(disk, directory, mode).run();
@@ -95,18 +90,18 @@ class Recovery {
   readonly #mode: DamageMode;
   readonly #damage: CorruptionError[] = [];
   readonly #gaps = new Gaps();
-  /** By segment, where sectors can't be read. */
+  /** The segments that have unreadable sectors. */
   readonly #unreadable = new Map<number, Readable>();
-  /** Segments that stood between others, and whose files are not there. */
+  /** Segments whose files are missing between existing ones. */
   readonly #missing = new Set<number>();
   readonly #groups = new Map<GroupId, GroupState>();
   #records = 0;
   #firstSegment = 1;
-  /** Groups whose log begins where the segments that are left begin. */
+  /** Groups whose base was inferred from their first entry in the remaining segments. */
   readonly #guessed = new Set<GroupId>();
-  /** The last record read in the segment at hand is a marker, or there is none. */
+  /** True if the last record read in the current segment is a marker, or there is none. */
   #endsAttested = true;
-  /** Offset of the last marker read in the segment at hand; 0: there is none. */
+  /** Offset of the last marker read in the current segment, or 0. */
   #attestedEnd = 0;
 
   constructor(disk: Disk, directory: string, mode: DamageMode) {
@@ -119,7 +114,7 @@ class Recovery {
     try {
       return this.#recover();
     } catch (error) {
-      if (error instanceof CorruptionError) this.#assertNothingIsGone();
+      if (error instanceof CorruptionError) this.#assertAllAvailable();
       throw error;
     }
   }
@@ -147,12 +142,12 @@ class Recovery {
       this.#gaps.onEnd(state);
       isForgetting ||= state.isOpen;
     }
-    if (isForgetting) this.#assertNothingIsGone();
+    if (isForgetting) this.#assertAllAvailable();
     return {
       groups: this.#groups,
       damage: this.#damage,
       hasGaps: this.#gaps.count > 0,
-      gone: this.#whatIsGone,
+      unavailable: this.#unavailableError,
       segment: last,
       firstSegment: this.#firstSegment,
       ...tail,
@@ -164,14 +159,14 @@ class Recovery {
     };
   }
 
-  /** An empty file before all others: power has failed while an opening repeated the removal of that segment. */
+  /** An empty first file means that power failed while an opening repeated that segment's removal. */
   #isRemovedAgain(number: number): boolean {
     const file = this.#disk.open(this.#path(number));
     file.close();
     return file.size === 0;
   }
 
-  /** Segments are removed from the front only. @throws CorruptionError when there are too many for a mishap. */
+  /** Segments are removed only from the front, so any gap is a loss. @throws CorruptionError if too many are missing. */
   #noteMissing(numbers: readonly number[]): void {
     for (let i = 1; i < numbers.length; i++) {
       for (let number = numbers[i - 1] + 1; number < numbers[i]; number++) {
@@ -188,21 +183,21 @@ class Recovery {
     return new CorruptionError(this.#path(number), 0, what);
   }
 
-  /** Returns its end, as the next segment tells. That there is a gap was noted at the end of the segment before it. */
+  /** Returns the segment's end according to the next header. The gap was already noted after the previous segment. */
   #skipMissing(number: number): number {
     this.#onDamage(this.#missingError(number));
     sometimes('a segment of the log is missing');
     return this.#headerOf(number + 1)?.previousEnd ?? 0;
   }
 
-  /** Null: it is not intact, or the segment is missing. */
+  /** Null if the header is damaged or the segment is missing. */
   #headerOf(number: number): SegmentHeader | null {
     if (this.#missing.has(number)) return null;
     const path = this.#path(number);
     return this.#read(number, SEGMENT_HEADER_BYTES, (bytes) => readSegmentHeader(path, bytes));
   }
 
-  /** Reads a segment that others follow; returns its end. */
+  /** Reads a segment other than the last, and returns its end. */
   #readSealed(number: number, previousEnd: number, last: number): number {
     const path = this.#path(number);
     const nextPath = this.#path(number + 1);
@@ -219,19 +214,18 @@ class Recovery {
         const what = `records end at ${end.offset}, not at ${next.previousEnd} as the next segment says`;
         throw new CorruptionError(path, end.offset, what);
       }
-      // The next segment was never begun, or its header is damaged: this one is whole all the same, and nothing but zeros
-      // ends it.
+      // The next header is missing or damaged. This segment is still complete, and only zeros may follow its records.
       const end = this.#readRecords(scan, bytes.length, (bad) =>
         scan.lastNonZero(bad.offset) > bad.offset ? scan.damage(bad, 'a later segment exists') : null,
       );
-      // Zeros may be what is left of records, when the header that told their end is lost.
+      // Without the header that gives this segment's end, the trailing zeros may be lost records.
       if (this.#mode === 'name' && this.#isBegun(number + 1, last)) this.#gaps.onGap();
       else this.#assertReadable(number, end.offset);
       return end.offset;
     });
   }
 
-  /** Whether a segment whose header is not intact had one: others follow it, or it attests itself. */
+  /** Whether a segment with a bad header once had a good one: later segments exist, or it contains an attestation. */
   #isBegun(number: number, last: number): boolean {
     if (number < last) return true;
     const path = this.#path(number);
@@ -248,7 +242,7 @@ class Recovery {
       const scan = new SegmentScan(path, number, bytes);
       const header = readSegmentHeader(path, bytes);
       if (header === null) {
-        // Only segments before one that is durable are removed.
+        // A segment's predecessors are removed only after it is durable.
         const isDurable = number > 1 && (number === this.#firstSegment || this.#missing.has(number - 1));
         if (!isDurable && scan.findAttestation(SEGMENT_HEADER_BYTES, 0) === null) {
           this.#assertReadable(number, 0);
@@ -267,8 +261,8 @@ class Recovery {
   }
 
   /**
-   * Takes in the records up to the first place that is bad and not damage, `limit` at the latest.
-   * @param damageAt What is wrong at a bad place, if it is damage; null: the records end there.
+   * Reads records up to `limit`, or up to the first bad record that is not damage.
+   * @param damageAt Returns the error if a bad record is damage, or null if the records end there.
    */
   #readRecords(
     scan: SegmentScan,
@@ -287,7 +281,7 @@ class Recovery {
         const damage = damageAt(bad);
         if (damage === null) return bad;
         this.#onDamage(damage);
-        // Looking for what attests it has moved the reader.
+        // The search for an attestation has moved the reader, so the header is read again below.
         if (result === 'header') {
           this.#gaps.onGap();
           offset = Math.min(limit, scan.findRecord(offset + RECORD_ALIGNMENT_BYTES) ?? limit);
@@ -309,8 +303,8 @@ class Recovery {
     if (recordKind === RecordKind.Entry) this.#takeEntry(scan, offset, isIntact);
     else if (recordKind === RecordKind.Reset) this.#takeReset(scan);
     else if (recordKind === RecordKind.Fence) this.#takeFence(scan, offset, isIntact);
-    // A damaged mend has mended nothing.
-    else if (recordKind === RecordKind.Mend && isIntact) this.#takeMend(scan, offset);
+    // A damaged refetch record is ignored.
+    else if (recordKind === RecordKind.Refetch && isIntact) this.#takeRefetch(scan, offset);
   }
 
   #takeEntry(scan: SegmentScan, offset: number, isIntact: boolean): void {
@@ -319,12 +313,12 @@ class Recovery {
     const state = this.#stateOf(group);
     this.#records++;
     if (this.#guessed.has(group) && index === 1) {
-      // All that was seen before it is superseded: nothing came before.
+      // Index 1 supersedes everything seen so far, and has no predecessor.
       this.#guessed.delete(group);
       state.reset(0, 0, segment);
       this.#gaps.onCertain(state);
     } else if (this.#isBase(state, index)) {
-      // What came before was removed with its segments. This entry itself serves as what the next ones follow.
+      // Earlier entries were removed with their segments, so this entry becomes the log's base.
       this.#guessed.add(group);
       state.reset(index, term, segment);
       this.#gaps.onCertain(state);
@@ -333,16 +327,16 @@ class Recovery {
     const place = { segment, offset, payloadBytes };
     if (!this.#gaps.isCertain(state) && !this.#gaps.resolve(state, { index, term, termBefore }, place))
       return;
-    const objection = state.objection(index, term);
-    if (objection !== null) throw new CorruptionError(scan.path, offset, `records are missing: ${objection}`);
+    const problem = state.appendProblem(index, term);
+    if (problem !== null) throw new CorruptionError(scan.path, offset, `records are missing: ${problem}`);
     if (isIntact) state.append(index, term, segment, offset, payloadBytes);
     else state.appendDamaged(index, term, place, entryKind as EntryKind);
   }
 
-  #takeMend({ reader, segment }: SegmentScan, offset: number): void {
+  #takeRefetch({ reader, segment }: SegmentScan, offset: number): void {
     const { group, index, term, payloadBytes } = reader;
     this.#records++;
-    this.#stateOf(group).mend(index, term, { segment, offset, payloadBytes });
+    this.#stateOf(group).noteRefetched(index, term, { segment, offset, payloadBytes });
   }
 
   #takeFence({ reader, segment }: SegmentScan, offset: number, isIntact: boolean): void {
@@ -350,11 +344,11 @@ class Recovery {
     const state = this.#stateOf(group);
     const isKnown = isIntact && this.#gaps.resolveFence(state, index, reader.fencedTerm(offset));
     state.fence(term, segment);
-    // The log that was fenced off is not what is left of it now.
+    // The log stays open if it no longer holds the entry at which it was fenced.
     state.isOpen = !isKnown;
   }
 
-  /** What can't be read may have been durable: it is no torn tail. @throws DiskError */
+  /** Unreadable bytes may have been durable, so they are never treated as a torn tail. @throws DiskError */
   #assertReadable(number: number, end: number): void {
     const unreadable = this.#unreadable.get(number);
     if (unreadable !== undefined && unreadable.error !== null && unreadable.unreadableEnd > end)
@@ -362,15 +356,15 @@ class Recovery {
   }
 
   /**
-   * What the disk does not give is not forgotten because of that: it may give it the next time, and a file may be put back.
+   * Refuses to give up on data that may come back: a read may succeed next time, and a file may be restored.
    * @throws DiskError, CorruptionError
    */
-  #assertNothingIsGone(): void {
-    const error = this.#whatIsGone;
+  #assertAllAvailable(): void {
+    const error = this.#unavailableError;
     if (error !== null) throw error;
   }
 
-  get #whatIsGone(): EnvelopeError | null {
+  get #unavailableError(): EnvelopeError | null {
     for (const [number, { error, unreadableEnd }] of this.#unreadable) {
       if (error === null) continue;
       const what = `a sector before offset ${unreadableEnd} cannot be read, and what is there cannot be had from elsewhere: try again; when that does not help, replace the disk, and the node`;
@@ -383,7 +377,7 @@ class Recovery {
     return new CorruptionError(this.#path(missing), 0, what);
   }
 
-  /** @throws CorruptionError `damage`, unless damage is to be named. */
+  /** @throws CorruptionError `damage`, unless the mode is `name`. */
   #onDamage(damage: CorruptionError): void {
     if (this.#mode === 'refuse') throw damage;
     this.#damage.push(damage);
@@ -398,8 +392,8 @@ class Recovery {
   }
 
   /**
-   * The first entry of a group, when segments before it were removed; or one that supersedes it, from before the first
-   * that was seen. Only what is committed is removed, so behind the last such entry the log is whole.
+   * Whether the entry becomes the group's base: it is the first one seen after segments were removed, or it supersedes that
+   * one. Only committed entries are removed, so the log is complete after the last such entry.
    */
   #isBase(state: GroupState, index: Index): boolean {
     if (this.#firstSegment === 1 || index === 1) return false;
@@ -416,25 +410,25 @@ class Recovery {
     return state;
   }
 
-  /** The first segment that is there says itself where the one before it ended. */
+  /** The oldest remaining segment has no predecessor to check `previousEnd` against. */
   #checkHeader(path: string, header: SegmentHeader | null, number: number, previousEnd: number): void {
     const isFirstLeft = number > 1 && number === this.#firstSegment;
     try {
       checkHeader(path, header, number, isFirstLeft ? (header?.previousEnd ?? 0) : previousEnd);
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
-      // That the header is lost of which the segment before had need was told there.
+      // Reading the previous segment may already have reported this header.
       if (this.#damage.at(-1)?.message !== error.message) this.#onDamage(error);
     }
   }
 
-  /** Hands the first `bytesMax` bytes of a segment to `use`; they are not valid any more when it has returned. */
+  /** Passes the first `bytesMax` bytes of a segment to `use`. They are valid only during that call. */
   #read<T>(number: number, bytesMax: number, use: (bytes: Uint8Array) => T): T {
     const file = this.#disk.open(this.#path(number));
     try {
       const bytes = Math.min(file.size, bytesMax);
       if (bytes === 0) return use(new Uint8Array(0));
-      if (this.#mode === 'refuse') return use(readStubbornly(() => file.view(0, bytes)));
+      if (this.#mode === 'refuse') return use(readWithRetries(() => file.view(0, bytes)));
       const readable = viewReadable(file, bytes);
       if (readable.error !== null) this.#unreadable.set(number, readable);
       return use(readable.bytes);

@@ -1,20 +1,21 @@
-/** Reads segments that are no longer written to. A few stay open: who lags reads along. */
+/** Reads sealed segments. A few files stay open, because lagging followers read them sequentially. */
+
 import { DiskError } from '../base/errors.ts';
 import { isShortage } from '../base/shortage.ts';
+import { size } from '../base/sizes.ts';
 import type { Disk, ReadFile } from '../io/disk.ts';
 import { segmentPath } from './segment_header.ts';
 
-const OPEN_FILES_MAX = 8;
+const OPEN_FILES_MAX = size('log-open-segments', 8, 1);
 
 export class SealedSegments {
   readonly #disk: Disk;
   readonly #directory: string;
-  /** By number, the least recently used first. */
   readonly #files = new Map<number, ReadFile>();
-  /** Open only to be closed when nothing else can be opened: entries are read all the same. */
+  /** A spare descriptor. It is closed when descriptors run out, so that entries can still be read. */
   #reserve: { readonly segment: number; readonly file: ReadFile } | null = null;
 
-  /** @param segment One that is there, as all behind it will be. */
+  /** @param segment An existing segment, used for the spare descriptor. */
   constructor(disk: Disk, directory: string, segment: number) {
     this.#disk = disk;
     this.#directory = directory;
@@ -27,11 +28,11 @@ export class SealedSegments {
     if (file === undefined) file = this.#open(segmentPath(this.#directory, segment));
     else this.#files.delete(segment);
     this.#files.set(segment, file);
-    if (this.#files.size > OPEN_FILES_MAX) this.#closeOldest();
+    if (this.#files.size > OPEN_FILES_MAX.value) this.#closeOldest();
     return file.view(offset, bytes);
   }
 
-  /** Where no more files can be opened, another one is closed for it. */
+  /** If descriptors have run out, closes another file and retries. */
   #open(path: string): ReadFile {
     for (;;) {
       try {
@@ -48,7 +49,7 @@ export class SealedSegments {
     try {
       this.#reserve = { segment, file: this.#disk.open(segmentPath(this.#directory, segment)) };
     } catch (error) {
-      // It does without.
+      // The spare descriptor is optional.
       if (!(error instanceof DiskError)) throw error;
     }
   }

@@ -5,8 +5,8 @@
  *      | magic   | version | segment | zero    | end of the    | zero    | header  |
  *      | "ELSG"  | u32     | u32     | u32     | previous, u64 | u32     | crc u32 |
  *
- * A segment is only begun when every byte of the one before is durable; so a segment's existence attests that the one
- * before it is whole, and its header says where that one ends (0 in the first).
+ * A segment is created only after the previous one is entirely durable. So its existence attests the previous segment, and
+ * its header records where that one ends (0 in the first segment).
  */
 import { EnvelopeError } from '../base/errors.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -19,7 +19,7 @@ const CRC_AT = 28;
 
 export interface SegmentHeader {
   readonly segment: number;
-  /** Offset behind the last record of the segment before; 0 in the first. */
+  /** The offset after the previous segment's last record, or 0 in the first segment. */
   readonly previousEnd: number;
 }
 
@@ -61,7 +61,7 @@ export function segmentPath(directory: string, segment: number): string {
   return `${directory}/${segmentName(segment)}`;
 }
 
-/** The segments among the names of a directory, ascending. */
+/** The segment numbers among these file names, ascending. */
 export function segmentNumbers(names: readonly string[]): number[] {
   const numbers: number[] = [];
   for (const name of names) {

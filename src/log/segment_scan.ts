@@ -1,13 +1,10 @@
-/**
- * Looks at the bytes of one segment around a bad place: whether something behind it attests that it was durable, and
- * what can be said about what stood there.
- */
+/** Searches a segment around a bad record, for an attestation and for the neighbours that identify the record. */
 import { CorruptionError } from '../base/errors.ts';
 import { lastNonZero } from '../codec/zeros.ts';
 import { RECORD_ALIGNMENT_BYTES, RECORD_HEADER_BYTES, RecordKind } from './record.ts';
 import { RecordReader } from './record_reader.ts';
 
-/** Where reading a segment in order has ended, and what is wrong with the record there. */
+/** Where a sequential read ended, and what is wrong with the record there. */
 export interface ScanEnd {
   readonly offset: number;
   readonly problem: 'header' | 'payload' | 'none';
@@ -20,7 +17,7 @@ export class SegmentScan {
   /** Offset of the last record read in order; 0 when there is none. */
   before = 0;
   readonly #bytes: Uint8Array;
-  /** Behind it all bytes are zero; negative: nobody has asked yet. */
+  /** All bytes from this offset on are zero. Negative until computed. */
   #nonZeroEnd = -1;
 
   /** `bytes` are all of the segment; they are neither changed nor copied. */
@@ -31,28 +28,22 @@ export class SegmentScan {
     this.#bytes = bytes;
   }
 
-  /** Offset behind the last byte at or behind `from` that is not zero; `from` when there is none. */
+  /** The offset after the last non-zero byte, but at least `from`. */
   lastNonZero(from: number): number {
     if (this.#nonZeroEnd < 0) this.#nonZeroEnd = lastNonZero(this.#bytes, 0);
     return Math.max(from, this.#nonZeroEnd);
   }
 
   /**
-   * The offset of an intact marker, at `from` (a multiple of eight) or behind it, that attests bytes of this segment
-   * beyond offset `durable`; null when there is none.
+   * Offset of the first intact marker at or after `from` (a multiple of eight) that attests bytes beyond `durable`, or null.
    */
   findAttestation(from: number, durable: number): number | null {
     const { reader } = this;
-    for (let at = this.#nextHeader(from); at !== null; at = this.#nextHeader(at + reader.bytes)) {
+    for (let at = this.findRecord(from); at !== null; at = this.findRecord(at + reader.bytes)) {
       const isMarker = reader.recordKind === RecordKind.Marker;
       if (isMarker && reader.term === this.segment && reader.index > durable) return at;
     }
     return null;
-  }
-
-  /** The offset of the first intact header at `from` (a multiple of eight) or behind it; null: there is none. */
-  findRecord(from: number): number | null {
-    return this.#nextHeader(from);
   }
 
   /** The error for damage at `end`; `why` says how it is known not to be a torn tail. */
@@ -66,20 +57,19 @@ export class SegmentScan {
     }
     let before = 'nothing';
     if (this.before > 0 && this.reader.readHeader(this.before)) before = this.#name();
-    const next = this.#nextHeader(end.offset + RECORD_ALIGNMENT_BYTES);
-    const behind = next === null ? 'nothing' : `${this.#name()} at offset ${next}`;
-    return `a record is not intact: before it is ${before}, behind it ${behind}`;
+    const next = this.findRecord(end.offset + RECORD_ALIGNMENT_BYTES);
+    const after = next === null ? 'nothing' : `${this.#name()} at offset ${next}`;
+    return `a record is not intact: before it is ${before}, behind it ${after}`;
   }
 
-  /** What the reader has read last, for people. */
   #name(): string {
     const { recordKind, group, index, term } = this.reader;
     return recordKind === RecordKind.Marker ? 'a marker' : `group ${group} index ${index} term ${term}`;
   }
 
-  /** Reads the first intact header at `from` or behind it; null when there is none. */
-  #nextHeader(from: number): number | null {
-    // Nothing begins among the zeros at the end.
+  /** Reads the first intact header at or after `from` (a multiple of eight). Returns its offset, or null. */
+  findRecord(from: number): number | null {
+    // No record starts in the trailing zeros.
     const limit = Math.min(this.#bytes.length - RECORD_HEADER_BYTES, this.lastNonZero(0) - 1);
     for (let at = from; at <= limit; at += RECORD_ALIGNMENT_BYTES) {
       if (this.reader.readHeader(at)) return at;

@@ -1,7 +1,6 @@
 /**
- * Makes the file of the next segment, ahead of time where that is wanted: allocated zeros, over which appending makes a
- * sync a good deal cheaper than growing a file does. It waits under the name `spare.tmp`, and takes its segment's name
- * when the log gets there. A log that gets there first, or that can't have one (no space), goes on in a plain file.
+ * Preallocates the file of the next segment, because overwriting zeros makes syncs much cheaper than growing a file does.
+ * The file is named `spare.tmp` until the log needs it. If it is not ready by then, the log uses an ordinary file.
  */
 
 import { DiskError } from '../base/errors.ts';
@@ -30,14 +29,14 @@ export class SpareSegment {
     this.#path = `${options.directory}/${SPARE_NAME}`;
   }
 
-  /** Removes a spare, also one that an earlier process has left: nobody knows what is in that. */
+  /** Removes the spare. One left by an earlier process has unknown contents. */
   clear(): void {
     const { disk } = this.#options;
     if (disk.exists(this.#path)) disk.remove(this.#path);
     this.#state = 'absent';
   }
 
-  /** Starts to make a spare, where that is wanted and there is none. */
+  /** Starts preallocating a spare, unless that is disabled or one exists. */
   prepare(): void {
     const { disk, preallocate, segmentBytes } = this.#options;
     if (preallocate === 'never' || this.#state !== 'absent') return;
@@ -50,25 +49,25 @@ export class SpareSegment {
     }
   }
 
-  /** Calls `done` once no spare is being made: at once or later. */
+  /** Calls `done`, at once or later, when no preallocation is running. */
   whenSettled(done: () => void): void {
     if (this.#state === 'being-made') this.#onSettled = done;
     else done();
   }
 
-  /** The spare's file at its start, a new and empty one if there is none: `install` gives it its name. */
+  /** Opens the spare, or a new empty file if there is none. `install` gives it its name. */
   openUnnamed(): AppendFile {
     const { disk } = this.#options;
     return this.#state === 'ready' ? disk.openAppend(this.#path, 0) : disk.create(this.#path);
   }
 
-  /** What `openUnnamed` gave becomes the file `path`, in the place of any other. The name is not durable yet. */
+  /** Renames the file from `openUnnamed` to `path`, replacing any other. The name is not durable yet. */
   install(path: string): void {
     this.#options.disk.rename(this.#path, path);
     this.#state = 'absent';
   }
 
-  /** Makes the file `path` anew, at its start, from the spare if there is one. The name is not durable yet. */
+  /** Creates the file `path`, from the spare if there is one. The name is not durable yet. */
   openSegment(path: string): AppendFile {
     const { disk, logger } = this.#options;
     if (this.#state === 'ready') {
@@ -76,13 +75,13 @@ export class SpareSegment {
       return disk.openAppend(path, 0);
     }
     sometimes('a segment is begun before its spare is ready');
-    // Otherwise there was no time to begin one, as at the first start, or it has been told why there is none.
+    // Log only this case. Otherwise no spare was requested, or its failure is logged already.
     if (this.#state === 'being-made') {
       const why =
         'the log was written faster than the file could be made: its syncs take longer until the next one';
       logger.log('info', 'log-segment-not-preallocated', { path, why });
     }
-    // Begun before, when there was no space for what it was to hold.
+    // An earlier attempt may have created the file before running out of space.
     if (disk.exists(path)) disk.remove(path);
     return disk.create(path);
   }
@@ -99,7 +98,7 @@ export class SpareSegment {
     settled?.();
   }
 
-  /** What there is of a spare that could not be made only takes space; that it stays harms nobody. */
+  /** Removes a partial spare. If that fails, the file only wastes space. */
   #discard(): void {
     try {
       this.clear();

@@ -1,10 +1,9 @@
 /**
- * Writes the end of the log, in the segment at hand or in the next one, and makes it durable.
+ * Appends to the log's last segment, or starts the next one, and syncs it.
  *
- * Where space or descriptors are lacking (`base/shortage.ts`), be it told by a write or only by a sync, it waits and writes the
- * same bytes again: from where the last completed sync has ended, through a file opened anew, since a failed sync may have
- * dropped them. Of a new segment the name may be lost as well, so it is made again from the beginning. Any other error is
- * final.
+ * When a write or sync reports a shortage (`base/shortage.ts`), the writer waits and rewrites everything since the last
+ * completed sync. It reopens the file for that, because a failed sync may have dropped the bytes. A new segment may have
+ * lost its name too, so it is created again. Any other error is final.
  */
 import { assert } from '../base/assert.ts';
 import { DiskError } from '../base/errors.ts';
@@ -24,11 +23,10 @@ export interface TailWriterOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly spare: SpareSegment;
-  /** All that was appended is durable. */
   readonly onDurable: () => void;
-  /** What was lacking is there again. */
+  /** Called when a shortage has ended. */
   readonly onRecovered: () => void;
-  /** Nothing more is written. It may come within a call. */
+  /** Called on a final error, possibly inside a call to the writer. */
   readonly onFailure: (error: Error) => void;
 }
 
@@ -38,25 +36,24 @@ export class TailWriter {
   readonly #options: TailWriterOptions;
   #segment: number;
   #file: AppendFile;
-  /** Offset in the segment behind all that was appended, written or not. */
+  /** The segment offset after all appended bytes, written or not. */
   #end: number;
-  /** All before it is durable; 0: nothing of the segment is, its name included. */
+  /** Everything before this offset is durable. At 0, not even the segment's name is. */
   #durableEnd: number;
-  /** Of `names`, before the segment had its name. */
+  /** `names.losses` before the segment's file was created. */
   #losses = 0;
-  /** What was appended behind that, in order. */
+  /** The bytes appended after `#durableEnd`, in order. */
   #pieces: Uint8Array[] = [];
-  /** They are to be made durable. */
   #isSyncWanted = false;
   #syncsAwaited = 0;
-  /** Told by a sync, while another one is under way. */
-  #toldLate: DiskError | null = null;
+  /** A shortage that one sync reported while the other was still running. */
+  #syncShortage: DiskError | null = null;
   #outOfSpace: DiskError | null = null;
   #retry: Timer | null = null;
   #isLastTry = false;
   #isOver = false;
 
-  /** Takes over the file, of which all before its position is durable. */
+  /** Takes ownership of the file. Everything before its position must be durable. */
   constructor(options: TailWriterOptions, segment: number, file: AppendFile) {
     this.#options = options;
     this.#segment = segment;
@@ -69,28 +66,26 @@ export class TailWriter {
     return this.#segment;
   }
 
-  /** Where the next bytes go. */
   get end(): number {
     return this.#end;
   }
 
-  /** To read what is durable in the segment. */
+  /** The current file, for reading its durable part. */
   get file(): AppendFile {
     return this.#file;
   }
 
-  /** Something is being made durable, or waits for that. */
+  /** True while a sync is running or the writer waits for space. */
   get isBusy(): boolean {
     return this.#isSyncWanted || this.#outOfSpace !== null;
   }
 
-  /** What it waits for; null: for nothing. */
   get outOfSpace(): Error | null {
     return this.#outOfSpace;
   }
 
   /**
-   * Appends to the segment at hand, or begins the next one, when all before is durable. The bytes must stay as they are until
+   * Appends to the current segment, or starts the next one if everything is durable. The bytes must not change until
    * `onDurable`.
    */
   append(segment: number, bytes: Uint8Array): void {
@@ -110,15 +105,14 @@ export class TailWriter {
     });
   }
 
-  /** Makes durable what was appended. */
   sync(): void {
-    assert(!this.#isSyncWanted, 'one sync is under way at a time');
+    assert(!this.#isSyncWanted, 'one sync is in flight at a time');
     this.#isSyncWanted = true;
     if (this.#outOfSpace === null && !this.#isOver) this.#attempt(() => this.#startSync());
   }
 
-  /** The next try is made now and is the last one: what is lacking then is a failure. */
-  hurry(): void {
+  /** Retries now, for the last time. A further shortage is a failure. */
+  retryNow(): void {
     this.#isLastTry = true;
     if (this.#retry === null) return;
     this.#retry.cancel();
@@ -135,7 +129,7 @@ export class TailWriter {
     const isNamed = this.#durableEnd > 0;
     this.#syncsAwaited = isNamed ? 1 : 2;
     this.#file.sync(this.#onSynced);
-    // Records are no more durable than the name of their file.
+    // Records in a new file are durable only once its name is.
     if (!isNamed) this.#options.names.sync(this.#onSynced, this.#losses);
   }
 
@@ -145,13 +139,13 @@ export class TailWriter {
       this.#fail(error);
       return;
     }
-    this.#toldLate ??= error;
+    this.#syncShortage ??= error;
     this.#syncsAwaited--;
     if (this.#syncsAwaited > 0) return;
-    const lacking = this.#toldLate;
-    this.#toldLate = null;
-    if (lacking !== null) {
-      this.#wait(lacking);
+    const shortage = this.#syncShortage;
+    this.#syncShortage = null;
+    if (shortage !== null) {
+      this.#wait(shortage);
       return;
     }
     this.#pieces = [];
@@ -186,7 +180,7 @@ export class TailWriter {
     });
   }
 
-  /** What was durable can be read all the while. */
+  /** Opens the new handle before closing the old one, so the durable part stays readable. */
   #reopen(): void {
     const { disk, directory, spare, names } = this.#options;
     const path = segmentPath(directory, this.#segment);
@@ -196,7 +190,6 @@ export class TailWriter {
     this.#file = file;
   }
 
-  /** @returns whether there was one. */
   #endWait(): boolean {
     if (this.#outOfSpace === null) return false;
     this.#outOfSpace = null;

@@ -1,11 +1,11 @@
 /**
- * How much of the tables a range of keys takes, told by their indexes without reading a block (as LevelDB's
- * `GetApproximateSizes`): whole blocks count, so a range within one block may count as nothing. What only memtables hold does
- * not count; what is deleted or superseded does, until it is compacted. A damaged table counts as nothing.
+ * Estimates the size of a key range from the table indexes alone, like LevelDB's `GetApproximateSizes`. Only whole blocks
+ * count, so a range inside one block may count as zero. Memtables and damaged tables do not count. Deleted and superseded
+ * records count until they are compacted.
  */
 import type { Version } from './version.ts';
 
-/** Of keys `[low, end)`; null: no such border. In bytes. */
+/** Table bytes of the keys `[low, end)`. A null bound is open. */
 export function approximateBytes({ runs }: Version, low: Uint8Array | null, end: Uint8Array | null): number {
   let bytes = 0;
   for (const run of runs) {

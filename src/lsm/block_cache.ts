@@ -1,13 +1,12 @@
 /**
- * Blocks that point reads have used, checked and copied, within a budget of bytes: for disks whose files cannot be mapped,
- * where each look at a block is otherwise a read. What is thrown out is chosen by the clock algorithm (Corbató, 1968): the
- * hand goes round, passes by once what was used since its last visit, and takes the first that was not.
+ * Caches checked copies of the blocks that point reads have used, within a byte budget. It helps on disks that cannot map
+ * files, where every block access would be a read. Eviction uses the clock algorithm (Corbató, 1968).
  *
- * A block of a table never changes, so nothing in here is ever out of date; those of tables that are gone age away.
+ * Blocks never change, so entries never go stale. Blocks of deleted tables age out.
  */
 import { assert } from '../base/assert.ts';
 
-/** More blocks than a table can have: table and block together make a key. */
+/** Exceeds the block count of any table, so table and block number combine into one key. */
 const BLOCKS_MAX = 2 ** 24;
 
 interface Slot {
@@ -25,18 +24,16 @@ export class BlockCache {
   hits = 0;
   misses = 0;
 
-  /** @param budgetBytes Above 0. A block that is larger is not kept. */
+  /** @param budgetBytes Must be positive. Larger blocks are not cached. */
   constructor(budgetBytes: number) {
-    assert(budgetBytes > 0, 'a cache has room', { budgetBytes });
+    assert(budgetBytes > 0, 'the cache budget is positive', { budgetBytes });
     this.#budgetBytes = budgetBytes;
   }
 
-  /** What it holds, in bytes of blocks. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Null when it does not hold the block. */
   get(table: number, block: number): Uint8Array | null {
     const slot = this.#byKey.get(keyOf(table, block));
     if (slot === undefined) {
@@ -48,14 +45,14 @@ export class BlockCache {
     return slot.bytes;
   }
 
-  /** Keeps the bytes, which nobody may change. The cache does not hold the block yet. */
+  /** Caches `bytes`, which must not change afterwards. The block must not be cached yet. */
   add(table: number, block: number, bytes: Uint8Array): void {
     if (bytes.length > this.#budgetBytes) return;
-    while (this.#bytes + bytes.length > this.#budgetBytes) this.#throwOut();
+    while (this.#bytes + bytes.length > this.#budgetBytes) this.#evict();
     const slot = { key: keyOf(table, block), bytes, wasUsed: false };
-    assert(!this.#byKey.has(slot.key), 'a block is kept once', { table, block });
+    assert(!this.#byKey.has(slot.key), 'a block is cached only once', { table, block });
     this.#byKey.set(slot.key, slot);
-    // Right behind the hand, which gets there last.
+    // Insert just before the clock hand, so that the new block is visited last.
     const slots = this.#slots;
     const at = Math.min(this.#hand, slots.length);
     slots.push(slots[at] ?? slot);
@@ -64,7 +61,7 @@ export class BlockCache {
     this.#bytes += bytes.length;
   }
 
-  #throwOut(): void {
+  #evict(): void {
     const slots = this.#slots;
     for (;;) {
       if (this.#hand >= slots.length) this.#hand = 0;
@@ -73,10 +70,10 @@ export class BlockCache {
       slot.wasUsed = false;
       this.#hand++;
     }
-    const [gone] = slots.splice(this.#hand, 1, slots[slots.length - 1]);
+    const [dropped] = slots.splice(this.#hand, 1, slots[slots.length - 1]);
     slots.pop();
-    this.#byKey.delete(gone.key);
-    this.#bytes -= gone.bytes.length;
+    this.#byKey.delete(dropped.key);
+    this.#bytes -= dropped.bytes.length;
   }
 }
 

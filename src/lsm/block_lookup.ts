@@ -1,56 +1,49 @@
 /**
- * Looks a key up in a data block (see `block_writer.ts`) without putting any key together: of the records passed over only
- * what tells them apart from the key is compared. Made for point reads, of which it is the larger part; whoever goes on
- * from record to record takes a `BlockReader`.
+ * Point lookups in a data block (see `block_writer.ts`), without reconstructing any key. Scans use `BlockReader` instead.
  *
- * The record before shares `matched` bytes with the key and is below it. One that shares more with it than that is below
- * the key as well; one that shares less is above, because there it differs from the key as from the one before. So bytes
- * are compared only where it shares exactly as many, and at restart points, which say nothing about sharing.
+ * Suppose the previous record sorts below the key and shares `matched` bytes with it. A record that shares more than that
+ * with the previous one also sorts below the key. A record that shares less sorts above it. So bytes are compared only when
+ * a record shares exactly `matched` bytes, and at restart points.
  *
- * Most keys that are there are found without any of that, by the hints behind the records (see `block_trailer.ts`): what is
- * passed over is in the memory of the processor's cache less often than not, and comparing it was the larger part of a
- * lookup. A hint is only followed to a record that proves to have the key; whatever it leads to else, the other way has the
- * last word. That no newer version of the key is passed over rests on hints: they are under the checksum of the block, and
- * whoever checks records checks them too (`BlockReader.verifyAll`).
+ * Most existing keys are found faster, through the hints in the block's trailer (`block_trailer.ts`), which avoid the cache
+ * misses of a scan. A hint counts only if its record proves to have the key. Otherwise the scan decides. Finding the newest
+ * version relies on correct hints: the block checksum covers them, and `BlockReader.verifyAll` checks them.
  *
- * As with a `BlockReader`, what is found has been checked against its CRC, while "not found" is only as good as the block.
+ * A record that is found has passed its CRC. "Not found" is reliable only if the block is intact.
  *
- * A block is a piece of a larger array, mostly of a whole mapped file: a view of it would cost as much as a few records.
- * The loops keep what they need in local variables: fields that are written for each record passed over took a third of
- * the time.
+ * The block is a slice of a larger array, usually a mapped file, because creating a view costs as much as scanning several
+ * records. The loops use local variables, because writing fields for each record took a third of the time.
  */
 import { crc32Range } from '../codec/crc32_range.ts';
 import type { Index } from '../log/entry.ts';
 import { type BlockForm, damagedRecord } from './block_reader.ts';
-import { HINT_BYTES, hintsIn, printOf, restartsIn } from './block_trailer.ts';
+import { fingerprintOf, HINT_BYTES, hintsIn, restartsIn } from './block_trailer.ts';
 import { readUint32 } from './bytes.ts';
 import { RecordKind } from './record.ts';
 
-/** From this on a varint goes on in the next byte. */
+/** The continuation bit of a varint. */
 const MORE = 0x80;
-/** Bytes in a row of which a checksum of 32 bits notices every change. */
+/** A 32-bit CRC detects every change within this many consecutive bytes. */
 const PROVEN_BYTES = 4;
 
 export class BlockLookup {
-  /** Of the record found last; valid until the next lookup. */
+  /** These fields describe the record found last, until the next lookup. */
   sequence: Index = 0;
   kind: RecordKind = RecordKind.Put;
-  /** Where its value is, until control returns to the event loop. */
+  /** The array that holds the value. Valid until control returns to the event loop. */
   bytes: Uint8Array = new Uint8Array(0);
   valueStart = 0;
   valueEnd = 0;
   readonly #form: BlockForm;
-  /** Of the block at hand, for errors. */
   #blockStart = 0;
   #path = '';
   #offset = 0;
-  /** Of a record whose lengths do not all fit into a byte; `#at` is behind them. */
+  /** Results of `#readLengths`. `#at` is the offset after the lengths. */
   #shared = 0;
   #rest = 0;
   #valueLength = 0;
   #at = 0;
 
-  /** @param form Of all blocks that it will be given. */
   constructor(form: BlockForm) {
     this.#form = form;
   }
@@ -60,11 +53,12 @@ export class BlockLookup {
   }
 
   /**
-   * Whether the block `[start, end)` of the bytes holds a version of the key that is not above `visible`; then it is at hand.
-   * @param share Bytes that all keys of the block and the key begin with; they are not compared.
-   * @param path, offset Where the block lies, for errors.
-   * @param hash `hashKey` of the key.
-   * @param known Bytes that the key has in common with all keys of the block, as far as that is known; at least `share`.
+   * Searches the block `[start, end)` for a version of the key at or below `visible`. On success the public fields describe
+   * it.
+   * @param share Length of the prefix that the key shares with all keys of the table. It is not compared.
+   * @param path, offset The block's location, for error messages.
+   * @param hash `hashKey(key)`.
+   * @param known Length of the prefix that the key is known to share with all keys of the block. At least `share`.
    * @throws CorruptionError
    */
   find(
@@ -90,13 +84,13 @@ export class BlockLookup {
     if (restarts < 1 || recordsEnd < start) this.#corrupt('its restart points are missing', start);
     if (
       hints > 0 &&
-      this.#findByHint(bytes, start, recordsEnd, hintsAt, hints, key, known, visible, printOf(hash))
+      this.#findByHint(bytes, start, recordsEnd, hintsAt, hints, key, known, visible, fingerprintOf(hash))
     ) {
       return true;
     }
     let at = restarts === 1 ? start : this.#restartFor(bytes, start, recordsEnd, restarts, key, share);
     const keyLength = key.length;
-    /** Bytes that the record compared last has in common with the key. */
+    /** Length of the prefix that the last compared record shares with the key. */
     let matched = 0;
     while (at < recordsEnd) {
       const record = at;
@@ -104,7 +98,7 @@ export class BlockLookup {
       let rest = bytes[at + 1];
       let valueLength = bytes[at + 2];
       at += 3;
-      // Nearly always each is of one byte.
+      // Each length nearly always fits into one byte.
       if ((shared | rest | valueLength) >= MORE) {
         this.#readLengths(bytes, record, recordsEnd);
         shared = this.#shared;
@@ -120,7 +114,7 @@ export class BlockLookup {
       if (at > recordsEnd) this.#corrupt('a record is cut short', record);
       if (shared > matched) continue;
       if (shared > 0 && shared < matched) return false;
-      // They agree in what the record shares with the one before.
+      // The record's shared prefix already matches the key.
       const length = shared + rest;
       const compared = length < keyLength ? length : keyLength;
       const base = keyAt - shared;
@@ -140,13 +134,12 @@ export class BlockLookup {
   }
 
   /**
-   * As `find`, by the hints behind the records; false says nothing.
+   * Like `find`, but uses the hints. False is inconclusive.
    *
-   * Of the record's key only what it does not share with the one before is at hand; that what it shares is the beginning of
-   * the key is left to the checksum to say. It does so for certain: records that differ in no more than four bytes in a row
-   * never have the same. The versions of a key lie from new to old, and their hints as well: the first that can be seen
-   * counts. So a record is passed over only when it is certain that it has another key, or is too new; where that cannot be
-   * told, no hint behind it is followed either.
+   * Only the unshared part of the record's key is compared. The record's CRC proves the shared part, which is certain as
+   * long as at most four consecutive bytes are unknown. Versions of a key and their hints are ordered newest first, so the
+   * first visible one wins. A record is therefore skipped only if it certainly has another key or is too new. When in doubt,
+   * the search gives up.
    */
   #findByHint(
     bytes: Uint8Array,
@@ -157,19 +150,19 @@ export class BlockLookup {
     key: Uint8Array,
     known: number,
     visible: Index,
-    print: number,
+    fingerprint: number,
   ): boolean {
     const startsAt = hintsAt + hints;
     const keyLength = key.length;
     for (let hint = hintsAt; hint < startsAt; hint++) {
-      if (bytes[hint] !== print) continue;
+      if (bytes[hint] !== fingerprint) continue;
       const place = startsAt + 2 * (hint - hintsAt);
       let at = start + (bytes[place] | (bytes[place + 1] << 8));
       if (at >= recordsEnd) return false;
       const shared = bytes[at];
       const rest = bytes[at + 1];
       const valueLength = bytes[at + 2];
-      // What has longer lengths, or shares more than can be proven, may be the newest version of the key.
+      // A record with multi-byte lengths, or with a prefix too long to prove, may be the key's newest version.
       if ((shared | rest | valueLength) >= MORE) return false;
       if (shared + rest !== keyLength) continue;
       if (shared > known + PROVEN_BYTES) return false;
@@ -196,7 +189,7 @@ export class BlockLookup {
     return false;
   }
 
-  /** Start of the last restart point that is below the key; of the first when none is. */
+  /** Offset of the last restart point whose key is below `key`, or else of the first one. */
   #restartFor(
     bytes: Uint8Array,
     start: number,
@@ -252,7 +245,7 @@ export class BlockLookup {
     return this.#corrupt('a record is malformed', record);
   }
 
-  /** Of a varint that ends within the block. One that is longer than any sequence number fails the record's checksum. */
+  /** Reads the sequence number, a varint that ends within the block. An overlong one fails the record's checksum. */
   #sequenceAt(bytes: Uint8Array, start: number): Index {
     let at = start;
     let byte = bytes[at++];
@@ -265,7 +258,7 @@ export class BlockLookup {
     return sequence;
   }
 
-  /** What is handed out is what was written: this key, with this value. Kind and sequence number lie before the checksum. */
+  /** Verifies the record's CRC and kind. Kind and sequence number precede the checksum. */
   #check(bytes: Uint8Array, key: Uint8Array, kindAt: number, crcAt: number, record: number): void {
     const crc = this.#crcOf(bytes, key, kindAt, crcAt);
     if (crc !== readUint32(bytes, crcAt)) this.#corrupt('the checksum of a record does not match', record);
@@ -276,7 +269,7 @@ export class BlockLookup {
     this.kind = kind;
   }
 
-  /** Of the record that is at hand, if it has this key. */
+  /** The CRC that the current record has if its key is `key`. */
   #crcOf(bytes: Uint8Array, key: Uint8Array, kindAt: number, crcAt: number): number {
     const head = crc32Range(bytes, kindAt, crcAt);
     return crc32Range(bytes, this.valueStart, this.valueEnd, crc32Range(key, 0, key.length, head));

@@ -1,30 +1,28 @@
 /**
- * Reads a data block (see `block_writer.ts`): point lookups by restart points, and going through it in order.
+ * Iterates over a data block (see `block_writer.ts`) in both directions, and seeks by restart points.
  *
- * The record that the reader stands on has been checked against its CRC, those that a lookup passes over have not: that
- * would make a lookup several times as slow. So a record that is found is the right one, while "not found" is only as
- * good as the block: whoever relies on it verifies the block anew (`verifyBlock`), or works on a verified copy. Of such a
- * copy the record's CRC says nothing that the block's has not said; a reader can leave it out, which saves a fifth of a scan.
+ * The current record has passed its CRC. Records that a seek skips are not checked, because that would be several times
+ * slower. So "not found" is reliable only if the caller verifies the block (`verifyBlock`) or reads a verified copy. On a
+ * verified copy the record CRCs can be skipped, which saves a fifth of a scan.
  */
 import { CorruptionError } from '../base/errors.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { VarintReader } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
-import { HINT_BYTES, hintsIn, printOf, restartsIn } from './block_trailer.ts';
+import { fingerprintOf, HINT_BYTES, hintsIn, restartsIn } from './block_trailer.ts';
 import { recordCrc } from './block_writer.ts';
 import { hashKey } from './bloom_filter.ts';
 import { readUint32 } from './bytes.ts';
 import { RecordKind } from './record.ts';
 import type { ValuePlace } from './value_place.ts';
 
-/** `each`: each record is checked that the reader comes to stand on. `none`: the block has been, and nobody changes it. */
+/** `each`: verify every record the reader stops on. `none`: the block is already verified and cannot change. */
 export type RecordChecks = 'each' | 'none';
 
 export type BlockForm = 'plain' | 'unpacked';
 
 /**
- * Damage of a record `at` bytes into a block. Within what was decompressed a place says nothing about the file: there the
- * offset is that of the block.
+ * The error for a damaged record `at` bytes into a block. For a decompressed block it reports the block's own file offset.
  */
 export function damagedRecord(
   path: string,
@@ -37,17 +35,17 @@ export function damagedRecord(
   return new CorruptionError(path, offset, `${what}, ${at} bytes into the decompressed block`);
 }
 
-/** Where a block lies: for errors, and because its checksum holds for this place alone. */
+/** A block's location. It appears in errors and seeds the block's checksum. */
 export interface BlockPlace {
   readonly path: string;
   readonly offset: number;
   /** `placeSeed` of table and offset. */
   readonly seed: number;
-  /** How the bytes that are read lie in the file: as they are, or compressed. */
+  /** Whether the bytes are read as stored, or were decompressed. */
   readonly form: BlockForm;
 }
 
-/** @throws CorruptionError when the block is not what was written there. */
+/** @throws CorruptionError if the block's checksum does not match. */
 export function verifyBlock(block: Uint8Array, place: BlockPlace): void {
   const end = block.length - 4;
   if (end < 4 || crc32(block.subarray(0, end), place.seed) !== readUint32(block, end)) {
@@ -55,13 +53,13 @@ export function verifyBlock(block: Uint8Array, place: BlockPlace): void {
   }
 }
 
-/** Where a record starts, and its whole key. */
+/** A record's offset and full key. */
 interface GroupRecord {
   readonly start: number;
   readonly key: Uint8Array;
 }
 
-/** Stands on one record of a block, or, while it is not valid, on none. */
+/** Positioned on one record of a block while `isValid` is true. */
 export class BlockReader {
   readonly #block: Uint8Array;
   readonly #place: BlockPlace;
@@ -74,21 +72,21 @@ export class BlockReader {
   #keyBytes = new Uint8Array(64);
   #keyView: Uint8Array = this.#keyBytes;
   #keyLength = 0;
-  /** Of the record stood on: where it starts, where its checksum and its value are. */
+  /** Offsets of the current record, its checksum and its value. */
   #start = 0;
   #crcAt = 0;
   #valueStart = 0;
   #valueLength = 0;
-  /** Start of the record behind. */
+  /** Offset of the next record. */
   #next = 0;
-  /** For going backwards: records right before the one at `#groupEnd`, in order, since a restart point. */
+  /** For reverse iteration: the records between the last restart point and `#groupEnd`, in order. */
   readonly #group: GroupRecord[] = [];
   #groupEnd = -1;
   isValid = false;
   sequence: Index = 0;
   kind: RecordKind = RecordKind.Put;
 
-  /** Keeps the block, of which nobody may change anything while the reader is used. */
+  /** The block is not copied, and must not change while the reader is in use. */
   constructor(block: Uint8Array, place: BlockPlace, checks: RecordChecks = 'each') {
     this.#checks = checks;
     this.#block = block;
@@ -101,7 +99,9 @@ export class BlockReader {
     this.#varints = new VarintReader(block, 0, this.#recordsEnd);
   }
 
-  /** Valid until the reader moves. Asked for several times a record: a view is only made when its length has changed. */
+  /**
+   * Valid until the reader moves. Called several times per record, so the view is reused while the length stays the same.
+   */
   get key(): Uint8Array {
     if (this.#keyView.length !== this.#keyLength) {
       this.#keyView = this.#keyBytes.subarray(0, this.#keyLength);
@@ -109,17 +109,15 @@ export class BlockReader {
     return this.#keyView;
   }
 
-  /** Where in the block the record begins, in bytes. */
   get offset(): number {
     return this.#start;
   }
 
-  /** A part of the block. */
   get value(): Uint8Array {
     return this.#block.subarray(this.#valueStart, this.#valueStart + this.#valueLength);
   }
 
-  /** As it stands in the block. */
+  /** The stored checksum, not verified. */
   get crc(): number {
     return readUint32(this.#block, this.#crcAt);
   }
@@ -128,18 +126,17 @@ export class BlockReader {
     place.set(this.#block, this.#valueStart, this.#valueStart + this.#valueLength);
   }
 
-  /** Whether it stands on a record of this key. */
   isAt(key: Uint8Array): boolean {
     return this.isValid && this.#compare(key) === 0;
   }
 
-  /** @throws CorruptionError as all that move. */
+  /** @throws CorruptionError, like every method that moves the reader. */
   seekToFirst(): void {
     this.#goTo(0);
     this.#check();
   }
 
-  /** To the first record whose key is not below; not valid when there is none in this block. */
+  /** Moves to the first record at or after `key`. Becomes invalid if the block has none. */
   seek(key: Uint8Array): void {
     let low = 0;
     let high = this.#restarts - 1;
@@ -165,13 +162,13 @@ export class BlockReader {
     this.previous();
   }
 
-  /** To the last record whose key is below; not valid when there is none in this block. */
+  /** Moves to the last record before `key`. Becomes invalid if the block has none. */
   seekBelow(key: Uint8Array): void {
     this.seek(key);
     this.previous();
   }
 
-  /** To the record before; from behind the last one to the last. */
+  /** Moves to the previous record. From past the end it moves to the last one. */
   previous(): void {
     const end = this.#start;
     this.isValid = false;
@@ -179,7 +176,7 @@ export class BlockReader {
     if (this.#groupEnd !== end || this.#group.length === 0) this.#gatherGroup(end);
     const record = this.#group.pop();
     if (record === undefined) return;
-    // Whatever the record shares with the one before it is the beginning of its own key.
+    // The record's shared prefix is also a prefix of its own full key.
     this.#setWholeKey(record.key);
     this.#next = record.start;
     this.#advance();
@@ -187,7 +184,7 @@ export class BlockReader {
     this.#check();
   }
 
-  /** The records from the last restart point before `end` up to there. */
+  /** Collects the records from the last restart point before `end` up to `end`. */
   #gatherGroup(end: number): void {
     let low = 0;
     let high = this.#restarts - 1;
@@ -210,7 +207,7 @@ export class BlockReader {
     this.#keyLength = key.length;
   }
 
-  /** Order of the key stood on against `key`, as `compareBytes`, but without a view, whose making costs more than comparing. */
+  /** Compares the current key with `key`. Avoids `compareBytes`, because creating a view costs more than comparing. */
   #compare(key: Uint8Array): number {
     const own = this.#keyBytes;
     const length = this.#keyLength;
@@ -226,14 +223,13 @@ export class BlockReader {
     return readUint32(this.#block, this.#recordsEnd + 4 * restart);
   }
 
-  /** To the record of a restart point, which shares nothing with the one before. */
+  /** Moves to a restart point, whose record stores its full key. */
   #goTo(start: number): void {
     this.#next = start;
     this.#keyLength = 0;
     this.#advance();
   }
 
-  /** To the record behind, unchecked but for its borders. */
   #advance(): void {
     const start = this.#next;
     this.isValid = false;
@@ -245,7 +241,7 @@ export class BlockReader {
     let rest = block[start + 1];
     let valueLength = block[start + 2];
     let kindAt = start + 3;
-    // Nearly always each is of one byte.
+    // Each length nearly always fits into one byte.
     if ((shared | rest | valueLength) >= 0x80) {
       varints.offset = start;
       shared = varints.read();
@@ -288,7 +284,7 @@ export class BlockReader {
     const larger = new Uint8Array(2 * length);
     larger.set(this.#keyBytes.subarray(0, kept));
     this.#keyBytes = larger;
-    // Of another length than any key: the view of the old bytes is not handed out any more.
+    // No key has this length, so `key` creates a fresh view of the new array.
     this.#keyView = larger;
   }
 
@@ -296,7 +292,7 @@ export class BlockReader {
     if (this.isValid && this.#checks === 'each') this.verify();
   }
 
-  /** What is handed out is what was written: this key, with this value. @throws CorruptionError */
+  /** Verifies the current record's CRC. @throws CorruptionError */
   verify(): void {
     const valueEnd = this.#valueStart + this.#valueLength;
     const { sequence, kind } = this;
@@ -315,8 +311,7 @@ export class BlockReader {
   }
 
   /**
-   * Goes through the whole block, and checks its hints too: a lookup that finds a version of a key by its hint trusts that
-   * those of newer ones are right.
+   * Verifies every record and every hint. A lookup by hint relies on the hints of newer versions being correct.
    * @throws CorruptionError
    */
   verifyAll(): void {
@@ -330,7 +325,7 @@ export class BlockReader {
         const place = hintsAt + hints + 2 * records;
         const isRight =
           records < hints &&
-          block[hintsAt + records] === printOf(hashKey(this.key)) &&
+          block[hintsAt + records] === fingerprintOf(hashKey(this.key)) &&
           (block[place] | (block[place + 1] << 8)) === this.#start;
         if (!isRight) this.#corrupt('the hint of a record is wrong', this.#start);
       }

@@ -1,17 +1,18 @@
 /**
- * Builds a data block: records with shared key prefixes, restart points, checksums.
+ * Builds a data block of prefix-compressed, checksummed records.
  *
- * Record: varint bytes shared with the key before | varint rest of the key | varint value length | u8 kind | varint
- * sequence | u32 CRC over the whole record (see `recordCrc`) | rest of the key | value. At a restart point nothing is
- * shared. Behind the records: u32 offset of each restart point | u32 their number | u32 CRC of the block before it, seeded
- * with the block's place (see `placeSeed`).
+ * Record: varint length of the prefix shared with the previous key | varint length of the key's suffix | varint value length
+ * | u8 kind | varint sequence | u32 CRC (see `recordCrc`) | key suffix | value.
+ *
+ * A record at a restart point shares no prefix. The trailer (`block_trailer.ts`) ends with the CRC of the block, which is
+ * seeded with the block's location (see `placeSeed`).
  */
 import { copyRange } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { crc32Range } from '../codec/crc32_range.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
-import { countsOf, HINT_BYTES, HINTED_BYTES_MAX, HINTS_MAX, printOf } from './block_trailer.ts';
+import { countsOf, fingerprintOf, HINT_BYTES, HINTED_BYTES_MAX, HINTS_MAX } from './block_trailer.ts';
 import { hashKey } from './bloom_filter.ts';
 import { writeUint32 } from './bytes.ts';
 import type { RecordKind } from './record.ts';
@@ -19,10 +20,7 @@ import type { RecordKind } from './record.ts';
 const RECORD_OVERHEAD_BYTES = 4 * VARINT_BYTES_MAX + 1 + 4;
 const scratch = new Uint8Array(VARINT_BYTES_MAX + 1);
 
-/**
- * Over kind, sequence, the full key (the first `keyLength` bytes of `key`) and the value (`[valueStart, valueEnd)` of
- * `bytes`): notices a record that was rebuilt from the wrong prefix.
- */
+/** The CRC of kind, sequence number, full key and value. It covers the full key so that it detects a wrong shared prefix. */
 export function recordCrc(
   key: Uint8Array,
   keyLength: number,
@@ -43,10 +41,9 @@ export class BlockWriter {
   #end = 0;
   #restarts: number[] = [];
   #records = 0;
-  /** Of each record its hint: a byte of its key's hash, and where it begins. */
-  #prints = new Uint8Array(64);
+  /** The hints: one hash byte and the offset of each record. */
+  #fingerprints = new Uint8Array(64);
   #starts = new Uint16Array(64);
-  /** The key that was added last, and how long it is. */
   #last = new Uint8Array(64);
   #lastLength = 0;
 
@@ -63,7 +60,6 @@ export class BlockWriter {
     return this.#end + HINT_BYTES * this.#hints + 4 * this.#restarts.length + 8;
   }
 
-  /** How many hints the block would have. */
   get #hints(): number {
     return this.#end <= HINTED_BYTES_MAX && this.#records <= HINTS_MAX ? this.#records : 0;
   }
@@ -74,8 +70,8 @@ export class BlockWriter {
   }
 
   /**
-   * @param crc As `TableWriter.add`.
-   * @returns how the key and that before it, also of an earlier block, are ordered: see `compareBytes`.
+   * @param crc See `TableWriter.add`.
+   * @returns the result of comparing `key` with the previous key, which may be in an earlier block.
    */
   add(
     key: Uint8Array,
@@ -115,15 +111,14 @@ export class BlockWriter {
     return order;
   }
 
-  /** The block's bytes, valid until the next `add`; the writer starts anew. `seed` is that of the block's place. */
+  /** Returns the block, valid until the next `add`, and resets the writer. `seed` is the block's `placeSeed`. */
   finish(seed: number): Uint8Array {
     const at = this.contents().length;
-    // There is room for it.
     writeUint32(this.#bytes, at, crc32(this.#bytes.subarray(0, at), seed));
     return this.#bytes.subarray(0, at + 4);
   }
 
-  /** As `finish`, without a checksum. */
+  /** Like `finish`, but without the checksum. Leaves room for it after the returned bytes. */
   contents(): Uint8Array {
     const hints = this.#hints;
     this.#reserve(HINT_BYTES * hints + 4 * this.#restarts.length + 8);
@@ -135,7 +130,7 @@ export class BlockWriter {
     }
     for (let n = 0; n < hints; n++) {
       const start = this.#starts[n];
-      bytes[at + n] = this.#prints[n];
+      bytes[at + n] = this.#fingerprints[n];
       bytes[at + hints + 2 * n] = start;
       bytes[at + hints + 2 * n + 1] = start >>> 8;
     }
@@ -149,15 +144,15 @@ export class BlockWriter {
   }
 
   #addHint(hash: number): void {
-    if (this.#records === this.#prints.length) {
-      const prints = new Uint8Array(2 * this.#records);
-      const starts = new Uint16Array(prints.length);
-      prints.set(this.#prints);
+    if (this.#records === this.#fingerprints.length) {
+      const fingerprints = new Uint8Array(2 * this.#records);
+      const starts = new Uint16Array(fingerprints.length);
+      fingerprints.set(this.#fingerprints);
       starts.set(this.#starts);
-      this.#prints = prints;
+      this.#fingerprints = fingerprints;
       this.#starts = starts;
     }
-    this.#prints[this.#records] = printOf(hash);
+    this.#fingerprints[this.#records] = fingerprintOf(hash);
     this.#starts[this.#records] = this.#end;
   }
 

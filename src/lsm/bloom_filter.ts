@@ -3,12 +3,12 @@
  * of it give all probes. A filter says "certainly not" or "maybe".
  */
 
-/** Bits per key times ln 2 is best; the ratio is near enough. */
+/** The optimal number of probes is ln 2 times the bits per key. */
 const PROBES_PER_BIT = 0.69;
 const PROBES_MAX = 30;
-/** Hashes are kept in pieces of this many, and that many go into the filter in one step: about a millisecond. */
+/** Hashes are stored in chunks of this size. One step adds one chunk to the filter, in about a millisecond. */
 const PIECE_HASHES = 16 * 1024;
-/** The first piece grows up to that: many tables are small. */
+/** The first chunk starts small, because many tables are small. */
 const PIECE_HASHES_MIN = 256;
 
 /** 32-bit hash of a key: FNV-1a with a final mix. */
@@ -22,17 +22,14 @@ export function hashKey(key: Uint8Array): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/**
- * Gathers hashes; the filter is made when their number, from which its size follows, is known. Four bytes a key, and no
- * step is long.
- */
+/** Collects key hashes, four bytes each, and builds the filter once their number is known. */
 export class FilterBuilder {
   readonly #bitsPerKey: number;
   readonly #full: Uint32Array[] = [];
   #piece = new Uint32Array(PIECE_HASHES_MIN);
   #used = 0;
 
-  /** @param bitsPerKey 0: an empty filter. */
+  /** @param bitsPerKey 0 builds an empty filter. */
   constructor(bitsPerKey: number) {
     this.#bitsPerKey = bitsPerKey;
   }
@@ -54,7 +51,7 @@ export class FilterBuilder {
     this.#piece = larger;
   }
 
-  /** In steps. The filter's bytes: bits, then the number of probes; nothing at all when it is to be empty. */
+  /** Builds the filter in steps: the bit array, then one byte with the number of probes. */
   *build(): Generator<void, Uint8Array> {
     if (this.#bitsPerKey === 0) return new Uint8Array(0);
     const hashes = this.#full.length * PIECE_HASHES + this.#used;
@@ -72,7 +69,6 @@ export class FilterBuilder {
 }
 
 function addAll(filter: Uint8Array, hashes: Uint32Array): void {
-  // See `mayContain`.
   const bits = ((filter.length - 1) * 8) >>> 0;
   const probes = filter[filter.length - 1];
   for (let i = 0; i < hashes.length; i++) {
@@ -86,10 +82,10 @@ function addAll(filter: Uint8Array, hashes: Uint32Array): void {
   }
 }
 
-/** An empty filter knows nothing: everything may be there. */
+/** An empty filter matches every key. */
 export function mayContain(filter: Uint8Array, hash: number): boolean {
   if (filter.length === 0) return true;
-  // With both known to be of 32 bits the remainder is an instruction, and else a call.
+  // When V8 knows that both operands have 32 bits, the remainder is one instruction instead of a call.
   const bits = ((filter.length - 1) * 8) >>> 0;
   const probes = filter[filter.length - 1];
   const step = rotate(hash);

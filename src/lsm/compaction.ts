@@ -1,21 +1,19 @@
 /**
- * Chooses what is to be merged next. A choice only looks at a version; it changes nothing.
+ * Chooses the next compaction. These functions only read a version.
  *
- * Levelled (after LevelDB and RocksDB): level 0 is due when it holds `mergeAtTables` runs, level i when it holds more than
- * `levelBytes * levelGrowth ^ (i - 1)` bytes. The most overdue level goes first, in relation to its limit. Level 0 is merged
- * as a whole with what it overlaps in level 1, or, when nothing overlaps, as where keys come in order, its tables only
- * move. Of a deeper level the table goes that overlaps the least of the next level for its own size, and when it overlaps
- * nothing it only moves.
+ * Levelled (as in LevelDB and RocksDB): level 0 is due at `mergeAtTables` runs, and level i above `levelBytes * levelGrowth
+ * ^ (i - 1)` bytes. The level that exceeds its limit by the largest factor goes first. All of level 0 is merged with the
+ * tables it overlaps in level 1. From a deeper level, the table with the least overlap for its size goes down. Tables that
+ * overlap nothing are moved without being rewritten.
  *
- * Size-tiered (after RocksDB's universal compaction): with `mergeAtTables` runs something is due. All runs are merged when
- * the newer ones together are twice as large as the oldest; else a row of runs, from the newest on, as long as the next is
- * not larger than all before it together; else the newest two.
+ * Size-tiered (like RocksDB's universal compaction): a merge is due at `mergeAtTables` runs. All runs are merged if the
+ * newer ones together are twice as large as the oldest. Otherwise the newest runs are merged, as long as the next run is no
+ * larger than their sum, and at least two.
  *
- * When nothing else is due, a table of which a good part has expired is written anew in its place. `reclaimer.ts` asks for
- * further jobs where it has found dead bytes.
+ * When nothing else is due, a table with many expired values is rewritten in place. `reclaimer.ts` requests further jobs.
  *
- * Only neighbours in age are ever merged, and the result takes the place of the oldest: so what a run holds of a key stays
- * newer than what the runs behind it hold.
+ * Only runs adjacent in age are merged, and the result replaces the oldest. So a newer run always has the newer version of a
+ * key.
  */
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
@@ -24,16 +22,16 @@ import { coveredTables } from './covered_tables.ts';
 import type { DeadSpot } from './dead_bytes.ts';
 import type { CompactionStrategy } from './store_options.ts';
 import type { Table } from './table.ts';
-import { behindKey } from './table_format.ts';
+import { keyAfter } from './table_format.ts';
 import type { Run, Version } from './version.ts';
 
-/** Level 0 to 6: with the default limits the last is beyond any disk. */
+/** Levels 0 to 6. With the default limits the last one is larger than any disk. */
 export const LEVELS = 7;
-/** How many times as large as the oldest run all newer ones together may be. */
+/** All newer runs together may be this many times as large as the oldest. */
 const SPACE_AMPLIFICATION_MAX = 2;
-/** Smaller tables of level 0 than this part of `tableBytes` are merged even if they could be moved: many would gather. */
+/** Level-0 tables below 1/8 of `tableBytes` are merged even if they could move, or many small tables would pile up. */
 const MOVED_PART = 8;
-/** One record of so many has expired: then a table is worth writing anew. */
+/** A table is rewritten when 1/4 of its records have expired. */
 const EXPIRED_PART = 4;
 
 export interface CompactionOptions {
@@ -45,26 +43,25 @@ export interface CompactionOptions {
 }
 
 export interface Compaction {
-  /** Tables of one run each, from new to old. */
+  /** One list of tables for each input run, newest first. */
   readonly inputs: readonly (readonly Table[])[];
-  /** Where the result stands. */
+  /** The level and run number of the output. */
   readonly level: number;
   readonly run: number;
-  /** Everything older that stays. */
+  /** The older runs, which are not compacted. */
   readonly below: readonly Run[];
-  /** `move`: the only input needs no rewriting. `drop`: the inputs are deleted unread, and there is no result. */
+  /** `move`: the inputs change level without being rewritten. `drop`: the inputs are deleted unread. */
   readonly kind: 'merge' | 'move' | 'drop';
 }
 
-/** What has expired. */
+/** Determines which values a compaction may drop as expired. */
 export interface Expired {
-  /** By this time; 0: nothing has. */
+  /** Values that expire at or before this time have expired. 0 means none has. */
   readonly timeMs: number;
-  /** What is not above this sequence number may be seen by a snapshot, and stays. */
+  /** Records at or below this sequence number may be visible to a snapshot, and are kept. */
   readonly heldSequence: Index;
 }
 
-/** Null when nothing is due, or nothing that is due can be read. */
 export function chooseCompaction(
   version: Version,
   options: CompactionOptions,
@@ -77,17 +74,21 @@ export function chooseCompaction(
   return choice ?? chooseExpired(version.runs, expired);
 }
 
-/** Deletes the tables that range tombstones hide from every reader. @param visible What the oldest snapshot sees. */
+/**
+ * Deletes the tables that range tombstones hide from every reader.
+ * @param visible The sequence number of the oldest snapshot.
+ */
 export function chooseDrop({ runs }: Version, visible: Index): Compaction | null {
   const covered = coveredTables(runs, visible);
   return covered.length === 0 ? null : { inputs: [covered], level: 0, run: 0, below: [], kind: 'drop' };
 }
 
 /**
- * The next job that brings a dead record closer to being dropped. Null once its table is replaced, or if damage is in the way.
+ * The next job that brings a dead record closer to being dropped. Null once its table is replaced, or if damage blocks the
+ * job.
  *
- * Levelled, the newest table over the key goes down one level, so what shadows the record meets it in the end. Every job
- * moves data down or replaces the table, which bounds their number. Size-tiered, all runs are merged.
+ * Levelled: the newest table that spans the key goes down one level, so the shadowing record eventually meets the dead one.
+ * Every job moves data down or replaces the table, which bounds the number of jobs. Size-tiered: all runs are merged.
  */
 export function chooseForDeadSpot(
   { runs }: Version,
@@ -99,7 +100,7 @@ export function chooseForDeadSpot(
   if (options.compaction === 'size-tiered' && runs.length > 1) {
     return runs.every(({ tables }) => isReadable(tables)) ? mergeRuns(runs, runs.length) : null;
   }
-  const over = (run: Run): Table[] => run.overlapping(key, behindKey(key));
+  const over = (run: Run): Table[] => run.overlapping(key, keyAfter(key));
   const newest = runs.find((run) => over(run).length > 0) ?? runs[home];
   const hasOlder = runs.slice(home + 1).some((run) => run.overlapping(table.low, table.end).length > 0);
   if (newest === runs[home] && !hasOlder) return rewrite(table, runs, home);
@@ -108,7 +109,7 @@ export function chooseForDeadSpot(
   return mergeLevelZero(levelZero, runs, options);
 }
 
-/** Everything into one run; null when there is nothing to gain. */
+/** Merges all tables into one run. Null if that would gain nothing. */
 export function compactAll(
   version: Version,
   options: CompactionOptions,
@@ -127,7 +128,7 @@ export function compactAll(
   };
 }
 
-/** Bytes above what the levels should hold: what is still to be moved. */
+/** Compaction debt: the bytes by which the levels exceed their limits. */
 export function debtBytes(version: Version, options: CompactionOptions): number {
   if (options.compaction !== 'levelled') return 0;
   let debt = 0;
@@ -137,7 +138,7 @@ export function debtBytes(version: Version, options: CompactionOptions): number 
   return debt;
 }
 
-/** Runs that a reader must look at beside the deeper levels. */
+/** The number of runs that await compaction: those of level 0, or all runs when size-tiered. */
 export function pendingRuns(version: Version, { compaction }: CompactionOptions): number {
   const { runs } = version;
   return compaction === 'levelled' ? runs.filter(({ level }) => level === 0).length : runs.length;
@@ -157,7 +158,7 @@ function chooseLevelled(version: Version, options: CompactionOptions): Compactio
   if (first !== undefined) due.push({ run: first, score: newest.length / options.mergeAtTables });
   due.sort((a, b) => b.score - a.score);
   for (const { run, score } of due) {
-    // A level is due above its limit, level 0 at it.
+    // Level 0 is due at its limit, deeper levels only above theirs.
     if (score < 1 || (score === 1 && run.level > 0)) break;
     const choice = run.level === 0 ? mergeLevelZero(newest, runs, options) : pushDown(run, runs);
     if (choice !== null) return choice;
@@ -185,22 +186,21 @@ function mergeLevelZero(
       kind,
     };
   }
-  // What is newer than the damage can at least become fewer runs.
+  // The runs that are newer than the damaged one can still be merged with each other.
   const damaged = newest.findIndex((run) => !isReadable(run.tables));
   const count = damaged < 0 ? newest.length : damaged;
   return count >= Math.max(2, options.mergeAtTables) ? mergeRuns(runs, count) : null;
 }
 
-/** Nothing overlaps, and a merge would leave nothing out: keys came in order. */
 function areMovable(tables: readonly Table[], { tableBytes }: CompactionOptions): boolean {
   const sorted = [...tables].sort((a, b) => compareBytes(a.low, b.low));
   return sorted.every((table, at) => {
     const isApart = at === 0 || compareBytes(sorted[at - 1].end, table.low) <= 0;
-    return isApart && MOVED_PART * table.sizeBytes >= tableBytes && isWithoutRemains(table);
+    return isApart && MOVED_PART * table.sizeBytes >= tableBytes && hasNoDeadRecords(table);
   });
 }
 
-/** Of the candidates in a level, the table that costs the least to push down, for its size. */
+/** Picks the candidate that is cheapest, for its size, to push down one level. */
 function pushDown(run: Run, runs: readonly Run[], candidates = run.tables): Compaction | null {
   const next = runs.find(({ level }) => level === run.level + 1);
   let best: { readonly table: Table; readonly overlapped: readonly Table[]; readonly cost: number } | null =
@@ -236,8 +236,7 @@ function chooseTiered(all: readonly Run[], options: CompactionOptions): Compacti
 }
 
 /**
- * A table of which a good part has expired, and everything that ever will. It is written anew in its own place, where none
- * of that is left: so a table is chosen once.
+ * Picks a table with many expiring values that have all expired. The rewrite drops them all, so no table is picked twice.
  */
 function chooseExpired(runs: readonly Run[], { timeMs, heldSequence }: Expired): Compaction | null {
   if (timeMs === 0) return null;
@@ -278,15 +277,15 @@ function isReadable(tables: readonly Table[]): boolean {
   return tables.every(({ damage }) => damage === null);
 }
 
-/** Nothing in it is deleted, superseded, hidden or expired. */
+/** True if the run has no deleted, superseded or expired records. */
 function isClean({ tables }: Run, timeMs: number): boolean {
   return tables.every((table) => {
     const { expiring, firstExpiryMs } = table.reader.properties;
-    return isWithoutRemains(table) && (expiring === 0 || firstExpiryMs > timeMs);
+    return hasNoDeadRecords(table) && (expiring === 0 || firstExpiryMs > timeMs);
   });
 }
 
-function isWithoutRemains({ reader: { properties } }: Table): boolean {
+function hasNoDeadRecords({ reader: { properties } }: Table): boolean {
   const { tombstones, superseded, rangeTombstones } = properties;
   return tombstones + superseded + rangeTombstones === 0;
 }

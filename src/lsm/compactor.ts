@@ -1,16 +1,18 @@
 /**
- * Compacts in the background, one job at a time: what is due is chosen, merged in steps, made durable, and put in force.
+ * Runs compactions in the background, one at a time: choose a job, merge in steps, sync, then commit to the manifest.
  *
- * Nothing that is read is touched before the manifest names the result. A job that the disk has no space for is tried
- * again later; one that meets a damaged table ends compaction, or, with quarantine, leaves that table alone from then on.
+ * The inputs stay untouched until the manifest lists the output. A job that runs out of disk space is retried later. A
+ * damaged input stops all compaction or, with quarantine, is excluded from later jobs.
  */
+
 import { CorruptionError, EnvelopeError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { isReadError } from '../base/read_error.ts';
 import { isShortage } from '../base/shortage.ts';
 import type { Timer } from '../io/clock.ts';
-import type { Index } from '../log/entry.ts';
+import type { BackgroundHost } from './background_host.ts';
 import { type Compaction, chooseCompaction, chooseDrop, compactAll, type Expired } from './compaction.ts';
+import type { Reclaimer } from './reclaimer.ts';
 import { ALL_VISIBLE } from './record.ts';
 import { type Build, startBuild } from './run_build.ts';
 import type { CompactionProgress, StoreSettings } from './store_options.ts';
@@ -22,21 +24,9 @@ import type { Version } from './version.ts';
 
 type Done = (error: Error | null) => void;
 
-/** What the compactor needs of its store. */
-export interface CompactorHost {
-  /** Sequence numbers of the snapshots that are held, ascending. */
-  snapshots(): readonly Index[];
-  /** Whether writers are held back. */
-  readonly isUrgent: () => boolean;
-  /** A job that only frees space, for when nothing else is due. */
-  optionalJob(): Compaction | null;
-  /** That job was given up: it lacked space, or held up writers. */
-  onOptionalGivenUp(): void;
-  /** A job has ended, or waits for space. */
-  onCompacted(): void;
-  onOutOfSpace(error: Error): void;
-  onDamage(table: Table, error: CorruptionError): void;
-  onFailure(error: Error): void;
+export interface CompactorHost extends BackgroundHost {
+  /** Supplies optional jobs, which only free space, when nothing else is due. */
+  readonly reclaimer: Pick<Reclaimer, 'nextJob' | 'endRound'>;
 }
 
 export class Compactor {
@@ -45,17 +35,16 @@ export class Compactor {
   readonly #host: CompactorHost;
   #build: Build | null = null;
   #retry: Timer | null = null;
-  /** Why a job waits for space; null: none does, or one has succeeded since. */
+  /** The error while a job waits for disk space, otherwise null. */
   outOfSpace: Error | null = null;
-  /** A job is being built, made durable, or waits for space. */
   #isBusy = false;
   /** The current job only frees space. It never makes writers wait. */
   #isOptional = false;
   #isPaused = false;
   #stopped = false;
-  /** Who waits for everything to be merged; those of the job under way come first. */
+  /** Callbacks of `mergeAll`, oldest first. */
   #waiters: Done[] = [];
-  /** Who asked for the job under way. */
+  /** The callbacks that the running job serves. */
   #waitedFor: readonly Done[] = [];
   #job: Omit<CompactionProgress, 'doneBytes'> | null = null;
   merges = 0;
@@ -68,7 +57,7 @@ export class Compactor {
     this.#host = host;
   }
 
-  /** While it is, the runs that are there may become fewer. */
+  /** True while a job is running or waits for disk space. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
@@ -77,21 +66,20 @@ export class Compactor {
     return this.#isPaused;
   }
 
-  /** Merges all tables there are into one run. `done` comes later, or at once when there is nothing to do. */
+  /** Merges all tables into one run. Calls `done` later, or at once if there is nothing to merge. */
   mergeAll(done: Done): void {
     this.#waiters.push(done);
     this.work();
   }
 
-  /** `done` of a `mergeAll` is not called any more; a merge that nobody else waits for is given up. */
+  /** Cancels a `mergeAll` callback. The merge stops if no other caller waits for it. */
   abandon(done: Done): void {
     if (!this.#waiters.includes(done)) return;
     this.#waiters = this.#waiters.filter((other) => other !== done);
     const isWanted = this.#waitedFor.some((other) => this.#waiters.includes(other));
-    if (this.#waitedFor.includes(done) && !isWanted && this.#giveUp()) this.work();
+    if (this.#waitedFor.includes(done) && !isWanted && this.#cancel()) this.work();
   }
 
-  /** Of the merge under way, null when there is none. */
   get progress(): CompactionProgress | null {
     const job = this.#job;
     if (!this.#isBusy || job === null) return null;
@@ -99,9 +87,9 @@ export class Compactor {
     return { ...job, doneBytes: Math.min(job.inputBytes, this.#build.steps * this.#options.stepBytes) };
   }
 
-  /** Starts what is due, if nothing is under way. */
+  /** Starts the next due job, unless one is running. */
   work(): void {
-    if (this.#isOptional && this.#host.isUrgent() && this.#giveUp()) this.#host.onOptionalGivenUp();
+    if (this.#isOptional && this.#host.isUrgent() && this.#cancel()) this.#host.reclaimer.endRound();
     if (this.#isBusy || this.#isPaused || this.#stopped) return;
     const { version } = this.#tables;
     this.#isOptional = false;
@@ -110,12 +98,12 @@ export class Compactor {
       const visible = this.#host.snapshots()[0] ?? ALL_VISIBLE;
       const due = chooseDrop(version, visible) ?? chooseCompaction(version, this.#options, expired);
       if (due === null) this.outOfSpace = null;
-      const choice = due ?? this.#host.optionalJob();
+      const choice = due ?? this.#host.reclaimer.nextJob();
       this.#isOptional = choice !== due;
       if (choice !== null) this.#start(choice, expired, []);
       return;
     }
-    // Who comes later waits for another merge: snapshots may have been released since this one began.
+    // Later callers wait for another merge, because snapshots may have been released since this one began.
     const waiters = [...this.#waiters];
     const damaged = version.placed().find(({ table }) => table.damage !== null);
     const expired = this.#expiredIn(version);
@@ -129,14 +117,14 @@ export class Compactor {
     this.work();
   }
 
-  /** Nothing is compacted until `resume`; a merge that is being built is given up, and begun anew then. */
+  /** Stops compacting until `resume`. A running merge is cancelled, and restarts then. */
   pause(): void {
     this.#isPaused = true;
-    this.#giveUp();
+    this.#cancel();
   }
 
-  /** What is being built, or waits for space. False when there is nothing of the kind. */
-  #giveUp(): boolean {
+  /** Cancels the job that is being built or waits for space. Returns false if there is none. */
+  #cancel(): boolean {
     if (this.#build === null && this.#retry === null) return false;
     rarely('a compaction is given up');
     this.#build?.stop();
@@ -154,7 +142,7 @@ export class Compactor {
     this.work();
   }
 
-  /** For good. Who waits is told why. */
+  /** Stops permanently, and passes the error to all waiting callers. */
   stop(error: Error): void {
     this.#stopped = true;
     this.#build?.stop();
@@ -164,7 +152,7 @@ export class Compactor {
     for (const done of waiters) done(error);
   }
 
-  /** By the time that the tables hold: a crash leaves no earlier one. */
+  /** Uses the time stored in the tables, because no crash can take the owner back to an earlier one. */
   #expiredIn(version: Version): Expired {
     const { expiry } = this.#options;
     if (expiry === null) return { timeMs: 0, heldSequence: 0 };
@@ -238,11 +226,11 @@ export class Compactor {
         this.outOfSpace = null;
         if (kind === 'merge') this.merges++;
         for (const { sizeBytes } of built) this.mergedBytes += sizeBytes;
-        const told = waiters.filter((done) => this.#waiters.includes(done));
+        const ready = waiters.filter((done) => this.#waiters.includes(done));
         this.#waiters = this.#waiters.filter((done) => !waiters.includes(done));
-        for (const done of told) done(null);
+        for (const done of ready) done(null);
         this.work();
-        this.#host.onCompacted();
+        this.#host.work();
       },
     });
   }
@@ -252,25 +240,25 @@ export class Compactor {
     const error = damagedTables === 'quarantine' ? asDamage(failure, inputs) : failure;
     const damaged =
       error instanceof CorruptionError ? inputs.find(({ path }) => path === error.path) : undefined;
-    // What was written is not what is read back: it is written once more.
-    const isOfNew =
+    // The new table failed verification, so the job is retried.
+    const isNewTableBad =
       damagedTables === 'quarantine' && error instanceof CorruptionError && damaged === undefined;
     if (isShortage(error) && this.#isOptional) {
       this.#isBusy = false;
-      this.#host.onOptionalGivenUp();
-      this.#host.onCompacted();
+      this.#host.reclaimer.endRound();
+      this.#host.work();
       return;
     }
-    if (isShortage(error) || isOfNew) {
-      if (isOfNew) rarely('a merged table is damaged at once');
+    if (isShortage(error) || isNewTableBad) {
+      if (isNewTableBad) rarely('a merged table is damaged at once');
       else rarely('there is no space for a compaction');
       this.#retry = clock.after(outOfSpaceRetryMs, () => {
         this.#retry = null;
         this.#isBusy = false;
         this.work();
-        this.#host.onCompacted();
+        this.#host.work();
       });
-      if (!isOfNew) {
+      if (!isNewTableBad) {
         this.#host.onOutOfSpace(error);
         this.outOfSpace = error;
       }
@@ -280,12 +268,12 @@ export class Compactor {
       this.#isBusy = false;
       this.#host.onDamage(damaged, error);
       this.work();
-      this.#host.onCompacted();
+      this.#host.work();
     } else this.#host.onFailure(error);
   }
 }
 
-/** What another thread could not read of an input, after several tries, is damage of that table as it is here. */
+/** Treats a persistent read error on an input table, reported by the builder thread, as damage to that table. */
 function asDamage(error: Error, inputs: readonly Table[]): Error {
   if (!isReadError(error) || !inputs.some(({ path }) => path === error.path)) return error;
   return new CorruptionError(error.path, 0, `the disk does not give what is there (${error.message})`);

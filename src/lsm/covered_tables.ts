@@ -1,10 +1,9 @@
 /** Finds tables that lie wholly under range tombstones of a newer run. They can be deleted without being read. */
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import { type Borders, isWithin, type Table } from './table.ts';
+import { isWithin, type KeySpan, type Table } from './table.ts';
 import type { Run } from './version.ts';
 
-/** @param visible What the oldest snapshot sees. A later tombstone hides nothing from it. */
 export function coveredTables(runs: readonly Run[], visible: Index): Table[] {
   const covered = new Set<Table>();
   for (const [at, run] of runs.slice(0, -1).entries()) {
@@ -19,8 +18,8 @@ export function coveredTables(runs: readonly Run[], visible: Index): Table[] {
 }
 
 /** The run's range tombstones, joined where they touch: compaction cuts them at table boundaries. */
-function deletedSpans({ tables }: Run, visible: Index): Borders[] {
-  const spans: Borders[] = [];
+function deletedSpans({ tables }: Run, visible: Index): KeySpan[] {
+  const spans: KeySpan[] = [];
   for (const { damage, readerOrNull } of tables) {
     if (damage !== null) continue;
     for (const { gte, lt, sequences } of readerOrNull?.ranges?.fragments ?? []) {

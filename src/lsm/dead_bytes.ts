@@ -17,22 +17,21 @@ import type { TableReader } from './table_reader.ts';
 import { ValuePlace } from './value_place.ts';
 import type { Run } from './version.ts';
 
-/** The estimate of a dead share of 1/16 then has a standard error of about 1% of all bytes. */
+/** With this many samples, a dead share of 1/16 is estimated with a standard error of about 1% of all bytes. */
 const SAMPLES = 512;
-/** Small tables get at most one sample per so many bytes. */
+/** Small tables get at most one sample per this many bytes. */
 const SAMPLE_BYTES_MIN = 64;
-/** A longer block is assumed to consist of its last record, whose key the index has. */
+/** A longer block is assumed to hold only its last record, whose key is in the index. */
 const LARGE_BLOCK_BYTES = 256 * 1024;
-/** Its multiples spread evenly and never repeat, so the samples do not fall into step with a pattern in the keys. */
+/** Multiples of the golden ratio spread evenly and never repeat, so the samples cannot align with a pattern in the keys. */
 const GOLDEN_RATIO = 0.6180339887498949;
 
-/** What decides whether a record is dead. */
 export interface SurveyedState {
   readonly runs: readonly Run[];
   readonly memtables: () => readonly Memtable[];
   /** Sequence numbers of the held snapshots, ascending. */
   readonly snapshots: readonly Index[];
-  /** Null: nothing expires. */
+  /** Null if the store has no expiry rule. */
   readonly expiry: Expiry | null;
 }
 
@@ -74,7 +73,7 @@ export function bytesOfRuns(runs: readonly Run[]): number {
   return runs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
-/** The key of the record at this fraction of the table, if the record is dead. What cannot be read counts as live. */
+/** Returns the key of the record at this fraction of the table, if the record is dead. Unreadable records count as live. */
 function deadKeyAt(state: SurveyedState, run: number, table: Table, fraction: number): Uint8Array | null {
   if (table.damage !== null || table.reader.blocks === 0) return null;
   const { reader } = table;
@@ -136,7 +135,7 @@ function isDeadInTable({ snapshots, expiry }: SurveyedState, reader: TableReader
   return expiresAtMs > 0 && expiresAtMs <= expiry.timeMs;
 }
 
-/** The sequence number of the key's newest visible version or range tombstone; 0: there is none. */
+/** The sequence number of the key's newest visible version or range tombstone, or 0 if there is none. */
 function newestIn(reader: TableReader, key: Uint8Array, visible: Index): Index {
   const cover = reader.ranges?.coverAt(key, visible) ?? 0;
   return Math.max(cover, reader.find(key, hashKey(key), visible)?.sequence ?? 0);

@@ -1,21 +1,21 @@
 /**
- * Keys without a value that an iterator passes over in a row. A long run is remembered (`empty_ranges.ts`), and where one is
- * known already the iterator goes on behind it.
+ * Tracks the consecutive dead keys that an iterator skips. A long run is recorded (`empty_ranges.ts`), so that later
+ * iterators can jump over it.
  */
 import type { IteratorRange, ReadValues } from './iterator_range.ts';
 import type { Memtables, ReadMoment } from './memtables.ts';
-import { behindKey } from './table_format.ts';
+import { keyAfter } from './table_format.ts';
 
 export class DeadRun {
   readonly #memtables: Memtables;
-  /** The iterator sees the store as of then. */
+  /** The moment at which the iterator sees the store. */
   readonly #moment: ReadMoment;
   readonly #values: ReadValues;
   readonly #isReverse: boolean;
-  /** So many keys are a long run. */
+  /** A run of at least this many keys is recorded. */
   readonly #keysMin: number;
   #count = 0;
-  /** Where the run begins: forwards its first key, backwards the first key behind it. Null: not known yet. */
+  /** The start of the run: its first key or, in reverse, its exclusive upper bound. Null until known. */
   #edge: Uint8Array | null = null;
 
   constructor(
@@ -31,40 +31,39 @@ export class DeadRun {
     this.#keysMin = keysMin;
   }
 
-  /** False: there is nothing to `end`. */
+  /** True if a run has begun, so that `end` must be called. */
   get isOpen(): boolean {
     return this.#edge !== null || this.#count > 0;
   }
 
-  /** The iterator is to begin at `edge` (backwards: below it). @returns where it may begin instead. */
   begin(edge: Uint8Array): Uint8Array {
     this.#edge = edge.slice();
     this.#count = 0;
     return this.#known(edge) ?? edge;
   }
 
-  /** One more. @returns whether to ask `pass` now. */
+  /** Counts one more dead key. Returns true when the caller should try `pass`. */
   add(): boolean {
     return ++this.#count % this.#keysMin === 0;
   }
 
-  /** @param key The last of the run so far. @returns where to go on, as `begin`; null: with the next key. */
+  /** Given the run's latest key, returns a key to jump to, or null to continue with the next key. */
   pass(key: Uint8Array): Uint8Array | null {
-    this.#edge ??= this.#isReverse ? behindKey(key) : key.slice();
+    this.#edge ??= this.#isReverse ? keyAfter(key) : key.slice();
     return this.#known(key);
   }
 
-  /** The run ends before this key, which has a value; backwards behind it. */
+  /** Ends the run at this live key. */
   end(key: Uint8Array): void {
-    if (this.#count >= this.#keysMin) this.#remember(this.#isReverse ? behindKey(key) : key);
+    if (this.#count >= this.#keysMin) this.#remember(this.#isReverse ? keyAfter(key) : key);
     this.#edge = null;
     this.#count = 0;
   }
 
-  /** There is no further key within the iterator's range; this one was the last of the run. */
+  /** Ends the run at the end of the iterator's range. `key` is the last dead key. */
   endWith(key: Uint8Array): void {
-    // What is put behind the last key, as into a queue, must not cut the range.
-    if (this.#count >= this.#keysMin) this.#remember(this.#isReverse ? key : behindKey(key));
+    // End the range right after the last key, so that appending to a queue does not split it.
+    if (this.#count >= this.#keysMin) this.#remember(this.#isReverse ? key : keyAfter(key));
     this.#edge = null;
     this.#count = 0;
   }

@@ -1,47 +1,46 @@
 /**
- * Ranges of keys that hold no value, as readers have found out by passing over their tombstones and what those hide: the
- * next reader jumps over them. So a queue, whose first key is read and deleted over and over, costs the same at each step,
- * whatever memtables and tables still hold before that key.
+ * Remembers key ranges in which readers found only tombstones and deleted values, so that the next reader can jump over
+ * them. This keeps the cost of a queue constant, although its first key is read and deleted over and over.
  *
- * A range is empty from the moment `since` on, counted in writes; who reads as of an earlier one does not use it. Deletes
- * leave it as it is, and a value that is put into it cuts it in two. Nothing of this is kept on the disk.
+ * A range is empty from write number `since` on, and readers of an earlier moment ignore it. A delete leaves a range
+ * unchanged, and a put splits it. The ranges live in memory only.
  */
+import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
-import { behindKey } from './table_format.ts';
+import { keyAfter } from './table_format.ts';
 
 interface EmptyRange {
   readonly from: Uint8Array;
-  /** Not included; above `from`. */
+  /** Exclusive, and greater than `from`. */
   readonly to: Uint8Array;
   readonly since: number;
-  /** About how many there are without a value, which a reader passes over when the range is forgotten. */
+  /** Roughly how many dead keys a reader would have to skip without this range. */
   readonly keys: number;
-  /** The lowest is forgotten first: see `#use`. */
+  /** The range with the lowest worth is evicted first. See `#use`. */
   worth: number;
 }
 
-/** Enough for so many queues side by side. One that was forgotten is found again by the next reader. */
-const RANGES_MAX = 64;
+/** Supports this many queues at once. The next reader rediscovers an evicted range. */
+const RANGES_MAX = size('empty-ranges', 64, 2);
 
 export class EmptyRanges {
   /** Ascending; they do not overlap. */
   readonly #ranges: EmptyRange[] = [];
-  /** What the range was worth that was forgotten last. */
-  #forgottenWorth = 0;
+  #evictedWorth = 0;
 
   get isEmpty(): boolean {
     return this.#ranges.length === 0;
   }
 
-  /** The end of the range that the key is in; null: it is in none. */
+  /** The end of the range that contains the key, or null if none does. */
   endAt(key: Uint8Array, moment: number): Uint8Array | null {
-    const range = this.#ranges[this.#firstEndingBehind(key)];
+    const range = this.#ranges[this.#firstEndingAfter(key)];
     if (range === undefined || range.since > moment || compareBytes(range.from, key) > 0) return null;
     this.#use(range);
     return range.to;
   }
 
-  /** The beginning of the range that reaches up to `end`, or beyond; null: there is none. */
+  /** The start of the range that extends up to `end` or beyond, or null if none does. */
   startBelow(end: Uint8Array, moment: number): Uint8Array | null {
     const range = this.#ranges[this.#firstEndingAt(end)];
     if (range === undefined || range.since > moment || compareBytes(range.from, end) >= 0) return null;
@@ -50,8 +49,8 @@ export class EmptyRanges {
   }
 
   /**
-   * Copies `from` and `to`. Ranges that it overlaps or touches become one with it.
-   * @param keys How many without a value were counted in it, beside those of ranges that are known.
+   * Copies `from` and `to`. The new range absorbs the ranges that it overlaps or touches.
+   * @param keys The dead keys counted in it, excluding those of known ranges.
    */
   add(from: Uint8Array, to: Uint8Array, since: number, keys: number): void {
     if (compareBytes(from, to) >= 0) return;
@@ -74,22 +73,22 @@ export class EmptyRanges {
     const range = { ...merged, from: merged.from.slice(), to: merged.to.slice(), worth: 0 };
     this.#use(range);
     ranges.splice(first, next - first, range);
-    this.#forgetLeast();
+    this.#evict();
   }
 
-  /** A value is put there. */
+  /** Splits the range that contains a newly written key. */
   cutAt(key: Uint8Array): void {
     const ranges = this.#ranges;
-    const at = this.#firstEndingBehind(key);
+    const at = this.#firstEndingAfter(key);
     const range = ranges[at];
     if (range === undefined || compareBytes(range.from, key) > 0) return;
     const own = key.slice();
     const parts = [
       { ...range, to: own },
-      { ...range, from: behindKey(own) },
+      { ...range, from: keyAfter(own) },
     ];
     ranges.splice(at, 1, ...parts.filter(({ from, to }) => compareBytes(from, to) < 0));
-    this.#forgetLeast();
+    this.#evict();
   }
 
   clear(): void {
@@ -97,25 +96,25 @@ export class EmptyRanges {
   }
 
   /**
-   * It is worth as much as the keys that it spares readers, and more than what was forgotten before: so a long one outlasts many
-   * short ones, but not for ever when nobody needs it. (GreedyDual: Young, "The k-server dual and loose competitiveness for
-   * paging", 1994.)
+   * A range is worth the keys it lets readers skip, plus the worth of the last evicted range. So a long range outlasts many
+   * short ones, but is evicted eventually if unused (GreedyDual: Young, "The k-server dual and loose competitiveness for
+   * paging", 1994).
    */
   #use(range: EmptyRange): void {
-    range.worth = this.#forgottenWorth + range.keys;
+    range.worth = this.#evictedWorth + range.keys;
   }
 
-  #forgetLeast(): void {
+  #evict(): void {
     const ranges = this.#ranges;
-    if (ranges.length <= RANGES_MAX) return;
+    if (ranges.length <= RANGES_MAX.value) return;
     let least = 0;
     for (let at = 1; at < ranges.length; at++) if (ranges[at].worth < ranges[least].worth) least = at;
-    this.#forgottenWorth = ranges[least].worth;
+    this.#evictedWorth = ranges[least].worth;
     ranges.splice(least, 1);
   }
 
-  /** Place of the first range whose `to` is above the key. */
-  #firstEndingBehind(key: Uint8Array): number {
+  /** Position of the first range whose `to` is greater than the key. */
+  #firstEndingAfter(key: Uint8Array): number {
     const ranges = this.#ranges;
     let low = 0;
     let high = ranges.length;
@@ -127,9 +126,9 @@ export class EmptyRanges {
     return low;
   }
 
-  /** Place of the first range whose `to` is not below the key. */
+  /** Position of the first range whose `to` is at least the key. */
   #firstEndingAt(key: Uint8Array): number {
-    const at = this.#firstEndingBehind(key);
+    const at = this.#firstEndingAfter(key);
     return at > 0 && compareBytes(this.#ranges[at - 1].to, key) === 0 ? at - 1 : at;
   }
 }

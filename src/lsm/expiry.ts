@@ -1,31 +1,30 @@
 /**
- * Records that cease to exist by themselves. The store does not know when: its owner hands in a rule, and merges drop what
- * has expired by a time that the tables themselves hold.
+ * Expiring records. The store's owner supplies a rule, and compactions drop the records that have expired by the time stored
+ * in the tables.
  *
- * It must be that time and no later one. After a crash the owner applies again what the tables do not cover, from the time
- * that they hold: what it would still have met then must be there. No clock has a say.
+ * A later time would be unsafe. After a crash the owner replays its log from the time in the tables, and must find every
+ * record that was live then. The store never reads a clock for this.
  */
 
-/** What an owner must keep to: whatever it reads, it takes a record that has expired by `timeIn` for absent. */
+/** The owner must treat every record that has expired by `timeIn` as absent, in all its reads. */
 export interface ExpiryRule {
   /**
-   * The owner's time as of the state that `get` reads, in milliseconds since the epoch; 0: it has none. Later states never
-   * tell an earlier time.
-   * @throws what `get` throws.
+   * The owner's time in the state that `get` reads, in milliseconds since the epoch, or 0 if it has none. It never goes
+   * back.
+   * @throws any error of `get`.
    */
   timeIn(get: (key: Uint8Array) => Uint8Array | null): number;
-  /** From which time on the record is absent; 0: it stays. Looks at nothing else, never throws, and keeps no view. */
+  /** When the record expires, or 0 for never. Must depend only on its arguments, never throw, and keep no view of them. */
   expiresAtMs(key: Uint8Array, value: Uint8Array): number;
 }
 
-/** By when what may have ended. */
 export interface Expiry {
   readonly rule: ExpiryRule;
-  /** What expires then or before is absent for who reads now or later; 0: nothing is. */
+  /** Records that expire at or before this time are absent for all current and future readers. 0 means none is. */
   readonly timeMs: number;
 }
 
-/** For records that come from elsewhere: all of them are kept. */
+/** An expiry that drops nothing, for records received from another replica. */
 export function keepingAll(rule: ExpiryRule | null): Expiry | null {
   return rule === null ? null : { rule, timeMs: 0 };
 }

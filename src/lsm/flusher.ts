@@ -1,13 +1,15 @@
 /**
- * What makes tables of memtables, one at a time and the oldest first, and of a state that replaces everything. It goes on
- * until it succeeds or the disk fails for good: where there is no space it waits for some.
+ * Flushes immutable memtables to tables, one at a time and oldest first. Also writes the tables of a raft snapshot. When the
+ * disk is full it waits and retries. Any other disk error is final.
  */
+
 import { assert } from '../base/assert.ts';
 import { CorruptionError, type Outcome } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { isShortage } from '../base/shortage.ts';
 import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
+import type { BackgroundHost } from './background_host.ts';
 import { keepingAll } from './expiry.ts';
 import type { Immutable, Memtables } from './memtables.ts';
 import type { Cursor } from './record.ts';
@@ -21,26 +23,18 @@ const NOTHING_BELOW = { mayHold: () => false };
 
 type Done = (error: Error | null) => void;
 
-/** A state that is to replace this store's. */
+/** A raft snapshot that will replace the store's contents. */
 interface Incoming {
   readonly index: Index;
   readonly records: Cursor;
   readonly done: Done;
 }
 
-export interface FlusherHost {
-  readonly isUrgent: () => boolean;
-  /** Sequence numbers of the snapshots that are held, ascending. */
-  snapshots(): Index[];
-  /** Nothing else changes the tables: all of them may be replaced. */
+export interface FlusherHost extends BackgroundHost {
+  /** True when no other job is changing the tables, so a raft snapshot may replace them. */
   mayReplaceAll(): boolean;
-  /** A memtable is in tables. */
   onFlushed(): void;
-  /** There was no space a while ago: it is time to try again. */
-  onRetry(): void;
   onInstalled(): void;
-  onOutOfSpace(error: Error): void;
-  onFailure(error: Error): void;
 }
 
 export class Flusher {
@@ -51,12 +45,11 @@ export class Flusher {
   #build: Build | null = null;
   #isBusy = false;
   #retry: Timer | null = null;
-  /** Why what is next waits for space; null: it does not, or it has succeeded since. */
+  /** The error while a flush waits for disk space, otherwise null. */
   outOfSpace: Error | null = null;
   #incoming: Incoming | null = null;
-  /** Who waits for everything up to an index to be in tables. */
   #waiters: { readonly index: Index; readonly done: Done }[] = [];
-  /** Since the store was opened; the bytes are those of the tables. */
+  /** Flushes, and the table bytes they wrote, since the store was opened. */
   flushes = 0;
   flushedBytes = 0;
 
@@ -67,30 +60,29 @@ export class Flusher {
     this.#host = host;
   }
 
-  /** Something is being written, or waits for space. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
 
-  /** Another state is to replace everything: nothing may be applied. */
+  /** True while a raft snapshot is being installed. No entry may be applied then. */
   get isInstalling(): boolean {
     return this.#incoming !== null;
   }
 
-  /** Everything that waits now is to be in tables; `done` comes then, at once when nothing waits. */
+  /** Calls `done` when all current immutable memtables are flushed, or at once if there are none. */
   awaitFlush(done: Done): void {
     const index = this.#memtables.coveredIndex;
     if (index === null) done(null);
     else this.#waiters.push({ index, done });
   }
 
-  /** See `Store.install`. It begins with the next `work` that may replace all. */
+  /** See `Store.install`. The installation starts in the next `work` for which `mayReplaceAll` is true. */
   install(index: Index, records: Cursor, done: Done): void {
     assert(this.#incoming === null, 'one snapshot is installed at a time', { index });
     this.#incoming = { index, records, done };
   }
 
-  /** Begins what is next, if nothing is under way. */
+  /** Starts the next flush or installation, unless one is running. */
   work(): void {
     if (this.#isBusy) return;
     const { oldest } = this.#memtables;
@@ -99,13 +91,12 @@ export class Flusher {
     } else if (this.#host.mayReplaceAll()) this.#replaceAll(this.#incoming);
   }
 
-  /** Nothing is begun any more, and what is under way does not end. */
   stop(): void {
     this.#build?.stop();
     this.#retry?.cancel();
   }
 
-  tellWaiters(error: Error): void {
+  failWaiters(error: Error): void {
     const waiters = this.#waiters.map(({ done }) => done);
     if (this.#incoming !== null) waiters.push(this.#incoming.done);
     this.#incoming = null;
@@ -116,7 +107,7 @@ export class Flusher {
   #flush({ memtable, coveredIndex }: Immutable): void {
     this.#isBusy = true;
     if (memtable.isEmpty) {
-      // Entries without writes: only the index moves.
+      // The entries wrote nothing, so only the flushed index advances.
       sometimes('a flush has nothing to write');
       this.#commit([], coveredIndex);
       return;
@@ -147,17 +138,17 @@ export class Flusher {
         this.flushes++;
         for (const { sizeBytes } of built) this.flushedBytes += sizeBytes;
         this.#memtables.retireOldest();
-        this.#tellFlushed();
+        this.#notifyFlushed();
         this.#host.onFlushed();
       },
     });
   }
 
-  #tellFlushed(): void {
+  #notifyFlushed(): void {
     const { flushedIndex } = this.#tables;
-    const told = this.#waiters.filter(({ index }) => index <= flushedIndex);
+    const ready = this.#waiters.filter(({ index }) => index <= flushedIndex);
     this.#waiters = this.#waiters.filter(({ index }) => index > flushedIndex);
-    for (const { done } of told) done(null);
+    for (const { done } of ready) done(null);
   }
 
   #replaceAll({ index, records, done }: Incoming): void {
@@ -184,7 +175,7 @@ export class Flusher {
           this.outOfSpace = null;
           this.#incoming = null;
           memtables.replaceAll(index);
-          this.#tellFlushed();
+          this.#notifyFlushed();
           done(null);
           this.#host.onInstalled();
         },
@@ -198,11 +189,11 @@ export class Flusher {
   #onBuilt(outcome: Outcome<TableReader[]>, onBuilt: (readers: readonly TableReader[]) => void): void {
     const build = this.#build;
     this.#build = null;
-    const isOfNew = !outcome.ok && this.#isOfNewTable(outcome.error);
+    const isNewTableBad = !outcome.ok && this.#isAboutNewTable(outcome.error);
     if (outcome.ok) onBuilt(outcome.value);
-    else if (isShortage(outcome.error) || isOfNew) {
+    else if (isShortage(outcome.error) || isNewTableBad) {
       build?.discard();
-      if (isOfNew) rarely('a table is damaged as soon as it is written');
+      if (isNewTableBad) rarely('a table is damaged as soon as it is written');
       else {
         rarely('there is no space for a flush');
         this.#host.onOutOfSpace(outcome.error);
@@ -210,13 +201,13 @@ export class Flusher {
       }
       this.#retry = this.#settings.clock.after(this.#settings.outOfSpaceRetryMs, () => {
         this.#isBusy = false;
-        this.#host.onRetry();
+        this.#host.work();
       });
     } else this.#host.onFailure(outcome.error);
   }
 
-  /** What has been written is not what is read back. With quarantine it is written once more: nothing rests on it yet. */
-  #isOfNewTable(error: Error): boolean {
+  /** Whether a new table failed verification. With quarantine it is written again, since nothing depends on it yet. */
+  #isAboutNewTable(error: Error): boolean {
     if (this.#settings.damagedTables !== 'quarantine' || !(error instanceof CorruptionError)) return false;
     return error.path.startsWith(`${this.#settings.directory}/table-`);
   }

@@ -1,52 +1,50 @@
-/** The part of a store that an iterator goes through. */
+/** The key range and options of an iterator. */
 import { compareBytes } from '../codec/bytes.ts';
-import { behindKey } from './table_format.ts';
+import { keyAfter } from './table_format.ts';
 
-/** What an iterator is for: all values, or those alone that its owner does not take for expired (`StoreIterator.leaveOut`). */
+/** `all` iterates over every value. With `live`, the owner skips expired values through `StoreIterator.leaveOut`. */
 export type ReadValues = 'all' | 'live';
 
 export interface IteratorRange {
-  /** First key; the first of all when left out. */
+  /** Inclusive lower bound. If `gt` is also given, the higher bound applies. */
   readonly gte?: Uint8Array;
-  /** As `gte`, itself not included. The higher of the two counts. */
   readonly gt?: Uint8Array;
-  /** End, itself not included. */
+  /** Exclusive upper bound. If `lte` is also given, the lower bound applies. */
   readonly lt?: Uint8Array;
-  /** As `lt`, itself included. The lower of the two counts. */
   readonly lte?: Uint8Array;
-  /** At most so many keys; all when left out. */
+  /** The maximum number of keys. Default: no limit. */
   readonly limit?: number;
-  /** From the end of the range to its beginning. */
+  /** Iterates in descending order. */
   readonly reverse?: boolean;
-  /** `live`: the reader tells of each key that has expired (`leaveOut`); `all`, which is so when left out: of none. */
+  /** Default: `all`. */
   readonly values?: ReadValues;
   /**
-   * Each record of a table is also held against its own checksum, which it has kept since it was written first: for what is
-   * given on to others under new ones. Costs a fifth more. Left out: the checksums of blocks are enough.
+   * Also verifies each record's own checksum, which dates from its first write. Use it for records that will be sent on
+   * under new checksums. Costs a fifth more. By default only block checksums are verified.
    */
   readonly verify?: boolean;
 }
 
-/** Keys `[low, end)`; null: no such border. */
+/** The keys `[low, end)`. A null bound is open. */
 export interface KeyBounds {
   readonly low: Uint8Array | null;
   readonly end: Uint8Array | null;
 }
 
-/** The borders that a range has, made half-open. */
+/** Converts the range's bounds to a half-open interval. */
 export function boundsOf({ gt, gte, lt, lte }: IteratorRange): KeyBounds {
-  const above = gt === undefined ? null : behindKey(gt);
-  const upTo = lte === undefined ? null : behindKey(lte);
+  const above = gt === undefined ? null : keyAfter(gt);
+  const upTo = lte === undefined ? null : keyAfter(lte);
   return { low: higher(above, gte ?? null), end: lower(upTo, lt ?? null) };
 }
 
-/** Null: no border. */
+/** The higher of two bounds. Null means unbounded. */
 export function higher(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {
   if (a === null || b === null) return a ?? b;
   return compareBytes(a, b) >= 0 ? a : b;
 }
 
-/** As `higher`. */
+/** The lower of two bounds. Null means unbounded. */
 export function lower(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {
   if (a === null || b === null) return a ?? b;
   return compareBytes(a, b) <= 0 ? a : b;

@@ -1,14 +1,13 @@
 /**
- * How many of the tables' bytes hold what a read of now can see, between two bounds that the tables tell without being read.
+ * Lower and upper bounds on the live bytes in the tables, computed from table properties alone.
  *
- * At most: what is left when, of each table, the share of its records that are tombstones or superseded within it is taken
- * away, and all of a table that lies within a range tombstone of something newer.
- * At least: the same, when each table whose keys overlap those of an older one is taken to hold nothing but new versions of
- * what is there (RocksDB's `estimate-live-data-size`). With one run both are the same.
+ * The upper bound leaves out each table's share of tombstones and superseded records, and every table that a newer range
+ * tombstone covers. The lower bound also leaves out each table that overlaps an older one, as if it held only overwrites
+ * (RocksDB's `estimate-live-data-size`). With a single run the bounds are equal.
  */
 import { compareBytes } from '../codec/bytes.ts';
 import type { RangeTombstones } from './range_tombstones.ts';
-import { type Borders, firstEndingBehind, type Table } from './table.ts';
+import { firstEndingAfter, type KeySpan, type Table } from './table.ts';
 import type { Version } from './version.ts';
 
 export interface LiveBytes {
@@ -32,13 +31,13 @@ export function liveBytes({ runs }: Version, covers: readonly RangeTombstones[])
   let max = 0;
   for (const bytes of live.values()) max += bytes;
   let min = 0;
-  /** Those of older runs that count, in order; they do not overlap. */
-  const counted: Borders[] = [];
+  /** The tables counted so far, sorted and disjoint. */
+  const counted: KeySpan[] = [];
   for (let at = runs.length - 1; at >= 0; at--) {
     for (const table of runs[at].tables) {
       const bytes = live.get(table);
       if (bytes === undefined) continue;
-      const place = firstEndingBehind(counted, table.low);
+      const place = firstEndingAfter(counted, table.low);
       if (place < counted.length && compareBytes(counted[place].low, table.end) < 0) continue;
       counted.splice(place, 0, table);
       min += bytes;
@@ -54,13 +53,13 @@ function liveShare({ readerOrNull }: Table): number {
   return records === 0 ? 0 : Math.max(0, records - tombstones - superseded) / records;
 }
 
-function coversAll({ fragments }: RangeTombstones, { low, end }: Borders): boolean {
-  let border = low;
+function coversAll({ fragments }: RangeTombstones, { low, end }: KeySpan): boolean {
+  let bound = low;
   for (const { gte, lt } of fragments) {
-    if (compareBytes(lt, border) <= 0) continue;
-    if (compareBytes(gte, border) > 0) return false;
+    if (compareBytes(lt, bound) <= 0) continue;
+    if (compareBytes(gte, bound) > 0) return false;
     if (compareBytes(lt, end) >= 0) return true;
-    border = lt;
+    bound = lt;
   }
   return false;
 }

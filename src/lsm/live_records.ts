@@ -1,4 +1,4 @@
-/** The live keys of a store as a cursor of puts: what a raft snapshot carries, and what mends a range. */
+/** Presents a store's live keys as a cursor of puts, for raft snapshots and range repairs. */
 import type { Index } from '../log/entry.ts';
 import { type Cursor, RecordKind } from './record.ts';
 import type { StoreIterator } from './store_iterator.ts';
@@ -40,7 +40,7 @@ export class LiveRecords implements Cursor {
   }
 }
 
-/** Records of a cursor of puts as if one log entry had written them all. */
+/** Gives all records of a cursor of puts the same sequence number. */
 export class RecordsAt implements Cursor {
   readonly #records: Cursor;
   readonly kind = RecordKind.Put;

@@ -1,13 +1,12 @@
 /**
- * The manifest says which tables make up the store and which part of the log they cover: a file of version edits, each
- * a checksummed record. `docs/formats/manifest.md` has every byte.
+ * The manifest lists the store's tables and the log index that they cover. It is a file of checksummed version edits
+ * (`docs/formats/manifest.md`).
  *
- * Record: u32 length of the payload | u32 CRC of length, kind and payload | u8 kind | payload. The CRC is seeded with the
- * record's place, so that nothing but a record that was written there passes for one.
+ * Record: u32 payload length | u32 CRC of length, kind and payload | u8 kind | payload. The CRC is seeded with the record's
+ * location, so a record is valid only where it was written.
  *
- * An edit is synced, then a `seal` is appended and synced; only then the edit is acted upon. So a damaged record with an
- * intact one behind it is damage, while a damaged end is what a crash leaves of an edit or a seal that nobody has relied
- * on.
+ * The writer syncs an edit, then appends and syncs a seal, and only then acts on the edit. So a bad record followed by an
+ * intact one is damage. A bad record at the end is a torn write that nothing relies on.
  */
 
 import { assert } from '../base/assert.ts';
@@ -22,29 +21,27 @@ import { readUint32, writeUint32 } from './bytes.ts';
 import { placeSeed } from './table_format.ts';
 
 const RECORD_HEADER_BYTES = 9;
-/** More than this is not an edit. */
+/** A longer payload means that the record is damaged. */
 const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024;
 const LEVELS_MAX = 64;
 /** Kind 1 was an edit without levels and key ranges. */
 export const ManifestRecord = { Seal: 2, Edit: 3 } as const;
 const EMPTY = new Uint8Array(0);
 
-/** A table, where it stands, and what keys `[low, end)` it is about. */
 export interface TableEntry {
   readonly number: number;
   readonly level: number;
-  /** In level 0, the age of its run: a higher one is newer. */
+  /** Orders the runs of level 0: higher is newer. */
   readonly run: number;
   readonly low: Uint8Array;
   readonly end: Uint8Array;
 }
 
-/** A change of the store's state, or, as the first of a file, the whole of it. */
+/** A change to the store's state. The first edit of a manifest holds the whole state. */
 export interface VersionEdit {
   readonly flushedIndex: Index;
-  /** The lowest number that no file has been given yet. */
   readonly nextFile: number;
-  /** Added after `removed`: a table that is in both has moved. */
+  /** Applied after `removed`, so a table in both lists has moved. */
   readonly added: readonly TableEntry[];
   readonly removed: readonly number[];
 }
@@ -52,31 +49,31 @@ export interface VersionEdit {
 export interface ManifestState {
   readonly flushedIndex: Index;
   readonly nextFile: number;
-  /** By number. */
+  /** Sorted by table number. */
   readonly tables: readonly TableEntry[];
 }
 
 /**
- * Appends edits, one at a time. What there was no space for can be tried again, also when a sync was the first to say so: the
- * record at hand is written again, to its place, through a file opened anew.
+ * Appends edits, one at a time. After a lack of space, even one reported only by a sync, `resume` reopens the file and
+ * rewrites the current record at the same offset.
  */
 export class ManifestWriter {
   readonly #disk: Disk;
   #file: AppendFile;
   readonly #number: number;
-  /** Where the record at hand begins: all before it is durable. */
+  /** Offset of the current record. Everything before it is durable. */
   #start = 0;
-  /** Records of the edit at hand that are not durable yet. */
+  /** The records of the current edit that are not durable yet. */
   #pending: { readonly kind: number; readonly payload: Uint8Array }[] = [];
 
-  /** Takes over an empty file. `number` is that of its name. */
+  /** Takes ownership of the empty file `manifest-NUMBER`. */
   constructor(disk: Disk, file: AppendFile, number: number) {
     this.#disk = disk;
     this.#file = file;
     this.#number = number;
   }
 
-  /** The edit is valid when `done` has come without an error. An error is final, unless it is a shortage: see `resume`. */
+  /** The edit is committed when `done` reports no error. Errors are final, except for shortages: see `resume`. */
   append(edit: VersionEdit, done: (error: Error | null) => void): void {
     assert(this.#pending.length === 0, 'edits are appended one at a time');
     this.#pending = [
@@ -86,7 +83,7 @@ export class ManifestWriter {
     this.#writeNext(done);
   }
 
-  /** Goes on with the edit that there was no space for. */
+  /** Retries the edit that failed for lack of space. */
   resume(done: (error: Error | null) => void): void {
     try {
       const file = this.#disk.openAppend(this.#file.path, this.#start);
@@ -127,8 +124,8 @@ export class ManifestWriter {
 }
 
 /**
- * The state after all edits of the manifest with this number.
- * @throws CorruptionError when a record that was once durable is damaged.
+ * Replays all edits of the manifest and returns the resulting state.
+ * @throws CorruptionError if a record that was once durable is damaged.
  */
 export function readManifest(bytes: Uint8Array, path: string, number: number): ManifestState {
   const tables = new Map<number, TableEntry>();
@@ -139,7 +136,7 @@ export function readManifest(bytes: Uint8Array, path: string, number: number): M
   while (at < bytes.length) {
     const record = recordAt(bytes, at, number);
     if (record === null) {
-      if (edits === 0 || hasRecordBehind(bytes, at, number)) {
+      if (edits === 0 || hasRecordAfter(bytes, at, number)) {
         throw new CorruptionError(path, at, 'a record of the manifest is damaged');
       }
       sometimes('the manifest ends in a torn edit');
@@ -180,12 +177,11 @@ function encodeRecord(kind: number, payload: Uint8Array, seed: number): Uint8Arr
   return record;
 }
 
-/** Over everything but itself. */
 function recordChecksum(record: Uint8Array, seed: number): number {
   return crc32(record.subarray(8), crc32(record.subarray(0, 4), seed));
 }
 
-/** The record of manifest `number` at an offset; null when none that is intact begins there. The payload is a view. */
+/** The intact record at this offset of manifest `number`, or null. The payload is a view. */
 export function recordAt(
   bytes: Uint8Array,
   at: number,
@@ -200,8 +196,8 @@ export function recordAt(
   return { kind: record[8], payload: record.subarray(RECORD_HEADER_BYTES), end };
 }
 
-/** Looks at every place: where the damaged record ends cannot be known. */
-function hasRecordBehind(bytes: Uint8Array, damagedAt: number, number: number): boolean {
+/** Tries every offset, because the length of the damaged record is unknown. */
+function hasRecordAfter(bytes: Uint8Array, damagedAt: number, number: number): boolean {
   for (let at = damagedAt + 1; at < bytes.length; at++) if (recordAt(bytes, at, number) !== null) return true;
   return false;
 }

@@ -1,10 +1,10 @@
 /**
- * A Bloom filter over the keys of a memtable, with both bits of a key in one word. Most reads of a large store are for keys
- * that its memtables lack: the filter says so after one access to memory, where the index needs half a dozen.
+ * A Bloom filter over a memtable's keys, with both bits of a key in one word. In a large store most reads miss the
+ * memtables. The filter detects that with one memory access, where the index needs about six.
  */
 import { hashKey } from './bloom_filter.ts';
 
-/** Of the memtable, for each word of the filter: 20 bits for a record of 160 bytes. */
+/** Memtable bytes per filter word. That is 20 bits for a record of 160 bytes. */
 const BYTES_PER_WORD = 256;
 /** The ten highest bits of a hash choose the bits within a word. */
 const WORDS_MAX = 2 ** 22;

@@ -1,29 +1,31 @@
 /**
- * The memtables of a store: the active one, which is written to, and behind it the full ones that wait for their flush.
+ * The memtables of a store: the active one, and the immutable ones that await their flush.
  *
- * Writes belong to log entries. An entry is never torn apart between memtables, so a flush covers whole entries; what has
- * left the active memtable, or is seen by a snapshot, is closed: nothing may be added to it.
+ * Every write belongs to a log entry. An entry never spans two memtables, so a flush covers whole entries. An entry is
+ * closed to further writes once its memtable is immutable or a snapshot sees it.
  */
+
 import { assert } from '../base/assert.ts';
 import { rarely, sometimes, touches } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { EmptyRanges } from './empty_ranges.ts';
 import type { ReadValues } from './iterator_range.ts';
 import { Memtable } from './memtable.ts';
 import { ALL_VISIBLE, RecordKind } from './record.ts';
-import { findInMemtable, type Said } from './store_reads.ts';
+import { findInMemtable, type Lookup } from './store_reads.ts';
 import type { ValuePlace } from './value_place.ts';
 
 const EMPTY = new Uint8Array(0);
-/** Where the active memtable is filled by this part when one is flushed, writes come fast. */
+/** A flushed memtable is kept for reuse if the active one is already this full, which means that writes are fast. */
 const SPARE_AT = 0.25;
 /**
- * To know whether a range is still empty, so many records are looked at, which takes a tenth of a millisecond or so, and no more than
- * the keys that were passed over: else a scan over many short ranges would do little else.
+ * Checking that a range is still empty scans at most this many records (about 0.1 ms), and never more than the reader
+ * skipped. Otherwise the checks would dominate a scan over many short ranges.
  */
-const LOOKED_AT_MAX = 4096;
-/** Nobody counts the keys of a range that is deleted; whoever passes over them will. */
+const CHECKED_RECORDS_MAX = size('empty-range-check-records', 4096, 2);
+/** The assumed number of keys in a deleted range, which is not counted. */
 const DELETED_KEYS = 64;
 
 /** A full memtable, waiting for its flush. */
@@ -33,11 +35,11 @@ export interface Immutable {
   readonly coveredIndex: Index;
 }
 
-/** Between two writes. */
+/** A point in time between two writes. */
 export interface ReadMoment {
-  /** Writes before it. */
+  /** The number of writes before this moment. */
   readonly writes: number;
-  /** End of the active memtable then. */
+  /** `end` of the active memtable at this moment. */
   readonly end: number;
 }
 
@@ -45,38 +47,34 @@ export interface ReadMoment {
 export interface FoundEmpty {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
-  /** See `EmptyRanges.add`. */
   readonly keys: number;
 }
 
 export class Memtables {
   readonly #memtableBytes: number;
   #active: Memtable;
-  /** One that has been flushed, for the next that is needed: a new one is tens of megabytes that the system has to clear. */
+  /** A flushed memtable kept for reuse. A new one makes the system zero tens of megabytes. */
   #spare: Memtable | null = null;
-  /** Nothing was written since `rest`. */
+  /** True if nothing was written since `rest`. */
   #isAtRest = false;
-  /** From old to new. */
   #immutables: Immutable[] = [];
   #appliedIndex: Index;
   #closedIndex: Index;
-  /** Of keys and values, since the store was opened. */
   writtenBytes = 0;
-  /** What readers have found out of the keys in memtables and tables; and those who take what has expired for deleted. */
+  /** Ranges known to hold no values, and ranges known to hold only expired values. */
   readonly #withoutValues = new EmptyRanges();
   readonly #withoutLive = new EmptyRanges();
-  /** Counts what changes the answer of a reader. */
+  /** Counts the changes that can affect a reader's results. */
   #writes = 0;
-  /** As counted by `#writes`: since then the active memtable holds all that was written. */
+  /** The active memtable holds every write since `#writes` had this value. */
   #activeSince = 0;
 
   /** `#writes` and the end of the active memtable when the last entry began. */
   #writesBeforeEntry = 0;
   #endBeforeEntry = 0;
-  /** See `Store.suspendEntry`. */
   #isSuspended = false;
 
-  /** @param flushedIndex What tables cover. */
+  /** @param flushedIndex The last log index that the tables cover. */
   constructor(memtableBytes: number, flushedIndex: Index) {
     this.#memtableBytes = memtableBytes;
     this.#active = new Memtable(memtableBytes);
@@ -89,34 +87,31 @@ export class Memtables {
     return this.#appliedIndex;
   }
 
-  /** How many wait for their flush. */
   get waiting(): number {
     return this.#immutables.length;
   }
 
-  /** The next to be flushed. */
   get oldest(): Immutable | undefined {
     return this.#immutables[0];
   }
 
-  /** What is covered once all that wait are flushed; null: none does. */
+  /** The last log index in the immutable memtables, or null if there are none. */
   get coveredIndex(): Index | null {
     return this.#immutables[this.#immutables.length - 1]?.coveredIndex ?? null;
   }
 
-  /** How much of the active one is used: at 1 and above the next entry goes to another. */
+  /** How full the active memtable is. At 1 or more, the next entry starts a new one. */
   get filled(): number {
     return this.#active.usedBytes / this.#memtableBytes;
   }
 
-  /** From new to old. */
   list(): Memtable[] {
     const memtables = [this.#active];
     for (let at = this.#immutables.length - 1; at >= 0; at--) memtables.push(this.#immutables[at].memtable);
     return memtables;
   }
 
-  /** What follows belongs to this entry. @returns whether the active one was full, and now waits for its flush. */
+  /** Begins a log entry. Returns true if the active memtable was full and has become immutable. */
   begin(index: Index): boolean {
     if (index <= this.#appliedIndex || this.#isSuspended) {
       assert(false, 'entries are applied in order, each once', { index, applied: this.#appliedIndex });
@@ -147,41 +142,37 @@ export class Memtables {
     this.#appliedIndex++;
   }
 
-  /** Takes back the entry that was begun last. */
+  /** Rolls back the current entry. */
   abandon(): void {
     const index = this.#appliedIndex;
-    assert(index > this.#closedIndex, 'only an entry that is open is taken back', { index });
+    assert(index > this.#closedIndex, 'only an open entry is rolled back', { index });
     this.#active.removeEntry(index);
     this.#appliedIndex = index - 1;
     this.forgetEmpty();
   }
 
-  /** Of a reader that begins now. */
   moment(): ReadMoment {
     if (this.#isSuspended) return { writes: this.#writesBeforeEntry, end: this.#endBeforeEntry };
     return { writes: this.#writes, end: this.#active.end };
   }
 
-  /** Ranges without a value, or, for `live`, with none but such as have expired. */
+  /** The ranges known to hold no values or, for `live`, only expired ones. */
   emptyRanges(of: ReadValues): EmptyRanges {
     return of === 'live' ? this.#withoutLive : this.#withoutValues;
   }
 
-  /** A reader as of `moment` has found no value there. Remembered if none was put there since. */
+  /** Records a range that a reader of this moment found empty, unless a value was written into it since. */
   noteEmpty({ from, to, keys }: FoundEmpty, { writes, end }: ReadMoment, of: ReadValues): void {
     if (writes < this.#activeSince) return;
-    const lookedAtMax = Math.min(LOOKED_AT_MAX, keys);
-    if (writes < this.#writes && this.#active.mayHaveGotValue(end, from, to, lookedAtMax)) return;
+    const checkedMax = Math.min(CHECKED_RECORDS_MAX.value, keys);
+    if (writes < this.#writes && this.#active.mayHaveNewValue(end, from, to, checkedMax)) return;
     sometimes('a range without values is remembered');
-    // To a reader from before, what has expired since may still be there.
+    // Earlier readers may still see values that have expired since, so the range applies only from now on.
     if (of === 'live') this.#withoutLive.add(from, to, ++this.#writes, keys);
     else this.#withoutValues.add(from, to, writes, keys);
   }
 
-  /**
-   * Keys may have come back that were deleted: what readers have found does not hold any more, nor what those will find that
-   * have begun already.
-   */
+  /** Call when deleted keys may have reappeared. Discards all known empty ranges, and the findings of open iterators. */
   forgetEmpty(): void {
     this.#withoutValues.clear();
     this.#withoutLive.clear();
@@ -215,10 +206,10 @@ export class Memtables {
     this.#withoutLive.add(gte, lt, this.#writes, DELETED_KEYS);
   }
 
-  /** What they say of a key, the newest that knows it first. */
-  find(key: Uint8Array, visible: Index, place: ValuePlace): Said {
-    const said = findInMemtable(this.#active, key, visible, place);
-    if (said !== 'nothing') return said;
+  /** Looks the key up in the memtables, newest first. */
+  find(key: Uint8Array, visible: Index, place: ValuePlace): Lookup {
+    const found = findInMemtable(this.#active, key, visible, place);
+    if (found !== 'nothing') return found;
     for (let at = this.#immutables.length - 1; at >= 0; at--) {
       const older = findInMemtable(this.#immutables[at].memtable, key, visible, place);
       if (older !== 'nothing') return older;
@@ -226,12 +217,12 @@ export class Memtables {
     return 'nothing';
   }
 
-  /** Nothing may be added to what was applied so far. */
+  /** Closes all applied entries to further writes. */
   close(): void {
     this.#closedIndex = this.#appliedIndex;
   }
 
-  /** The active one waits for its flush from now on, and another takes its place. */
+  /** Makes the active memtable immutable and starts a new one. */
   rotate(): void {
     assert(!this.#isSuspended, 'a flush covers whole entries');
     this.close();
@@ -242,14 +233,16 @@ export class Memtables {
     this.#activeSince = ++this.#writes;
   }
 
-  /** Writes have come to rest: none is kept for the next until there is one more entry. */
+  /** Writes have paused: frees the spare memtable, and keeps none until the next entry. */
   rest(): void {
     if (this.#spare !== null) rarely('a memtable that was kept is let go');
     this.#spare = null;
     this.#isAtRest = true;
   }
 
-  /** The oldest is in tables now. Kept for the next only where that is filling already: a store that rests keeps no memory. */
+  /**
+   * Drops the oldest memtable after its flush. It becomes the spare only under load, so an idle store keeps no extra memory.
+   */
   retireOldest(): void {
     const flushed = this.#immutables.shift();
     if (flushed === undefined || this.#isAtRest || this.filled < SPARE_AT) return;
@@ -262,7 +255,7 @@ export class Memtables {
     this.#spare = memtable;
   }
 
-  /** Tables hold everything as of `index`, and nothing else counts. */
+  /** Drops all memtables, because the tables now hold the whole state as of `index`. */
   replaceAll(index: Index): void {
     this.#active = new Memtable(this.#memtableBytes);
     this.#immutables = [];
@@ -271,7 +264,7 @@ export class Memtables {
     this.forgetEmpty();
   }
 
-  /** A write that came after its entry was given to a flush would be lost by a crash: replaying starts behind the entry. */
+  /** A write to an entry that is already being flushed would be lost in a crash, because replay starts after that entry. */
   #assertEntryIsOpen(): void {
     if (this.#appliedIndex <= this.#closedIndex || this.#isSuspended) {
       assert(false, 'an entry is written before it is flushed', { index: this.#appliedIndex });

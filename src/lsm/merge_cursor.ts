@@ -1,10 +1,9 @@
 /**
- * Merges cursors, newest source first, into one that shows every version of every key: keys ascending, versions from new
- * to old. What a source holds of a key is newer than what the sources behind it hold.
+ * Merges cursors into one that yields every version of every key: keys ascending, versions newest first. An earlier source
+ * holds newer versions than a later one.
  *
- * Records often come from the same source many times in a row, so the source that would be next is remembered: while
- * the current one stays before it, one comparison a record is enough. When it does not, that one is the current, and only
- * who comes behind it is looked for.
+ * Consecutive records often come from the same source, so the runner-up source is remembered. While the current source stays
+ * ahead of it, each record costs one comparison.
  */
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
@@ -15,14 +14,13 @@ const NONE = -1;
 
 export class MergeCursor implements Cursor {
   readonly #sources: readonly TwoWayCursor[];
-  /** Where each source stands; null: behind its end. Asking them anew costs more than comparing. */
+  /** Each source's current key, or null at its end. Cached, because fetching a key costs more than comparing it. */
   readonly #keys: (Uint8Array | null)[];
-  /** Places in `#sources` of the first record and of the one behind it in another source, and the key of that. */
   #current = NONE;
   #second = NONE;
   #secondKey: Uint8Array | null = null;
 
-  /** @param sources From new to old: of equal keys the first source's come first. */
+  /** @param sources Newest first. For equal keys the earlier source wins. */
   constructor(sources: readonly TwoWayCursor[]) {
     this.#sources = sources;
     this.#keys = sources.map(() => null);
@@ -56,7 +54,6 @@ export class MergeCursor implements Cursor {
     this.#source().verify?.();
   }
 
-  /** As `value`, without a view. */
   placeValue(place: ValuePlace): void {
     this.#source().placeValue(place);
   }
@@ -97,7 +94,7 @@ export class MergeCursor implements Cursor {
     if (hasMoved) this.#pick();
   }
 
-  /** O(sources): there are a handful. */
+  /** O(sources), and there are only a few. */
   #pick(): void {
     const sources = this.#sources;
     for (let at = 0; at < sources.length; at++) this.#keys[at] = sources[at].isValid ? sources[at].key : null;
@@ -107,7 +104,7 @@ export class MergeCursor implements Cursor {
     this.#findSecond();
   }
 
-  /** The first of those that are not the current one. O(sources) */
+  /** Finds the source with the lowest key, other than the current one. */
   #findSecond(): void {
     const keys = this.#keys;
     let second = NONE;
@@ -115,7 +112,7 @@ export class MergeCursor implements Cursor {
     for (let at = 0; at < keys.length; at++) {
       const key = keys[at];
       if (key === null || at === this.#current) continue;
-      // Of equal keys the one that was met first stays first.
+      // For equal keys the earlier source wins.
       if (secondKey !== null && compareBytes(key, secondKey) >= 0) continue;
       second = at;
       secondKey = key;

@@ -1,11 +1,11 @@
-/** What the numbers among a store's options may be: a number beyond is an error that names it, not a store that misbehaves. */
+/** Valid ranges of the store's options. A bad value causes an error that names the option. */
 import { EnvelopeError } from '../base/errors.ts';
 
 const MIB = 1024 * 1024;
 const DAY_MS = 86_400_000;
 const ANY = Number.POSITIVE_INFINITY;
 
-/** Both ends are allowed. All but an endless one are integers. */
+/** Both bounds are inclusive. Values must be integers, or Infinity where there is no upper bound. */
 export const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
   memtableBytes: [0, 1024 * MIB],
   blockBytes: [1, 64 * MIB],
@@ -33,7 +33,7 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   damagedTables: ['refuse', 'quarantine'],
 };
 
-/** @throws EnvelopeError `INVALID` when a number is out of its range, or a choice is none of those that there are. */
+/** @throws EnvelopeError `INVALID` if a number is out of range or a choice is unknown. */
 export function checkOptions(options: Readonly<Record<string, unknown>>): void {
   for (const [name, [least, most]] of Object.entries(LIMITS)) {
     const value = options[name];

@@ -1,12 +1,11 @@
 /**
- * Data blocks of tables with compression: each says for itself whether it is compressed, for what compression makes hardly
- * smaller stays as it is.
+ * Data blocks of compressed tables. Each block has its own flag, because a block that barely shrinks is stored uncompressed.
  *
- *   packed: varint length of the contents | compressed contents | 1 | CRC
- *   plain:  contents | 0 | CRC
+ * Compressed: varint length of the contents | compressed contents | 1 | CRC
+ * Uncompressed: contents | 0 | CRC
  *
- * The contents are a block as without compression, but for its CRC (see `block_writer.ts`). The CRC here is over all bytes
- * before it, so damage is noticed before anything is decompressed.
+ * The contents are an ordinary block (`block_writer.ts`) without its CRC. The CRC here covers all preceding bytes, so damage
+ * is detected before decompression.
  */
 import { CorruptionError, EnvelopeError } from '../base/errors.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -17,12 +16,12 @@ import { writeUint32 } from './bytes.ts';
 import { CRC_BYTES } from './table_format.ts';
 
 const Form = { Plain: 0, Packed: 1 } as const;
-/** Larger contents stay plain: a length that says more is none, whatever a checksum says. */
+/** Larger blocks are not compressed, so a larger stored length is invalid even if the checksum matches. */
 export const CONTENTS_BYTES_MAX: number = 64 * 1024 * 1024;
-/** A block that keeps more than seven parts of eight is not worth the time that reading it would take. */
+/** A block must shrink to 7/8 of its size to be worth decompressing on each read. */
 const WORTH = 7 / 8;
 
-/** `contents` as a block for the place with this seed. */
+/** Encodes `contents` as a block. `seed` is the block's `placeSeed`. */
 export function packBlock(contents: Uint8Array, compression: Compression, seed: number): Uint8Array {
   const packed = contents.length <= CONTENTS_BYTES_MAX ? compression.compress(contents) : contents;
   const isPacked = packed.length <= contents.length * WORTH;
@@ -37,11 +36,10 @@ export function packBlock(contents: Uint8Array, compression: Compression, seed: 
 }
 
 /**
- * The contents of a block, checked, in memory of their own, with room behind them where a block without compression has
- * its CRC: what reads one reads the other.
- *
- * @param compression As the table names it; null: it is not known here.
- * @throws CorruptionError; EnvelopeError `UNSUPPORTED` when the compression is not known.
+ * Verifies and decompresses a block into new memory. Four bytes of padding stand in for the CRC, so that the same readers
+ * handle compressed and uncompressed tables.
+ * @param compression The table's compression, or null if it is not available here.
+ * @throws CorruptionError, or EnvelopeError `UNSUPPORTED` if the compression is not available.
  */
 export function unpackBlock(
   block: Uint8Array,

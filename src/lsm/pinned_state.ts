@@ -1,6 +1,6 @@
 /**
- * Reads as of one moment, by holding the memtables and tables of that moment, as an iterator does. Unlike a snapshot it asks
- * nothing of compaction, so it outlasts a raft snapshot or a repair. For reads that take some turns, not hours.
+ * A consistent read view that holds the memtables and tables of one moment, as an iterator does. Unlike a snapshot it does
+ * not constrain compaction, so it survives a raft snapshot or a repair. Meant for reads that last a few turns, not hours.
  */
 import type { Index } from '../log/entry.ts';
 import type { IteratorRange } from './iterator_range.ts';
@@ -35,17 +35,16 @@ export class PinnedState {
     for (const memtable of memtables) memtable.hold();
   }
 
-  /** As `Store.get`. */
+  /** See `Store.get`. */
   get(key: Uint8Array): Uint8Array | null {
     const place = this.#place;
     for (const memtable of this.#memtables) {
-      const said = findInMemtable(memtable, key, this.#visible, place);
-      if (said !== 'nothing') return said === 'value' ? place.view : null;
+      const found = findInMemtable(memtable, key, this.#visible, place);
+      if (found !== 'nothing') return found === 'value' ? place.view : null;
     }
     return findInRuns(this.#version.runs, key, this.#visible, this.#counters, place) ? place.view : null;
   }
 
-  /** Idempotent. */
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;

@@ -1,48 +1,41 @@
 /**
- * Replaces what the tables of a store say of a range of keys, by what another copy says: damaged tables are mended so.
+ * Repairs damaged tables by replacing a key range with the records of another replica.
  *
- * The new run takes its place between what was flushed before it was asked for and what is flushed later. Until it is
- * there nothing is compacted: what is merged across that place would change sides.
+ * The new run is ordered after everything flushed before the request, and before everything flushed later. Compaction pauses
+ * until the run is committed, because a merge across that position would break the order.
  */
+
 import { assert } from '../base/assert.ts';
 import type { Outcome } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
+import type { BackgroundHost } from './background_host.ts';
 import { keepingAll } from './expiry.ts';
 import { RecordsAt } from './live_records.ts';
 import type { Cursor } from './record.ts';
 import { Retention } from './retention.ts';
 import { type Build, SteppedRun } from './run_build.ts';
 import type { StoreSettings } from './store_options.ts';
-import { type Borders, isWithin } from './table.ts';
+import { isWithin, type KeySpan } from './table.ts';
 import type { TableSet } from './table_set.ts';
 
 const ANYTHING_BELOW = { mayHold: () => true };
 
-/** Where a mended range goes: behind what was flushed later, before what tables held up to the log entry `index`. */
 export interface RepairPlace {
   readonly index: Index;
   readonly run: number;
 }
 
-export interface RangeRepairHost {
-  readonly isUrgent: () => boolean;
-  /** Has everything that was applied so far become tables; `done` comes then, at once when nothing waits. */
+export interface RangeRepairHost extends BackgroundHost {
+  /** Flushes everything applied so far. Calls `done` at once if there is nothing to flush. */
   flushApplied(done: (error: Error | null) => void): void;
-  /** Sequence numbers of the snapshots that are held. */
-  snapshots(): readonly Index[];
-  /** Compactions may go on, for all that this knows. */
   resumeCompactions(): void;
-  /** The tables have changed. */
-  onMended(): void;
 }
 
 export class RangeRepair {
   readonly #settings: StoreSettings;
   readonly #tables: TableSet;
   readonly #host: RangeRepairHost;
-  /** Between `begin` and `end`. */
   #isBegun = false;
-  /** Counts those that were begun. */
   #begun = 0;
   #build: Build | null = null;
   #isCommitted = false;
@@ -53,22 +46,22 @@ export class RangeRepair {
     this.#host = host;
   }
 
-  /** Nothing may be compacted. */
-  get isUnderWay(): boolean {
+  /** True while a repair runs. Compaction must stay paused. */
+  get isActive(): boolean {
     return this.#isBegun || this.#isCommitted;
   }
 
-  /** What was built for a range is on its way into the manifest. */
+  /** True while the new run is being written to the manifest. */
   get isCommitted(): boolean {
     return this.#isCommitted;
   }
 
-  /** @param index The last entry that is applied. The caller has paused compactions. */
+  /** @param index The last applied entry. The caller has paused compactions. */
   begin(index: Index, done: (outcome: Outcome<RepairPlace>) => void): void {
-    assert(!this.#isBegun, 'one range is mended at a time', { index });
+    assert(!this.#isBegun, 'one range is repaired at a time', { index });
     this.#isBegun = true;
     const number = ++this.#begun;
-    // Whoever waits for a flush is told before the next one begins: the number is older than what that will be given.
+    // This callback runs before the next flush starts, so that flush gets a higher run number.
     this.#host.flushApplied((error) => {
       if (error !== null) done({ ok: false, error });
       else if (this.#isBegun && this.#begun === number)
@@ -76,14 +69,16 @@ export class RangeRepair {
     });
   }
 
-  mend(
-    { low, end }: Borders,
+  replaceRange(
+    { low, end }: KeySpan,
     place: RepairPlace,
     records: Cursor,
     done: (error: Error | null) => void,
   ): void {
     const { index, run } = place;
-    assert(this.#isBegun && this.#build === null, 'a range is mended where there is a place', { index });
+    assert(this.#isBegun && this.#build === null, 'a range is replaced after beginRepair, one at a time', {
+      index,
+    });
     const retention = new Retention({
       snapshots: [],
       tombstones: [{ gte: low, lt: end, sequence: index }],
@@ -101,10 +96,10 @@ export class RangeRepair {
       }
       assert(
         this.#host.snapshots().every((held) => held >= index),
-        'nobody reads what is taken out',
+        'no snapshot is older than the repair',
         { index },
       );
-      // One that is newer than the place holds what the records do not: if it is damaged as well, it waits for its own turn.
+      // A damaged table that is newer than the repair holds writes that the records lack. It needs a repair of its own.
       const removed = this.#tables.version.quarantined.filter(
         (table) => table.number < run && isWithin(table, low, end),
       );
@@ -120,7 +115,7 @@ export class RangeRepair {
           this.#isCommitted = false;
           done(null);
           this.#host.resumeCompactions();
-          this.#host.onMended();
+          this.#host.work();
         },
       });
     });
@@ -136,7 +131,6 @@ export class RangeRepair {
     this.#host.resumeCompactions();
   }
 
-  /** Nothing is built any more. */
   stop(): void {
     this.#build?.stop();
   }

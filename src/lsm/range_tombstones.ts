@@ -1,26 +1,25 @@
 /**
- * Range tombstones: each deletes what was written to the keys `[gte, lt)` before it. They overlap as they like; a set of
- * them is kept in fragments that do not, in order of keys, each with the sequence numbers of all tombstones that cover
- * it. So a lookup is one binary search. (RocksDB, "DeleteRange: a new native operation", 2018.)
+ * A range tombstone deletes all earlier writes to the keys `[gte, lt)`. Tombstones may overlap, so a set of them is stored
+ * as sorted, disjoint fragments. Each fragment lists the sequence numbers of the tombstones that cover it, and a lookup is
+ * one binary search (RocksDB, "DeleteRange: a new native operation", 2018).
  *
- * A tombstone hides records of lower sequence numbers only. Of one log entry, a write that follows a `deleteRange` stays;
- * what the same entry wrote before it gets tombstones of its own (see `Memtable.addRange`).
+ * A tombstone hides only lower sequence numbers. So a write that follows `deleteRange` in the same log entry survives, and
+ * earlier writes of that entry get point tombstones (see `Memtable.addRange`).
  */
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 
 export interface RangeTombstone {
   readonly gte: Uint8Array;
-  /** Above `gte`. */
   readonly lt: Uint8Array;
   readonly sequence: Index;
 }
 
-/** Keys that the same tombstones cover. */
+/** A key range that is covered by the same tombstones throughout. */
 export interface Fragment {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
-  /** From new to old, each once; never empty. */
+  /** Newest first, without duplicates. Never empty. */
   readonly sequences: readonly Index[];
 }
 
@@ -32,12 +31,12 @@ export class RangeTombstones {
     this.fragments = fragments;
   }
 
-  /** Null when there is none. */
+  /** Returns null for an empty list. */
   static of(tombstones: readonly RangeTombstone[]): RangeTombstones | null {
     return tombstones.length === 0 ? null : new RangeTombstones(fragmentsOf(tombstones));
   }
 
-  /** Sequence number of the newest tombstone that covers the key, of those up to `visible`; 0 when none does. */
+  /** The sequence number of the newest tombstone at or below `visible` that covers the key, or 0. */
   coverAt(key: Uint8Array, visible: Index): Index {
     const fragment = this.fragmentAt(key);
     if (fragment === null) return 0;
@@ -45,7 +44,6 @@ export class RangeTombstones {
     return 0;
   }
 
-  /** The fragment that holds the key, if any. */
   fragmentAt(key: Uint8Array): Fragment | null {
     const { fragments } = this;
     let low = 0;
@@ -58,7 +56,7 @@ export class RangeTombstones {
     return low < fragments.length && compareBytes(fragments[low].gte, key) <= 0 ? fragments[low] : null;
   }
 
-  /** The set with one more tombstone, which is not older than any in it. Much cheaper than building the set anew. */
+  /** Returns the set plus one tombstone, which must be at least as new as all others. Much cheaper than a rebuild. */
   with({ gte, lt, sequence }: RangeTombstone): RangeTombstones {
     const [before, within, after]: Fragment[][] = [[], [], []];
     let from = gte;
@@ -88,7 +86,7 @@ export class RangeTombstones {
   }
 }
 
-/** What is left of them within `[low, end)`; null: no such border. */
+/** Clips the tombstones to `[low, end)`. A null bound is open. */
 export function clipTombstones(
   tombstones: readonly RangeTombstone[],
   low: Uint8Array | null,
@@ -103,16 +101,16 @@ export function clipTombstones(
   return clipped;
 }
 
-/** Cuts them at all their borders; neighbours that the same tombstones cover become one again. */
+/** Splits the tombstones at all their bounds, then joins adjacent fragments that have the same sequence numbers. */
 function fragmentsOf(tombstones: readonly RangeTombstone[]): Fragment[] {
   const byStart = [...tombstones].sort((a, b) => compareBytes(a.gte, b.gte));
-  const borders = tombstones.flatMap(({ gte, lt }) => [gte, lt]).sort(compareBytes);
+  const bounds = tombstones.flatMap(({ gte, lt }) => [gte, lt]).sort(compareBytes);
   const fragments: Fragment[] = [];
   let active: RangeTombstone[] = [];
   let next = 0;
-  for (let at = 0; at + 1 < borders.length; at++) {
-    const gte = borders[at];
-    const lt = borders[at + 1];
+  for (let at = 0; at + 1 < bounds.length; at++) {
+    const gte = bounds[at];
+    const lt = bounds[at + 1];
     if (compareBytes(gte, lt) === 0) continue;
     active = active.filter((tombstone) => compareBytes(tombstone.lt, gte) > 0);
     for (; next < byStart.length && compareBytes(byStart[next].gte, gte) <= 0; next++)

@@ -1,14 +1,14 @@
-/** What point reads have met in tables since the store was opened. */
+/** Counts point reads in tables, and how well the Bloom filters served them, since the store was opened. */
 export class ReadCounters {
-  /** Reads that no memtable could answer, while there are tables. */
+  /** Reads that missed the memtables while the store had tables. */
   reads = 0;
-  /** A filter said that the table does not hold the key: each of these has saved a look into a block. */
+  /** The filter ruled the key out, which saved a block lookup. */
   filterNegatives = 0;
-  /** A filter let the read pass, or there is none, and the table holds the key. */
+  /** The filter matched or was absent, and the table holds the key. */
   filterTruePositives = 0;
-  /** As before, but the table does not hold the key, or nothing that the read may see. */
+  /** The filter matched or was absent, but the table holds no visible version of the key. */
   filterFalsePositives = 0;
 }
 
-/** For who does not count. */
+/** A sink for reads that should not appear in the statistics. */
 export const UNCOUNTED = new ReadCounters();

@@ -1,6 +1,6 @@
 /**
- * A snapshot: reads as of a sequence number, whatever is written since. While it is held, flushes and compactions keep the
- * versions that it can see; it holds no files of its own.
+ * A snapshot reads the store as of one sequence number, regardless of later writes. While it is held, flushes and
+ * compactions keep the versions that it can see. It does not pin any files.
  */
 import { EnvelopeError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
@@ -9,7 +9,7 @@ import type { ReadMoment } from './memtables.ts';
 import type { StoreIterator } from './store_iterator.ts';
 import type { ValuePlace } from './value_place.ts';
 
-/** What a snapshot needs of its store. */
+/** The store, as its snapshots see it. */
 export interface SnapshotSource {
   findAt(key: Uint8Array, sequence: Index): ValuePlace | null;
   iteratorAt(range: IteratorRange, sequence: Index, moment: ReadMoment): StoreIterator;
@@ -17,7 +17,7 @@ export interface SnapshotSource {
 }
 
 export class ReadSnapshot {
-  /** Everything up to this log entry is seen, and nothing else. */
+  /** The snapshot sees exactly the log entries up to this index. */
   readonly sequence: Index;
   readonly #source: SnapshotSource;
   readonly #moment: ReadMoment;
@@ -29,12 +29,10 @@ export class ReadSnapshot {
     this.sequence = sequence;
   }
 
-  /** As `Store.get`. */
   get(key: Uint8Array): Uint8Array | null {
     return this.find(key)?.view ?? null;
   }
 
-  /** As `Store.find`. */
   find(key: Uint8Array): ValuePlace | null {
     this.#assertHeld();
     return this.#source.findAt(key, this.sequence);
@@ -44,25 +42,22 @@ export class ReadSnapshot {
     return this.find(key) !== null;
   }
 
-  /** As `Store.getMany`. */
   getMany(keys: readonly Uint8Array[]): (Uint8Array | null)[] {
     return keys.map((key) => this.get(key));
   }
 
-  /** As `Store.iterator`. It may outlive the snapshot. */
+  /** See `Store.iterator`. The iterator may outlive the snapshot. */
   iterator(range: IteratorRange = {}): StoreIterator {
     this.#assertHeld();
     return this.#source.iteratorAt(range, this.sequence, this.#moment);
   }
 
-  /** Idempotent. */
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
     this.#source.onSnapshotReleased(this.sequence);
   }
 
-  /** What it sees may be gone. @throws EnvelopeError `RELEASED` */
   #assertHeld(): void {
     if (!this.#isHeld) throw new EnvelopeError('RELEASED', 'the snapshot was released');
   }

@@ -7,9 +7,11 @@
  *
  * It sleeps once a survey of an idle store finds too little. A write, a flush, a released snapshot or an expiry wakes it.
  */
+
 import { rarely } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
+import type { BackgroundHost } from './background_host.ts';
 import { type Compaction, chooseForDeadSpot } from './compaction.ts';
 import { bytesOfRuns, type DeadBytes, type DeadSpot, surveyDeadBytes } from './dead_bytes.ts';
 import type { Memtables } from './memtables.ts';
@@ -17,40 +19,38 @@ import type { StoreSettings } from './store_options.ts';
 import type { TableSet } from './table_set.ts';
 import type { Version } from './version.ts';
 
-/** Bytes written in an interval, as a share of `memtableBytes`: up to the first the store is idle, above the second busy. */
+/**
+ * Bytes written in an interval, as a share of `memtableBytes`. The store is idle up to the first share, and busy above the
+ * second.
+ */
 const IDLE_SHARE = 1 / 1024;
 const BUSY_SHARE = 1 / 4;
 /** Fewer dead bytes than this share of `memtableBytes` are left alone. */
 const DEAD_SHARE_MIN = 1 / 64;
 /** Dead bytes per live byte that start a round. Under light load a round must be much cheaper than the space it frees. */
 const DEAD_PER_LIVE = { idle: 1 / 15, light: 3 } as const;
-/** Each round that frees nothing doubles the interval. After so many in a row, only a wake-up starts another. */
+/** Each round that frees nothing doubles the interval. After this many in a row, only `wake` starts another. */
 const FUTILE_ROUNDS_MAX = 6;
-/** While values keep expiring, an idle store is surveyed once in so many intervals. */
+/** While values keep expiring, an idle store is surveyed once in this many intervals. */
 const EXPIRY_INTERVALS = 3;
 const SAMPLES_PER_STEP = 16;
 const STEP_MS = 2;
-/** A survey that finds too little is followed by a pause of so many times its length, up to so many intervals. */
+/** A survey that finds too little is followed by a pause of 100 times its duration, but at most 3 intervals. */
 const PAUSE_FACTOR = 100;
 const PAUSE_INTERVALS_MAX = 3;
 
 type Load = keyof typeof DEAD_PER_LIVE;
 
-/** What only the store's owner can do. */
 export interface ReclaimOwner {
-  /** The time by which values have expired now. It may be ahead of the time in the tables. */
+  /** The owner's current expiry time. It may be ahead of the time in the tables. */
   timeMs(): number;
   /** Flushes the store, so that its tables hold that time. */
   flush(done: (error: Error | null) => void): void;
 }
 
-export interface ReclaimerHost extends Pick<ReclaimOwner, 'flush'> {
-  /** Sequence numbers of the held snapshots, ascending. */
-  snapshots(): readonly Index[];
-  /** No flush, compaction, repair or installation is in progress. */
-  isAtRest(): boolean;
-  /** Lets the compactor ask for `nextJob`. */
-  work(): void;
+export interface ReclaimerHost extends BackgroundHost {
+  /** True when no flush, compaction, repair or snapshot installation is in progress. */
+  isIdle(): boolean;
 }
 
 /** The state after a round that freed space. */
@@ -67,7 +67,7 @@ interface Round {
 
 export class Reclaimer {
   owner: ReclaimOwner;
-  /** Null: no round has freed space since the store was opened. */
+  /** Null until a round has freed space. */
   reclaimed: Reclaimed | null = null;
   readonly #settings: StoreSettings;
   readonly #tables: TableSet;
@@ -82,20 +82,25 @@ export class Reclaimer {
   #futileRounds = 0;
   /** `Memtables.writtenBytes` when the interval or the round began. */
   #writtenBefore = 0;
-  /** Time that the last survey spent in its steps. */
   #surveyMs = 0;
 
-  constructor(settings: StoreSettings, tables: TableSet, memtables: Memtables, host: ReclaimerHost) {
+  constructor(
+    settings: StoreSettings,
+    tables: TableSet,
+    memtables: Memtables,
+    host: ReclaimerHost,
+    flush: ReclaimOwner['flush'],
+  ) {
     this.#settings = settings;
     this.#tables = tables;
     this.#memtables = memtables;
     this.#host = host;
-    this.owner = { timeMs: () => 0, flush: host.flush };
+    this.owner = { timeMs: () => 0, flush };
     this.#state = settings.reclaimAfterMs > 0 ? 'asleep' : 'stopped';
     this.wake();
   }
 
-  /** Bytes may have died. Called for every entry. */
+  /** Signals that bytes may have become dead. Called for every log entry. */
   wake(): void {
     this.#isStale = true;
     if (this.#state === 'asleep' && this.#tables.version.runs.length > 0) this.#beginInterval();
@@ -107,7 +112,7 @@ export class Reclaimer {
     this.#timer?.cancel();
   }
 
-  /** For a compactor that has nothing else to do. Null ends the round, if there is one. */
+  /** The next job for an idle compactor. Returning null ends the round. */
   nextJob(): Compaction | null {
     const spots = this.#round?.spots ?? null;
     if (spots === null) return null;
@@ -144,7 +149,7 @@ export class Reclaimer {
     const load = this.#load();
     const { version } = this.#tables;
     if (bytesOfRuns(version.runs) <= this.#deadBytesMin) this.#state = 'asleep';
-    else if (load === 'busy' || !this.#host.isAtRest()) this.#beginInterval();
+    else if (load === 'busy' || !this.#host.isIdle()) this.#beginInterval();
     else this.#survey(version, load);
   }
 

@@ -1,45 +1,43 @@
-/** What the store keeps of a key: versions, each with the sequence number of the log entry that wrote it. */
+/** The store keeps versions of each key. A version's sequence number is the index of the log entry that wrote it. */
 import type { Index } from '../log/entry.ts';
 import type { ValuePlace } from './value_place.ts';
 
 export const RecordKind = { Put: 1, Tombstone: 2 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 
-/** Every version is visible to who reads with this sequence number. */
+/** Reading at this sequence number sees every version. */
 export const ALL_VISIBLE: Index = Number.MAX_SAFE_INTEGER;
 
 /**
- * Goes through records in order: keys ascending, versions of a key from new to old. Views are valid until control returns
- * to the event loop or the cursor moves; that of the key is until the cursor moves. A new cursor stands nowhere (it is not valid) until it is told to seek. After an
- * error it must not be used further.
+ * Iterates over records: keys ascending, versions of a key newest first. The key view is valid until the cursor moves. The
+ * value view also expires when control returns to the event loop. A new cursor is invalid until its first seek, and must not
+ * be used after an error.
  */
 export interface Cursor {
-  /** False behind the last record; nothing else may be asked then. */
+  /** False past the last record. The other fields must not be read then. */
   readonly isValid: boolean;
   readonly key: Uint8Array;
   readonly sequence: Index;
   readonly kind: RecordKind;
   /** Empty for a tombstone. */
   readonly value: Uint8Array;
-  /** The checksum that it was written with (`recordCrc`), which nobody has compared; left out: it has none yet. */
+  /** The record's stored checksum (`recordCrc`), not verified. Absent if the record has none yet. */
   readonly crc?: number | undefined;
-  /** Compares it. Left out as that is. @throws CorruptionError */
+  /** Verifies `crc`, if there is one. @throws CorruptionError */
   verify?(): void;
   next(): void;
   seekToFirst(): void;
-  /** To the first record whose key is not below. */
+  /** Moves to the first record at or after `key`. */
   seek(key: Uint8Array): void;
 }
 
 /**
- * A cursor that goes backwards too, from key to key: it always comes to stand on the newest version of a key, from where
- * `next` shows the older ones.
+ * A cursor that can also step backwards, one key at a time. It always lands on a key's newest version, and `next` then
+ * yields the older ones.
  */
 export interface TwoWayCursor extends Cursor {
-  /** As `value`, without a view. */
   placeValue(place: ValuePlace): void;
-  /** To the newest version of the last key. */
   seekToLast(): void;
-  /** To the newest version of the last key that is below; not valid when there is none. */
+  /** Moves to the newest version of the last key before `key`. Becomes invalid if there is none. */
   seekBelow(key: Uint8Array): void;
 }

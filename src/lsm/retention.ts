@@ -1,13 +1,12 @@
 /**
  * Decides which versions a flush or a compaction keeps.
  *
- * Snapshots cut the sequence numbers into stripes: no reader can tell two versions of one stripe apart but by seeing the
- * newer. So of each key the newest version of each stripe is kept, and a version that a range tombstone of its own stripe
- * covers is not. A tombstone is dropped when it is in the oldest stripe and no older run can hold what it hides: then
- * all that it hides is in this very merge, and dropped before it.
+ * Snapshots divide the sequence numbers into stripes, and readers see only the newest version of a key in each stripe. That
+ * version is kept, unless a range tombstone of the same stripe covers it. A tombstone is dropped if it is in the oldest
+ * stripe and no older run can hold the key. Everything it hides is then dropped by the same merge.
  *
- * A value that has expired, and that no snapshot sees, is as good as a tombstone: it becomes one where something older
- * may lie below, which would come back without it, and is dropped where nothing can.
+ * An expired value that no snapshot sees is treated like a tombstone. It becomes one if an older run may hold the key, and
+ * is dropped otherwise.
  */
 import { copyRange } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
@@ -15,19 +14,18 @@ import type { Expiry } from './expiry.ts';
 import { type RangeTombstone, RangeTombstones } from './range_tombstones.ts';
 import { ALL_VISIBLE, type Cursor, RecordKind } from './record.ts';
 
-/** What lies below the inputs of a merge. */
+/** The runs that are older than a merge's inputs. */
 export interface Below {
-  /** Whether an older run may hold something within `[gte, lt)`; `lt` null: of the key `gte` alone. */
+  /** Whether an older run may hold a key in `[gte, lt)`. If `lt` is null, only `gte` is tested. */
   mayHold(gte: Uint8Array, lt: Uint8Array | null): boolean;
 }
 
 export interface RetentionOptions {
   /** Sequence numbers of the snapshots that are held, ascending. */
   readonly snapshots: readonly Index[];
-  /** Of all inputs. */
   readonly tombstones: readonly RangeTombstone[];
   readonly below: Below;
-  /** Null: nothing ever expires. */
+  /** Null if the store has no expiry rule. */
   readonly expiry: Expiry | null;
 }
 
@@ -36,12 +34,11 @@ export class Retention {
   readonly #covers: RangeTombstones | null;
   readonly #below: Below;
   readonly #expiry: Expiry | null;
-  /** Of the record asked about last, when it was a value; 0: it never expires. */
+  /** When the last value passed to `kindKept` expires, or 0 for never. */
   expiresAtMs = 0;
-  /** The record asked about last is not kept since there is a newer one of its key, whatever either says. */
+  /** True if `kindKept` dropped the last record because its key has a newer version. */
   isSuperseded = false;
   #key = new Uint8Array(64);
-  /** -1: no key yet. */
   #keyLength = -1;
   #stripe = 0;
 
@@ -52,7 +49,7 @@ export class Retention {
     this.#expiry = expiry;
   }
 
-  /** As what the record is kept; null: not at all. Asked of every record once, in the order of a cursor. */
+  /** Returns the kind to write the record as, or null to drop it. Call it once for each record, in cursor order. */
   kindKept(record: Cursor): RecordKind | null {
     const { key, sequence } = record;
     const stripe = this.#stripeOf(sequence);
@@ -81,7 +78,7 @@ export class Retention {
     return kept;
   }
 
-  /** A snapshot may have been taken before the value expired: what one sees stays. */
+  /** A value that a snapshot sees is kept, because the snapshot may predate its expiry. */
   #hasExpired(record: Cursor, stripe: number): boolean {
     if (this.#expiry === null) return false;
     const { rule, timeMs } = this.#expiry;
@@ -89,7 +86,7 @@ export class Retention {
     return this.expiresAtMs > 0 && this.expiresAtMs <= timeMs && stripe === this.#snapshots.length;
   }
 
-  /** How many snapshots do not see it. */
+  /** The stripe is the number of snapshots that do not see this sequence number. */
   #stripeOf(sequence: Index): number {
     const snapshots = this.#snapshots;
     let stripe = 0;
@@ -104,7 +101,7 @@ export class Retention {
 
   #isSameKey(key: Uint8Array): boolean {
     if (key.length !== this.#keyLength) return false;
-    // Keys that follow each other differ in their last bytes.
+    // Compare from the end, where adjacent keys usually differ.
     let at = key.length - 1;
     while (at >= 0 && this.#key[at] === key[at]) at--;
     return at < 0;

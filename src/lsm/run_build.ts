@@ -1,6 +1,6 @@
 /**
- * Flushes and compactions under way: runs written a step at a time in the background, so that they hold up nothing else, or
- * by another thread (see `run_builder.ts`), and then opened for reading.
+ * Runs the writing part of a flush or compaction, and opens the new tables. The run is written in short steps on this
+ * thread, or by another thread (see `run_builder.ts`).
  */
 import { assert } from '../base/assert.ts';
 import { type Outcome, toError } from '../base/errors.ts';
@@ -17,57 +17,54 @@ import type { BuildOrder, BuildSource, RunBuilder, StartedBuild } from './run_bu
 import { flushInput, mergeInput, type RunInput } from './run_input.ts';
 import { RunWriter, type RunWriterOptions } from './run_writer.ts';
 import { tablePath } from './store_files.ts';
-import type { Borders, Table } from './table.ts';
+import type { KeySpan, Table } from './table.ts';
 import { openTableInSteps, type TableReader, type TableReading } from './table_reader.ts';
 
 export interface RunBuildOptions extends RunWriterOptions {
   readonly disk: Disk;
   readonly clock: Clock;
-  /** For the reads of the new tables. */
   readonly blockCache: BlockCache | null;
   readonly compressions: readonly Compression[];
   readonly damagedTables: 'refuse' | 'quarantine';
   readonly names: DirectorySync;
-  /** Who writes runs; null: this thread does, in steps. */
+  /** Writes runs on another thread. If null, this thread writes them in steps. */
   readonly runBuilder: RunBuilder | null;
-  /** Null: nothing ever expires. */
   readonly expiry: ExpiryRule | null;
 }
 
 export interface RunBuildJob {
   readonly nextNumber: () => number;
-  /** Whether somebody waits for the result. */
+  /** Whether writers are waiting for the result. */
   readonly isUrgent: () => boolean;
 }
 
 export interface FlushOrMerge extends RunBuildJob {
-  /** What is flushed; or the runs to be merged, from new to old. */
+  /** The memtable to flush, or the runs to merge, newest first. */
   readonly source: Memtable | readonly (readonly Table[])[];
-  /** Runs that are older than all of that, from new to old. */
-  readonly below: readonly { readonly tables: readonly Borders[] }[];
-  /** Sequence numbers of the snapshots that are held, ascending. */
+  /** The runs that are older than the source, newest first. */
+  readonly below: readonly { readonly tables: readonly KeySpan[] }[];
   readonly snapshots: readonly Index[];
-  /** The owner's time, by the tables; 0: nothing has expired. */
+  /** The expiry time stored in the tables, or 0 if nothing has expired. */
   readonly timeMs: number;
 }
 
 export interface Build {
-  /** Done so far, of `stepBytes` of records each. */
+  /** Completed steps, each of `stepBytes` of records. */
   readonly steps: number;
-  /** No step follows and `done` is never called. */
+  /** Cancels the build. `done` is never called. */
   stop(): void;
-  /** Removes what a build that failed or was stopped has left. What cannot be removed now is removed at the next open. */
+  /** Removes the files of a failed or stopped build. Files that cannot be removed now are removed at the next open. */
   discard(): void;
 }
 
 type Done = (outcome: Outcome<TableReader[]>) => void;
 
-/** More numbers than tables that a build could make, by this factor and at least so many: they cost nothing. */
+/** A build on another thread reserves this many file numbers for each table it expects. Numbers cost nothing. */
 const SPARE_NUMBERS = 64;
 
 /**
- * `done` comes later, with the tables in order. After an error files may be there in part: see `discard`.
- * @throws CorruptionError when a table to be merged could not be opened.
+ * Calls `done` later with the new tables in key order. After an error, partial files may remain: see `discard`.
+ * @throws CorruptionError if an input table could not be opened.
  */
 export function startBuild(options: RunBuildOptions, job: FlushOrMerge, done: Done): Build {
   if (options.runBuilder !== null) return new OrderedRun(options, options.runBuilder, job, done);
@@ -84,7 +81,6 @@ export class SteppedRun implements Build {
   readonly #job: RunBuildJob;
   readonly #writer: RunWriter;
   readonly #done: Done;
-  /** See `Made`. */
   readonly #losses: number;
   #steps: Generator<AppendFile | null, void> | null = null;
   #opening: Opening | null = null;
@@ -145,7 +141,7 @@ export class SteppedRun implements Build {
   }
 }
 
-/** A run that is written elsewhere. */
+/** A run that another thread writes. */
 class OrderedRun implements Build {
   readonly #options: RunBuildOptions;
   readonly #numbers: BuildOrder['numbers'];
@@ -163,7 +159,7 @@ class OrderedRun implements Build {
     const first = job.nextNumber();
     for (let n = 1; n < count; n++) {
       const number = job.nextNumber();
-      assert(number === first + n, 'numbers that are taken together follow each other', { first, number });
+      assert(number === first + n, 'reserved file numbers are consecutive', { first, number });
     }
     this.#options = options;
     this.#numbers = { first, count };
@@ -171,7 +167,7 @@ class OrderedRun implements Build {
       options: { directory, tableBytes, stepBytes, blockBytes, restartInterval, filterBitsPerKey },
       compression: options.compression?.name ?? null,
       source: sourceOf(source),
-      below: below.map(({ tables }) => tables.map(bordersOf)),
+      below: below.map(({ tables }) => tables.map(spanOf)),
       snapshots,
       timeMs,
       expires: options.expiry !== null,
@@ -203,15 +199,14 @@ class OrderedRun implements Build {
   }
 }
 
-/** New tables. */
-interface Made {
+interface NewTables {
   readonly numbers: readonly number[];
-  /** Of `DirectorySync`, before the first was made. */
+  /** `DirectorySync.losses` before the first table was created. */
   readonly losses: number;
 }
 
 /**
- * Makes the names of new tables durable and opens them, a step in each turn: reading filter and index of a large one takes
+ * Syncs the names of new tables and opens them. It takes one step per turn, because loading a large index takes
  * milliseconds.
  */
 class Opening {
@@ -220,11 +215,10 @@ class Opening {
   readonly #numbers: readonly number[];
   readonly #done: Done;
   readonly #readers: TableReader[] = [];
-  /** Of the table at hand. */
   #steps: Generator<void, TableReader> | null = null;
   #stopped = false;
 
-  constructor(options: RunBuildOptions, job: RunBuildJob, { numbers, losses }: Made, done: Done) {
+  constructor(options: RunBuildOptions, job: RunBuildJob, { numbers, losses }: NewTables, done: Done) {
     this.#options = options;
     this.#job = job;
     this.#numbers = numbers;
@@ -276,7 +270,7 @@ class Opening {
   }
 }
 
-/** A timer leaves the loop room for a millisecond; when writers wait for the result, its next turn is soon enough. */
+/** A timer gives the event loop a millisecond's rest. When writers are waiting, the step runs in the next turn instead. */
 function planStep(clock: Clock, job: RunBuildJob, step: () => void): void {
   if (job.isUrgent()) clock.later(step);
   else clock.after(0, step);
@@ -296,15 +290,15 @@ function isMemtable(source: FlushOrMerge['source']): source is Memtable {
   return !Array.isArray(source);
 }
 
-/** Keys are copied: what is sent to another thread takes its whole buffer along. */
-function bordersOf({ low, end }: Borders): Borders {
+/** Copies the keys, because sending a view to another thread would copy its whole buffer. */
+function spanOf({ low, end }: KeySpan): KeySpan {
   return { low: low.slice(), end: end.slice() };
 }
 
 function sourceOf(source: FlushOrMerge['source']): BuildSource {
   if (isMemtable(source)) return { type: 'memtable', memtable: source.share() };
   const runs = source.map((tables) =>
-    tables.map((table) => ({ number: table.number, path: table.path, ...bordersOf(table) })),
+    tables.map((table) => ({ number: table.number, path: table.path, ...spanOf(table) })),
   );
   return { type: 'runs', runs };
 }

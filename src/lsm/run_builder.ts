@@ -1,6 +1,6 @@
 /**
- * The seam behind which runs may be written by another thread. What is ordered is plain data that can be sent there: a
- * memtable's bytes are shared, tables are named and opened anew.
+ * The seam that lets another thread write runs. A build order is plain data: it shares the memtable's bytes, and names the
+ * tables for the other thread to open.
  */
 import { assert } from '../base/assert.ts';
 import type { Outcome } from '../base/errors.ts';
@@ -14,45 +14,43 @@ import type { TableIdentity } from './table.ts';
 import { openTable, type TableReader } from './table_reader.ts';
 
 export interface RunBuilder {
-  /** An order is to come soon: what takes time to begin with may be done now. */
+  /** Announces that an order will come soon, so that slow start-up work can begin now. */
   prepare(): void;
   /**
-   * Begins to write a run. `done` comes later, with the numbers of its tables, which are durable but for their names. After
-   * an error files may be there in part.
+   * Starts writing a run. Calls `done` later with the table numbers. The files are synced, but their directory is not. After
+   * an error, partial files may remain.
    */
   build(order: BuildOrder, done: (outcome: Outcome<readonly number[]>) => void): StartedBuild;
 }
 
 export interface StartedBuild {
-  /** Done so far, of `stepBytes` of records each. */
   readonly steps: number;
-  /** When it returns nothing is written any more, and `done` is never called. */
+  /** After this returns, nothing more is written and `done` is never called. */
   stop(): void;
 }
 
 export interface BuildOrder extends InputContext {
   readonly options: Omit<RunWriterOptions, 'compression'>;
-  /** By name; null: none. */
   readonly compression: string | null;
   readonly source: BuildSource;
-  /** Whether the store has a rule by which values expire. */
+  /** Whether the store has an expiry rule. */
   readonly expires: boolean;
-  /** Numbers `[first, first + count)` are there for its tables: more than it can need. */
+  /** The file numbers `[first, first + count)` are reserved for the new tables. They always suffice. */
   readonly numbers: { readonly first: number; readonly count: number };
 }
 
 export type BuildSource =
   | { readonly type: 'memtable'; readonly memtable: SharedMemtable }
-  /** Runs to be merged, from new to old; they are there until the build has ended. */
+  /** The runs to merge, newest first. Their files exist until the build ends. */
   | { readonly type: 'runs'; readonly runs: readonly (readonly TableIdentity[])[] };
 
-/** What cannot be sent along: who carries out orders has the same as the stores that they come from. */
+/** The functions that an order cannot carry. The builder thread must have the same ones as the store. */
 export interface BuilderParts {
   readonly rule: ExpiryRule;
   readonly compressions: readonly Compression[];
 }
 
-/** An order at the place where it is carried out. */
+/** Executes a build order on the builder's thread. */
 export class OrderedBuild {
   readonly writer: RunWriter;
   readonly #readers: TableReader[] = [];
@@ -62,12 +60,12 @@ export class OrderedBuild {
     const { first, count } = order.numbers;
     let used = 0;
     const nextNumber = (): number => {
-      assert(used < count, 'an order names enough numbers for its tables', { count });
+      assert(used < count, 'a build order reserves enough file numbers', { count });
       return first + used++;
     };
     const { compression: name } = order;
     const compression = parts.compressions.find((one) => one.name === name) ?? null;
-    assert(name === null || compression !== null, 'who writes tables has the compression', { name });
+    assert(name === null || compression !== null, 'the builder thread has the compression', { name });
     const options = { ...order.options, compression };
     this.writer = new RunWriter(disk, options, this.#inputOf(disk, order, parts), nextNumber);
   }

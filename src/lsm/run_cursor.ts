@@ -1,15 +1,13 @@
-/** All records of the tables of a run, in order: one table is open at a time. */
 import type { Index } from '../log/entry.ts';
 import type { RecordChecks } from './block_reader.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
-import { firstEndingBehind } from './table.ts';
+import { firstEndingAfter } from './table.ts';
 import { TableCursor } from './table_cursor.ts';
 import type { TableReader } from './table_reader.ts';
 import type { ValuePlace } from './value_place.ts';
 
 const EMPTY = new Uint8Array(0);
 
-/** A table, as far as it takes to read it. */
 export interface ReadableTable {
   readonly end: Uint8Array;
   /** May throw CorruptionError. */
@@ -21,7 +19,6 @@ export class RunCursor implements TwoWayCursor {
   readonly #tables: readonly ReadableTable[];
   readonly #checks: RecordChecks;
   #at = 0;
-  /** Of the table at hand; null when none is. */
   #cursor: TableCursor | null = null;
 
   constructor(tables: readonly ReadableTable[], checks: RecordChecks) {
@@ -63,36 +60,36 @@ export class RunCursor implements TwoWayCursor {
 
   next(): void {
     this.#cursor?.next();
-    this.#goOn();
+    this.#skipExhausted();
   }
 
   seekToFirst(): void {
     this.#open(0)?.seekToFirst();
-    this.#goOn();
+    this.#skipExhausted();
   }
 
   seek(key: Uint8Array): void {
-    this.#open(firstEndingBehind(this.#tables, key))?.seek(key);
-    this.#goOn();
+    this.#open(firstEndingAfter(this.#tables, key))?.seek(key);
+    this.#skipExhausted();
   }
 
   seekToLast(): void {
     this.#open(this.#tables.length - 1)?.seekToLast();
-    this.#goBack();
+    this.#skipExhaustedBackwards();
   }
 
   seekBelow(key: Uint8Array): void {
-    const at = Math.min(firstEndingBehind(this.#tables, key), this.#tables.length - 1);
+    const at = Math.min(firstEndingAfter(this.#tables, key), this.#tables.length - 1);
     this.#open(at)?.seekBelow(key);
-    this.#goBack();
+    this.#skipExhaustedBackwards();
   }
 
-  /** From the end of a table, or one of range tombstones alone, to the next that holds something. */
-  #goOn(): void {
+  /** Advances past exhausted tables, and past tables that hold only range tombstones. */
+  #skipExhausted(): void {
     while (this.#cursor !== null && !this.#cursor.isValid) this.#open(this.#at + 1)?.seekToFirst();
   }
 
-  #goBack(): void {
+  #skipExhaustedBackwards(): void {
     while (this.#cursor !== null && !this.#cursor.isValid) this.#open(this.#at - 1)?.seekToLast();
   }
 

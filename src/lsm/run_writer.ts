@@ -1,9 +1,8 @@
 /**
- * Writes the tables of a run, as steps that know no clock: whoever drives them decides when the next one is due, and makes
- * durable what they hand out.
+ * Writes the tables of a run, as a generator. The caller schedules the steps and syncs the finished files.
  *
- * A table ends where the next key would make it larger than `tableBytes`: all versions of a key are in one table, and range
- * tombstones are cut at that key, so tables of a run never overlap.
+ * A table ends at the first new key after it has reached `tableBytes`. Range tombstones are split at that key. So all
+ * versions of a key are in one table, and the tables of a run never overlap.
  */
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
@@ -24,7 +23,6 @@ export interface RunWriterOptions extends TableWriterOptions {
 
 const EMPTY = new Uint8Array(0);
 
-/** A table that is being written. */
 interface Output {
   readonly number: number;
   readonly file: AppendFile;
@@ -32,7 +30,6 @@ interface Output {
 }
 
 export class RunWriter {
-  /** Of the tables begun, in order. */
   readonly numbers: number[] = [];
   readonly #disk: Disk;
   readonly #options: RunWriterOptions;
@@ -40,7 +37,7 @@ export class RunWriter {
   readonly #nextNumber: () => number;
   #file: AppendFile | null = null;
 
-  /** @param nextNumber A number that no file has had. */
+  /** @param nextNumber Returns an unused file number. */
   constructor(disk: Disk, options: RunWriterOptions, input: RunInput, nextNumber: () => number) {
     this.#disk = disk;
     this.#options = options;
@@ -49,7 +46,7 @@ export class RunWriter {
   }
 
   /**
-   * Yields null between steps, and each file that is complete: it is to be synced and closed before the next step.
+   * Yields null between steps, and yields each finished file. The caller must sync and close it before the next step.
    * @throws CorruptionError, DiskError
    */
   *steps(): Generator<AppendFile | null, void> {
@@ -63,17 +60,16 @@ export class RunWriter {
       let { key } = records;
       let recordBytes = key.length;
       const kind = retention.kindKept(records);
-      // What is kept takes its checksum along. Else nobody would ever learn that it is left out for what has changed.
+      // A kept record keeps its checksum. Verify the others now, or corruption could silently get a record dropped.
       if (kind !== records.kind && !retention.isSuperseded) records.verify?.();
       if (kind !== null) {
         if (output !== null && output.writer.sizeBytes >= tableBytes) {
           if (compareBytes(key, output.writer.lastKey) !== 0) {
             sometimes('a run is cut into several tables');
-            const border = key.slice();
-            yield* finishOutput(output, clipTombstones(tombstones, low, border));
+            const bound = key.slice();
+            yield* finishOutput(output, clipTombstones(tombstones, low, bound));
             output = null;
-            low = border;
-            // Views do not outlast a step.
+            low = bound;
             key = records.key;
           }
         }
@@ -96,7 +92,6 @@ export class RunWriter {
     if (output !== null) yield* finishOutput(output, rest);
   }
 
-  /** Closes the file that is being written; no step may follow. */
   close(): void {
     this.#file?.close();
   }

@@ -1,9 +1,9 @@
 /**
- * Reads through all tables at a set rate, over and over, to find what has rotted while there may still be another copy of
- * it: each block and each record against its checksum, and what is kept in memory (filter, index, range tombstones,
- * properties, footer) against the disk.
+ * Reads all tables continuously at a set rate, to find bit rot while another replica may still have a good copy. It verifies
+ * every block and record, and also the on-disk copies of filter, index, range tombstones, properties and footer.
  *
- * A pass goes through the tables in the order of their numbers. It holds none: one that is gone meanwhile is passed over.
+ * A pass visits the tables in order of their numbers. It pins none of them, and skips those that have been deleted
+ * meanwhile.
  */
 import { CorruptionError } from '../base/errors.ts';
 import type { Clock, Timer } from '../io/clock.ts';
@@ -17,9 +17,8 @@ export interface ScrubberOptions {
   /** Above 0. */
   readonly bytesPerSecond: number;
   readonly version: () => Version;
-  /** Once for each table. */
   readonly onDamage: (table: Table, error: CorruptionError) => void;
-  /** The disk could not be read; that may pass. */
+  /** Reports a read error, which may be temporary. */
   readonly onDiskError: (table: Table, error: unknown) => void;
 }
 
@@ -27,12 +26,11 @@ export class Scrubber {
   readonly #options: ScrubberOptions;
   #timer: Timer;
   #lastMs: number;
-  /** Bytes that may be read; below 0 when a block took more than there was. */
+  /** Bytes that may still be read. Negative after a block that exceeded the budget. */
   #budget = 0;
-  /** Where the pass is. */
   #table = 0;
   #block = 0;
-  /** The table there, as long as the version is this one. */
+  /** Caches the current table while the version is unchanged. */
   #current: Table | null = null;
   #version: Version | null = null;
   readonly #damaged = new Set<number>();
@@ -52,21 +50,19 @@ export class Scrubber {
   readonly #tick = (): void => {
     const { clock, bytesPerSecond } = this.#options;
     const nowMs = clock.monotonicMs();
-    // What a pause has left unread is not made up for: that would be a burst.
+    // Do not catch up after a pause, which would cause a burst of reads.
     const elapsedMs = Math.min(nowMs - this.#lastMs, 2 * TICK_MS);
     this.#lastMs = nowMs;
     this.#budget = Math.min(this.#budget, 0) + (elapsedMs * bytesPerSecond) / 1000;
-    while (this.#budget > 0 && this.#step()) {
-      // Block by block.
-    }
+    while (this.#budget > 0 && this.#step()) {}
     this.#timer = clock.after(TICK_MS, this.#tick);
   };
 
-  /** One block, or the rest of a table; false at the end of a pass. */
+  /** Verifies one block, or the sections after a table's blocks. Returns false at the end of a pass. */
   #step(): boolean {
-    const table = this.#tableAtHand();
+    const table = this.#currentTable();
     if (table === null) {
-      // Where there was nothing to read there was no pass.
+      // A pass over an empty store does not count.
       if (this.#table > 0) this.passes++;
       this.#table = 0;
       this.#block = 0;
@@ -77,9 +73,9 @@ export class Scrubber {
       const { reader } = table;
       bytes = this.#block < reader.blocks ? reader.verifyRecords(this.#block) : reader.verifySections();
       this.#block++;
-      if (this.#block > reader.blocks) this.#goOnBehind(table);
+      if (this.#block > reader.blocks) this.#skipPast(table);
     } catch (error) {
-      this.#goOnBehind(table);
+      this.#skipPast(table);
       if (error instanceof CorruptionError) {
         this.#damaged.add(table.number);
         this.#options.onDamage(table, error);
@@ -90,8 +86,8 @@ export class Scrubber {
     return true;
   }
 
-  /** The table with the lowest number that is not behind where the pass is. */
-  #tableAtHand(): Table | null {
+  /** The undamaged table with the lowest number at or after the pass's position. */
+  #currentTable(): Table | null {
     const version = this.#options.version();
     if (version === this.#version && this.#current?.number === this.#table) return this.#current;
     let found: Table | null = null;
@@ -109,7 +105,7 @@ export class Scrubber {
     return found;
   }
 
-  #goOnBehind(table: Table): void {
+  #skipPast(table: Table): void {
     this.#table = table.number + 1;
     this.#block = 0;
   }

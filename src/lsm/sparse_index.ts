@@ -1,9 +1,9 @@
 /**
- * A table's index as it is kept in memory: where each block ends, and its last key, its anchor. What all keys of the table
- * begin with is kept once; of each anchor there is the rest, and the first four bytes of that as a number, in an array of
- * their own, through which most of a search goes.
+ * A table's index in memory: the end offset and the last key (the anchor) of each block. The prefix common to all keys is
+ * stored once. For each anchor the index keeps the suffix, and the suffix's first four bytes as a number in a separate
+ * array, which decides most comparisons.
  *
- * For keys of one length that differ in six bytes that is 14 bytes for a block.
+ * Equal-length keys that differ in six bytes cost 14 bytes per block.
  */
 import { sharedBytes } from '../codec/bytes.ts';
 import type { VarintReader } from '../codec/varint.ts';
@@ -13,24 +13,24 @@ const TWO_TO_32 = 0x1_0000_0000;
 
 export class SparseIndex {
   readonly blocks: number;
-  /** Bytes that all keys of the table begin with. */
+  /** Length of the prefix common to all keys of the table. */
   readonly share: number;
   readonly #prefix: Uint8Array;
-  /** Of each anchor what follows those bytes; where it begins, or, when all are of one length, that length alone. */
+  /** The anchors' suffixes and their offsets. If all have the same length, `#restBytes` replaces the offsets. */
   #rests: Uint8Array;
   #restStarts: Uint32Array | null;
   #restBytes = 0;
   #restsEnd = 0;
-  /** The first four bytes of each rest (`wordAt`). */
+  /** The first four bytes of each suffix (`wordAt`). */
   readonly #words: Uint32Array;
   /** Where in the file each block ends. */
   readonly #ends: Uint32Array | Float64Array;
 
   /**
-   * Of anchors that are to be added.
-   * @param minKey, maxKey First and last key of the table: what they share all keys do.
-   * @param anchorBytes All anchors take no more, with two bytes for each beside the key.
-   * @param dataBytes All blocks together.
+   * Allocates an empty index, to be filled by `add`.
+   * @param minKey, maxKey The table's first and last key.
+   * @param anchorBytes An upper bound on the encoded anchors, at two bytes each plus the key.
+   * @param dataBytes The total size of all blocks.
    */
   constructor(
     blocks: number,
@@ -52,7 +52,7 @@ export class SparseIndex {
     return this.share + this.#rests.length + starts + this.#words.byteLength + this.#ends.byteLength;
   }
 
-  /** Adds the anchors `[from, to)`, which follow those added last; false when the bytes are none. */
+  /** Decodes the next anchors, `[from, to)`. Returns false if the bytes are malformed. */
   add(from: number, to: number, bytes: Uint8Array, reader: VarintReader): boolean {
     const starts = this.#restStarts;
     if (starts === null) return false;
@@ -81,7 +81,6 @@ export class SparseIndex {
     return true;
   }
 
-  /** All are there. */
   finish(): void {
     this.#rests = this.#rests.slice(0, this.#restsEnd);
     const starts = this.#restStarts;
@@ -93,12 +92,12 @@ export class SparseIndex {
     this.#restStarts = null;
   }
 
-  /** Where in the file the block begins; for the number of blocks, where they all end. */
+  /** The block's file offset. For `blocks`, the end of the last block. */
   startOf(block: number): number {
     return block === 0 ? 0 : this.#ends[block - 1];
   }
 
-  /** 0: the key begins as all keys of the table. Below 0, above 0: it is below all of them, or above. */
+  /** 0 if the key has the table's common prefix. Negative if it sorts before all such keys, positive if after. */
   orderOfPrefix(key: Uint8Array): number {
     const prefix = this.#prefix;
     const shared = Math.min(prefix.length, key.length);
@@ -118,16 +117,16 @@ export class SparseIndex {
     return 0;
   }
 
-  /** The first block whose anchor is not below the key; `blocks` when there is none. */
+  /** The first block whose anchor is at or after the key, or `blocks` if there is none. */
   blockFor(key: Uint8Array): number {
     const order = this.orderOfPrefix(key);
     if (order === 0) return this.search(key);
     return order < 0 ? 0 : this.blocks;
   }
 
-  /** As `blockFor`, of a key that begins as all do. */
+  /** Like `blockFor`, for a key that has the table's common prefix. */
   search(key: Uint8Array): number {
-    // Only anchors with the same number are compared byte by byte.
+    // Full anchors are compared only when their first words are equal.
     const word = wordAt(key, this.share, key.length);
     const words = this.#words;
     let low = 0;
@@ -141,7 +140,7 @@ export class SparseIndex {
     return low;
   }
 
-  /** Order of a block's anchor against a key that begins as all do. */
+  /** Compares a block's anchor with a key that has the table's common prefix. */
   compareAnchor(block: number, key: Uint8Array): number {
     const rests = this.#rests;
     const { share } = this;
@@ -156,15 +155,12 @@ export class SparseIndex {
     return length - keyLength;
   }
 
-  /**
-   * So many bytes a key of this block, that `search` has named for it, has in common with all keys of the block: as many as
-   * with the anchors on both sides of it.
-   */
+  /** Length of the prefix that the key shares with every key of its block, derived from the anchors on both sides. */
   known(block: number, key: Uint8Array): number {
-    const behind = this.#sharedWithAnchor(block, key);
+    const after = this.#sharedWithAnchor(block, key);
     if (block === 0) return this.share;
     const before = this.#sharedWithAnchor(block - 1, key);
-    return this.share + (before < behind ? before : behind);
+    return this.share + (before < after ? before : after);
   }
 
   #sharedWithAnchor(block: number, key: Uint8Array): number {
@@ -194,7 +190,6 @@ export class SparseIndex {
   }
 }
 
-/** Four bytes as a number that orders as they do; zeros stand for what lies behind `end`. */
 function wordAt(bytes: Uint8Array, at: number, end: number): number {
   if (at + WORD_BYTES <= end) {
     return ((bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3]) >>> 0;

@@ -1,30 +1,27 @@
 /**
- * The store: a log-structured merge tree (O'Neil et al., 1996). Writes go to a memtable; a full one is flushed to a run of
- * sorted tables in the background, and runs are compacted into fewer and deeper ones (see `compaction.ts`).
+ * The store: a log-structured merge tree (O'Neil et al., 1996). Writes go to a memtable. In the background, full memtables
+ * are flushed to runs of sorted tables, and runs are compacted (`background_work.ts`).
  *
- * It has no log of its own. The sequence number of a write is the index of the log entry it came from, `flushedIndex`
- * says how far the tables cover that log, and after a crash the caller applies again what follows. An entry is never
- * torn apart between memtables, so a flush covers whole entries.
+ * The store has no log of its own. A write's sequence number is the index of its log entry, and `flushedIndex` is the last
+ * entry that the tables cover. After a crash the caller replays the later entries. A flush always covers whole entries.
  */
 
 import { assert } from '../base/assert.ts';
-import { type CorruptionError, EnvelopeError, type Outcome, toError } from '../base/errors.ts';
-import { rarely, sometimes } from '../base/rare.ts';
+import { type CorruptionError, type Outcome, toError } from '../base/errors.ts';
+import { sometimes } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
 import { approximateBytes, sampleKeys } from './approximate_bytes.ts';
-import { Compactor, type CompactorHost } from './compactor.ts';
+import { BackgroundWork, type StoreEvents } from './background_work.ts';
 import { DeadRun } from './dead_run.ts';
-import { Flusher, type FlusherHost } from './flusher.ts';
 import type { IteratorRange } from './iterator_range.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
 import { PinnedState } from './pinned_state.ts';
-import { RangeRepair, type RepairPlace } from './range_repair.ts';
+import type { RepairPlace } from './range_repair.ts';
 import { ReadCounters } from './read_counters.ts';
 import { ReadSnapshot, type SnapshotSource } from './read_snapshot.ts';
-import { type Reclaimed, Reclaimer, type ReclaimOwner } from './reclaimer.ts';
+import type { Reclaimed, ReclaimOwner } from './reclaimer.ts';
 import type { Cursor } from './record.ts';
-import { Scrubber } from './scrubber.ts';
 import { type OpenedFiles, readState, renewManifest } from './store_files.ts';
 import { StoreIterator } from './store_iterator.ts';
 import {
@@ -37,78 +34,62 @@ import {
 } from './store_options.ts';
 import { findInRuns, iteratorSources } from './store_reads.ts';
 import { statisticsOf } from './store_statistics.ts';
-import type { Borders, Table } from './table.ts';
-import { closeOpened, type OpenedTable, openTables, TableSet } from './table_set.ts';
+import type { KeySpan, Table } from './table.ts';
+import { closeOpened, type OpenedTable, openTables, type TableSet } from './table_set.ts';
 import { ValuePlace } from './value_place.ts';
-import type { Version } from './version.ts';
-import { compactionPressure } from './write_pressure.ts';
 
 export type { RepairPlace } from './range_repair.ts';
 export type { ReadSnapshot } from './read_snapshot.ts';
 export type { StoreOptions, StoreStatistics, WritePressure } from './store_options.ts';
 
-/** A memtable that is filled by this part is to be flushed one day; who writes tables is told so. */
+/** When a memtable is this full, a flush is likely, and the run builder is asked to start up. */
 const PREPARE_AT = 0.0625;
 type Done = (error: Error | null) => void;
 
-/** Gives a merge up, if nobody else waits for it: what it has written is removed. */
+/** Cancels a merge and removes its output, unless another caller waits for it. */
 export type AbandonMerge = () => void;
 
-/** Which tables make up the store, and how far they cover the log. */
+/** The store's tables, and the log index that they cover. */
 export interface HeldTables {
   readonly flushedIndex: Index;
   readonly tables: readonly TableEntry[];
   readonly release: () => void;
 }
 
-export class Store {
-  /** Background work has failed for good; nothing more is flushed or merged. */
+export class Store implements StoreEvents {
+  /** Called when background work has failed permanently. Nothing more is flushed or compacted. */
   onFailure: (error: Error) => void = () => {};
-  /** `writable` has become true. */
+  /** Called when `writable` has become true. */
   onWritable: () => void = () => {};
   /**
-   * A table was found damaged, by the scrubber or, with quarantine, by a compaction: it is to be repaired from another copy.
-   * With quarantine compaction leaves it alone from now on; keys that cannot be read give errors in any case.
+   * Called when a table is found damaged, and should be repaired from another replica. With quarantine, compactions skip the
+   * table from now on. In any case, reads of its damaged keys fail.
    */
   onDamage: (table: Table, error: CorruptionError) => void = () => {};
-  /** How often `writable` has become false. */
-  stalls = 0;
   readonly #options: StoreSettings;
   readonly #tables: TableSet;
-  readonly #compactor: Compactor;
   readonly #memtables: Memtables;
-  readonly #flusher: Flusher;
-  readonly #mending: RangeRepair;
-  readonly #scrubber: Scrubber | null;
-  readonly #reclaimer: Reclaimer;
+  readonly #background: BackgroundWork;
   #isBuilderPrepared = false;
-  /** Sequence numbers of the snapshots that are held, ascending; one as often as it is held. */
-  #snapshots: Index[] = [];
   readonly #snapshotSource: SnapshotSource = {
     findAt: (key, sequence) => this.#findAt(key, sequence),
     iteratorAt: (range, sequence, moment) => this.#iteratorAt(range, sequence, moment),
     onSnapshotReleased: (sequence) => {
-      this.#snapshots.splice(this.#snapshots.indexOf(sequence), 1);
-      this.#reclaimer.wake();
+      const held = this.#background.heldSnapshots;
+      held.splice(held.indexOf(sequence), 1);
+      this.#background.reclaimer.wake();
     },
   };
-  /** Without quarantine each read of what is damaged meets it again: the log is told once. */
-  readonly #damagedTold = new WeakSet<Table>();
-  /** See `suspendEntry`; null: no entry is suspended. */
+  /** The callback given to `suspendEntry`, or null if no entry is suspended. */
   #abandonSuspended: (() => void) | null = null;
-  /** Flushes that wait for the end of that entry. */
+  /** Flushes that wait for the suspended entry to end. */
   readonly #deferredFlushes: Done[] = [];
-  #failure: Error | null = null;
-  #closed = false;
-  #compactionPressure: WritePressure = 'none';
-  #wasWritable = true;
   readonly #reads = new ReadCounters();
-  /** Of what was found last. */
   readonly #place = new ValuePlace();
 
   /**
-   * Recovers a store, or makes a new one. `done` gets CorruptionError when a file is damaged or missing, DiskError when
-   * the disk fails, EnvelopeError `INVALID` or `UNSUPPORTED` when a compression is not known.
+   * Recovers a store or creates a new one. `done` gets CorruptionError for a damaged or missing file, DiskError if the disk
+   * fails, and EnvelopeError `INVALID` or `UNSUPPORTED` for an unknown compression.
    */
   static open(options: StoreOptions, done: (outcome: Outcome<Store>) => void): void {
     const { disk, directory, clock } = options;
@@ -133,52 +114,12 @@ export class Store {
 
   private constructor(settings: StoreSettings, files: OpenedFiles, opened: readonly OpenedTable[]) {
     this.#options = settings;
-    this.#tables = new TableSet(this.#options, files, opened, {
-      onOutOfSpace: (error) => this.#noteOutOfSpace(error),
-      onFailure: (error) => this.#fail(error),
-    });
     this.#memtables = new Memtables(settings.memtableBytes, files.state.flushedIndex);
-    const host: CompactorHost = {
-      isUrgent: this.#isUrgent,
-      snapshots: () => this.#heldSnapshots(),
-      optionalJob: () => this.#reclaimer.nextJob(),
-      onOptionalGivenUp: () => this.#reclaimer.endRound(),
-      onCompacted: () => this.#work(),
-      onOutOfSpace: (error) => this.#noteOutOfSpace(error),
-      onDamage: (table, error) => this.#noteDamage(table, error),
-      onFailure: (error) => this.#fail(error),
-    };
-    this.#compactor = new Compactor(this.#options, this.#tables, host);
-    this.#flusher = new Flusher(settings, this.#tables, this.#memtables, this.#flusherHost());
-    this.#mending = new RangeRepair(settings, this.#tables, {
-      isUrgent: this.#isUrgent,
-      flushApplied: (done) => {
-        this.#closeApplied();
-        this.#flusher.awaitFlush(done);
-      },
-      snapshots: () => this.#snapshots,
-      resumeCompactions: () => this.#resumeCompactions(),
-      onMended: () => this.#work(),
-    });
-    this.#reclaimer = new Reclaimer(settings, this.#tables, this.#memtables, {
-      snapshots: host.snapshots,
-      isAtRest: () => !this.#flusher.isBusy && !this.#compactor.isBusy && !this.#compactor.isPaused,
-      flush: (done) => this.flush(done),
-      work: () => this.#work(),
-    });
-    const { clock, scrubBytesPerSecond: bytesPerSecond, logger } = this.#options;
-    const onDiskError = (table: Table, error: unknown): void => {
-      logger.log('warn', 'table-not-scrubbed', { path: table.path, why: toError(error).message });
-    };
-    // Of what cannot even be opened no event tells: whoever owns the store asks for `quarantined`.
-    for (const table of this.quarantined) if (table.damage !== null) this.#tellDamage(table, table.damage);
-    const version = (): Version => this.#tables.version;
-    const { onDamage } = host;
-    this.#scrubber =
-      bytesPerSecond > 0 ? new Scrubber({ clock, bytesPerSecond, version, onDamage, onDiskError }) : null;
+    this.#background = new BackgroundWork(settings, files, opened, this.#memtables, this);
+    this.#tables = this.#background.tables;
   }
 
-  /** Tables cover the log up to here, durably. */
+  /** The last log index that is durable in the tables. */
   get flushedIndex(): Index {
     return this.#tables.flushedIndex;
   }
@@ -188,40 +129,49 @@ export class Store {
     return this.#memtables.appliedIndex;
   }
 
-  /** As `appliedIndex`, with a suspended entry. */
+  /** Like `appliedIndex`, but counts a suspended entry. */
   get begunIndex(): Index {
     return this.appliedIndex + (this.#abandonSuspended === null ? 0 : 1);
   }
 
-  /** False while too much waits for background work: who can wait should. */
+  /** False during a write stall. Callers should back off until `onWritable`. */
   get writable(): boolean {
-    const { immutableMemtablesMax } = this.#options;
-    return this.#memtables.waiting < immutableMemtablesMax && this.#compactionPressure !== 'stop';
+    return this.#background.pressure !== 'stop';
   }
 
   get pressure(): WritePressure {
-    return this.writable ? this.#compactionPressure : 'stop';
+    return this.#background.pressure;
   }
 
-  /** Why a flush, a compaction or an edit of the manifest waits for space, until it has succeeded: it goes on by itself. */
+  /** How often `writable` has become false. */
+  get stalls(): number {
+    return this.#background.stalls;
+  }
+
+  /** The error while a flush, compaction or manifest edit waits for disk space, otherwise null. Retries are automatic. */
   get outOfSpace(): Error | null {
-    return this.#flusher.outOfSpace ?? this.#compactor.outOfSpace ?? this.#tables.outOfSpace;
+    return this.#background.outOfSpace;
   }
 
-  /** Tables that are known to be damaged; only with quarantine. */
+  /** The tables known to be damaged. Always empty without quarantine. */
   get quarantined(): readonly Table[] {
     return this.#tables.version.quarantined;
   }
 
-  /** What follows belongs to the log entry `index`, which is above `appliedIndex`; an entry may hold nothing. */
+  /**
+   * Begins log entry `index`, which must be above `appliedIndex`. Later writes belong to it. An entry may have no writes.
+   */
   beginEntry(index: Index): void {
-    if (this.#flusher.isInstalling)
+    if (this.#background.flusher.isInstalling)
       assert(false, 'nothing is applied while a snapshot is installed', { index });
-    // The next entry may be suspended within this turn, too.
+    // Retry now, because this entry may also be suspended within the same turn.
     if (this.#deferredFlushes.length > 0) this.#retryFlushes();
-    this.#reclaimer.wake();
-    if (this.#memtables.begin(index)) this.#work();
-    else if (!this.#isBuilderPrepared && this.#memtables.filled >= PREPARE_AT) this.#prepareBuilder();
+    this.#background.reclaimer.wake();
+    if (this.#memtables.begin(index)) this.#background.work();
+    else if (!this.#isBuilderPrepared && this.#memtables.filled >= PREPARE_AT) {
+      this.#isBuilderPrepared = true;
+      this.#options.runBuilder?.prepare();
+    }
   }
 
   /**
@@ -244,7 +194,7 @@ export class Store {
     for (const done of this.#deferredFlushes.splice(0)) this.flush(done);
   }
 
-  /** Takes back the open entry with all that it has written. It must not have been flushed, or seen by a snapshot. */
+  /** Rolls back the open entry. It must not have been flushed, or seen by a snapshot. */
   abandonEntry(): void {
     this.#memtables.abandon();
   }
@@ -254,25 +204,24 @@ export class Store {
     this.#memtables.put(key, value);
   }
 
-  /** As `put`. */
   delete(key: Uint8Array): void {
     this.#memtables.delete(key);
   }
 
-  /** As `put`: deletes the keys `[gte, lt)` by a single record, however many there are. */
+  /** Deletes the keys `[gte, lt)` with a single range tombstone. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     this.#memtables.deleteRange(gte, lt);
   }
 
   /**
-   * The value, as a view that is valid until control returns to the event loop; null when there is no such key.
-   * @throws CorruptionError, DiskError when it cannot be told.
+   * Returns the value, or null if the key is absent. The view is valid until control returns to the event loop.
+   * @throws CorruptionError, DiskError
    */
   get(key: Uint8Array): Uint8Array | null {
     return this.#findAt(key, this.#memtables.visible)?.view ?? null;
   }
 
-  /** As `get`, without a view: the place, which is of use until the next lookup, of a snapshot too. */
+  /** Like `get`, but allocates no view. The next lookup overwrites the result, even a lookup through a snapshot. */
   find(key: Uint8Array): ValuePlace | null {
     return this.#findAt(key, this.#memtables.visible);
   }
@@ -281,28 +230,27 @@ export class Store {
     return this.#findAt(key, this.#memtables.visible) !== null;
   }
 
-  /** As `get`, of many keys: their values in the order of the keys. */
   getMany(keys: readonly Uint8Array[]): (Uint8Array | null)[] {
     return keys.map((key) => this.get(key));
   }
 
   /**
-   * Live keys as of now; of a log entry that is being applied, what was written so far. Damage shows when it is met. Close
-   * it: it holds files.
+   * Iterates over the keys that are live now, including the open entry's writes so far. Damage is reported when the iterator
+   * reaches it. Close the iterator, because it pins files.
    */
   iterator(range: IteratorRange = {}): StoreIterator {
     return this.#iteratorAt(range, this.#memtables.visible, this.#memtables.moment());
   }
 
-  /** Reads as of now, whatever is written later; the log entry at hand is complete with it. Release it. */
+  /** Takes a snapshot, which the caller must release. This closes the current log entry. */
   takeSnapshot(): ReadSnapshot {
     const { appliedIndex } = this.#memtables;
     this.#memtables.close();
-    this.#snapshots.push(appliedIndex);
+    this.#background.heldSnapshots.push(appliedIndex);
     return new ReadSnapshot(this.#snapshotSource, appliedIndex, this.#memtables.moment());
   }
 
-  /** See `PinnedState`. Between two entries; release it. */
+  /** Pins the current state. Call it between entries, and release the result. */
   pin(): PinnedState {
     const { appliedIndex } = this.#memtables;
     const { version } = this.#tables;
@@ -313,67 +261,61 @@ export class Store {
     );
   }
 
-  /** See `approximate_bytes.ts`. */
   approximateBytes(gte: Uint8Array, lt: Uint8Array): number {
     return approximateBytes(this.#tables.version, gte, lt);
   }
 
-  /** See `sampleKeys`. */
   sampleKeys(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[] {
     return sampleKeys(this.#tables.version, gte, lt, count);
   }
 
   /** For an owner whose values expire: see `reclaimer.ts`. */
   reclaimWith(owner: ReclaimOwner): void {
-    this.#reclaimer.owner = owner;
+    this.#background.reclaimer.owner = owner;
   }
 
-  /** See `Reclaimer`. */
   get reclaimed(): Reclaimed | null {
-    return this.#reclaimer.reclaimed;
+    return this.#background.reclaimer.reclaimed;
   }
 
-  /** Nothing was written for a moment: memory that is kept only for fast writes is let go. */
+  /** Signals that writes have paused, which frees the spare memtable. */
   rest(): void {
     this.#memtables.rest();
   }
 
-  /**
-   * `done` comes, later, when everything applied before the call is in tables and durable: `flushedIndex` is then no lower
-   * than `appliedIndex` is now.
-   */
+  /** Calls `done` later, once everything applied before this call is durable in tables. */
   flush(done: Done): void {
-    if (!this.#isUsable(done)) return;
+    if (!this.#background.isUsable(done)) return;
     if (this.#abandonSuspended !== null) {
       sometimes('a flush waits for a suspended entry');
       this.#deferredFlushes.push(done);
       return;
     }
-    this.#closeApplied();
+    this.#background.rotateApplied();
     if (this.#memtables.waiting === 0) this.#options.clock.later(() => done(null));
-    else this.#flusher.awaitFlush(done);
+    else this.#background.flusher.awaitFlush(done);
   }
 
   /**
-   * Flushes, then merges all tables into one run: what is deleted or superseded is gone. `done` comes later, but not once
-   * the merge was abandoned.
+   * Flushes, then merges all tables into one run without deleted or superseded records. Calls `done` later, unless the merge
+   * is abandoned.
    */
   merge(done: Done): AbandonMerge {
     let isAbandoned = false;
-    if (this.#isUsable(done)) {
+    if (this.#background.isUsable(done)) {
       this.flush((error) => {
         if (isAbandoned) return;
         if (error !== null) done(error);
-        else if (this.#isUsable(done)) this.#compactor.mergeAll(done);
+        else if (this.#background.isUsable(done)) this.#background.compactor.mergeAll(done);
       });
     }
     return () => {
       isAbandoned = true;
-      this.#compactor.abandon(done);
+      this.#background.compactor.abandon(done);
     };
   }
 
-  /** The tables in force: their files stay as they are until `release`. With the log behind `flushedIndex` they are all. */
+  /** Pins the current tables until `release`. Together with the log after `flushedIndex`, they hold the whole state. */
   holdTables(): HeldTables {
     const { flushedIndex } = this;
     const version = this.#tables.version.hold();
@@ -384,118 +326,91 @@ export class Store {
   }
 
   /**
-   * Replaces all that the store holds by `records`, the state as of the log entry `index`, which is not below
-   * `appliedIndex`. `done` comes later, when that is durable; until then nothing must be applied, and the old state is
-   * there, also after a crash. No snapshot may be held.
+   * Replaces the store's contents with `records`, the state as of log entry `index` (at least `appliedIndex`). Calls `done`
+   * later, once that is durable. Until then the old state remains, also after a crash, and no entry may be applied. No
+   * snapshot may be held.
    */
   install(index: Index, records: Cursor, done: Done): void {
-    if (!this.#isUsable(done)) return;
+    if (!this.#background.isUsable(done)) return;
     this.#abandonSuspended?.();
     const applied = this.appliedIndex;
-    assert(this.#snapshots.length === 0, 'nobody reads what a raft snapshot replaces', { index });
-    assert(index >= applied, 'a snapshot does not go back', { index, applied });
-    this.#flusher.install(index, records, done);
-    this.#compactor.pause();
-    this.#work();
+    assert(
+      this.#background.heldSnapshots.length === 0,
+      'no snapshot is held while a raft snapshot is installed',
+      { index },
+    );
+    assert(index >= applied, 'a raft snapshot is not older than the applied index', { index, applied });
+    this.#background.flusher.install(index, records, done);
+    this.#background.compactor.pause();
+    this.#background.work();
   }
 
   /**
-   * A reader of this store has met this. With quarantine the table is put aside from now on.
-   * @returns whether it is: not when it is about no table of this store.
+   * Reports damage that a reader has found.
+   * @returns whether the table is now quarantined. False if the error is not about a table of this store.
    */
   noteDamage(error: CorruptionError): boolean {
     const found = this.#tables.version.placed().find(({ table }) => table.path === error.path);
     if (found === undefined) return false;
-    if (found.table.damage === null) this.#noteDamage(found.table, error);
+    if (found.table.damage === null) this.#background.onDamage(found.table, error);
     return found.table.damage !== null;
   }
 
   /**
-   * The first step to replace what the tables say of a range of keys. Nothing is compacted until `endRepair`, and everything
-   * applied so far becomes tables; `done` comes then, later or at once, but not behind `endRepair`. Until then what is applied
-   * further stays out of them.
+   * Begins the repair of a key range: pauses compaction until `endRepair`, and flushes everything applied so far. Calls
+   * `done` when that flush ends, possibly at once, but never after `endRepair`. Later entries are not flushed before `done`.
    */
   beginRepair(done: (outcome: Outcome<RepairPlace>) => void): void {
     const failed = (error: Error | null): void => {
       if (error !== null) done({ ok: false, error });
     };
-    if (!this.#isUsable(failed)) return;
+    if (!this.#background.isUsable(failed)) return;
     this.#abandonSuspended?.();
-    this.#compactor.pause();
-    this.#mending.begin(this.appliedIndex, done);
+    this.#background.compactor.pause();
+    this.#background.repair.begin(this.appliedIndex, done);
   }
 
   /**
-   * Replaces all that tables up to `place` say of the keys `[low, end)` by `records`, the live keys of the range as of the log
-   * entry `place.index`. `done` comes later, when that is durable; tables that are damaged and hold nothing else are
-   * gone then. What was applied behind that entry stands before it. No snapshot of before that entry may be held.
+   * Replaces the keys `[low, end)` with `records`, the range's live keys as of log entry `place.index`. Writes of later
+   * entries still take precedence. Calls `done` later, once that is durable and the damaged tables inside the range are
+   * removed. No snapshot older than that entry may be held.
    */
-  replaceRange(borders: Borders, place: RepairPlace, records: Cursor, done: Done): void {
-    if (!this.#isUsable(done)) return;
-    assert(!this.#flusher.isInstalling, 'nothing is mended that a snapshot replaces', { index: place.index });
-    this.#mending.mend(borders, place, records, (error) => {
+  replaceRange(bounds: KeySpan, place: RepairPlace, records: Cursor, done: Done): void {
+    if (!this.#background.isUsable(done)) return;
+    assert(
+      !this.#background.flusher.isInstalling,
+      'no range is repaired while a raft snapshot is installed',
+      { index: place.index },
+    );
+    this.#background.repair.replaceRange(bounds, place, records, (error) => {
       this.#memtables.forgetEmpty();
       done(error);
     });
   }
 
-  /** What began with `beginRepair` is over, well or not; what was being built is given up. */
+  /** Ends a repair, successful or not, and cancels any unfinished build. */
   endRepair(): void {
-    this.#mending.end();
+    this.#background.repair.end();
   }
 
-  #resumeCompactions(): void {
-    if (this.#mending.isUnderWay || this.#closed || this.#flusher.isInstalling) return;
-    this.#compactor.resume();
-  }
-
-  /** The compaction under way; null: none is. */
+  /** The running compaction, or null. */
   get compaction(): CompactionProgress | null {
-    return this.#compactor.progress;
+    return this.#background.compactor.progress;
   }
 
   statistics(): StoreStatistics {
-    const { merges, moves, mergedBytes } = this.#compactor;
-    return statisticsOf(this.#memtables.list(), this.#tables.version, this.#options, {
-      writtenBytes: this.#memtables.writtenBytes,
-      flushes: this.#flusher.flushes,
-      flushedBytes: this.#flusher.flushedBytes,
-      merges,
-      moves,
-      mergedBytes,
-      backgroundJobs: (this.#flusher.isBusy ? 1 : 0) + (this.#compactor.isBusy ? 1 : 0),
-      pressure: this.pressure,
-      snapshots: this.#snapshots.length,
-      scrubbedBytes: this.#scrubber?.bytes ?? 0,
-      scrubs: this.#scrubber?.passes ?? 0,
-      tableReads: this.#reads.reads,
-      filterNegatives: this.#reads.filterNegatives,
-      filterTruePositives: this.#reads.filterTruePositives,
-      filterFalsePositives: this.#reads.filterFalsePositives,
-      isFlushing: this.#flusher.isBusy,
-      compaction: this.compaction,
-    });
+    return statisticsOf(this.#options, this.#memtables, this.#background, this.#reads);
   }
 
-  /** Stops background work and closes the files; does not flush. Who waits is told so. Idempotent. */
+  /** Stops background work and closes the files, without flushing. Pending callbacks get the error `CLOSED`. Idempotent. */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#retryFlushes();
-    this.#flusher.stop();
-    this.#mending.stop();
-    this.#scrubber?.stop();
-    this.#reclaimer.stop();
-    const error = new EnvelopeError('CLOSED', 'the store was closed');
-    this.#compactor.stop(error);
-    this.#tables.close();
-    this.#flusher.tellWaiters(error);
+    this.#background.close(() => this.#retryFlushes());
   }
 
   #findAt(key: Uint8Array, visible: Index): ValuePlace | null {
     const place = this.#place;
-    const said = this.#memtables.find(key, visible, place);
-    if (said !== 'nothing') return said === 'value' ? place : null;
+    const found = this.#memtables.find(key, visible, place);
+    if (found !== 'nothing') return found === 'value' ? place : null;
     return findInRuns(this.#tables.version.runs, key, visible, this.#reads, place) ? place : null;
   }
 
@@ -516,108 +431,5 @@ export class Store {
       version.release();
     };
     return new StoreIterator(sources, range, release, dead);
-  }
-
-  /** A copy: a merge under way keeps to what was held when it began. What is taken later sees the newest versions only. */
-  #heldSnapshots(): Index[] {
-    return [...new Set(this.#snapshots)];
-  }
-
-  #isUsable(done: Done): boolean {
-    const error = this.#failure ?? (this.#closed ? new EnvelopeError('CLOSED', 'the store is closed') : null);
-    if (error !== null) this.#options.clock.later(() => done(error));
-    return error === null;
-  }
-
-  /** What was applied so far waits for its flush, if tables do not hold it yet. */
-  #closeApplied(): void {
-    const memtables = this.#memtables;
-    if (memtables.appliedIndex <= (memtables.coveredIndex ?? this.flushedIndex)) return;
-    memtables.rotate();
-    this.#work();
-  }
-
-  #flusherHost(): FlusherHost {
-    return {
-      isUrgent: this.#isUrgent,
-      snapshots: () => this.#heldSnapshots(),
-      mayReplaceAll: () => !this.#compactor.isBusy && !this.#mending.isCommitted,
-      onFlushed: () => {
-        this.#reclaimer.wake();
-        this.#work();
-      },
-      onRetry: () => this.#work(),
-      onInstalled: () => {
-        this.#reclaimer.wake();
-        this.#compactor.resume();
-        this.#reviewPressure();
-        this.onWritable();
-      },
-      onOutOfSpace: (error) => this.#noteOutOfSpace(error),
-      onFailure: (error) => this.#fail(error),
-    };
-  }
-
-  #prepareBuilder(): void {
-    this.#isBuilderPrepared = true;
-    this.#options.runBuilder?.prepare();
-  }
-
-  /** Starts what is to be done next, if nothing is under way: memtables oldest first, beside one compaction. */
-  #work(): void {
-    if (this.#closed || this.#failure !== null) return;
-    this.#flusher.work();
-    this.#compactor.work();
-    this.#reviewPressure();
-  }
-
-  /** Writers wait for what is built; so does everybody while a snapshot is installed. */
-  readonly #isUrgent = (): boolean => this.pressure !== 'none' || this.#flusher.isInstalling;
-
-  /** Told once, however often it is tried again. */
-  #noteOutOfSpace({ message: why }: Error): void {
-    if (this.outOfSpace === null) this.#options.logger.log('warn', 'store-out-of-space', { why });
-  }
-
-  #noteDamage(table: Table, error: CorruptionError): void {
-    if (this.#options.damagedTables === 'quarantine') table.quarantine(error);
-    rarely('a damaged table is put aside');
-    this.#tellDamage(table, error);
-    this.onDamage(table, error);
-  }
-
-  #tellDamage(table: Table, { message: why }: CorruptionError): void {
-    if (this.#damagedTold.has(table)) return;
-    this.#options.logger.log('error', 'table-damaged', { path: table.path, why });
-    this.#damagedTold.add(table);
-  }
-
-  #reviewPressure(): void {
-    this.#compactionPressure = compactionPressure(
-      this.#tables.version,
-      this.#compactor.isBusy,
-      this.#options,
-    );
-    const { writable } = this;
-    const becameWritable = writable && !this.#wasWritable;
-    if (this.#wasWritable && !writable) this.stalls++;
-    this.#wasWritable = writable;
-    if (becameWritable) this.onWritable();
-  }
-
-  #fail(error: Error): void {
-    if (this.#failure !== null || this.#closed) return;
-    this.#failure = error;
-    this.#options.logger.log('error', 'store-failed', {
-      directory: this.#options.directory,
-      why: error.message,
-    });
-    // A sync that has failed may have taken with it what others rely on: nothing that is under way may end well.
-    this.#flusher.stop();
-    this.#mending.stop();
-    this.#reclaimer.stop();
-    this.#compactor.stop(error);
-    this.#flusher.tellWaiters(error);
-    this.onFailure(error);
   }
 }

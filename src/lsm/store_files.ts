@@ -1,9 +1,9 @@
 /**
- * The files of a store, and how it is opened.
+ * The files of a store, and how they are opened.
  *
- * `CURRENT` names the manifest in force (`manifest-N`), tables are `table-N`. At each open a fresh manifest with the
- * whole state is written, synced and made current by renaming a new `CURRENT` over the old; only then are files that
- * the state does not know removed: what a crash left of flushes and merges, and older manifests.
+ * `CURRENT` names the current manifest (`manifest-N`), and tables are named `table-N`. Each open writes and syncs a fresh
+ * manifest with the whole state, then renames a new `CURRENT` over the old one. Only then does it remove unlisted files:
+ * older manifests, and leftovers of interrupted flushes and compactions.
  */
 
 import { CorruptionError, type Outcome, toError } from '../base/errors.ts';
@@ -30,8 +30,8 @@ export function tablePath(directory: string, number: number): string {
 export function readState(disk: Disk, directory: string): ManifestState {
   const path = `${directory}/${CURRENT}`;
   if (!disk.exists(path)) {
-    // The first manifest is current before the first table is written, and before anything is in it.
-    const witness = disk.list(directory).find((name) => isOfUsedStore(disk, directory, name));
+    // `CURRENT` is written before the first table and before the manifest has any content.
+    const witness = disk.list(directory).find((name) => provesUse(disk, directory, name));
     if (witness !== undefined) throw new CorruptionError(path, 0, `it is missing beside ${witness}`);
     return EMPTY_STATE;
   }
@@ -42,11 +42,11 @@ export function readState(disk: Disk, directory: string): ManifestState {
   return readManifest(readWhole(disk, manifestPath), manifestPath, number);
 }
 
-/** An edit that says that there is nothing, and a seal. */
+/** Room for one empty edit and its seal. */
 const EMPTY_MANIFEST_BYTES_MAX = 32;
 
-/** Whether there would be no such file in a store whose creation was cut off. */
-function isOfUsedStore(disk: Disk, directory: string, name: string): boolean {
+/** Whether this file proves that the store was used, as opposed to interrupted during its creation. */
+function provesUse(disk: Disk, directory: string, name: string): boolean {
   if (name.startsWith('table-')) return true;
   const number = /^manifest-(\d+)$/.exec(name)?.[1];
   if (number === undefined) return false;
@@ -62,109 +62,60 @@ function isOfUsedStore(disk: Disk, directory: string, name: string): boolean {
 }
 
 /**
- * Makes a fresh manifest current, then removes what `state` does not know. A crash, or an error, at any step leaves the
- * old state or the new one, which are the same but for the manifest's name.
+ * Makes a fresh manifest current, then removes unlisted files. A crash or error at any step leaves the old or the new
+ * manifest, and both describe the same state.
  */
 export function renewManifest(
   disk: Disk,
   directory: string,
-  state: ManifestState,
+  before: ManifestState,
   done: (outcome: Outcome<OpenedFiles>) => void,
 ): void {
-  new ManifestRenewal(disk, directory, state, done).start();
-}
-
-class ManifestRenewal {
-  readonly #disk: Disk;
-  readonly #directory: string;
-  readonly #state: ManifestState;
-  readonly #done: (outcome: Outcome<OpenedFiles>) => void;
-  readonly #number: number;
-  #manifest: ManifestWriter | null = null;
-  #failed = false;
-
-  constructor(
-    disk: Disk,
-    directory: string,
-    before: ManifestState,
-    done: (outcome: Outcome<OpenedFiles>) => void,
-  ) {
-    this.#disk = disk;
-    this.#directory = directory;
-    this.#done = done;
-    // No number that a file has, or had before a crash undid its removal.
-    this.#number = Math.max(before.nextFile, highestFile(disk.list(directory)) + 1);
-    this.#state = { ...before, nextFile: this.#number + 1 };
-  }
-
-  start(): void {
-    this.#attempt(() => {
-      const { flushedIndex, nextFile, tables } = this.#state;
-      const file = this.#disk.create(`${this.#directory}/manifest-${this.#number}`);
-      this.#manifest = new ManifestWriter(this.#disk, file, this.#number);
-      this.#manifest.append(
-        { flushedIndex, nextFile, added: tables, removed: [] },
-        this.#then(() => this.#writeCurrent()),
-      );
-    });
-  }
-
-  #writeCurrent(): void {
-    const path = `${this.#directory}/${NEW_CURRENT}`;
-    if (this.#disk.exists(path)) this.#disk.remove(path);
-    const file = this.#disk.create(path);
+  // Skips the numbers of all existing files, including those whose removal a crash has undone.
+  const number = Math.max(before.nextFile, highestFile(disk.list(directory)) + 1);
+  const state = { ...before, nextFile: number + 1 };
+  const newCurrent = `${directory}/${NEW_CURRENT}`;
+  let manifest: ManifestWriter | null = null;
+  /** Returns a callback that runs the next step, or reports the error of the previous one. False means failure. */
+  const then =
+    (step: () => void) =>
+    (error: Error | null): boolean => {
+      try {
+        if (error !== null) throw error;
+        step();
+        return true;
+      } catch (thrown) {
+        manifest?.close();
+        done({ ok: false, error: toError(thrown) });
+        return false;
+      }
+    };
+  const writeManifest = (): void => {
+    const { flushedIndex, nextFile, tables } = state;
+    manifest = new ManifestWriter(disk, disk.create(`${directory}/manifest-${number}`), number);
+    manifest.append({ flushedIndex, nextFile, added: tables, removed: [] }, then(writeCurrent));
+  };
+  const writeCurrent = (): void => {
+    if (disk.exists(newCurrent)) disk.remove(newCurrent);
+    const file = disk.create(newCurrent);
     try {
-      file.append(encodeCurrent(this.#number));
-      file.sync(
-        this.#then(() => {
-          // The manifest's own name must be durable before anything points at it.
-          this.#disk.syncDirectory(
-            this.#directory,
-            this.#then(() => this.#renameCurrent(path)),
-          );
-        }),
-      );
+      file.append(encodeCurrent(number));
+      // The manifest's name must be durable before `CURRENT` points at it.
+      file.sync(then(() => disk.syncDirectory(directory, then(renameCurrent))));
     } finally {
-      // A sync under way still calls back.
+      // The running sync still calls back.
       file.close();
     }
-  }
-
-  #renameCurrent(path: string): void {
-    this.#disk.rename(path, `${this.#directory}/${CURRENT}`);
-    this.#disk.syncDirectory(this.#directory, (error) => this.#onCurrent(error));
-  }
-
-  #onCurrent(error: Error | null): void {
-    if (error === null)
-      this.#attempt(() => removeOrphans(this.#disk, this.#directory, this.#state, this.#number));
-    else this.#fail(error);
-    // Outside of `#attempt`: what the receiver throws is its own.
-    const manifest = this.#manifest;
-    if (!this.#failed && manifest !== null) this.#done({ ok: true, value: { state: this.#state, manifest } });
-  }
-
-  /** The callback of a step: goes on with the next, or ends with the error. */
-  #then(step: () => void): (error: Error | null) => void {
-    return (error) => {
-      if (error === null) this.#attempt(step);
-      else this.#fail(error);
-    };
-  }
-
-  #attempt(step: () => void): void {
-    try {
-      step();
-    } catch (error) {
-      this.#fail(toError(error));
-    }
-  }
-
-  #fail(error: Error): void {
-    this.#failed = true;
-    this.#manifest?.close();
-    this.#done({ ok: false, error });
-  }
+  };
+  const renameCurrent = (): void => {
+    disk.rename(newCurrent, `${directory}/${CURRENT}`);
+    disk.syncDirectory(directory, (error) => {
+      const isClean = then(() => removeOrphans(disk, directory, state, number))(error);
+      // Not a step: an exception from `done` must reach the caller.
+      if (isClean && manifest !== null) done({ ok: true, value: { state, manifest } });
+    });
+  };
+  then(writeManifest)(null);
 }
 
 function removeOrphans(disk: Disk, directory: string, state: ManifestState, manifest: number): void {
@@ -196,7 +147,7 @@ function encodeCurrent(manifest: number): Uint8Array {
   return utf8(`${name} ${crc32(utf8(name)).toString(16).padStart(8, '0')}\n`);
 }
 
-/** The number of the manifest in force, by what `CURRENT` holds. @throws CorruptionError */
+/** Parses `CURRENT` and returns the manifest's number. @throws CorruptionError */
 export function readCurrent(bytes: Uint8Array, path: string): number {
   const number = Number(/^manifest-(\d+) /.exec(fromUtf8(bytes))?.[1] ?? -1);
   if (number < 0 || !equalBytes(encodeCurrent(number), bytes)) {

@@ -1,10 +1,11 @@
 /**
- * Live keys in ascending or descending order, as of one moment, whatever is written, flushed or merged since.
+ * Iterates over live keys in either direction, as of one moment. Later writes, flushes and compactions do not affect it.
  *
- * Forwards, the sources are merged version by version; of each key the first version that is visible decides. Backwards,
- * every source stands on the newest version of its last key below where the iterator is; the highest of these keys is
- * next, and of the sources that hold it the newest with a visible version decides.
+ * Forwards, it merges the sources version by version, and each key's first visible version decides. Backwards, each source
+ * is on the newest version of its last key before the iterator's position. The highest of these keys comes next, and the
+ * newest source with a visible version of it decides.
  */
+import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import type { DeadRun } from './dead_run.ts';
@@ -12,24 +13,23 @@ import { boundsOf, higher, type IteratorRange, lower } from './iterator_range.ts
 import { MergeCursor } from './merge_cursor.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
 import type { IteratorSources } from './store_reads.ts';
-import { behindKey } from './table_format.ts';
+import { keyAfter } from './table_format.ts';
 import { ValuePlace } from './value_place.ts';
 
 /**
- * - `before`: what comes next is where the cursors stand, or where they are put when they stand nowhere yet;
- * - `on`: on the key that was handed out last;
- * - `end`: there is no further key;
- * - `failed`: an error was met. It is thrown again whenever the iterator is asked to move: who went on after it would
- *   pass over keys without knowing.
+ * - `before`: the cursors are at the next candidate, or are not positioned yet.
+ * - `on`: at the key returned last.
+ * - `end`: there are no more keys.
+ * - `failed`: every further move rethrows the error, because continuing would silently skip keys.
  */
 type State = 'before' | 'on' | 'end' | 'failed' | 'closed';
 
 const EMPTY = new Uint8Array(0);
-/** Of so many versions of a key that are passed over in a row the rest is jumped over. */
-const VERSIONS_PASSED_MAX = 8;
+/** After skipping this many versions of one key, the iterator seeks past the rest. */
+const VERSIONS_SKIPPED_MAX = size('iterator-versions-before-seek', 8, 2);
 /** Up to this many bytes a loop copies faster than a call. */
 const LOOP_BYTES_MAX = 24;
-/** In `nextWithin` a long record counts once more for so many bytes, since all of it is read and checked. */
+/** `nextWithin` counts one extra record per this many bytes, because long records are read and checked in full. */
 const BYTES_PER_RECORD = 4096;
 
 export class StoreIterator {
@@ -39,27 +39,26 @@ export class StoreIterator {
   readonly #end: Uint8Array | null;
   readonly #isReverse: boolean;
   readonly #onClose: () => void;
-  /** Null: nothing is remembered of what it passes over. */
+  /** Null if skipped ranges are not recorded. */
   readonly #dead: DeadRun | null;
-  /** So many it has looked at, of keys with a value and of others. */
+  /** The records examined so far, live or dead. */
   records = 0;
-  /** Of the long ones among them, and of the blocks that `seek` has read. */
+  /** The bytes of long records examined, and of blocks read by `seek`. */
   bytes = 0;
   readonly #weighed = new ValuePlace();
   #left: number;
   #state: State = 'before';
-  /** False while not even the first record has been looked for. */
+  /** False until the first seek of the cursors. */
   #isPlaced = false;
   #failure: unknown = null;
-  /** The key looked at last, a copy: cursors move on while its other versions are passed over. */
+  /** A copy of the last key examined. The cursors move on while its older versions are skipped. */
   #key = new Uint8Array(64);
-  /** -1: none. */
+  /** -1 if there is no key yet. */
   #keyLength = -1;
-  /** Backwards the cursors have gone on already. */
+  /** The current value in reverse iteration, where the cursors have already moved on. */
   readonly #value = new ValuePlace();
   #sequence: Index = 0;
 
-  /** @param sources Its cursors are new ones, which stand nowhere yet. */
   constructor(
     sources: IteratorSources,
     range: IteratorRange,
@@ -78,7 +77,7 @@ export class StoreIterator {
   }
 
   /**
-   * Moves to the next key, which is the one before when the range is reversed; false at the end, and once closed.
+   * Moves to the next key in the iterator's direction. Returns false at the end and after `close`.
    * @throws CorruptionError, DiskError
    */
   next(): boolean {
@@ -86,8 +85,8 @@ export class StoreIterator {
   }
 
   /**
-   * As `next`, in bounded time: any number of dead records may lie before the next key. Looks at `records` at most, and at
-   * fewer if they are long. `more`: call it again.
+   * Like `next`, but in bounded time, since any number of dead records may precede the next key. Examines at most `records`
+   * records, and fewer if they are long. Call it again if it returns `more`.
    * @throws CorruptionError, DiskError
    */
   nextWithin(records: number): 'key' | 'end' | 'more' {
@@ -100,7 +99,7 @@ export class StoreIterator {
         this.#state = 'on';
         this.#left--;
       } else if (found === 'more') this.#state = 'before';
-      // Behind the end it stays: another `next` must not go on.
+      // The end is sticky: a further `next` must not advance.
       else this.#state = 'end';
       return found;
     } catch (error) {
@@ -113,13 +112,12 @@ export class StoreIterator {
     return this.#key.subarray(0, Math.max(0, this.#keyLength));
   }
 
-  /** As `key`. */
   value(): Uint8Array {
     if (!this.#isReverse) return this.#merged.value;
     return this.#value.view;
   }
 
-  /** The bytes that `key` is the beginning of: as long as the iterator stands where it does. Not to be written to. */
+  /** The buffer that starts with `key`. Read-only, and valid until the iterator moves. */
   get keyBuffer(): Uint8Array {
     return this.#key;
   }
@@ -128,20 +126,18 @@ export class StoreIterator {
     return Math.max(0, this.#keyLength);
   }
 
-  /** As `value`, without a view. */
   placeValue(place: ValuePlace): void {
     if (!this.#isReverse) this.#merged.placeValue(place);
     else place.set(this.#value.bytes, this.#value.start, this.#value.end);
   }
 
-  /** Of the log entry that wrote it. */
   sequence(): Index {
     return this.#isReverse ? this.#sequence : this.#merged.sequence;
   }
 
   /**
-   * The next `next` goes to the first live key that is not below `key` (reversed: not above it), within the range. The
-   * limit goes on counting.
+   * Makes `next` continue at the first live key at or after `key` (in reverse: at or before), within the range. The limit is
+   * not reset.
    * @throws CorruptionError, DiskError
    */
   seek(key: Uint8Array): void {
@@ -149,7 +145,7 @@ export class StoreIterator {
     if (this.#state === 'failed') throw this.#failure;
     this.#leave();
     try {
-      if (this.#isReverse) this.#placeBelow(lower(behindKey(key), this.#end));
+      if (this.#isReverse) this.#placeBelow(lower(keyAfter(key), this.#end));
       else this.#placeAt(higher(key, this.#low) ?? EMPTY);
       // Each source has read a block.
       for (const cursor of this.#sources.cursors) {
@@ -165,8 +161,8 @@ export class StoreIterator {
   }
 
   /**
-   * The key that it stands on has expired: it is passed over as if it were deleted, by later readers too. For iterators over
-   * `live` values, whose owner's time never goes back.
+   * Marks the current key as expired, so that this and later `live` iterators skip it like a deleted key. The owner's time
+   * must never go back.
    * @throws CorruptionError, DiskError
    */
   leaveOut(): void {
@@ -180,7 +176,7 @@ export class StoreIterator {
     }
   }
 
-  /** Idempotent. Lets go of the tables that it holds. */
+  /** Releases the pinned tables. Idempotent. */
   close(): void {
     if (this.#state === 'closed') return;
     this.#leave();
@@ -209,8 +205,8 @@ export class StoreIterator {
       this.#weigh(cursor, key);
       if (cursor.sequence > visible) cursor.next();
       else if (this.#isAt(key)) {
-        if (++versions < VERSIONS_PASSED_MAX) cursor.next();
-        else cursor.seek(behindKey(this.key()));
+        if (++versions < VERSIONS_SKIPPED_MAX.value) cursor.next();
+        else cursor.seek(keyAfter(this.key()));
       } else {
         versions = 0;
         this.#remember(key);
@@ -241,19 +237,19 @@ export class StoreIterator {
     return 'end';
   }
 
-  /** From a key without a value to what comes next, or behind a range that is known to be empty. */
+  /** Skips a dead key, and jumps over any range known to be empty. */
   #pass(): void {
     const dead = this.#dead;
     const target = dead?.add() ? dead.pass(this.key()) : null;
     if (this.#isReverse) {
-      // The sources stand below the key already.
+      // The sources are already before the key.
       if (target !== null) this.#seekBelow(target);
     } else if (target === null) this.#merged.next();
     else this.#merged.seek(target);
     if (this.#sources.covers.length > 0) this.#skipCovered();
   }
 
-  /** A range tombstone over the last key hides all that older sources hold in its range: they jump past it. */
+  /** If a range tombstone covers the last key, the older sources jump past its whole range. */
   #skipCovered(): void {
     const { cursors, covers, olderFrom, visible } = this.#sources;
     const key = this.key();
@@ -269,12 +265,12 @@ export class StoreIterator {
     }
   }
 
-  /** From a key with a value, before which a run of others may have ended. */
+  /** Leaves a live key, which ends any run of dead keys before it. */
   #leave(): void {
     if (this.#state === 'on' && this.#dead?.isOpen) this.#dead.end(this.key());
   }
 
-  /** Backwards: whether the key has a value, which is kept then. All sources go on to what is below it. */
+  /** Reverse iteration: returns whether the key is live and saves its value. Moves all sources to before the key. */
   #decide(key: Uint8Array): boolean {
     const { cursors, visible } = this.#sources;
     let decided = false;
@@ -335,7 +331,7 @@ export class StoreIterator {
   #isAt(key: Uint8Array): boolean {
     const length = this.#keyLength;
     if (key.length !== length) return false;
-    // From the end: neighbours differ there.
+    // Compare from the end, where adjacent keys usually differ.
     for (let at = length - 1; at >= 0; at--) if (key[at] !== this.#key[at]) return false;
     return true;
   }

@@ -1,4 +1,4 @@
-/** What a store can be told, and what it tells about itself. `docs/tuning.md` explains the limits. */
+/** The options and statistics of a store. `docs/tuning.md` explains the limits. */
 
 import { EnvelopeError } from '../base/errors.ts';
 import type { Clock } from '../io/clock.ts';
@@ -13,8 +13,8 @@ import { checkOptions } from './option_limits.ts';
 import type { RunBuilder } from './run_builder.ts';
 
 /**
- * - `levelled`: little space, few places to look at; what is written is rewritten some ten times for each level;
- * - `size-tiered`: runs of like size are merged; what is written is rewritten less often, space and reads pay for it.
+ * - `levelled`: least space and fastest reads. Data is rewritten about ten times per level.
+ * - `size-tiered`: merges runs of similar size. Fewer rewrites, but more space and slower reads.
  */
 export type CompactionStrategy = 'levelled' | 'size-tiered';
 
@@ -29,23 +29,23 @@ export interface StoreOptions {
   readonly blockBytes?: number;
   /** Records between restart points of a block. */
   readonly restartInterval?: number;
-  /** 0: no filter. */
+  /** 0 disables the Bloom filter. */
   readonly filterBitsPerKey?: number;
-  /** With so many memtables waiting for their flush, `writable` is false. */
+  /** `writable` is false while this many memtables await their flush. */
   readonly immutableMemtablesMax?: number;
   readonly compaction?: CompactionStrategy;
-  /** Levelled: with so many runs in level 0 they are merged into level 1. Size-tiered: so many runs are too many. */
+  /** A compaction starts at this many runs: in level 0 when levelled, in total when size-tiered. */
   readonly mergeAtTables?: number;
   /** A table ends when its data reach this many bytes. */
   readonly tableBytes?: number;
-  /** Levelled: what level 1 should hold at most, in bytes. */
+  /** Levelled: the target size of level 1. */
   readonly levelBytes?: number;
   /** Levelled: how many times as much each level may hold as the one above it. */
   readonly levelGrowth?: number;
-  /** From so many runs on (in level 0, or of all when size-tiered) `pressure` is `slow`, and `stop`. */
+  /** The run counts (in level 0, or in total when size-tiered) at which `pressure` becomes `slow` and `stop`. */
   readonly slowAtRuns?: number;
   readonly stopAtRuns?: number;
-  /** With so many bytes above what levels should hold, `pressure` is `slow`, and `stop`. */
+  /** The compaction debts at which `pressure` becomes `slow` and `stop`. */
   readonly slowAtDebtBytes?: number;
   readonly stopAtDebtBytes?: number;
   /** Bytes of records that background work handles at a time. */
@@ -53,51 +53,46 @@ export interface StoreOptions {
   /** When the disk had no space, background work is tried again after this long. */
   readonly outOfSpaceRetryMs?: number;
   /**
-   * What becomes of a table that is found damaged. `refuse`: the store does not open, or its background work ends.
-   * `quarantine`: its keys give errors, and everything else goes on.
+   * How to handle a damaged table. `refuse`: the store does not open, or its background work stops. `quarantine`: reads of
+   * the table's keys fail, and everything else keeps working.
    */
   readonly damagedTables?: 'refuse' | 'quarantine';
   /**
-   * Budget for blocks that point reads have used; 0: none. Of use where files cannot be mapped; where they are, the
-   * system's own cache does the same for nothing. With compression it spares decompressing, and is 32 MiB unless said
-   * otherwise.
+   * Size of the block cache for point reads. 0 disables it. It helps when files cannot be mapped, and saves repeated
+   * decompression. Default: 32 MiB with compression, otherwise 0.
    */
   readonly blockCacheBytes?: number;
-  /** How fast tables are read through for damage, in bytes a second; 0: never. */
+  /** How fast the scrubber reads tables. 0 disables it. */
   readonly scrubBytesPerSecond?: number;
-  /** Dead bytes are looked for, and compacted away, after this long with few or no writes; 0: never. */
+  /** After this long with few or no writes, the store looks for dead bytes and compacts them away. 0 disables that. */
   readonly reclaimAfterMs?: number;
-  /** Timers for that search, which need not keep a process alive; absent: those of `clock`. */
+  /** Timers for the reclaimer, which need not keep the process alive. Default: `clock`. */
   readonly idleClock?: Pick<Clock, 'after'> | undefined;
-  /** An iterator that has passed over so many keys without a value, one after the other, remembers the range for others. */
+  /** An iterator that skips this many consecutive dead keys records the range for later iterators. */
   readonly deadRunKeys?: number;
-  /** Who writes tables; null: the store's own thread, in steps. */
+  /** Writes tables on another thread. If null, the store's own thread writes them in steps. */
   readonly runBuilder?: RunBuilder | null;
-  /**
-   * By what rule values expire, so that merges drop them; null: none does, or the owner deletes them itself. A `runBuilder`
-   * must have the same rule.
-   */
+  /** The rule that lets compactions drop expired values, or null for none. A `runBuilder` must use the same rule. */
   readonly expiry?: ExpiryRule | null;
-  /** The name of one of `compressions`: how data blocks of new tables are compressed; null: not at all. */
+  /** The name of the compression for new tables, from `compressions`, or null for none. */
   readonly compression?: string | null;
-  /** Those that are known: tables that need another one cannot be read. A `runBuilder` must know the same. */
+  /** The available compressions. Tables that use another cannot be read. A `runBuilder` must have the same list. */
   readonly compressions?: readonly Compression[];
 }
 
 /**
- * Whether writers should hold back. `slow`: compaction falls behind; a writer that waits a millisecond for each batch lets
- * it catch up. `stop`: the same as `writable` being false.
+ * Whether writers should back off. `slow`: compaction is falling behind, and a millisecond's wait per batch lets it catch
+ * up. `stop`: `writable` is false.
  */
 export type WritePressure = 'none' | 'slow' | 'stop';
 
-/** A compaction under way. */
 export interface CompactionProgress {
-  /** That its tables go to. */
+  /** The output level. */
   readonly level: number;
   readonly inputBytes: number;
-  /** About so many of them have been read; compressed tables count more than they have. */
+  /** Approximate input bytes read so far. Overestimated for compressed tables. */
   readonly doneBytes: number;
-  /** Somebody has asked for all tables to be merged. */
+  /** True if a caller requested a merge of all tables. */
   readonly isOfAll: boolean;
 }
 
@@ -108,7 +103,7 @@ export interface LevelStatistics {
   readonly bytes: number;
 }
 
-/** With everything set, and what its parts share: the cache, and who makes names of files durable. */
+/** The options with defaults filled in, plus the block cache and directory sync that the store's parts share. */
 export type StoreSettings = Omit<StoreOptions, 'compression'> &
   Omit<typeof DEFAULTS, 'compression'> & {
     readonly compression: Compression | null;
@@ -137,12 +132,12 @@ export interface StoreStatistics {
   readonly tombstones: number;
   readonly rangeTombstones: number;
   readonly levels: readonly LevelStatistics[];
-  /** Of all open tables: what is kept in memory of their indexes, and their filters, in bytes. */
+  /** Memory used by the indexes and filters of all open tables. */
   readonly indexBytes: number;
   readonly filterBytes: number;
-  /** Bytes above what levels should hold. */
+  /** The bytes by which the levels exceed their target sizes. */
   readonly debtBytes: number;
-  /** Flushes and compactions under way, 0 to 2; with none, nothing is due. */
+  /** Running flushes and compactions, 0 to 2. At 0, no work is due. */
   readonly backgroundJobs: number;
   readonly pressure: WritePressure;
   readonly snapshots: number;
@@ -151,18 +146,17 @@ export interface StoreStatistics {
   readonly blockCacheHits: number;
   readonly blockCacheMisses: number;
   readonly blockCacheBytes: number;
-  /** Bytes that the scrubber has read, and how often it has been through all tables. */
+  /** Bytes that the scrubber has read, and its completed passes. */
   readonly scrubbedBytes: number;
   readonly scrubs: number;
-  /** Point reads that no memtable could answer, and what the filters of tables were good for: see `ReadCounters`. */
+  /** Point reads that missed the memtables, and the Bloom filters' results: see `ReadCounters`. */
   readonly tableReads: number;
   readonly filterNegatives: number;
   readonly filterTruePositives: number;
   readonly filterFalsePositives: number;
-  /** Of `tableBytes`: bounds of what a read of now can see. See `live_bytes.ts`. */
+  /** Bounds on the live part of `tableBytes`. See `live_bytes.ts`. */
   readonly liveBytes: LiveBytes;
   readonly isFlushing: boolean;
-  /** Null: none is under way. */
   readonly compaction: CompactionProgress | null;
 }
 
@@ -196,10 +190,10 @@ export const DEFAULTS = {
   compression: null as string | null,
   compressions: [] as readonly Compression[],
 };
-/** What is decompressed once and again is worth keeping. */
+/** With compression the block cache is on by default, to avoid decompressing hot blocks repeatedly. */
 const BLOCK_CACHE_WITH_COMPRESSION_BYTES = 32 * MIB;
 
-/** @throws EnvelopeError `INVALID` when an option is out of its range, or a compression is wanted that is not known. */
+/** @throws EnvelopeError `INVALID` if an option is out of range or the compression is unknown. */
 export function settingsOf(options: StoreOptions): StoreSettings {
   const settings = { ...DEFAULTS, ...options };
   checkOptions(settings);

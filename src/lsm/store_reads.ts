@@ -1,11 +1,12 @@
 /**
- * Reads over what a store holds at a moment: memtables from new to old, then runs from new to old. The first place that
- * knows the key decides: whatever lies behind it is older, also where a range tombstone was the first to know it.
+ * The read path: memtables newest first, then runs newest first. The first source that has a version of the key, or a range
+ * tombstone over it, decides. All later sources are older.
  */
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
 import { boundsOf, type IteratorRange } from './iterator_range.ts';
-import { type Memtable, MemtableCursor } from './memtable.ts';
+import type { Memtable } from './memtable.ts';
+import { MemtableCursor } from './memtable_cursor.ts';
 import type { RangeTombstones } from './range_tombstones.ts';
 import { type ReadCounters, UNCOUNTED } from './read_counters.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
@@ -13,25 +14,32 @@ import { RunCursor } from './run_cursor.ts';
 import { ValuePlace } from './value_place.ts';
 import type { Run, Version } from './version.ts';
 
-/** What an iterator reads. Sources from new to old. */
+/** The sources of an iterator, newest first. */
 export interface IteratorSources {
   readonly cursors: readonly TwoWayCursor[];
-  /** Of all sources. */
+  /** The range tombstones of all sources. */
   readonly covers: readonly RangeTombstones[];
   /** For each of `covers`, the position of the first cursor that is older than its source. */
   readonly olderFrom: readonly number[];
-  /** Nothing above this sequence number is seen. */
+  /** Records above this sequence number are invisible. */
   readonly visible: Index;
 }
 
-/** `value`: it is at the place that was handed in. `deleted`: there is none, whatever lies behind says. */
-export type Said = 'value' | 'deleted' | 'nothing';
+/**
+ * `value`: the value is in the given `ValuePlace`. `deleted`: older sources must be ignored. `nothing`: ask older sources.
+ */
+export type Lookup = 'value' | 'deleted' | 'nothing';
 
 /** What a memtable says of a key. */
-export function findInMemtable(memtable: Memtable, key: Uint8Array, visible: Index, place: ValuePlace): Said {
+export function findInMemtable(
+  memtable: Memtable,
+  key: Uint8Array,
+  visible: Index,
+  place: ValuePlace,
+): Lookup {
   if (memtable.isEmpty) return 'nothing';
   const node = memtable.findVisible(key, visible);
-  const cover = memtable.coverAt(key, visible);
+  const cover = memtable.rangeTombstones.coverAt(key, visible);
   if (cover > 0 && (node === 0 || cover > memtable.sequenceAt(node))) return 'deleted';
   if (node === 0) return 'nothing';
   if (memtable.kindAt(node) !== RecordKind.Put) return 'deleted';
@@ -39,7 +47,10 @@ export function findInMemtable(memtable: Memtable, key: Uint8Array, visible: Ind
   return 'value';
 }
 
-/** Whether runs hold a value of the key; it is at the place then. @throws CorruptionError, DiskError */
+/**
+ * Returns true, and sets `place`, if the runs hold a value for the key.
+ * @throws CorruptionError, DiskError
+ */
 export function findInRuns(
   runs: readonly Run[],
   key: Uint8Array,
@@ -66,13 +77,13 @@ export function findInRuns(
   return false;
 }
 
-/** The value, as a view; null when the key is deleted or nowhere. @throws CorruptionError, DiskError */
+/** A view of the value, or null if the key is deleted or absent. @throws CorruptionError, DiskError */
 export function getFromRuns(runs: readonly Run[], key: Uint8Array, visible: Index): Uint8Array | null {
   const place = new ValuePlace();
   return findInRuns(runs, key, visible, UNCOUNTED, place) ? place.view : null;
 }
 
-/** What an iterator over the range needs to look at. @throws CorruptionError when a table in it could not be opened. */
+/** Collects the sources for an iterator over the range. @throws CorruptionError if a table in it could not be opened. */
 export function iteratorSources(
   memtables: readonly Memtable[],
   version: Version,
@@ -89,9 +100,9 @@ export function iteratorSources(
     olderFrom.push(cursors.length);
   };
   for (const memtable of memtables) {
-    // What is written later the cursor would not show.
+    // An empty memtable needs no cursor, because cursors do not see later writes.
     if (memtable.entries > 0) cursors.push(new MemtableCursor(memtable));
-    addCover(memtable.ranges);
+    addCover(memtable.rangeTombstones.toSet());
   }
   for (const run of version.runs) {
     const tables = run.overlapping(low, end);

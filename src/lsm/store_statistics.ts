@@ -1,38 +1,20 @@
-/** What a store tells about itself, put together from its parts. */
+/** Collects a store's statistics from its parts. */
+import type { BackgroundWork } from './background_work.ts';
 import { debtBytes } from './compaction.ts';
 import { liveBytes } from './live_bytes.ts';
-import type { Memtable } from './memtable.ts';
+import type { Memtables } from './memtables.ts';
+import type { ReadCounters } from './read_counters.ts';
 import type { LevelStatistics, StoreSettings, StoreStatistics } from './store_options.ts';
-import type { Version } from './version.ts';
-
-/** What only the store itself knows. */
-type Counted = Pick<
-  StoreStatistics,
-  | 'writtenBytes'
-  | 'flushes'
-  | 'flushedBytes'
-  | 'merges'
-  | 'moves'
-  | 'mergedBytes'
-  | 'backgroundJobs'
-  | 'pressure'
-  | 'snapshots'
-  | 'scrubbedBytes'
-  | 'scrubs'
-  | 'tableReads'
-  | 'filterNegatives'
-  | 'filterTruePositives'
-  | 'filterFalsePositives'
-  | 'isFlushing'
-  | 'compaction'
->;
 
 export function statisticsOf(
-  memtables: readonly Memtable[],
-  version: Version,
   settings: StoreSettings,
-  counted: Counted,
+  all: Memtables,
+  background: BackgroundWork,
+  reads: ReadCounters,
 ): StoreStatistics {
+  const { flusher, compactor, scrubber } = background;
+  const { version } = background.tables;
+  const memtables = all.list();
   const totals = {
     tables: 0,
     tableBytes: 0,
@@ -70,10 +52,26 @@ export function statisticsOf(
     }
   }
   const { blockCache } = settings;
-  const covers = memtables.flatMap(({ ranges }) => (ranges === null ? [] : [ranges]));
+  const covers = memtables.flatMap(({ rangeTombstones }) => rangeTombstones.toSet() ?? []);
   return {
     ...totals,
-    ...counted,
+    writtenBytes: all.writtenBytes,
+    flushes: flusher.flushes,
+    flushedBytes: flusher.flushedBytes,
+    merges: compactor.merges,
+    moves: compactor.moves,
+    mergedBytes: compactor.mergedBytes,
+    backgroundJobs: (flusher.isBusy ? 1 : 0) + (compactor.isBusy ? 1 : 0),
+    pressure: background.pressure,
+    snapshots: background.heldSnapshots.length,
+    scrubbedBytes: scrubber?.bytes ?? 0,
+    scrubs: scrubber?.passes ?? 0,
+    tableReads: reads.reads,
+    filterNegatives: reads.filterNegatives,
+    filterTruePositives: reads.filterTruePositives,
+    filterFalsePositives: reads.filterFalsePositives,
+    isFlushing: flusher.isBusy,
+    compaction: compactor.progress,
     levels: [...levels.values()],
     liveBytes: liveBytes(version, covers),
     debtBytes: debtBytes(version, settings),

@@ -1,24 +1,26 @@
 /**
- * A table of the store: what the manifest says of it, its reader, and who needs it. One whose file is damaged beyond
- * reading still has its place: whoever needs its keys gets the error.
+ * A table of the store: its manifest entry, its reader and its reference count. A table whose file cannot be opened keeps
+ * its position in the store, and reads of its keys get the error.
  */
 import { assert } from '../base/assert.ts';
 import type { CorruptionError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { TableReader } from './table_reader.ts';
 
-/** Everything in a table is about keys `[low, end)`. */
-export interface Borders {
+/** The keys `[low, end)`. */
+export interface KeySpan {
   readonly low: Uint8Array;
   readonly end: Uint8Array;
 }
 
-export interface TableIdentity extends Borders {
+export interface TableIdentity extends KeySpan {
   readonly number: number;
   readonly path: string;
 }
 
-/** Held by versions. When none does any more it is closed, and its file is removed if it is obsolete. */
+/**
+ * Versions hold references to a table. When the last is released the table is closed, and its file is removed if obsolete.
+ */
 export class Table {
   readonly number: number;
   readonly path: string;
@@ -29,7 +31,6 @@ export class Table {
   readonly #onUnused: (table: Table) => void;
   #holders = 0;
 
-  /** @param opened The reader, or why there is none. */
   constructor(
     identity: TableIdentity,
     opened: TableReader | CorruptionError,
@@ -50,17 +51,15 @@ export class Table {
     return this.#reader;
   }
 
-  /** For what only describes it; null when it could not be opened. */
   get readerOrNull(): TableReader | null {
     return this.#reader;
   }
 
-  /** The damage that is known of it: compaction leaves it alone. */
+  /** The table's known damage, or null. Compactions skip a damaged table. */
   get damage(): CorruptionError | null {
     return this.#damage;
   }
 
-  /** The first error counts. */
   quarantine(damage: CorruptionError): void {
     this.#damage ??= damage;
   }
@@ -84,16 +83,13 @@ export class Table {
   }
 }
 
-/** Everything in it is about keys `[low, end)`. */
-export function isWithin(table: Borders, low: Uint8Array, end: Uint8Array): boolean {
+/** Whether the table lies entirely within `[low, end)`. */
+export function isWithin(table: KeySpan, low: Uint8Array, end: Uint8Array): boolean {
   return compareBytes(table.low, low) >= 0 && compareBytes(table.end, end) <= 0;
 }
 
-/**
- * Of tables in order that do not overlap, the place of the first that ends behind the key; their number when there is
- * none.
- */
-export function firstEndingBehind(tables: readonly Pick<Borders, 'end'>[], key: Uint8Array): number {
+/** Position of the first table that ends after the key, or `tables.length`. The tables must be sorted and disjoint. */
+export function firstEndingAfter(tables: readonly Pick<KeySpan, 'end'>[], key: Uint8Array): number {
   let low = 0;
   let high = tables.length;
   while (low < high) {
@@ -103,3 +99,5 @@ export function firstEndingBehind(tables: readonly Pick<Borders, 'end'>[], key: 
   }
   return low;
 }
+
+export type { KeySpan as Borders } from './table.ts'; // FORWARD

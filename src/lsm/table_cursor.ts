@@ -1,7 +1,7 @@
 /**
- * All records of a table, in order. Works on checked copies of the blocks, so it may rest between turns. As long as it only
- * goes forwards all copies are in the same memory: what was handed out of a block is gone when the cursor has moved to the
- * next. Backwards each has its own: an iterator still hands out a value when it has sent its cursors on.
+ * Iterates over a table's records. It works on verified copies of the blocks, so it can be kept across turns. Forwards it
+ * reuses one buffer, so views expire when it moves to the next block. Backwards each block gets its own buffer, because a
+ * reverse iterator returns a value after moving its cursors.
  */
 import type { Index } from '../log/entry.ts';
 import type { BlockReader, RecordChecks } from './block_reader.ts';
@@ -15,9 +15,8 @@ export class TableCursor implements TwoWayCursor {
   readonly #table: TableReader;
   readonly #checks: RecordChecks;
   #block = 0;
-  /** Null when no block is open. */
   #reader: BlockReader | null = null;
-  /** For copies, while it goes forwards; null: there was none yet. */
+  /** The buffer reused for forward iteration. */
   #buffer: Uint8Array | null = null;
   #isForward = true;
 
@@ -84,7 +83,7 @@ export class TableCursor implements TwoWayCursor {
     this.#toNewest();
   }
 
-  /** Cheap when it stands on the key, or on an older version of it, already: as when going backwards key by key. */
+  /** Cheap if the cursor is already on some version of the key, as in reverse iteration. */
   seekBelow(key: Uint8Array): void {
     this.#isForward = false;
     const reader = this.#reader;
@@ -98,12 +97,12 @@ export class TableCursor implements TwoWayCursor {
       this.#open(block).seekBelow(key);
     }
     this.#leaveEmptyBlock();
-    // From an older version of the key its newer ones are met first.
+    // If the cursor was on an older version, skip the key's newer versions.
     while (this.#reader?.isAt(key)) this.#previous();
     this.#toNewest();
   }
 
-  /** With one version of each key it is there already. */
+  /** Moves to the newest version of the current key. Nothing to do if the table has only one version per key. */
   #toNewest(): void {
     if (this.#table.properties.superseded === 0 || !this.isValid) return;
     const key = this.key.slice();
@@ -117,7 +116,7 @@ export class TableCursor implements TwoWayCursor {
     this.#leaveEmptyBlock();
   }
 
-  /** When it has left a block at its beginning, to the end of the block before. */
+  /** After stepping back past a block's first record, moves to the last record of the previous block. */
   #leaveEmptyBlock(): void {
     if (this.#reader === null || this.#reader.isValid) return;
     if (this.#block === 0) this.#reader = null;
@@ -127,7 +126,6 @@ export class TableCursor implements TwoWayCursor {
   #openNext(block: number): BlockReader {
     if (!this.#isForward) return this.#open(block);
     const bytes = this.#table.bytesOf(block);
-    // Some more: blocks differ by part of a record.
     if (this.#buffer === null || this.#buffer.length < bytes)
       this.#buffer = new Uint8Array(bytes + (bytes >>> 3));
     const reader = this.#table.copyBlock(block, this.#checks, this.#buffer);

@@ -1,12 +1,12 @@
 /**
- * The file of a table as its reader sees it. A read that the disk refuses (EIO) is tried again; what it still refuses then
- * is an error of the disk, or, for who can have the table from elsewhere, damage of the table like any other.
+ * A table's file, with retries for reads that fail with EIO. A persistent failure is a disk error, or counts as table damage
+ * if the store can repair tables from another replica.
  */
 import { CorruptionError } from '../base/errors.ts';
-import { isReadError, readStubbornly } from '../base/read_error.ts';
+import { isReadError, readWithRetries } from '../base/read_error.ts';
 import type { Disk, ReadFile } from '../io/disk.ts';
 
-/** What becomes of bytes that the disk does not give. */
+/** How to report a persistent read failure. */
 export type Unreadable = 'error' | 'damage';
 
 export class TableFile implements ReadFile {
@@ -15,11 +15,11 @@ export class TableFile implements ReadFile {
   readonly #file: ReadFile;
   readonly #unreadable: Unreadable;
 
-  /** @throws DiskError; CorruptionError when the disk refuses and that is damage. */
+  /** @throws DiskError, or CorruptionError if `unreadable` is `damage`. */
   static open(disk: Disk, path: string, unreadable: Unreadable): TableFile {
     try {
       return new TableFile(
-        readStubbornly(() => disk.open(path, 'random')),
+        readWithRetries(() => disk.open(path, 'random')),
         unreadable,
       );
     } catch (error) {
@@ -38,7 +38,6 @@ export class TableFile implements ReadFile {
     return this.#file.mapped;
   }
 
-  /** As of any file. @throws DiskError; CorruptionError when the disk refuses and that is damage. */
   view(offset: number, length: number): Uint8Array {
     try {
       return this.#file.view(offset, length);
@@ -54,7 +53,7 @@ export class TableFile implements ReadFile {
 
   #viewAgain(offset: number, length: number): Uint8Array {
     try {
-      return readStubbornly(() => this.#file.view(offset, length));
+      return readWithRetries(() => this.#file.view(offset, length));
     } catch (error) {
       if (this.#unreadable === 'error' || !isReadError(error)) throw error;
       throw damageOf(this.path, offset, `the disk does not give the ${length} bytes there`);

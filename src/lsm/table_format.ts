@@ -1,11 +1,10 @@
 /**
- * Layout of a sorted table file; `docs/formats/table.md` has every byte.
+ * The layout of a sorted table file (`docs/formats/table.md`):
  *
- *   data block ... data block | filter | index | range tombstones | properties | footer
+ * data block ... data block | filter | index | range tombstones | properties | footer
  *
- * Every block and section ends with its CRC, the footer is of fixed size at the end of the file. They lie without gaps,
- * so every byte of the file is under some checksum. The checksums are seeded with the place that they are for: a piece
- * that a disk has put elsewhere, or kept from an older file, fails it although it is intact in itself.
+ * Every block and section ends with a CRC, and there are no gaps, so a checksum covers every byte. The footer has a fixed
+ * size. Checksums are seeded with table number and offset, which exposes misdirected and stale writes.
  */
 import { CorruptionError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
@@ -42,22 +41,22 @@ export interface Footer {
 export interface Properties {
   readonly records: number;
   readonly tombstones: number;
-  /** Records with a newer version of their key in the same table: snapshots could see them when it was written. */
+  /** Records that have a newer version in the same table. They were kept for snapshots. */
   readonly superseded: number;
   readonly rangeTombstones: number;
   readonly blocks: number;
   readonly minSequence: Index;
   readonly maxSequence: Index;
-  /** Of the records; empty when there are only range tombstones. */
+  /** The first and last record key. Empty if the table has only range tombstones. */
   readonly minKey: Uint8Array;
   readonly maxKey: Uint8Array;
-  /** Values that expire at some time, as the owner's rule has told; and when the first and the last of them do. */
+  /** The number of expiring values, and their earliest and latest expiry times. */
   readonly expiring: number;
   readonly firstExpiryMs: number;
   readonly lastExpiryMs: number;
 }
 
-/** Where a checksum starts from, for bytes at `offset` of the file with this number. */
+/** The checksum seed for the bytes at `offset` of the file with this number. */
 export function placeSeed(file: number, offset: number): number {
   return (Math.imul(file, 0x9e3779b1) ^ (offset % TWO_TO_32)) >>> 0;
 }
@@ -78,8 +77,8 @@ export function encodeFooter(footer: Omit<Footer, 'version'>): Uint8Array {
 }
 
 /**
- * @param at Where the bytes were found: `FOOTER_BYTES` before the end of the file.
- * @throws CorruptionError when they are not the footer of this table.
+ * @param at The footer's offset, `FOOTER_BYTES` before the end of the file.
+ * @throws CorruptionError if the bytes are not this table's footer.
  */
 export function decodeFooter(bytes: Uint8Array, path: string, at: number, table: number): Footer {
   if (
@@ -117,7 +116,7 @@ export function decodeFooter(bytes: Uint8Array, path: string, at: number, table:
   return footer;
 }
 
-/** Varints, each key behind its length. */
+/** Encodes the numbers as varints. Each key is prefixed with its length. */
 export function encodeProperties(properties: Properties): Uint8Array {
   const { minKey, maxKey } = properties;
   const bytes = new Uint8Array(12 * VARINT_BYTES_MAX + minKey.length + maxKey.length);
@@ -139,7 +138,7 @@ export function encodeProperties(properties: Properties): Uint8Array {
   return bytes.subarray(0, at);
 }
 
-/** Copies what it keeps. @throws CorruptionError when the bytes are not properties. */
+/** Copies the keys. @throws CorruptionError if the bytes are malformed. */
 export function decodeProperties(
   bytes: Uint8Array,
   version: number,
@@ -147,7 +146,7 @@ export function decodeProperties(
   offset: number,
 ): Properties {
   const reader = new VarintReader(bytes);
-  const tellsExpiry = version >= 3;
+  const hasExpiry = version >= 3;
   const properties = {
     records: reader.read(),
     tombstones: reader.read(),
@@ -158,9 +157,9 @@ export function decodeProperties(
     maxSequence: reader.read(),
     minKey: readKey(reader, bytes),
     maxKey: readKey(reader, bytes),
-    expiring: tellsExpiry ? reader.read() : 0,
-    firstExpiryMs: tellsExpiry ? reader.read() : 0,
-    lastExpiryMs: tellsExpiry ? reader.read() : 0,
+    expiring: hasExpiry ? reader.read() : 0,
+    firstExpiryMs: hasExpiry ? reader.read() : 0,
+    lastExpiryMs: hasExpiry ? reader.read() : 0,
   };
   const { records, tombstones, superseded, rangeTombstones, blocks, minSequence, maxSequence } = properties;
   const { expiring, firstExpiryMs, lastExpiryMs } = properties;
@@ -186,13 +185,13 @@ export function decodeProperties(
 
 function readKey(reader: VarintReader, bytes: Uint8Array): Uint8Array {
   const length = reader.read();
-  // A length that is not there or too long shows in where the reader ends up.
+  // A missing or excessive length moves the reader past the end, which the caller detects.
   const start = reader.offset;
   reader.offset = length < 0 ? bytes.length + 1 : start + length;
   return bytes.slice(start, reader.offset);
 }
 
-/** Each tombstone as its first key and its end, both behind their lengths, and its sequence number. */
+/** Encodes each tombstone as two length-prefixed keys and a sequence number. */
 export function encodeRangeTombstones(tombstones: readonly RangeTombstone[]): Uint8Array {
   let size = 0;
   for (const { gte, lt } of tombstones) size += 3 * VARINT_BYTES_MAX + gte.length + lt.length;
@@ -209,7 +208,7 @@ export function encodeRangeTombstones(tombstones: readonly RangeTombstone[]): Ui
   return bytes.subarray(0, at);
 }
 
-/** Copies what it keeps. @throws CorruptionError when the bytes are not so many range tombstones. */
+/** Copies the keys. @throws CorruptionError unless the bytes hold exactly `count` range tombstones. */
 export function decodeRangeTombstones(
   bytes: Uint8Array,
   count: number,
@@ -231,14 +230,14 @@ export function decodeRangeTombstones(
   return tombstones;
 }
 
-/** The first possible key above `key`. */
-export function behindKey(key: Uint8Array): Uint8Array {
-  const behind = new Uint8Array(key.length + 1);
-  behind.set(key);
-  return behind;
+/** The smallest key greater than `key`. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const after = new Uint8Array(key.length + 1);
+  after.set(key);
+  return after;
 }
 
-/** @throws CorruptionError when the section's CRC does not match; else the section without it. */
+/** Verifies a section's CRC and returns the section without it. @throws CorruptionError */
 export function openSection(
   sealed: Uint8Array,
   path: string,

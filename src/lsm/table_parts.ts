@@ -1,8 +1,10 @@
 /**
- * Reads what a table keeps in memory while it is open: footer, properties, filter, index and range tombstones, each checked.
- * In steps, because the index of a large table takes milliseconds.
+ * Reads and verifies the parts that an open table keeps in memory: footer, properties, filter, index and range tombstones.
+ * Works in steps, because a large index takes milliseconds.
  */
+
 import { CorruptionError } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { VarintReader } from '../codec/varint.ts';
 import type { ReadFile } from '../io/disk.ts';
@@ -18,25 +20,25 @@ import {
   type Properties,
 } from './table_format.ts';
 
-/** Blocks of the index that are handled in one step: some tenths of a millisecond, also by code that is still cold. */
-const STEP_BLOCKS = 1024;
+/** Index entries decoded per step. That takes under a millisecond, even before V8 optimizes the code. */
+const STEP_BLOCKS = size('table-index-step-blocks', 1024, 4);
 
 export interface TableParts {
   readonly footer: Footer;
   readonly properties: Properties;
   readonly filter: Uint8Array;
   readonly index: SparseIndex;
-  /** Null when there is none. */
   readonly ranges: RangeTombstones | null;
 }
 
 /** @throws CorruptionError, DiskError */
 export function* readParts(file: ReadFile, number: number): Generator<void, TableParts> {
-  const { path, size } = file;
-  if (size < FOOTER_BYTES) throw new CorruptionError(path, 0, `a table of ${size} bytes is too short`);
+  const { path, size: fileBytes } = file;
+  if (fileBytes < FOOTER_BYTES)
+    throw new CorruptionError(path, 0, `a table of ${fileBytes} bytes is too short`);
   const section = (start: number, end: number, what: string): Uint8Array =>
     openSection(file.view(start, end - start), path, number, start, what);
-  const footerAt = size - FOOTER_BYTES;
+  const footerAt = fileBytes - FOOTER_BYTES;
   const footer = decodeFooter(file.view(footerAt, FOOTER_BYTES), path, footerAt, number);
   const { filterOffset, indexOffset, rangesOffset, propertiesOffset, footerOffset } = footer;
   const propertyBytes = section(propertiesOffset, footerOffset, 'properties');
@@ -66,9 +68,9 @@ function* decodeIndex(
   if (blocks * 2 > bytes.length) throw new CorruptionError(path, indexOffset, 'the index is malformed');
   const index = new SparseIndex(blocks, minKey, maxKey, { anchorBytes: bytes.length, dataBytes });
   const reader = new VarintReader(bytes);
-  for (let block = 0; block < blocks; block += STEP_BLOCKS) {
+  for (let block = 0; block < blocks; block += STEP_BLOCKS.value) {
     yield;
-    if (!index.add(block, Math.min(blocks, block + STEP_BLOCKS), bytes, reader)) {
+    if (!index.add(block, Math.min(blocks, block + STEP_BLOCKS.value), bytes, reader)) {
       throw new CorruptionError(path, indexOffset, 'the index is malformed');
     }
   }

@@ -1,8 +1,7 @@
 /**
- * Reads a sorted table: footer, properties, index and filter are checked and kept when it is opened, a data block is
- * checked when it is first used, a record when it is handed out. A block in which a key was looked for in vain is checked
- * again: damage may come after the first look. So damage is an error with file and offset, never a wrong value and never a
- * key that seems to be absent.
+ * Reads a sorted table. Footer, properties, index and filter are verified on open, a data block on first use, and a record
+ * whenever it is returned. A block is verified again after a failed lookup, since it may have rotted meanwhile. So damage
+ * causes an error with file and offset, never a wrong value or a falsely absent key.
  */
 import { CorruptionError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
@@ -19,9 +18,9 @@ import { type ReadCounters, UNCOUNTED } from './read_counters.ts';
 import type { SparseIndex } from './sparse_index.ts';
 import { TableFile, type Unreadable } from './table_file.ts';
 import {
-  behindKey,
   decodeFooter,
   FOOTER_BYTES,
+  keyAfter,
   openSection,
   type Properties,
   placeSeed,
@@ -32,9 +31,8 @@ export class TableReader {
   readonly #file: TableFile;
   readonly number: number;
   readonly properties: Properties;
-  /** Null when there is none. */
   readonly ranges: RangeTombstones | null;
-  /** Everything in the table, range tombstones too, is about keys `[low, end)`. */
+  /** All records and range tombstones lie within `[low, end)`. */
   readonly low: Uint8Array;
   readonly end: Uint8Array;
   readonly #filter: Uint8Array;
@@ -42,12 +40,12 @@ export class TableReader {
   /** One bit per block: it has been checked since the table was opened. */
   readonly #verified: Uint8Array;
   readonly #isPacked: boolean;
-  /** Null when no block is compressed, or the compression is not known. */
+  /** Null if the table is uncompressed or its compression is unavailable. */
   readonly #compression: Compression | null;
   readonly #lookup: BlockLookup;
   readonly #cache: BlockCache | null;
 
-  /** Takes over the file, which these are parts of. */
+  /** Takes ownership of the file. */
   constructor(file: TableFile, number: number, parts: TableParts, { cache, compressions }: TableReading) {
     const { footer, properties, ranges, filter, index } = parts;
     this.#file = file;
@@ -70,12 +68,11 @@ export class TableReader {
     return this.#file.path;
   }
 
-  /** Size of the file in bytes. */
   get sizeBytes(): number {
     return this.#file.size;
   }
 
-  /** What it keeps in memory to find blocks, and its filter, in bytes. */
+  /** Memory used by the index. */
   get indexBytes(): number {
     return this.#index.bytes + this.#verified.length;
   }
@@ -89,9 +86,8 @@ export class TableReader {
   }
 
   /**
-   * The newest record of the key that is not above `visible`, of use until the next lookup or until control returns to the
-   * event loop; null when the table has none. `hash` is `hashKey(key)`. Range tombstones are not asked. What the filter was
-   * good for goes to `counters`.
+   * The key's newest record at or below `visible`, or null. Ignores range tombstones. The result is valid until the next
+   * lookup, or until control returns to the event loop. `hash` is `hashKey(key)`.
    * @throws CorruptionError, DiskError
    */
   find(
@@ -111,7 +107,7 @@ export class TableReader {
           counters.filterTruePositives++;
           return this.#lookup;
         }
-        // Versions of the key go on in the next block only if it is this one's last.
+        // The key's versions can continue in the next block only if it is this block's last key.
         if (index.compareAnchor(block, key) !== 0) break;
       }
     }
@@ -148,7 +144,7 @@ export class TableReader {
     return isFound;
   }
 
-  /** Checked once, when it comes from the disk. */
+  /** A cached block is verified once, when it is read from disk. */
   #cachedBlock(cache: BlockCache, block: number): Uint8Array {
     const cached = cache.get(this.number, block);
     if (cached !== null) return cached;
@@ -157,17 +153,16 @@ export class TableReader {
     return bytes;
   }
 
-  /** The block that holds the newest version of the key if any does: the first whose last key is not below it; `blocks` when there is none. */
+  /** The only block that can hold the key's newest version, or `blocks` if the key is past the end. */
   blockFor(key: Uint8Array): number {
     return this.#index.blockFor(key);
   }
 
-  /** Where in the file the block begins that `blockFor` names; `dataBytes` when there is none. */
+  /** The file offset of `blockFor(key)`, or `dataBytes` if the key is past the end. */
   offsetFor(key: Uint8Array): number {
     return this.#index.startOf(this.blockFor(key));
   }
 
-  /** Where in the file the block begins. */
   startOf(block: number): number {
     return this.#index.startOf(block);
   }
@@ -190,8 +185,8 @@ export class TableReader {
   }
 
   /**
-   * A reader of a checked copy of the block, for who goes on over many turns. It stands on no record yet.
-   * @param into Where the copy may be made, of `bytesOf(block)` at least; null: in memory of its own.
+   * Returns an unpositioned reader over a verified copy of the block. It can be kept across turns.
+   * @param into A buffer of at least `bytesOf(block)` bytes for the copy, or null to allocate one.
    * @throws CorruptionError, DiskError
    */
   copyBlock(block: number, checks: RecordChecks, into: Uint8Array | null): BlockReader {
@@ -199,17 +194,16 @@ export class TableReader {
     return new BlockReader(bytes, place, checks);
   }
 
-  /** What the block takes in the file. */
   bytesOf(block: number): number {
     return this.#index.startOf(block + 1) - this.#index.startOf(block);
   }
 
-  /** False: its blocks are compressed in a way that is not known. */
+  /** False if the table's compression is unavailable. */
   get isReadable(): boolean {
     return !this.#isPacked || this.#compression !== null;
   }
 
-  /** A view of the file does not last beyond the turn. */
+  /** Copies the block, because a view of the file is valid for one turn only. */
   #checkedCopy(
     block: number,
     into: Uint8Array | null = null,
@@ -221,13 +215,13 @@ export class TableReader {
     return { bytes, place };
   }
 
-  /** The first and the last key that the block may hold; the first as far as the index tells. */
+  /** The block's key range according to the index. `from` is only a lower bound. */
   keysOf(block: number): { readonly from: Uint8Array; readonly to: Uint8Array } {
     const index = this.#index;
     return { from: block === 0 ? this.low : index.anchor(block - 1), to: index.anchor(block) };
   }
 
-  /** Reads the block and checks it; its size in bytes. @throws CorruptionError, DiskError */
+  /** Reads and verifies the block, and returns its size. @throws CorruptionError, DiskError */
   verifyBlock(block: number): number {
     const bytes = this.#view(block);
     verifyBlock(bytes, this.#placeOf(block));
@@ -235,8 +229,8 @@ export class TableReader {
   }
 
   /**
-   * As `verifyBlock`, and checks each record and hint, where it can read them: what has changed in memory before its block
-   * was complete has a block that holds.
+   * Like `verifyBlock`, but also verifies each record and hint if it can decode them. That detects corruption that happened
+   * in memory before the block's checksum was computed.
    */
   verifyRecords(block: number): number {
     if (!this.isReadable) return this.verifyBlock(block);
@@ -244,7 +238,7 @@ export class TableReader {
     return this.bytesOf(block);
   }
 
-  /** Reads everything behind the blocks again and checks it; its size in bytes. @throws CorruptionError, DiskError */
+  /** Rereads and verifies everything after the data blocks, and returns its size. @throws CorruptionError, DiskError */
   verifySections(): number {
     const { path, size } = this.#file;
     const footerAt = size - FOOTER_BYTES;
@@ -291,18 +285,16 @@ function boundsOf(
   const ends = fragments.map(({ lt }) => lt);
   if (records > 0) {
     starts.push(minKey);
-    ends.push(behindKey(maxKey));
+    ends.push(keyAfter(maxKey));
   }
   return { low: starts.sort(compareBytes)[0], end: ends.sort(compareBytes)[ends.length - 1] };
 }
 
-/** How a table is read. */
 export interface TableReading {
-  /** For the blocks of point reads. */
+  /** Caches the blocks of point reads. */
   readonly cache: BlockCache | null;
-  /** Those that are known. Of a table with another one all can be checked, and no block be read. */
+  /** The available compressions. A table that uses another can be verified, but its blocks cannot be read. */
   readonly compressions: readonly Compression[];
-  /** Left out: `error`. */
   readonly unreadable?: Unreadable;
 }
 
@@ -322,10 +314,7 @@ export function openTable(
   }
 }
 
-/**
- * As `openTable`, with a rest wherever a good part of a millisecond may have passed: the index of a large table takes
- * several. Who gives up in between ends it by `return`.
- */
+/** Like `openTable`, but yields about every half millisecond. To cancel, call `return` on the generator. */
 export function* openTableInSteps(
   disk: Disk,
   path: string,

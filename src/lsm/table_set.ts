@@ -1,18 +1,18 @@
 /**
- * The tables in force and the manifest that names them. Changes are durable before anybody sees them, one after another;
- * files that are not needed any more are removed when their last reader has let go.
+ * The current tables and their manifest. Changes are applied one at a time, and become visible only when durable. An
+ * obsolete file is removed when its last reader releases it.
  *
- * When the disk has no space for an edit the change waits and is tried again; any other error is final.
+ * A change that runs out of disk space waits and is retried. Any other error is final.
  */
+
 import { assert } from '../base/assert.ts';
 import { CorruptionError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { isShortage } from '../base/shortage.ts';
 import { compareBytes } from '../codec/bytes.ts';
-import type { Clock, Timer } from '../io/clock.ts';
-import type { Disk } from '../io/disk.ts';
-import type { Logger } from '../io/logger.ts';
+import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
+import type { BackgroundHost } from './background_host.ts';
 import type { ManifestState, ManifestWriter } from './manifest.ts';
 import { unknownCompression } from './packed_block.ts';
 import { type OpenedFiles, tablePath } from './store_files.ts';
@@ -21,28 +21,20 @@ import { Table, type TableIdentity } from './table.ts';
 import { openTable, type TableReader } from './table_reader.ts';
 import { type Placed, Version } from './version.ts';
 
-export interface TableSetOptions {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly outOfSpaceRetryMs: number;
-}
-
 export interface VersionChange {
-  /** The log is covered up to here; null: as far as before. */
+  /** The new flushed index, or null to keep the current one. */
   readonly flushedIndex: Index | null;
-  /** New tables of one run; the set takes them over, also when the change fails. */
+  /** The new tables, all of one run. The set takes ownership of them, even if the change fails. */
   readonly built: readonly TableReader[];
   readonly level: number;
   readonly run: number;
   readonly removed: readonly Table[];
-  /** Where tables of `removed` stand from now on. */
+  /** The tables of `removed` that move to `level` and `run` instead of being deleted. */
   readonly moved: readonly Table[];
-  /** The change is durable and in force. */
+  /** Called when the change is durable and visible. */
   readonly onDurable: () => void;
 }
 
-/** A table of the manifest, opened or found damaged. */
 export interface OpenedTable {
   readonly level: number;
   readonly run: number;
@@ -50,34 +42,27 @@ export interface OpenedTable {
   readonly result: TableReader | CorruptionError;
 }
 
-export interface TableSetHost {
-  /** A change waits for space. */
-  onOutOfSpace(error: Error): void;
-  /** A change has failed, for good. */
-  onFailure(error: Error): void;
-}
-
 export class TableSet {
-  readonly #options: TableSetOptions;
+  readonly #options: StoreSettings;
   readonly #manifest: ManifestWriter;
-  readonly #host: TableSetHost;
+  readonly #host: BackgroundHost;
   #version: Version;
   #nextFile: number;
   #flushedIndex: Index;
-  /** The first is under way. */
+  /** Pending changes. The first is being written. */
   readonly #changes: VersionChange[] = [];
-  /** Tables that are in no version from now on: their files go when nobody reads them any more. */
+  /** Numbers of replaced tables. Their files are removed when the last reader releases them. */
   readonly #obsolete = new Set<number>();
   #retry: Timer | null = null;
   #closed = false;
-  /** Why the first change waits for space; null: it does not. */
+  /** The error while a change waits for disk space, otherwise null. */
   outOfSpace: Error | null = null;
 
   constructor(
-    options: TableSetOptions,
+    options: StoreSettings,
     files: OpenedFiles,
     opened: readonly OpenedTable[],
-    host: TableSetHost,
+    host: BackgroundHost,
   ) {
     this.#options = options;
     this.#manifest = files.manifest;
@@ -95,12 +80,11 @@ export class TableSet {
     return this.#version;
   }
 
-  /** What tables cover of the log, durably. */
   get flushedIndex(): Index {
     return this.#flushedIndex;
   }
 
-  /** A number that no file has had. */
+  /** Returns an unused file number. */
   readonly nextNumber = (): number => this.#nextFile++;
 
   change(change: VersionChange): void {
@@ -108,7 +92,7 @@ export class TableSet {
     if (this.#changes.length === 1) this.#append(change);
   }
 
-  /** Closes the files; what has not become durable is given up. */
+  /** Closes the files, and abandons changes that are not durable yet. */
   close(): void {
     this.#closed = true;
     this.#retry?.cancel();
@@ -153,16 +137,16 @@ export class TableSet {
   };
 
   #install({ flushedIndex, built, level, run, removed, moved }: VersionChange): void {
-    const gone = new Set(removed);
-    const placed: Placed[] = this.#version.placed().filter(({ table }) => !gone.has(table));
+    const dropped = new Set(removed);
+    const placed: Placed[] = this.#version.placed().filter(({ table }) => !dropped.has(table));
     for (const reader of built) {
       placed.push({ level, run, table: new Table(reader, reader, this.#onTableUnused) });
     }
     for (const table of moved) {
-      gone.delete(table);
+      dropped.delete(table);
       placed.push({ level, run, table });
     }
-    for (const table of gone) this.#obsolete.add(table.number);
+    for (const table of dropped) this.#obsolete.add(table.number);
     this.#flushedIndex = flushedIndex ?? this.#flushedIndex;
     const before = this.#version;
     this.#version = Version.of(placed);
@@ -184,8 +168,8 @@ export class TableSet {
 }
 
 /**
- * Opens all tables of a state. With quarantine a damaged one is told as such.
- * @throws CorruptionError, DiskError, having closed what it has opened.
+ * Opens all tables of a state. With quarantine, a damaged table is returned with its error.
+ * @throws CorruptionError, DiskError, after closing the tables opened so far.
  */
 export function openTables(settings: StoreSettings, state: ManifestState): OpenedTable[] {
   const opened: OpenedTable[] = [];

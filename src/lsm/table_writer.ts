@@ -2,7 +2,9 @@
  * Writes a sorted table: records in ascending order of keys, versions of a key from new to old, and range tombstones. See
  * `table_format.ts`.
  */
+
 import { assert } from '../base/assert.ts';
+import { size } from '../base/sizes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
 import type { Compression } from '../io/compression.ts';
@@ -26,14 +28,12 @@ export interface TableWriterOptions {
   readonly blockBytes: number;
   readonly restartInterval: number;
   readonly filterBitsPerKey: number;
-  /** Of data blocks; null: they stay as they are. */
   readonly compression: Compression | null;
 }
 
-/** What is handed to the disk in one call: several blocks, or a piece of a large section. */
-const WRITE_BYTES = 64 * 1024;
-const PENDING_BYTES_MAX = 2 * WRITE_BYTES;
-/** Many tables are small: room for pending bytes grows with them. */
+/** The size of one write to the disk: several blocks, or a piece of a large section. */
+const WRITE_BYTES = size('table-write-bytes', 64 * 1024, 512);
+/** The write buffer starts small, because many tables are small. */
 const PENDING_BYTES_MIN = 8 * 1024;
 const EMPTY = new Uint8Array(0);
 
@@ -45,10 +45,9 @@ export class TableWriter {
   readonly #filter: FilterBuilder;
   #index = new Uint8Array(4096);
   #indexEnd = 0;
-  /** Bytes that the disk does not have yet, and how many. */
+  /** Buffered bytes that are not written yet. */
   #pending = new Uint8Array(PENDING_BYTES_MIN);
   #pendingEnd = 0;
-  /** Where in the file the next block or section goes. */
   #offset = 0;
   #records = 0;
   #tombstones = 0;
@@ -76,20 +75,19 @@ export class TableWriter {
     return this.#records;
   }
 
-  /** Of data blocks, so far. */
   get sizeBytes(): number {
     return this.#offset + this.#block.sizeBytes;
   }
 
-  /** Empty before the first record. A copy. */
+  /** A copy of the last key added, or empty before the first record. */
   get lastKey(): Uint8Array {
     return this.#block.lastKey;
   }
 
   /**
    * Copies key and value.
-   * @param crc The record's `recordCrc`, from where it was written before. Default: it is made of what is given here.
-   * @throws DiskError when the disk refuses a write.
+   * @param crc The record's original `recordCrc`. Computed here if absent.
+   * @throws DiskError
    */
   add(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array, crc?: number): void {
     const hash = hashKey(key);
@@ -111,7 +109,7 @@ export class TableWriter {
     if (this.#block.sizeBytes >= this.#options.blockBytes) this.#finishBlock();
   }
 
-  /** Of the value that was added last; 0: it never expires. */
+  /** Records the expiry time of the value added last. 0 means never. */
   noteExpiry(expiresAtMs: number): void {
     if (expiresAtMs === 0) return;
     this.#expiring++;
@@ -191,14 +189,14 @@ export class TableWriter {
     this.#indexEnd = at;
   }
 
-  /** The section with its CRC behind it. */
+  /** Writes a section, followed by its CRC. */
   *#section(section: Uint8Array): Generator<void, void> {
     let crc = placeSeed(this.#number, this.#offset);
-    for (let at = 0; at < section.length; at += WRITE_BYTES) {
-      const piece = section.subarray(at, at + WRITE_BYTES);
+    for (let at = 0; at < section.length; at += WRITE_BYTES.value) {
+      const piece = section.subarray(at, at + WRITE_BYTES.value);
       crc = crc32(piece, crc);
       this.#append(piece);
-      if (piece.length === WRITE_BYTES) yield;
+      if (piece.length === WRITE_BYTES.value) yield;
     }
     const seal = new Uint8Array(CRC_BYTES);
     writeUint32(seal, 0, crc);
@@ -207,8 +205,8 @@ export class TableWriter {
 
   #append(bytes: Uint8Array): void {
     this.#offset += bytes.length;
-    if (this.#pendingEnd + bytes.length > PENDING_BYTES_MAX) this.#flush();
-    if (bytes.length > PENDING_BYTES_MAX) {
+    if (this.#pendingEnd + bytes.length > 2 * WRITE_BYTES.value) this.#flush();
+    if (bytes.length > 2 * WRITE_BYTES.value) {
       this.#file.append(bytes);
       return;
     }
@@ -216,11 +214,11 @@ export class TableWriter {
       this.#growPending(this.#pendingEnd + bytes.length);
     this.#pending.set(bytes, this.#pendingEnd);
     this.#pendingEnd += bytes.length;
-    if (this.#pendingEnd >= WRITE_BYTES) this.#flush();
+    if (this.#pendingEnd >= WRITE_BYTES.value) this.#flush();
   }
 
   #growPending(bytes: number): void {
-    const larger = new Uint8Array(Math.min(PENDING_BYTES_MAX, Math.max(bytes, 2 * this.#pending.length)));
+    const larger = new Uint8Array(Math.min(2 * WRITE_BYTES.value, Math.max(bytes, 2 * this.#pending.length)));
     larger.set(this.#pending.subarray(0, this.#pendingEnd));
     this.#pending = larger;
   }

@@ -1,4 +1,4 @@
-/** Where a value lies: a lookup that makes no view of it leaves the making, or the copying, to who needs one. */
+/** The location of a value. Lookups fill it in, so that callers create a view or a copy only if they need one. */
 import { touches } from '../base/rare.ts';
 
 export class ValuePlace {

@@ -1,23 +1,22 @@
 /**
- * The tables at one moment: runs, newest first. Never changed; reference-counted, because whoever iterates still needs the
- * tables that a compaction has replaced.
+ * A version is the immutable set of tables at one moment, as runs, newest first. It is reference-counted, because open
+ * iterators still need the tables that a compaction has replaced.
  *
- * A run is a list of tables in order of keys that do not overlap: of a key each run holds one place. Level 0 holds any
- * number of runs, a higher number of the run being newer; each deeper level is one run and older than all above it. What a
- * run holds of a key is newer than what the runs behind it hold.
+ * A run is a sorted list of disjoint tables. Level 0 has any number of runs, and a higher run number is newer. Each deeper
+ * level is one run, older than all levels above it. A newer run always has the newer version of a key.
  */
 import { assert } from '../base/assert.ts';
 import { compareBehind, compareBytes, sharedBytes } from '../codec/bytes.ts';
-import { firstEndingBehind, type Table } from './table.ts';
+import { firstEndingAfter, type Table } from './table.ts';
 
 export class Run {
   readonly level: number;
-  /** In level 0 its age: a higher one is newer. */
+  /** Orders the runs of level 0: higher is newer. */
   readonly number: number;
   /** Ascending; never empty. */
   readonly tables: readonly Table[];
   readonly sizeBytes: number;
-  /** Bytes that all borders begin with, so all keys within do. */
+  /** Length of the prefix common to all keys of the run. */
   readonly #share: number;
 
   constructor(level: number, number: number, tables: readonly Table[]) {
@@ -36,10 +35,10 @@ export class Run {
     this.#share = sharedBytes(tables[0].low, tables[tables.length - 1].end);
   }
 
-  /** The only table that can hold something of the key. */
+  /** The only table that can hold the key, or null. */
   tableFor(key: Uint8Array): Table | null {
     const { tables } = this;
-    // The filter says no faster than two comparisons would.
+    // The Bloom filter rejects a key faster than two comparisons would.
     if (tables.length === 1 && tables[0].damage === null) return tables[0];
     const share = this.#share;
     if (sharedBytes(tables[0].low, key) < share) return null;
@@ -53,10 +52,10 @@ export class Run {
     return low < tables.length && compareBehind(tables[low].low, key, share) <= 0 ? tables[low] : null;
   }
 
-  /** Tables that may hold something within `[low, end)`; null: no such border. */
+  /** The tables that overlap `[low, end)`. A null bound is open. */
   overlapping(low: Uint8Array | null, end: Uint8Array | null): Table[] {
     const found: Table[] = [];
-    for (let at = low === null ? 0 : firstEndingBehind(this.tables, low); at < this.tables.length; at++) {
+    for (let at = low === null ? 0 : firstEndingAfter(this.tables, low); at < this.tables.length; at++) {
       const table = this.tables[at];
       if (end !== null && compareBytes(table.low, end) >= 0) break;
       found.push(table);
@@ -65,7 +64,6 @@ export class Run {
   }
 }
 
-/** A table and where it stands. */
 export interface Placed {
   readonly level: number;
   readonly run: number;
@@ -77,13 +75,12 @@ export class Version {
   readonly runs: readonly Run[];
   #holders = 1;
 
-  /** Held once by its maker. */
+  /** The creator holds the first reference. */
   constructor(runs: readonly Run[]) {
     this.runs = runs;
     for (const run of runs) for (const table of run.tables) table.hold();
   }
 
-  /** In any order. */
   static of(placed: readonly Placed[]): Version {
     const groups = new Map<string, Placed[]>();
     for (const one of placed) {
@@ -99,14 +96,12 @@ export class Version {
     return new Version(runs.sort((a, b) => a.level - b.level || b.number - a.number));
   }
 
-  /** All tables with their places. */
   placed(): Placed[] {
     return this.runs.flatMap(({ level, number, tables }) =>
       tables.map((table) => ({ level, run: number, table })),
     );
   }
 
-  /** Tables that are known to be damaged; only with quarantine. */
   get quarantined(): readonly Table[] {
     return this.placed()
       .map(({ table }) => table)

@@ -44,7 +44,7 @@ describe('deferred tasks of Node', () => {
   it('refuses delays that are none', () => {
     const clock = new NodeClock();
     for (const delayMs of [-1, Number.NaN, Number.POSITIVE_INFINITY]) {
-      expect(() => clock.after(delayMs, () => {})).toThrow('a delay is a time to come');
+      expect(() => clock.after(delayMs, () => {})).toThrow('a delay is finite and not negative');
     }
   });
 });

@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { AssertionError } from '../../src/base/errors.ts';
 import { compareBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { Memtable, MemtableCursor } from '../../src/lsm/memtable.ts';
+import { Memtable } from '../../src/lsm/memtable.ts';
+import { MemtableCursor } from '../../src/lsm/memtable_cursor.ts';
 import { RecordKind } from '../../src/lsm/record.ts';
 
 const EMPTY = new Uint8Array(0);

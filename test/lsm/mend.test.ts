@@ -4,7 +4,7 @@ import { SimRandom } from '../../sim/env/random.ts';
 import { type Model, ModelCursor, tryRanges } from '../../sim/trials/storage/range_trial.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Store, StoreOptions } from '../../src/lsm/store.ts';
-import type { Borders } from '../../src/lsm/table.ts';
+import type { KeySpan } from '../../src/lsm/table.ts';
 import { contents, put, Rig } from './rig.ts';
 
 const KEYS = Array.from({ length: 24 }, (_none, n) => `key${String(n).padStart(2, '0')}`);
@@ -61,7 +61,7 @@ function drawOptions(random: SimRandom): Partial<StoreOptions> {
 }
 
 /** Breaks a table that is in force, and has the store know it; null: there is none. */
-function damageOne(rig: Rig, store: Store, random: SimRandom): Borders | null {
+function damageOne(rig: Rig, store: Store, random: SimRandom): KeySpan | null {
   const paths = rig.disk.files().filter((path) => path.includes('/table-'));
   if (paths.length === 0) return null;
   const path = random.pick(paths);

@@ -83,9 +83,13 @@ describe('a set of range tombstones', () => {
         const sorted = [...tombstones].sort((a, b) => a.sequence - b.sequence);
         sorted.forEach(({ gte, lt, sequence }, n) => {
           memtable.addRange(gte, lt, sequence);
-          expect(memtable.coverAt(at, visible)).toBe(coverOf(sorted.slice(0, n + 1), at, visible));
+          expect(memtable.rangeTombstones.coverAt(at, visible)).toBe(
+            coverOf(sorted.slice(0, n + 1), at, visible),
+          );
         });
-        expect(memtable.ranges?.coverAt(at, visible) ?? 0).toBe(coverOf(sorted, at, visible));
+        expect(memtable.rangeTombstones.toSet()?.coverAt(at, visible) ?? 0).toBe(
+          coverOf(sorted, at, visible),
+        );
       }),
     );
   });

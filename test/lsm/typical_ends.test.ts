@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { KeyClues, typicalEnds } from '../../src/lsm/key_clues.ts';
+import { KeyAbbreviator, typicalEnds } from '../../src/lsm/key_abbreviator.ts';
 
 it('gives keys with a long prefix clues of their own, in order, beside a few of another kind', () => {
   const usual = Array.from({ length: 30 }, (_none, at) => `bucket/key:${String(98 + at).padStart(9, '0')}`);
   const keys = ['\0t', ...usual, 'other'].map(utf8);
-  const clues = new KeyClues();
+  const clues = new KeyAbbreviator();
   clues.adapt(...typicalEnds(keys[0], keys[31], keys.toReversed()));
   const numbers = keys.map((key) => clues.of(key, 0, key.length));
   expect(numbers).toEqual([...new Set(numbers)].sort((a, b) => a - b));

@@ -20,8 +20,8 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     name: 'ahead-of-the-file',
     what: 'entries that are read together reach into what is still to be written',
     file: 'src/log/entry_reader.ts',
-    find: '      !state.holes.has(index) &&\n      !this.#options.batch.mayHold(segment, state.offsetAt(index))\n',
-    replace: '      !state.holes.has(index)\n',
+    find: '      !state.damaged.has(index) &&\n      !this.#options.batch.mayHold(segment, state.offsetAt(index))\n',
+    replace: '      !state.damaged.has(index)\n',
   },
   {
     name: 'log-tail-not-cut',
@@ -61,10 +61,10 @@ export const LOG_MUTANTS: readonly Mutant[] = [
   {
     name: 'sync-covers-later-appends',
     what: 'what was appended while a sync was under way counts as covered by it',
-    file: 'src/log/log.ts',
-    find: '      const isReset = state.resetBatch === this.#batches;\n',
+    file: 'src/log/batch_builder.ts',
+    find: '      const isReset = state.resetBatch === this.#batchesTaken;\n',
     replace:
-      '      state.writtenIndex = state.lastIndex;\n      const isReset = state.resetBatch === this.#batches;\n',
+      '      state.writtenIndex = state.lastIndex;\n      const isReset = state.resetBatch === this.#batchesTaken;\n',
   },
   {
     name: 'durable-survives-truncation',
@@ -77,7 +77,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     name: 'failed-sync-ignored',
     what: 'the log takes a failed sync for a good one',
     file: 'src/log/tail_writer.ts',
-    find: '    if (error !== null && !isShortage(error)) {\n      this.#fail(error);\n      return;\n    }\n    this.#toldLate ??= error;\n',
+    find: '    if (error !== null && !isShortage(error)) {\n      this.#fail(error);\n      return;\n    }\n    this.#syncShortage ??= error;\n',
     replace: '',
   },
   {
@@ -105,15 +105,15 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     name: 'suffix-behind-a-gap-believed',
     what: 'what stands before a gap in the log is taken for certain, whatever the gap may have replaced',
     file: 'src/log/gap_resolution.ts',
-    find: '    if (state.termAt(kept) !== common && !isBehindBase) return this.#open(state);\n',
-    replace: '    if (state.termAt(kept) !== common && isBehindBase) return this.#open(state);\n',
+    find: '    if (state.termAt(kept) !== common && !isAfterBase) return this.#open(state);\n',
+    replace: '    if (state.termAt(kept) !== common && isAfterBase) return this.#open(state);\n',
   },
   {
     name: 'mended-before-durable',
     what: 'an entry counts as mended before its second record is durable, and is lost in a crash',
-    file: 'src/log/log.ts',
-    find: '    this.#batchMends.push({ state, index, term, place });\n',
-    replace: '    state.mend(index, term, place);\n',
+    file: 'src/log/batch_builder.ts',
+    find: '    this.#refetches.push({ state, index, term, place });\n',
+    replace: '    state.noteRefetched(index, term, place);\n',
   },
   {
     name: 'entries-over-a-find',

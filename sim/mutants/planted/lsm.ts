@@ -28,16 +28,15 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'current-before-manifest',
     what: 'CURRENT is renamed before the name of the manifest is durable',
     file: 'src/lsm/store_files.ts',
-    find: '          this.#disk.syncDirectory(\n            this.#directory,\n            this.#then(() => this.#renameCurrent(path)),\n          );',
-    replace: '          this.#renameCurrent(path);',
+    find: 'then(() => disk.syncDirectory(directory, then(renameCurrent)))',
+    replace: 'then(renameCurrent)',
   },
   {
     name: 'current-not-synced',
     what: 'CURRENT is renamed before its content is durable',
     file: 'src/lsm/store_files.ts',
-    find: '      file.sync(\n        this.#then(() => {',
-    replace:
-      '      this.#then(() => {}); ((use: (error: Error | null) => void) => use(null))(\n        this.#then(() => {',
+    find: '      file.sync(then(',
+    replace: '      ((use: (error: Error | null) => void) => use(null))(then(',
   },
   {
     name: 'obsolete-table-removed-early',
@@ -72,15 +71,15 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'memtable-cut-keeps-border',
     what: 'when a leaf of the index of a memtable is cut in two, the directory takes the first key of the whole for that of the upper half',
     file: 'src/lsm/node_index.ts',
-    find: 'this.#firstClues[next] = this.#clues[start];',
-    replace: 'this.#firstClues[next] = this.#clues[from];',
+    find: 'this.#firstAbbrevs[next] = this.#abbrevs[start];',
+    replace: 'this.#firstAbbrevs[next] = this.#abbrevs[from];',
   },
   {
     name: 'memtable-clue-ties',
     what: 'keys with the same clue are taken for being in order',
     file: 'src/lsm/node_index.ts',
-    find: '      if (other < clue || (other === clue && this.#keys.compareKey(nodes[middle], key) < 0))',
-    replace: '      if (other < clue)',
+    find: '      if (other < abbrev || (other === abbrev && this.#keys.compareKey(nodes[middle], key) < 0))',
+    replace: '      if (other < abbrev)',
   },
   {
     name: 'empty-range-hides-put',
@@ -100,7 +99,7 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'empty-range-found-late',
     what: 'what an old iterator has found to be empty is taken for empty now',
     file: 'src/lsm/memtables.ts',
-    find: '    if (writes < this.#writes && this.#active.mayHaveGotValue(end, from, to, lookedAtMax)) return;\n',
+    find: '    if (writes < this.#writes && this.#active.mayHaveNewValue(end, from, to, checkedMax)) return;\n',
     replace: '',
   },
   {
@@ -234,8 +233,8 @@ export const LSM_MUTANTS: readonly Mutant[] = [
   {
     name: 'snapshot-ignored-by-compaction',
     what: 'flushes and compactions keep only the newest version of each key',
-    file: 'src/lsm/store.ts',
-    find: '    return [...new Set(this.#snapshots)];',
+    file: 'src/lsm/background_work.ts',
+    find: '    return [...new Set(this.heldSnapshots)];',
     replace: '    return [];',
   },
   {
@@ -370,8 +369,8 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'seek-leaves-the-range',
     what: 'a reversed cursor that is moved by hand leaves its range',
     file: 'src/lsm/store_iterator.ts',
-    find: 'this.#placeBelow(lower(behindKey(key), this.#end));',
-    replace: 'this.#placeBelow(behindKey(key));',
+    find: 'this.#placeBelow(lower(keyAfter(key), this.#end));',
+    replace: 'this.#placeBelow(keyAfter(key));',
   },
   {
     name: 'suspended-entry-is-read',

@@ -1,12 +1,11 @@
 /**
- * A file under appending: `pwrite` at a position of our own, `fdatasync` on the thread pool.
+ * An append-only file: `pwrite` at a tracked position, and `fdatasync` on the thread pool.
  *
- * Syncs of one file run one after the other; those asked for while one is under way share the next. That is the least
- * work for the device, and it is needed: the kernel reports lost pages to one `fdatasync` only, so of two side by side
- * one might vouch for what the other has just learned to be lost.
+ * Syncs of one file never overlap, and all requests made during a sync share the next one. This saves work, and safety needs
+ * it: the kernel reports lost pages to only one `fdatasync`, so a concurrent one could report success for lost data.
  *
- * A sync that failed is remembered. The kernel may have marked the lost pages clean, so nothing later can vouch for the
- * file: every later append and truncate throws that error, every later sync is answered with it.
+ * A failed sync is remembered, because the kernel may have marked the lost pages clean. Every later append, truncate and
+ * sync fails with that error.
  */
 import { fdatasync, ftruncateSync } from 'node:fs';
 import { DiskError } from '../../base/errors.ts';
@@ -17,7 +16,7 @@ import { setImmediate } from './timers.ts';
 
 export type Done = (error: DiskError | null) => void;
 
-/** `fs.fdatasync`, or what stands in for it in a test of failing devices. */
+/** `fs.fdatasync`, or a test's replacement for it. */
 export type SyncCall = (fd: number, done: (error: NodeJS.ErrnoException | null) => void) => void;
 
 export class NodeAppendFile implements AppendFile {
@@ -27,11 +26,11 @@ export class NodeAppendFile implements AppendFile {
   #position: number;
   #size: number;
   #isClosed = false;
-  /** Of the first sync that failed. */
+  /** The error of the first failed sync. */
   #failure: DiskError | null = null;
-  /** Those that the sync under way answers; null when none is under way. */
+  /** The callbacks of the running sync, or null if none is running. */
   #answered: Done[] | null = null;
-  /** Those that the next sync answers. Empty unless one is under way. */
+  /** The callbacks of the next sync. Empty unless a sync is running. */
   #waiting: Done[] = [];
 
   /** Takes over the descriptor, opened for reading and writing. `position` and `size` are in bytes. */
@@ -78,7 +77,7 @@ export class NodeAppendFile implements AppendFile {
 
   truncate(size: number): void {
     this.#check('truncate');
-    // Node takes a negative size for zero.
+    // Node would treat a negative size as zero.
     if (!Number.isSafeInteger(size) || size < 0) {
       throw new DiskError('truncate', this.path, 'EINVAL', `${size} is not a size`);
     }
@@ -91,7 +90,7 @@ export class NodeAppendFile implements AppendFile {
     this.#position = Math.min(this.#position, size);
   }
 
-  /** A copy: the file may be cut, and a mapping of bytes that are no more ends the process with SIGBUS. */
+  /** Returns a copy. The file may be truncated, and touching a truncated mapping kills the process with SIGBUS. */
   view(offset: number, length: number): Uint8Array {
     if (this.#isClosed) throw closedError('view', this.path);
     checkRange(this.path, offset, length, this.#size);
@@ -101,7 +100,7 @@ export class NodeAppendFile implements AppendFile {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    // Syncs under way need the descriptor, whose number must not become another file's before they end.
+    // A running sync still needs the descriptor, whose number must not be reused before it ends.
     if (this.#answered === null) closeQuietly(this.#fd);
   }
 

@@ -1,38 +1,38 @@
 /**
- * Monotonic time that goes on while the machine sleeps.
+ * A monotonic clock that keeps counting while the machine is suspended.
  *
- * On macOS and Windows Node's monotonic clock does. On Linux it is CLOCK_MONOTONIC (libuv, `uv__hrtime`), which stands still while the
- * machine is suspended: a leader that wakes up would believe in a lease that has run out. The wall clock goes on there.
- * So when the two have parted since the last look, and only then, the system is asked how long it has been up, which
- * counts sleep (/proc/uptime): what the monotonic clock lacks of that was slept. If it lacks nothing, the wall clock was set.
+ * Node's monotonic clock does so on macOS and Windows. On Linux it is CLOCK_MONOTONIC (libuv, `uv__hrtime`), which stops
+ * during suspend, so a resumed leader would trust an expired lease. The wall clock keeps running. When the two clocks have
+ * diverged, this one reads the uptime, which includes suspend. If the uptime is ahead of the monotonic clock, the difference
+ * was spent suspended. Otherwise somebody set the wall clock.
  *
- * One look a millisecond is enough: Linux freezes processes before it stops the clock and lets them go on after it has
- * started it again, and suspends and resumes the devices in between, which takes longer.
+ * One check per millisecond is enough. Linux freezes processes before it stops the clock and thaws them after restarting it,
+ * and suspending the devices in between takes longer than that.
  */
 import { uptime } from 'node:os';
 import { monotonicMs, wallMs } from './timers.ts';
 
-/** In milliseconds, from any start. */
+/** All in milliseconds, from any origin. */
 export interface SystemClocks {
-  /** Stands still while the machine sleeps. */
+  /** Stops while the machine is suspended. */
   awakeMs(): number;
   wallMs(): number;
-  /** Counts sleep, in steps of some ten milliseconds. Takes long to ask for. */
+  /** Includes suspend. Slow to read, with a resolution of about ten milliseconds. */
   upMs(): number;
 }
 
-/** Clocks that have parted by less were read with a pause in between. No machine sleeps for so short a time. */
-const PARTED_MS = 50;
-const LOOK_PAUSE_MS = 1;
+/** A smaller divergence comes from a pause between two readings. No suspend is that short. */
+const DIVERGENCE_MS = 50;
+const CHECK_INTERVAL_MS = 1;
 
 export class BootClock {
   readonly #clocks: SystemClocks;
-  /** By how much the wall clock was ahead of the awake one at the last look. */
+  /** The wall clock's lead over `awakeMs` at the last check. */
   #wallAheadMs: number;
-  /** By how much the uptime was ahead of it at the start. */
+  /** The uptime's lead over `awakeMs` at the start. */
   readonly #upAheadMs: number;
   #sleptMs = 0;
-  #nextLookMs = Number.NEGATIVE_INFINITY;
+  #nextCheckMs = Number.NEGATIVE_INFINITY;
 
   constructor(clocks: SystemClocks) {
     this.#clocks = clocks;
@@ -43,32 +43,31 @@ export class BootClock {
   /** Never goes back. */
   nowMs(): number {
     const awakeMs = this.#clocks.awakeMs();
-    if (awakeMs >= this.#nextLookMs) this.#look(awakeMs);
+    if (awakeMs >= this.#nextCheckMs) this.#check(awakeMs);
     return awakeMs + this.#sleptMs;
   }
 
-  #look(awakeMs: number): void {
-    this.#nextLookMs = awakeMs + LOOK_PAUSE_MS;
-    const partedMs = this.#clocks.wallMs() - awakeMs - this.#wallAheadMs;
-    if (Math.abs(partedMs) <= PARTED_MS) return;
-    this.#wallAheadMs += partedMs;
+  #check(awakeMs: number): void {
+    this.#nextCheckMs = awakeMs + CHECK_INTERVAL_MS;
+    const divergenceMs = this.#clocks.wallMs() - awakeMs - this.#wallAheadMs;
+    if (Math.abs(divergenceMs) <= DIVERGENCE_MS) return;
+    this.#wallAheadMs += divergenceMs;
     this.#countSleep();
   }
 
-  /** The process may be held up between any two readings: that is not taken for sleep, and sleep is rather taken for longer. */
+  /** The process may stall between readings. A stall is never mistaken for suspend, and real suspend time is rounded up. */
   #countSleep(): void {
     const beforeMs = this.#clocks.awakeMs();
     const upMs = this.#clocks.upMs() - this.#upAheadMs;
     const sleptMsMin = upMs - this.#clocks.awakeMs();
-    if (sleptMsMin > this.#sleptMs + PARTED_MS) this.#sleptMs = upMs - beforeMs;
+    if (sleptMsMin > this.#sleptMs + DIVERGENCE_MS) this.#sleptMs = upMs - beforeMs;
   }
 }
 
-const standsStill = process.platform === 'linux' || process.platform === 'android';
+const stopsDuringSuspend = process.platform === 'linux' || process.platform === 'android';
 
-/** The machine's. */
 export function monotonicClock(): () => number {
-  if (!standsStill) return monotonicMs;
+  if (!stopsDuringSuspend) return monotonicMs;
   const clock = new BootClock({ awakeMs: monotonicMs, wallMs, upMs: () => uptime() * 1000 });
   return () => clock.nowMs();
 }

@@ -8,7 +8,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { toError } from '../../base/errors.ts';
 import { wallMs } from './timers.ts';
 
-/** In PEM. Without `ca` no certificate of another side is asked for. */
+/** PEM text. Without `ca`, peers are not asked for certificates. */
 export interface Credentials {
   readonly cert: string;
   readonly key: string;
@@ -30,7 +30,7 @@ export class Certificates {
   readonly #key: string;
   /** The certificate, then its issuers. */
   readonly #chain: readonly X509Certificate[];
-  /** The chain, and the longest-lived authority: without a valid one no other side's certificate is accepted. */
+  /** The chain, plus the longest-lived authority. Without a valid authority no peer's certificate is accepted. */
   readonly #needed: readonly X509Certificate[];
 
   /** @throws Error when a certificate cannot be parsed. */
@@ -52,12 +52,11 @@ export class Certificates {
     return String(this.#chain[0].toLegacyObject().subject?.CN);
   }
 
-  /** When the first of the certificates that handshakes depend on expires. */
+  /** The earliest expiry among the certificates that handshakes depend on. */
   get expiresAtMs(): number {
     return expiryOf(this.#needed);
   }
 
-  /** Null: nothing was found. */
   problem({ purposes, needsAuthority }: Requirements): string | null {
     const [leaf] = this.#chain;
     const name = (one: X509Certificate): string =>
@@ -90,7 +89,7 @@ function parse(pem: string, file: string): X509Certificate[] {
   });
 }
 
-/** This chain and all that extend it. A subject with its key occurs once in each, which bounds them. */
+/** Returns this chain and all its extensions. No chain repeats a subject and key, so the recursion ends. */
 function chainsFrom(chain: X509Certificate[], pool: readonly X509Certificate[]): X509Certificate[][] {
   const last = chain[chain.length - 1];
   const issuers = pool.filter(

@@ -1,22 +1,21 @@
 /**
  * The process's clock and timers.
  *
- * `later` collects tasks and runs them in one `setImmediate`: Node's turn is timers, then sockets and disk, then
- * immediates, so a task runs after everything that the turn has brought. Tasks that are added while others run wait for
- * the next turn: else tasks that always add one would keep sockets and disk waiting for ever.
+ * `later` collects tasks and runs them in one `setImmediate`. Node runs timers, then I/O, then immediates, so a task runs
+ * after all events of the turn. Tasks added by other tasks wait for the next turn, so that they cannot starve I/O.
  */
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../clock.ts';
 import { monotonicClock } from './boot_clock.ts';
 import { clearTimeout, monotonicMs, setImmediate, setTimeout, wallMs } from './timers.ts';
 
-/** What Node's timers take; a longer delay would fire at once. */
+/** Node's longest timer. A longer delay would fire at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 export class NodeClock implements Clock {
-  /** Given to `later` since the last drain began. A drain is planned whenever this is not empty. */
+  /** Tasks added since the last drain began. A drain is scheduled whenever this is not empty. */
   #tasks: (() => void)[] = [];
-  /** The array of the last drain, empty: the two take turns. */
+  /** An empty array that is swapped with `#tasks` at each drain. */
   #spare: (() => void)[] = [];
 
   /** Counts the time in which the machine sleeps. */
@@ -27,7 +26,9 @@ export class NodeClock implements Clock {
   }
 
   after(delayMs: number, task: () => void): Timer {
-    assert(delayMs >= 0 && delayMs < Number.POSITIVE_INFINITY, 'a delay is a time to come', { delayMs });
+    assert(delayMs >= 0 && delayMs < Number.POSITIVE_INFINITY, 'a delay is finite and not negative', {
+      delayMs,
+    });
     return new NodeTimer(delayMs, task);
   }
 
@@ -43,7 +44,7 @@ export class NodeClock implements Clock {
     try {
       while (done < tasks.length) tasks[done++]();
     } finally {
-      // A task that throws usually ends the process. Where it does not, the others must not be lost with it.
+      // A task that throws usually ends the process. If it does not, the remaining tasks must still run.
       if (done < tasks.length) this.#putBack(tasks.slice(done));
       tasks.length = 0;
       this.#spare = tasks;
@@ -71,7 +72,7 @@ class NodeTimer implements Timer {
     clearTimeout(this.#handle);
   }
 
-  /** Node's timers count in whole milliseconds of the loop's own time, may fire a little early, and have a longest. */
+  /** Re-arms the timer if it fired early. Node's timers round to milliseconds and have a maximum delay. */
   onTimeout(): void {
     const restMs = this.#dueMs - monotonicMs();
     if (restMs > 0) this.#handle = this.#arm(restMs);

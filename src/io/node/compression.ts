@@ -1,9 +1,7 @@
 /**
- * The compressions that Node brings along. `zstd` is there from Node 22.15 on; a store that was written with it opens only
- * where it is.
+ * The compressions built into Node. `zstd` needs Node 22.15 or later, and so does a store that was written with it.
  *
- * Each call makes and drops a stream of zlib, which costs more than a small block does: the streams are as small as the
- * block allows.
+ * Each call creates a zlib stream, which costs more than compressing a small block. So the streams are sized to the block.
  */
 import zlib, {
   brotliCompressSync,
@@ -25,16 +23,16 @@ interface Zstd {
 
 const DEFLATE_LEVEL = 6;
 const BROTLI_QUALITY = 4;
-/** The least that zlib takes. */
+/** The smallest chunk size that zlib accepts. */
 const CHUNK_BYTES_MIN = 64;
 const SMALL_BLOCK_BYTES = 8192;
 
-/** All that comes out in one piece. */
+/** A chunk size that holds the whole output. */
 function chunkFor(bytes: number): number {
   return Math.max(CHUNK_BYTES_MIN, bytes + CHUNK_BYTES_MIN);
 }
 
-/** @throws RangeError when it is not of this length. */
+/** @throws RangeError if the length differs. */
 function exactly(bytes: Uint8Array, length: number): Uint8Array {
   if (bytes.length !== length) throw new RangeError(`${bytes.length} bytes come out of it, not ${length}`);
   return bytes;

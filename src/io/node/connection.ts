@@ -1,13 +1,12 @@
 /**
  * One TCP connection, plain or with TLS.
  *
- * Each event of the socket has one listener, made once; a packet costs no closure. Bytes go to the handler as Node read
- * them, in memory of their own: without the `onread` option Node gives each read a fresh piece.
+ * Each socket event has one listener, so a packet allocates no closure. The handler gets the bytes uncopied, since Node
+ * allocates fresh memory for each read.
  *
- * Closing in order takes care of two things. What is buffered is sent first, however long that takes as long as it gets
- * on. And the socket is read from until the other side closes too: closing with unread bytes makes the system reset the
- * connection, and what was sent last could be lost on its way to the reader. Both are bounded: a peer that takes nothing
- * for `STALL_MS`, or has taken all and does not close for `LINGER_MS`, is dropped.
+ * A clean close first sends the buffered bytes, for as long as that makes progress. It then keeps reading until the peer
+ * closes too, because closing with unread bytes resets the connection and could lose the last bytes sent. A peer is dropped
+ * if it reads nothing for `STALL_MS`, or has read everything and does not close within `LINGER_MS`.
  */
 
 import type { Socket } from 'node:net';
@@ -19,9 +18,9 @@ import type { NodeTls } from './tls.ts';
 
 /** Bytes buffered in the process beyond which `write` returns false. */
 export const HIGH_WATER_BYTES = 64 * 1024;
-/** After this long without a packet the system asks whether the peer is still there. */
+/** Idle time before TCP keep-alive probes start. */
 export const KEEP_ALIVE_MS = 30_000;
-/** Of both sides. Given to the constructor: Node sets them when the connection is there, whatever way it comes. */
+/** Options for both dialled and accepted sockets. Node applies them once the connection is established. */
 export const SOCKET_OPTIONS = {
   allowHalfOpen: true,
   highWaterMark: HIGH_WATER_BYTES,
@@ -40,16 +39,15 @@ export class NodeConnection implements Connection {
   #socket: Socket;
   #handler: ConnectionHandler | null;
   #state: State = 'open';
-  /** What `onClose` will tell. */
   #error: Error | null = null;
-  /** While closing: ends a peer that does not do its part. */
-  #patience: NodeJS.Timeout | null = null;
-  /** `bufferedBytes` when patience was last renewed. */
+  /** While closing: the timer that drops an unresponsive peer. */
+  #timeout: NodeJS.Timeout | null = null;
+  /** `bufferedBytes` when that timer was last started. */
   #bufferedBefore = 0;
 
   /**
    * @param handler Null for an accepted connection, until `onConnection` has set it.
-   * @param tls Looks at an accepted connection first, and may wrap it.
+   * @param tls Inspects an accepted connection first, and wraps it if the client speaks TLS.
    */
   constructor(socket: Socket, remote: string, handler: ConnectionHandler | null, tls?: NodeTls) {
     this.#socket = socket;
@@ -119,7 +117,7 @@ export class NodeConnection implements Connection {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
     this.#bufferedBefore = this.bufferedBytes;
-    this.#patience = setTimeout(loseStalled, STALL_MS, this);
+    this.#timeout = setTimeout(dropIfStalled, STALL_MS, this);
     this.#socket.resume();
     this.#socket.end();
   }
@@ -131,11 +129,11 @@ export class NodeConnection implements Connection {
   }
 
   /** Called every `STALL_MS` while closing, until everything has been sent. */
-  onPatienceOver(): void {
+  onCloseTimeout(): void {
     const { bufferedBytes } = this;
     if (bufferedBytes > 0 && bufferedBytes < this.#bufferedBefore) {
       this.#bufferedBefore = bufferedBytes;
-      this.#patience = setTimeout(loseStalled, STALL_MS, this);
+      this.#timeout = setTimeout(dropIfStalled, STALL_MS, this);
     } else {
       this.destroy();
     }
@@ -146,7 +144,7 @@ export class NodeConnection implements Connection {
   }
 
   #onData(bytes: Buffer): void {
-    // The same memory without what a Buffer does differently: its `slice` copies nothing, its `subarray` is slow.
+    // Hand over a plain Uint8Array. A Buffer's `slice` does not copy, and its `subarray` is slow.
     if (this.#state === 'open') {
       this.handler.onData(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
     }
@@ -161,11 +159,10 @@ export class NodeConnection implements Connection {
     if (this.#state === 'open') this.handler.onEnd?.();
   }
 
-  /** Everything has been handed to the system, and the end behind it. */
   #onFinish(): void {
     if (this.#state !== 'closing') return;
-    if (this.#patience !== null) clearTimeout(this.#patience);
-    this.#patience = setTimeout(loseStalled, LINGER_MS, this);
+    if (this.#timeout !== null) clearTimeout(this.#timeout);
+    this.#timeout = setTimeout(dropIfStalled, LINGER_MS, this);
   }
 
   #onError(error: Error): void {
@@ -177,8 +174,8 @@ export class NodeConnection implements Connection {
   #onClose(): void {
     const isOurs = this.#state === 'closed';
     this.#state = 'closed';
-    if (this.#patience !== null) clearTimeout(this.#patience);
-    // The accepting side has not been told of a connection that it never took.
+    if (this.#timeout !== null) clearTimeout(this.#timeout);
+    // A connection that was never accepted has no handler.
     this.#handler?.onClose(isOurs || this.#error === null ? null : this.#describe(this.#error));
   }
 
@@ -188,6 +185,6 @@ export class NodeConnection implements Connection {
   }
 }
 
-function loseStalled(connection: NodeConnection): void {
-  connection.onPatienceOver();
+function dropIfStalled(connection: NodeConnection): void {
+  connection.onCloseTimeout();
 }

@@ -1,17 +1,17 @@
 /**
- * Keeps a second opener out of a data directory: another process, thread, container, or copy of this package. The lock is
- * `flock(2)` on the file `LOCK` (`flock.ts`), so it ends with its holder, whatever ended that. The file names the holder for
- * people and for earlier versions (`lock_holder.ts`).
+ * Keeps a second opener out of a data directory, be it another process, thread, container or copy of this package. The lock
+ * is `flock(2)` on the file `LOCK` (`flock.ts`), so it ends with its holder. The file names the holder, for people and for
+ * earlier versions (`lock_holder.ts`).
  *
- * The file appears with its lock and its contents, by a hard link to a finished one: an existing file that nobody has
- * locked was left by a holder that is gone, and is removed. Whoever removes it holds the lock of that very file meanwhile.
+ * The file is created locked and complete, by hard-linking a draft. So an existing file that is not locked was left by a
+ * dead holder, and is removed while holding its lock.
  *
- * On Windows the holder has the file open for itself alone, which ends with it as well.
+ * On Windows the holder opens the file exclusively instead.
  *
- * Without `koffi`, or on a file system without such locks, the holder's process id tells whether it lives, and that means
- * nothing in another container. So a holder looks from time to time, before it writes and before it calls a write durable,
- * whether the path still names its file; whoever takes a directory from a holder that may be alive elsewhere waits for
- * longer than that before it reads. This also stops a holder whose `LOCK` was removed by hand.
+ * Without `koffi`, or on a file system without flock, only the process id shows whether the holder lives, and that means
+ * nothing across containers. So before writing or reporting durability, a holder periodically checks that the path still
+ * names its file. A process that takes over from a possibly live holder waits longer than that period before reading. The
+ * check also stops a holder whose `LOCK` was removed by hand.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -36,21 +36,21 @@ import {
   type Holder,
   holderText,
   isAlive,
-  isOfThisPlace,
+  isLocalHolder,
   parseHolder,
 } from './lock_holder.ts';
 import { monotonicMs } from './timers.ts';
 
 const IS_WINDOWS = process.platform === 'win32';
-/** Of libuv for Windows, which Node passes on and does not name (`uv/win.h`): the file is shared with nobody. */
+/** libuv's flag for opening a file exclusively on Windows (`uv/win.h`). Node passes it through but does not export it. */
 const UV_FS_O_EXLOCK = 0x10000000;
 const ATTEMPTS_MAX = 5;
-/** A holder writes for so long without looking whether it still is the holder. */
-const LOOK_EVERY_MS = 100;
-/** Longer than that, and than a write that began before it. */
+/** How long a holder may write without checking that it still holds the lock. */
+const CHECK_INTERVAL_MS = 100;
+/** Longer than that period plus a write that started within it. */
 const TAKEOVER_WAIT_MS = 500;
 
-/** The locks of this thread, which lets go of them when it exits. */
+/** This thread's locks, which are released when it exits. */
 const held = new Set<DirectoryLock>();
 
 function releaseAll(): void {
@@ -61,8 +61,7 @@ export class DirectoryLock {
   readonly #directory: string;
   readonly #path: string;
   readonly #fd: number;
-  #lookedMs = monotonicMs();
-  /** Why this is no longer the holder. */
+  #checkedMs = monotonicMs();
   #loss: string | null = null;
 
   /** Takes over the descriptor of the lock's file. */
@@ -75,11 +74,14 @@ export class DirectoryLock {
     held.add(this);
   }
 
-  /** Asks the file system ten times a second at most. @throws DiskError `ESTALE` when somebody else may have the directory. */
+  /**
+   * Checks the file system at most ten times a second.
+   * @throws DiskError `ESTALE` if another process may have taken the directory.
+   */
   assertHeld(): void {
     const nowMs = monotonicMs();
-    if (this.#loss === null && nowMs - this.#lookedMs < LOOK_EVERY_MS) return;
-    this.#lookedMs = nowMs;
+    if (this.#loss === null && nowMs - this.#checkedMs < CHECK_INTERVAL_MS) return;
+    this.#checkedMs = nowMs;
     this.#loss ??= this.#findLoss();
     if (this.#loss !== null) throw new DiskError('lock', this.#path, 'ESTALE', this.#loss);
   }
@@ -87,27 +89,26 @@ export class DirectoryLock {
   #findLoss(): string | null {
     const named = whichFile(this.#path, this.#fd);
     if (named === 'other') return 'another process has taken the directory; this one no longer writes to it';
-    // With the directory went all that two could write to.
+    // If the whole directory is gone, there is nothing left for two processes to write to.
     if (named === 'own' || !existsSync(this.#directory)) return null;
     return 'the lock was removed, and another process may have the directory; this one no longer writes to it';
   }
 
-  /** Idempotent. */
   release(): void {
     if (!held.delete(this)) return;
     if (held.size === 0) process.off('exit', releaseAll);
     const isOwn = whichFile(this.#path, this.#fd) === 'own';
     if (isOwn) remove(this.#path);
     closeQuietly(this.#fd);
-    // Windows removes it only now; and not if another process has opened it in between.
+    // Windows can remove the file only after the close, and only if no other process has opened it since.
     if (isOwn && IS_WINDOWS) remove(this.#path);
   }
 }
 
 /**
- * Takes the directory for this process, until it exits or lets go of it.
- * @param path The lock's file, where it cannot be in the directory.
- * @throws EnvelopeError `LOCKED`, naming the process that holds the directory; DiskError
+ * Locks the directory until this process exits or releases the lock.
+ * @param path The lock file, if it cannot be inside the directory.
+ * @throws EnvelopeError `LOCKED`, naming the holder, or DiskError.
  */
 export function lockDirectory(directory: string, path = `${directory}/LOCK`): DirectoryLock {
   if (IS_WINDOWS) return new DirectoryLock(directory, path, openAlone(directory, path));
@@ -120,8 +121,8 @@ export function lockDirectory(directory: string, path = `${directory}/LOCK`): Di
 }
 
 /**
- * As `lockDirectory`. A directory that this process may not write to, as a backup may be, is only looked at.
- * @returns lets go of it.
+ * Like `lockDirectory`, but a read-only directory, such as a backup, is only checked for a holder.
+ * @returns a function that releases the lock.
  * @throws EnvelopeError `LOCKED`
  */
 export function lockToRead(directory: string): () => void {
@@ -135,7 +136,7 @@ export function lockToRead(directory: string): () => void {
   }
 }
 
-/** On Windows a file can be opened so that nobody else can open it, nor read who has. */
+/** Opens the file exclusively on Windows. Other processes then cannot even read the holder's name. */
 function openAlone(directory: string, path: string): number {
   try {
     return openSync(path, constants.O_RDWR | constants.O_CREAT | UV_FS_O_EXLOCK);
@@ -147,9 +148,9 @@ function openAlone(directory: string, path: string): number {
 
 const UNWRITABLE = ['EROFS', 'EACCES', 'EPERM'];
 
-/** @returns the descriptor of the lock's file; null: there is a lock. @throws DiskError */
+/** Returns the descriptor of the new lock file, or null if one exists already. @throws DiskError */
 function tryCreate(path: string): number | null {
-  // Process ids are the same in several containers.
+  // The name is random, because process ids repeat across containers.
   const draft = `${path}.${randomBytes(6).toString('hex')}`;
   const fd = attempt('lock', path, () => openSync(draft, 'wx+'));
   try {
@@ -168,7 +169,7 @@ function tryCreate(path: string): number | null {
   }
 }
 
-/** There is a moment in which the file names nobody, and another process may remove it. */
+/** Without a link the file is briefly empty, and another process may remove it in that moment. */
 function tryCreateWithoutLink(path: string): number | null {
   let fd: number;
   try {
@@ -183,7 +184,7 @@ function tryCreateWithoutLink(path: string): number | null {
   return null;
 }
 
-/** @returns false: another process has locked the file. */
+/** Returns false if another process has locked the file. */
 function lockAndName(fd: number): boolean {
   const answer = tryFlock(fd);
   if (answer === 'busy') return false;
@@ -191,7 +192,7 @@ function lockAndName(fd: number): boolean {
   return true;
 }
 
-/** Removes a lock whose holder is gone. @throws EnvelopeError `LOCKED`, DiskError */
+/** Removes the lock of a dead holder. @throws EnvelopeError `LOCKED`, DiskError */
 function removeAbandoned(directory: string, path: string): void {
   const fd = openExisting(path);
   if (fd === null) return;
@@ -204,36 +205,35 @@ function removeAbandoned(directory: string, path: string): void {
     if (!isGone && (isAlive(holder, fd) || (answer === 'taken' && isOpenElsewhere(fd)))) {
       throw lockedError(directory, path, holder);
     }
-    // Before this process had the lock, another one may have removed the file, and taken the path for its own.
+    // Another process may have replaced the file before this one locked it.
     if (whichFile(path, fd) !== 'own') return;
     moveAside(path, fd);
-    // An earlier version, which names no place, would not notice.
-    if (!isGone && holder.place !== null && !isOfThisPlace(holder)) letHolderNotice();
+    // Do not wait for an earlier version, which records no host and never checks its lock.
+    if (!isGone && holder.place !== null && !isLocalHolder(holder)) waitForOldHolder();
   } finally {
     closeQuietly(fd);
   }
 }
 
-/** Null: it is gone. */
 function openExisting(path: string): number | null {
   try {
     return openSync(path, 'r+');
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return null;
-    // That of another user: it can be locked all the same, but for one on another machine.
+    // Another user's file can be locked through a read-only descriptor, except on network file systems.
     if (UNWRITABLE.includes(code)) return attempt('lock', path, () => openSync(path, 'r'));
     throw toDiskError('lock', path, error);
   }
 }
 
-/** Removes the file if it is the one that is open here: an earlier version may have taken the path for another by now. */
+/** Removes the file only if it is still the one open as `fd`. An earlier version may have replaced it. */
 function moveAside(path: string, fd: number): void {
   const aside = `${path}.stale.${randomBytes(6).toString('hex')}`;
   try {
     renameSync(path, aside);
   } catch {
-    // Another process was faster, and there may be a new lock: look again.
+    // Another process was faster and may have created a new lock. The caller tries again.
     return;
   }
   if (whichFile(aside, fd) !== 'own') putBack(aside, path);
@@ -244,11 +244,11 @@ function putBack(aside: string, path: string): void {
   try {
     linkSync(aside, path);
   } catch {
-    // Taken by a third process in between, or no hard links: the holder will notice.
+    // A third process took the path, or hard links are unsupported. The holder will notice its loss.
   }
 }
 
-function letHolderNotice(): void {
+function waitForOldHolder(): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, TAKEOVER_WAIT_MS);
 }
 
@@ -269,7 +269,7 @@ function assertUnlocked(directory: string): void {
 }
 
 function lockedError(directory: string, path: string, holder: Holder | null): EnvelopeError {
-  const isOwn = holder !== null && holder.pid === process.pid && isOfThisPlace(holder);
+  const isOwn = holder !== null && holder.pid === process.pid && isLocalHolder(holder);
   const advice = isOwn
     ? '. That is this very process: close it there first, or share what is open, on `globalThis` if a development server loads modules anew'
     : '';
@@ -279,7 +279,7 @@ function lockedError(directory: string, path: string, holder: Holder | null): En
   );
 }
 
-/** Null: the file names nobody, or cannot be read, as over SMB when another process has locked it. */
+/** Null if the file names no holder or cannot be read, as happens over SMB while it is locked. */
 function readHolder(fd: number): Holder | null {
   try {
     return parseHolder(readFileSync(fd, 'utf8'));
@@ -288,7 +288,7 @@ function readHolder(fd: number): Holder | null {
   }
 }
 
-/** Whether the path names the open file. What cannot be told counts as `own`: other errors will show. */
+/** Whether the path names the open file. An unexpected error counts as `own`, since other operations will report it. */
 function whichFile(path: string, fd: number): 'own' | 'other' | 'none' {
   try {
     const named = statSync(path, { bigint: true });
@@ -302,7 +302,5 @@ function whichFile(path: string, fd: number): 'own' | 'other' | 'none' {
 function remove(path: string): void {
   try {
     unlinkSync(path);
-  } catch {
-    // Gone already.
-  }
+  } catch {}
 }

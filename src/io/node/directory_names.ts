@@ -1,4 +1,4 @@
-/** Making the names in directories durable: what `PathSync` needs of the real disk, and the same within one call. */
+/** Directory syncs on the real disk, in an asynchronous and a blocking form. Both go through `PathSync`. */
 import {
   accessSync,
   close,
@@ -21,10 +21,7 @@ import type { PoolShare } from './pool_share.ts';
 
 const OPERATION = 'syncDirectory';
 
-/**
- * Windows has no sync of a directory: `FlushFileBuffers` wants a handle that may write, and answers `EPERM`. NTFS keeps names
- * in its journal, in order.
- */
+/** Windows cannot sync a directory (`FlushFileBuffers` gives `EPERM`). NTFS journals names in order instead. */
 const CAN_SYNC = process.platform !== 'win32';
 
 const later: SingleSync = {
@@ -72,7 +69,7 @@ export function makePathSync(pool: PoolShare): PathSync {
   });
 }
 
-/** The names in the directory, and its own path, are durable when it returns. @throws DiskError */
+/** Blocks until the directory's entries and its own path are durable. @throws DiskError */
 export function syncDirectoryNow(path: string): void {
   if (!CAN_SYNC) return;
   const done: Done = (error) => {
@@ -82,8 +79,8 @@ export function syncDirectoryNow(path: string): void {
 }
 
 /**
- * Null for a mount point, too, whose name is in another file system, and where this process may not read the directory above:
- * then it was somebody else who made the name.
+ * Also null for a mount point, and for a parent that this process may not read. In both cases this program did not create
+ * the name.
  */
 function parentOf(path: string): string | null {
   if (!CAN_SYNC) return null;
@@ -98,7 +95,7 @@ function parentOf(path: string): string | null {
   }
 }
 
-/** Some file systems cannot sync directories and say `EINVAL`: names are not safe on those, so it is an error here. */
+/** Some file systems cannot sync directories and give `EINVAL`. Files could vanish there, so it stays an error. */
 function syncError(path: string, error: NodeJS.ErrnoException): DiskError {
   if (error.code !== 'EINVAL') return toDiskError(OPERATION, path, error);
   const message = 'this file system cannot sync directories, so that files could vanish: keep data elsewhere';

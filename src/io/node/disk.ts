@@ -1,10 +1,10 @@
 /**
- * The real disk. Each kind of file has a room of its own: `append_file.ts` for what is written, `read_file.ts` and
- * `mmap.ts` for what no longer changes, `preallocate.ts` for what will be written.
+ * The real disk. `append_file.ts` writes files, `read_file.ts` and `mmap.ts` read immutable ones, and `preallocate.ts`
+ * creates zeroed ones.
  *
- * Writes are in the page cache when `append` returns: the process may be killed then, but the machine may not. Only a
- * sync waits for the device, on Node's thread pool (`pool_share.ts`). On macOS Node's `fsync` and `fdatasync` flush the drive's own cache
- * as well (`F_FULLFSYNC`).
+ * When `append` returns the bytes are in the page cache, so they survive a killed process but not a power cut. Only a sync
+ * waits for the device, on Node's thread pool (`pool_share.ts`). On macOS Node's syncs also flush the drive's cache
+ * (`F_FULLFSYNC`).
  */
 import {
   fdatasync,
@@ -34,9 +34,9 @@ import { renamePath } from './renaming.ts';
 
 export interface NodeDiskOptions {
   readonly reads: Reads;
-  /** For `direct`: how much memory the pages of files may take, in bytes; 64 MiB unless said otherwise. */
+  /** The size of the page cache for `direct` reads. Default: 64 MiB. */
   readonly pageCacheBytes?: number;
-  /** Threads of Node's pool that may wait for this disk at a time; all but two unless said otherwise. */
+  /** How many threads of Node's pool may wait for this disk at once. Default: all but two. */
   readonly poolThreads?: number;
 }
 
@@ -46,7 +46,6 @@ export class NodeDisk implements Disk {
   readonly #reads: Reads;
   readonly #pool: PoolShare;
   readonly #pathSync: PathSync;
-  /** Null: the disk has none of its own. */
   readonly pageCache: PageCache | null;
 
   constructor(options: NodeDiskOptions) {
@@ -55,7 +54,7 @@ export class NodeDisk implements Disk {
     this.#pathSync = makePathSync(this.#pool);
     this.pageCache =
       options.reads === 'direct' ? new PageCache(options.pageCacheBytes ?? PAGE_CACHE_BYTES) : null;
-    // What maps files is loaded now: it would hold up the first flush for ten milliseconds and more.
+    // Load the mmap binding now. Loading it lazily would delay the first flush by ten milliseconds or more.
     if (options.reads === 'auto' || options.reads === 'mmap') canMap();
   }
 
@@ -64,7 +63,7 @@ export class NodeDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    // Not `existsSync`, to which a directory that may not be searched is a file that does not exist.
+    // `existsSync` would report a file in an unsearchable directory as missing.
     try {
       statSync(path);
       return true;
@@ -144,7 +143,7 @@ export class NodeDisk implements Disk {
       if (!statSync(to).isDirectory()) {
         throw new DiskError('renameDirectory', to, 'EEXIST', 'a file has this name');
       }
-      // Not only where renaming replaces empty directories: whoever has put something there meanwhile is told so.
+      // Remove it explicitly: not every system replaces an empty directory, and a non-empty one must cause an error.
       this.removeDirectory(to);
     }
     try {

@@ -10,13 +10,13 @@ export function attempt<T>(operation: string, path: string, call: () => T): T {
   }
 }
 
-/** @param context Put before the system's message: what else the operation was about, ending in `: `. */
+/** @param context A prefix for the system's message, ending in `: `. */
 export function toDiskError(operation: string, path: string, error: unknown, context = ''): DiskError {
   if (error instanceof DiskError) return error;
   if (!(error instanceof Error)) return new DiskError(operation, path, 'EIO', String(error));
   const { code, message, syscall } = error as NodeJS.ErrnoException;
   if (code === undefined || syscall === undefined) {
-    // Not the system's: an argument that Node refuses before it asks.
+    // Node rejected an argument before making the system call.
     return new DiskError(operation, path, 'EINVAL', message);
   }
   return new DiskError(operation, path, code, context + plainMessage(code, syscall, message));
@@ -38,7 +38,7 @@ export function checkRange(path: string, offset: number, length: number, size: n
   );
 }
 
-/** From `ENOENT: no such file or directory, open '/a'` what is not said beside it anyway. */
+/** Strips the code and the system call from a message like `ENOENT: no such file or directory, open '/a'`. */
 function plainMessage(code: string, syscall: string, message: string): string {
   const start = message.startsWith(`${code}: `) ? code.length + 2 : 0;
   const end = message.lastIndexOf(`, ${syscall}`);

@@ -1,9 +1,9 @@
 /**
- * `flock(2)`, a lock on an open file: nobody else on this kernel has it, in whatever process, thread or container, and the
- * kernel lets go of it when the file is closed, which the end of a process does too. Node opens files close-on-exec, so a
- * child process does not keep it.
+ * `flock(2)`: an exclusive lock on an open file, across all processes, threads and containers of one kernel. The kernel
+ * releases it when the file is closed or the process ends. Node opens files close-on-exec, so child processes do not inherit
+ * it.
  *
- * NFS and SMB turn it into a lock on the server, which holds among machines. There the file has to be open for writing.
+ * NFS and SMB lock on the server, which works across machines. There the file must be open for writing.
  */
 import { constants } from 'node:os';
 import { type Koffi, loadKoffi } from './koffi.ts';
@@ -19,20 +19,19 @@ const F_SETSIG = 10;
 const F_SETLEASE = 1024;
 const F_WRLCK = 1;
 const F_UNLCK = 2;
-/** Another process that only looks at the file has it open for less than that. */
+/** A process that merely inspects the file closes it sooner than this. */
 const GLANCE_MS = 10;
 const GLANCES = 10;
 
 interface Calls {
   readonly koffi: Koffi;
   flock(fd: number, operation: number): number;
-  /** Linux alone. */
   readonly fcntl: ((fd: number, command: number, type: 'int', argument: number) => number) | null;
 }
 
 let calls: Calls | null | undefined;
 
-/** Takes the lock unless another open file has it; does not wait. */
+/** Takes the lock if it is free, without waiting. */
 export function tryFlock(fd: number): FlockAnswer {
   if (calls === undefined) calls = loadCalls();
   if (calls === null) return 'unsupported';
@@ -46,16 +45,16 @@ export function tryFlock(fd: number): FlockAnswer {
 }
 
 /**
- * Whether any process on this kernel, in whatever container, keeps the file open beside this descriptor, which may write. The
- * kernel grants a write lease on a file only when nobody does (fcntl(2), "Leases"). False where it does not tell: on other
- * systems, and for another user's file.
+ * Whether any process on this kernel, in any container, has the file open apart from the writable `fd`. The kernel grants a
+ * write lease only if none does (fcntl(2), "Leases"). Returns false when leases are unavailable: on other systems, and for
+ * another user's file.
  */
 export function isOpenElsewhere(fd: number): boolean {
   if (calls === undefined) calls = loadCalls();
   const fcntl = calls?.fcntl ?? null;
   if (calls === null || fcntl === null) return false;
-  // Who opens the file in the moment of the lease is held up, and the kernel tells this process by a signal: not by SIGIO,
-  // which would end it, but by one that is ignored.
+  // If another process opens the file during the lease, the kernel signals this one. SIGIO would kill it, so use SIGURG,
+  // which is ignored.
   if (fcntl(fd, F_SETSIG, 'int', constants.signals.SIGURG) !== 0) return false;
   for (let glance = 0; glance < GLANCES; glance++) {
     if (fcntl(fd, F_SETLEASE, 'int', F_WRLCK) === 0) {

@@ -1,7 +1,6 @@
 /**
- * The disk of whoever holds a data directory: before each change, and before a sync is called durable, it asks the lock
- * whether the directory is still its own. What was written before another process took it and is not yet acknowledged may
- * be missing there; what that process writes must not be written over.
+ * Wraps a disk and checks the directory lock before each change, and before reporting a sync as durable. After a takeover
+ * this process must neither acknowledge writes that the new holder may lack, nor overwrite the new holder's data.
  */
 import type { DiskError } from '../../base/errors.ts';
 import type { Access, AppendFile, Disk, ReadFile } from '../disk.ts';

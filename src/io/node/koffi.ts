@@ -1,6 +1,6 @@
 /**
- * The optional package `koffi`, which calls functions of the system's C library. Null where it cannot be loaded, and where
- * the declarations of this project do not hold: on Windows, and on 32-bit systems, whose `off_t` has another width.
+ * Loads the optional package `koffi`, which calls the system's C library. Gives null if it cannot be loaded, and where our C
+ * declarations are wrong: on Windows, and on 32-bit systems with their narrower `off_t`.
  */
 import { createRequire } from 'node:module';
 
@@ -8,7 +8,7 @@ export interface Koffi {
   load(path: string | null): Library;
   view(pointer: unknown, length: number): ArrayBuffer;
   address(pointer: unknown): bigint;
-  /** Of this thread's last call. */
+  /** The errno of this thread's last call. */
   errno(): number;
 }
 

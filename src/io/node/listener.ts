@@ -1,8 +1,8 @@
 /**
- * Listens on an address. A name may not be known yet, as in a container that has just started: it is looked up again for a
- * while. Of several addresses the first that this machine has is taken.
+ * Listens on an address. An unknown host name is retried for a while, since a new container may not resolve it yet. If the
+ * name has several addresses, the listener takes the first local one.
  *
- * Failures get the system's error name as their code, and say which address they are about and what to do.
+ * Errors have the system's error name as their code, and give the address and advice.
  */
 
 import type { LookupAddress, LookupAllOptions } from 'node:dns';
@@ -16,7 +16,7 @@ import { NodeConnection, SOCKET_OPTIONS } from './connection.ts';
 import { clearTimeout, monotonicMs, setImmediate, setTimeout } from './timers.ts';
 import type { NodeTls } from './tls.ts';
 
-/** As that of `node:dns`, asked for all addresses. */
+/** The `lookup` of `node:dns`, with `all: true`. */
 export type Lookup = (
   host: string,
   options: LookupAllOptions,
@@ -33,14 +33,13 @@ export interface NodeListenerOptions {
 }
 
 const LOOKUP_PAUSE_MS = 500;
-const LOOKUP_PATIENCE_MS = 60_000;
+const LOOKUP_TIMEOUT_MS = 60_000;
 
 export class NodeListener implements Listener {
   readonly #options: NodeListenerOptions;
   readonly #name: string;
   readonly #server: Server;
   readonly #startedAtMs = monotonicMs();
-  /** Of the host, not tried yet. */
   #addresses: LookupAddress[] = [];
   #timer: NodeJS.Timeout | null = null;
   #isClosed = false;
@@ -52,7 +51,7 @@ export class NodeListener implements Listener {
     this.#server = createServer(SOCKET_OPTIONS);
     this.#server.on('connection', (socket: Socket) => this.#accept(socket));
     this.#server.on('error', (error: NodeJS.ErrnoException) => this.#onServerError(error));
-    // Closed before it has begun, it begins to listen all the same on some versions of Node.
+    // Some Node versions start listening even if the server was closed before.
     this.#server.on('listening', () => {
       if (this.#isClosed) this.#server.close();
     });
@@ -81,12 +80,12 @@ export class NodeListener implements Listener {
         this.#listenOnNext();
         return;
       }
-      if (monotonicMs() - this.#startedAtMs >= LOOKUP_PATIENCE_MS) {
+      if (monotonicMs() - this.#startedAtMs >= LOOKUP_TIMEOUT_MS) {
         this.#fail(error);
         return;
       }
       if (this.#timer === null) {
-        const fields = { address: this.#name, patience_ms: LOOKUP_PATIENCE_MS, why: UNKNOWN_NAME };
+        const fields = { address: this.#name, patience_ms: LOOKUP_TIMEOUT_MS, why: UNKNOWN_NAME };
         logger?.log('warn', 'host-not-found', fields);
       }
       this.#timer = setTimeout(() => this.#lookUp(), LOOKUP_PAUSE_MS);
@@ -102,7 +101,7 @@ export class NodeListener implements Listener {
     try {
       this.#server.listen(this.#options.address.port, host);
     } catch (error) {
-      // An address that Node refuses to try.
+      // Node rejected the address itself.
       setImmediate(() => this.#fail(error));
     }
   }
@@ -118,7 +117,7 @@ export class NodeListener implements Listener {
     const remote = formatAddress({ host: remoteAddress, port: remotePort });
     const connection = new NodeConnection(socket, remote, null, this.#options.tls);
     if (this.#isClosed) {
-      // It was in the queue of the listener that is no more.
+      // The connection was still in the backlog when the listener closed.
       connection.handler = NOBODY;
       connection.destroy();
       return;

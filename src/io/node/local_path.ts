@@ -1,7 +1,7 @@
-/** Paths as the rest of the project takes them: with `/` between the parts, which Windows understands too. */
+/** Converts paths to the project's form, with `/` as the separator. Windows accepts that too. */
 import { resolve, sep } from 'node:path';
 
-/** The absolute path, from where the process is now, without a slash at its end. */
+/** Resolves the path against the working directory. The result has no trailing slash. */
 export function localPath(path: string): string {
   return withSlashes(resolve(path), sep);
 }

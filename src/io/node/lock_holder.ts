@@ -1,12 +1,9 @@
 /**
- * Who holds a data directory, as its file `LOCK` says:
+ * The contents of a data directory's `LOCK` file: `PROCESS_ID STARTED_AT flock|file HOST PID_NAMESPACE`.
  *
- *     PROCESS_ID STARTED_AT flock|file HOST PID_NAMESPACE
- *
- * `STARTED_AT` is in clock ticks since boot, from /proc, and empty where that does not exist: it tells a reused process id
- * apart. `flock`: the kernel knows whether the holder lives, and the rest is for people; `file`: it does not, and the
- * process id has to tell. A process id means something only in the PID namespace that it is from, so the last two words say
- * which that is. Earlier versions write and read the first two words alone.
+ * `STARTED_AT` detects a reused process id. It is in clock ticks since boot, and empty without /proc. With `flock`, the
+ * kernel knows whether the holder lives, and the other fields are for people. With `file`, the process id must decide, and
+ * is meaningful only on that host and in that PID namespace. Earlier versions write and read only the first two fields.
  */
 import { fstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -15,7 +12,7 @@ export interface Holder {
   readonly pid: number;
   readonly startedAt: string;
   readonly kind: 'flock' | 'file';
-  /** Host and PID namespace; null: an earlier version wrote the file. */
+  /** Host and PID namespace, or null if an earlier version wrote the file. */
   readonly place: string | null;
 }
 
@@ -23,7 +20,6 @@ export function holderText(kind: Holder['kind']): string {
   return `${process.pid} ${processState(process.pid)?.startedAt ?? ''} ${kind} ${ownPlace()}\n`;
 }
 
-/** Null: the text names nobody. */
 export function parseHolder(text: string): Holder | null {
   const [pid, startedAt = '', kind, ...place] = text.trim().split(' ');
   const number = Number(pid);
@@ -36,8 +32,8 @@ export function parseHolder(text: string): Holder | null {
   };
 }
 
-/** Whether its process id is one that this process could ask the system about. */
-export function isOfThisPlace({ place }: Holder): boolean {
+/** Whether the holder is on this host and in this PID namespace. */
+export function isLocalHolder({ place }: Holder): boolean {
   return place === ownPlace();
 }
 
@@ -49,16 +45,15 @@ export function describeHolder(holder: Holder | null): string {
 }
 
 /**
- * Whether a process of this PID namespace has the holder's id and start time. Of this process itself: whether it has the
- * file open, as a thread that has ended without letting go has not.
- *
- * @param fd The file, which the caller has open.
+ * Whether a process in this PID namespace has the holder's id and start time. If that is this process, it must also have the
+ * file open elsewhere, since the holding thread may have ended without releasing the lock.
+ * @param fd The caller's descriptor of the lock file.
  */
 export function isAlive(holder: Holder, fd: number): boolean {
   try {
     process.kill(holder.pid, 0);
   } catch (error) {
-    // Not ours to signal is alive all the same.
+    // A process that we may not signal is still alive.
     return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
   const state = processState(holder.pid);
@@ -68,7 +63,7 @@ export function isAlive(holder: Holder, fd: number): boolean {
   return holder.pid !== process.pid || isOpenTwice(fd);
 }
 
-/** Whether this process has the file open by another descriptor too; so does one whose descriptors the system does not tell. */
+/** Whether this process has another descriptor for the file. True if the system cannot list descriptors. */
 function isOpenTwice(fd: number): boolean {
   try {
     const { dev, ino } = fstatSync(fd);
@@ -78,7 +73,7 @@ function isOpenTwice(fd: number): boolean {
         const file = fstatSync(Number(name));
         return file.ino === ino && file.dev === dev;
       } catch {
-        // That of the listing itself.
+        // This was the descriptor of the directory listing itself.
         return false;
       }
     });
@@ -101,15 +96,15 @@ function pidNamespace(): string {
 
 interface ProcessState {
   readonly startedAt: string;
-  /** It is dead, all its threads are, and their files are closed, but its parent has not asked how it ended. */
+  /** True for a zombie whose threads have all exited and whose files are closed. */
   readonly hasEnded: boolean;
 }
 
-/** Null: the system does not tell, or the process is gone. */
+/** Null if the process is gone or the system has no /proc. */
 function processState(pid: number): ProcessState | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // The name in parentheses may hold spaces; behind it are field 3 and those that follow.
+    // The name in parentheses may contain spaces. Field 3 comes after it.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     const isZombie = fields[0] === 'Z' || fields[0] === 'X';
     const hasEnded = isZombie && readdirSync(`/proc/${pid}/task`).length <= 1;

@@ -13,7 +13,7 @@ import { wallMs } from './timers.ts';
 export type LogFormat = 'logfmt' | 'json';
 
 export interface NodeLoggerOptions {
-  /** Less severe events are left out; `silent` leaves out all. */
+  /** Less severe events are dropped. `silent` drops all. */
   readonly level: LogLevel | 'silent';
   /** Default: `logfmt`. */
   readonly format?: LogFormat;
@@ -35,7 +35,7 @@ const RESERVED = new Set(['time', 'level', 'event']);
 /** Names and values that logfmt takes as they are. */
 const PLAIN = /^[^\s"=\p{Cc}\p{Cf}\p{Cs}]+$/u;
 const NAME_BREAKERS = /[\s"=\p{Cc}\p{Cf}]/gu;
-/** What JSON leaves as it is although a terminal or a reader of lines may not. */
+/** Characters that JSON does not escape, but that can confuse a terminal or a line parser. */
 const UNPRINTABLE = /[\u007f-\u009f\u2028\u2029\p{Cf}]/gu;
 
 export class NodeLogger implements Logger {
@@ -85,7 +85,7 @@ function quote(value: string): string {
 }
 
 function escapeCharacter(character: string): string {
-  // By code unit: a character beyond the basic plane has two.
+  // Escape each code unit, since a character outside the basic plane has two.
   let escaped = '';
   for (let i = 0; i < character.length; i++) {
     escaped += `\\u${character.charCodeAt(i).toString(16).padStart(4, '0')}`;
@@ -97,7 +97,7 @@ let isGuarded = false;
 
 function writeToStandardError(line: string): void {
   if (!isGuarded) {
-    // Whoever read the log is gone. That must not end a node that serves.
+    // A closed standard error must not kill a serving node.
     process.stderr.on('error', ignore);
     isGuarded = true;
   }

@@ -1,12 +1,10 @@
 /**
- * Read-only memory maps of whole files through `koffi`, where that optional package can be loaded: reading without
- * copying and without a system call.
+ * Read-only memory maps of whole files, through the optional package `koffi`. Reads then need no copy and no system call.
  *
- * Two things end the process rather than throw, so nobody may come near them:
- * - touching a mapping that is gone (SIGSEGV). A mapping is therefore given back only when control has returned to the
- *   event loop after its `close`; by the seam's contract nobody uses a view beyond that. Each opened file has a mapping
- *   of its own, so no close can take the memory from under another reader;
- * - touching mapped bytes that the file has no more (SIGBUS). Only files that no longer change are mapped.
+ * Two mistakes kill the process instead of throwing:
+ * - Touching an unmapped range (SIGSEGV). So a mapping is released only after the turn of its `close`, when the seam forbids
+ *   using its views. Each open file has its own mapping, so a close never affects another reader.
+ * - Touching bytes beyond the end of a truncated file (SIGBUS). So only immutable files are mapped.
  */
 import { getSystemErrorName } from 'node:util';
 import { Queue } from '../../base/queue.ts';
@@ -25,28 +23,24 @@ interface Calls {
 
 interface Munmap {
   (address: bigint, length: number): number;
-  /** The same on Node's thread pool. */
   async(address: bigint, length: number, done: () => void): void;
 }
 
-/**
- * Given back at a time. The system takes half a microsecond and more for each page that was read, in which no other thread
- * of the process can map anything.
- */
+/** Bytes unmapped per call. Each touched page takes half a microsecond or more, and no other thread can map meanwhile. */
 const UNMAPPED_BYTES_MAX = 1024 * 1024;
 const PROT_READ = 1;
 const MAP_SHARED = 1;
-/** `(void *) -1`. It is no null pointer: a view of it could be made, and would end the process when touched. */
+/** `(void *) -1`. It is not a null pointer, so a view of it could be created, and would crash when touched. */
 const MAP_FAILED = 2n ** 64n - 1n;
 /**
- * Longer files are not mapped. Node 20 ends the process when asked for an ArrayBuffer of more than 4 GiB over foreign
- * memory, and what is near that limit is nothing that this project writes.
+ * Longer files are not mapped. Node 20 aborts on an external ArrayBuffer above 4 GiB, and this project writes no file near
+ * that size.
  */
 export const MAPPED_BYTES_MAX = 2 ** 31;
 
 let calls: Calls | null | undefined;
 
-/** Whether files can be mapped here at all: a 64-bit POSIX system, `koffi` installed, and an engine that takes the memory. */
+/** Mapping needs a 64-bit POSIX system, `koffi`, and an engine that accepts external memory. */
 export function canMap(): boolean {
   calls ??= loadCalls();
   return calls !== null;
@@ -67,7 +61,7 @@ export function mapFile(fd: number, length: number): MapOutcome {
   try {
     return { ok: true, mapping: new Mapping(calls, pointer, length) };
   } catch (error) {
-    // An engine that does not take the memory, although nothing said so before.
+    // The engine rejected external memory, although `hasMemoryCage` was false.
     calls.munmap(calls.koffi.address(pointer), length);
     return refuse('ENOTSUP', error instanceof Error ? error.message : String(error));
   }
@@ -84,10 +78,10 @@ export class Mapping {
     this.bytes = new Uint8Array(mapCalls.koffi.view(pointer, length));
   }
 
-  /** Gives the memory back, from when this turn of the event loop is over. Idempotent. */
+  /** Unmaps the memory after the current turn of the event loop. Idempotent. */
   close(): void {
     if (this.#pointer === null) return;
-    setImmediate(giveBack, this.#calls.munmap, this.#calls.koffi.address(this.#pointer), this.bytes.length);
+    setImmediate(unmap, this.#calls.munmap, this.#calls.koffi.address(this.#pointer), this.bytes.length);
     this.#pointer = null;
   }
 }
@@ -99,32 +93,32 @@ interface Range {
 }
 
 /**
- * What waits to be given back by the thread pool, one part at a time: the last part of a removed file takes the file's
- * pages along, which is milliseconds more.
+ * Ranges waiting to be unmapped on the thread pool. Unmapping the last part of a deleted file also frees its pages, which
+ * takes milliseconds.
  */
 const ranges = new Queue<Range>();
-let isGivingBack = false;
+let isUnmapping = false;
 
-function giveBack(munmap: Munmap, address: bigint, length: number): void {
+function unmap(munmap: Munmap, address: bigint, length: number): void {
   ranges.push({ munmap, address, length });
-  if (!isGivingBack) giveBackNext(0);
+  if (!isUnmapping) unmapNext(0);
 }
 
-/** @param from How much of the first range is gone. */
-function giveBackNext(from: number): void {
+/** @param from How many bytes of the first range are already unmapped. */
+function unmapNext(from: number): void {
   const range = ranges.first;
-  isGivingBack = range !== null;
+  isUnmapping = range !== null;
   if (range === null) return;
   const { munmap, address, length } = range;
   const part = Math.min(length - from, UNMAPPED_BYTES_MAX);
   const isLast = from + part === length;
   if (isLast) ranges.shift();
-  const next = (): void => giveBackNext(isLast ? 0 : from + part);
+  const next = (): void => unmapNext(isLast ? 0 : from + part);
   const at = address + BigInt(from);
   try {
     munmap.async(at, part, next);
   } catch {
-    // The program has as many other calls under way as `koffi` takes.
+    // `koffi` has reached its limit of concurrent asynchronous calls.
     munmap(at, part);
     setImmediate(next);
   }
@@ -135,8 +129,8 @@ function refuse(errno: string, message: string): MapOutcome {
 }
 
 /**
- * V8's sandbox ("memory cage") holds the memory of all ArrayBuffers, and refuses other memory, or ends the process. Electron has it
- * since version 21, and does not say so in `process.config`; a build of Node that has it does.
+ * V8's sandbox ("memory cage") rejects external ArrayBuffers or aborts. Electron has it since version 21, without saying so
+ * in `process.config`. A Node build that has it does say so.
  */
 function hasMemoryCage(): boolean {
   if (process.versions.electron !== undefined) return true;

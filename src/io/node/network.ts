@@ -1,9 +1,8 @@
 /**
- * TCP: listeners and connections over `node:net`. `connection.ts` holds what a connection does, `listener.ts` what a listener
- * does.
+ * TCP over `node:net`. See `connection.ts` and `listener.ts`.
  *
- * A name is looked up each time that it is dialled, so one that resolves late, or to another address than before, is found
- * in the end. All its addresses are tried, one after the other.
+ * A host name is resolved on every dial, so names that appear late or change their address are found eventually. All its
+ * addresses are tried in turn.
  */
 import { type LookupAddress, lookup } from 'node:dns';
 import { isIP, Socket } from 'node:net';
@@ -18,20 +17,16 @@ import { setImmediate } from './timers.ts';
 import type { NodeTls } from './tls.ts';
 
 export interface NodeNetworkOptions {
-  /** The system's, unless said. */
   readonly lookup?: Lookup;
-  /** Is told of names that a listener waits for. */
+  /** Gets a warning when a listener waits for its host name to resolve. */
   readonly logger?: Logger;
   /** Listeners take TLS as well as plain connections. */
   readonly tls?: NodeTls;
-  /** Connections are dialled with TLS; asked for each. */
+  /** Called for each outgoing connection, to get its TLS options. */
   readonly dialTls?: (() => ConnectionOptions) | undefined;
 }
 
-/**
- * Node gives up an address after this, unless it is the last one, and tries the next. Its own default, 250 ms, is too short for
- * networks between continents.
- */
+/** Node tries the next address after this long. Its default of 250 ms is too short between continents. */
 const ATTEMPT_MS = 1000;
 
 export class NodeNetwork implements Network {
@@ -66,7 +61,7 @@ export class NodeNetwork implements Network {
       const target = {
         host,
         port,
-        // By this the lookup is asked for all addresses.
+        // This makes Node ask the lookup for all addresses.
         autoSelectFamily: true,
         autoSelectFamilyAttemptTimeout: ATTEMPT_MS,
         lookup: this.#lookupInTurn,
@@ -83,17 +78,14 @@ export class NodeNetwork implements Network {
         socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
       }
     } catch (error) {
-      // An address that Node refuses to try, such as port 70000: told later, as any other failure.
+      // Node rejected the address, for example port 70000. Report it later, like any other failure.
       socket.destroy(toError(error));
     }
     readBeforeFailing(socket);
     return new NodeConnection(socket, formatAddress(address), handler);
   }
 
-  /**
-   * Begins with another address of the name each time: the first may be one where nobody answers in time, or somebody else
-   * does.
-   */
+  /** Rotates the name's addresses on each dial, since the first may be unresponsive or belong to another server. */
   readonly #lookupInTurn = (
     host: string,
     options: object,
@@ -113,13 +105,13 @@ export class NodeNetwork implements Network {
 }
 
 /**
- * Node closes a socket when a write fails, and drops what has arrived unread. That may be the last answers of a node that has
- * stopped, or its word on which requests it has read. So the failure waits until the loop has polled once more.
+ * Delays a write error until the loop has polled once more. Node would otherwise close the socket and drop unread input,
+ * which may hold a stopped node's last replies or its report of which requests it has read.
  */
 function readBeforeFailing(socket: Socket): void {
   type Done = (error?: Error | null) => void;
   const { _write, _writev } = socket;
-  // A stream has one write under way.
+  // A stream has only one write in flight.
   let pending: Done;
   const onWritten: Done = (error) => {
     if (error) setImmediate(() => setImmediate(pending, error));

@@ -1,7 +1,7 @@
 /** How many files and connections the system lets this process have open. */
 import { readFileSync } from 'node:fs';
 
-/** Null where the system does not say: it does on Linux. Node has raised the soft limit to the hard one by then. */
+/** Null except on Linux. Node has already raised the soft limit to the hard one. */
 export function openFilesMax(): number | null {
   try {
     const found = /^Max open files\s+(\d+)\s/m.exec(readFileSync('/proc/self/limits', 'utf8'));

@@ -1,34 +1,30 @@
 /**
- * A cache of file pages in memory of its own, of a fixed size, for files that are read past the system's cache (O_DIRECT).
- * Such reads want memory that begins where a page does, which a `Buffer` does not; that of a `WebAssembly.Memory` does.
+ * A fixed-size page cache for files read with O_DIRECT. Such reads need page-aligned memory, which `WebAssembly.Memory`
+ * provides and `Buffer` does not.
  *
- * What is thrown out is chosen by the clock algorithm (Corbató, 1968): the hand goes round the frames, passes by once what
- * was used again since its last visit, and takes the first that was not. A page that is read once, as by a scan, counts as
- * not used: it is gone after one round, and what is read often stays.
+ * Eviction uses the clock algorithm (Corbató, 1968). A page counts as used only from its second access, so scans do not
+ * evict hot pages.
  *
- * Views are of the frames themselves as long as that is safe: by the seam's contract they must stay right until control
- * returns to the event loop, so a frame that was handed out is left alone until then. When half of the frames are, what
- * is handed out is copied.
+ * Reads return views of the frames. A view must stay valid for the rest of the turn, so its frame is pinned until then. Once
+ * half the frames are pinned, reads return copies.
  */
-import { readSync } from 'node:fs';
-import { DiskError } from '../../base/errors.ts';
-import { toDiskError } from './disk_error.ts';
+import { readInto } from './descriptor.ts';
 import { setImmediate } from './timers.ts';
 
-/** Four blocks of a table, usually: fewer reads for neighbours, and little that nobody asked for. */
+/** Usually four table blocks. That saves reads for neighbours without reading much in vain. */
 export const FRAME_BYTES: number = 16 * 1024;
-/** Fewer would not do for a merge of some tables. */
+/** A compaction of several tables needs at least this many. */
 const FRAMES_MIN = 16;
-/** Longer pieces are read past the cache: sections of tables, which are kept elsewhere. */
+/** Longer reads bypass the cache. They are table sections, which the table reader keeps itself. */
 const CACHED_BYTES_MAX = 4 * FRAME_BYTES;
-/** What they are read into, a part at a time. */
+/** The buffer for reads that bypass the cache. */
 const SCRATCH_BYTES = 256 * 1024;
 const WASM_PAGE_BYTES = 64 * 1024;
-/** More frames than a file can have: file and frame together make a key. */
+/** Exceeds the page count of any file, so file id and page number combine into one key. */
 const FRAMES_OF_FILE_MAX = 2 ** 24;
 const FREE = -1;
 
-/** As far as it is needed here; the types of Node leave it out. */
+/** Node's type declarations lack `WebAssembly`. */
 const { WebAssembly: wasm } = globalThis as unknown as {
   readonly WebAssembly: {
     readonly Memory: new (size: {
@@ -38,7 +34,7 @@ const { WebAssembly: wasm } = globalThis as unknown as {
   };
 };
 
-/** A file as it was opened: a later one with the same descriptor or path is another. */
+/** An open file. Its id is unique, even if the descriptor or path is reused. */
 export interface DirectSource {
   readonly id: number;
   readonly path: string;
@@ -49,12 +45,12 @@ export interface DirectSource {
 
 export interface PageCacheStatistics {
   readonly budgetBytes: number;
-  /** Looks at a page that was there, and that had to be read. */
+  /** Page accesses served from the cache, and from the disk. */
   readonly hits: number;
   readonly misses: number;
-  /** Bytes read from the disk, what passed the cache by included. */
+  /** Bytes read from the disk, including reads that bypass the cache. */
   readonly readBytes: number;
-  /** Files that could not be opened past the system's cache, and are read through it. */
+  /** Files that could not be opened with O_DIRECT, and use the system's cache instead. */
   readonly fallbacks: number;
 }
 
@@ -62,15 +58,14 @@ export class PageCache {
   readonly #frames: number;
   readonly #memory: Uint8Array;
   readonly #scratchAt: number;
-  /** Frame of each page that is here. */
+  /** Maps each cached page to its frame. */
   readonly #byKey = new Map<number, number>();
   readonly #keys: Float64Array;
-  /** Whether it was used again. */
   readonly #wasUsed: Uint8Array;
-  /** In which turn of the event loop it was handed out last. */
+  /** The last turn of the event loop in which each frame was pinned. */
   readonly #turns: Float64Array;
   #turn = 1;
-  /** Frames handed out in this turn; while there are any, its end is waited for. */
+  /** Frames pinned in this turn. The first pin schedules `#endTurn`. */
   #handedOut = 0;
   #hand = 0;
   #files = 0;
@@ -79,7 +74,7 @@ export class PageCache {
   #readBytes = 0;
   #fallbacks = 0;
 
-  /** @param budgetBytes Allocated at once, and a quarter of a MiB more; at least 256 KiB, at most 3 GiB. */
+  /** @param budgetBytes Allocated at once, plus 256 KiB. At least 256 KiB and at most 3 GiB. */
   constructor(budgetBytes: number) {
     this.#frames = Math.max(FRAMES_MIN, Math.floor(budgetBytes / FRAME_BYTES));
     this.#scratchAt = this.#frames * FRAME_BYTES;
@@ -100,7 +95,6 @@ export class PageCache {
     };
   }
 
-  /** For a file that is opened now. */
   nextId(): number {
     return this.#files++;
   }
@@ -116,7 +110,7 @@ export class PageCache {
    */
   view(source: DirectSource, offset: number, length: number): Uint8Array {
     if (length === 0) return new Uint8Array(0);
-    if (length > CACHED_BYTES_MAX) return this.#readPast(source, offset, length);
+    if (length > CACHED_BYTES_MAX) return this.#readUncached(source, offset, length);
     const first = Math.floor(offset / FRAME_BYTES);
     const within = offset - first * FRAME_BYTES;
     if (within + length <= FRAME_BYTES) {
@@ -139,7 +133,7 @@ export class PageCache {
     return bytes;
   }
 
-  /** False when enough frames have been handed out: this one may be needed again before the turn ends. */
+  /** Pins the frame for this turn. Returns false if too many frames are pinned already. */
   #handOut(frame: number): boolean {
     if (this.#turns[frame] === this.#turn) return true;
     if (2 * this.#handedOut >= this.#frames) return false;
@@ -171,7 +165,7 @@ export class PageCache {
     return frame;
   }
 
-  /** Fewer than all are handed out, so the hand comes to one within two rounds. */
+  /** At most half the frames are pinned, so the clock hand finds one within two rounds. */
   #freeFrame(): number {
     for (;;) {
       const frame = this.#hand;
@@ -181,14 +175,14 @@ export class PageCache {
         this.#wasUsed[frame] = 0;
         continue;
       }
-      // Whatever the read brings, the page that was here is not any more.
+      // Evict the old page now, even if the read then fails.
       if (this.#keys[frame] !== FREE) this.#byKey.delete(this.#keys[frame] ?? FREE);
       this.#keys[frame] = FREE;
       return frame;
     }
   }
 
-  #readPast(source: DirectSource, offset: number, length: number): Uint8Array {
+  #readUncached(source: DirectSource, offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);
     for (let done = 0; done < length; ) {
       const at = offset + done;
@@ -202,21 +196,9 @@ export class PageCache {
     return bytes;
   }
 
-  /** Reads at least `wanted` bytes from `offset` on, and `most` where the file has so many. Both are of whole frames. */
+  /** Reads between `wanted` and `most` bytes. `offset` and `most` are multiples of the frame size. */
   #read(source: DirectSource, offset: number, target: number, most: number, wanted: number): void {
-    let done = 0;
-    try {
-      while (done < wanted) {
-        const count = readSync(source.fd, this.#memory, target + done, most - done, offset + done);
-        if (count === 0) {
-          const message = `the file has been cut behind our back: it ends at offset ${offset + done}`;
-          throw new DiskError('view', source.path, 'EIO', message);
-        }
-        done += count;
-      }
-    } catch (error) {
-      throw toDiskError('view', source.path, error);
-    }
-    this.#readBytes += done;
+    const into = this.#memory.subarray(target, target + most);
+    this.#readBytes += readInto(source.path, source.fd, offset, into, wanted);
   }
 }

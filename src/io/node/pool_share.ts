@@ -7,7 +7,7 @@ import { Queue } from '../../base/queue.ts';
 
 const POOL_THREADS_DEFAULT = 4;
 
-/** Leaves one thread to the disk of the thread that writes tables, and one to everything else. */
+/** Leaves one thread for the table-writing worker's disk, and one for everything else. */
 export function diskThreadsDefault(): number {
   const poolThreads = Number.parseInt(process.env.UV_THREADPOOL_SIZE ?? '', 10);
   return Math.max(POOL_THREADS_DEFAULT, poolThreads || 0) - 2;
@@ -35,7 +35,7 @@ export class PoolShare {
       this.#waiting.shift()?.();
       done(outcome);
     });
-    // After the call: one that throws takes no thread.
+    // Decrement after the call, because a call that throws takes no thread.
     this.#free--;
   }
 }

@@ -1,7 +1,6 @@
 /**
- * Makes a file of zeros, off the main thread: create, write, `fdatasync`, close. The zeros are written and not merely
- * reserved, because a reserved block's first write changes the file's metadata again, which is what a later sync is to
- * be spared.
+ * Creates a file of zeros off the main thread: create, write, `fdatasync`, close. The zeros are really written. The first
+ * write to a merely reserved block changes metadata, which would slow down later syncs.
  */
 import { close, fdatasync, open, unlink, write } from 'node:fs';
 import { DiskError } from '../../base/errors.ts';
@@ -13,13 +12,13 @@ type SystemError = NodeJS.ErrnoException;
 
 const ZEROS = new Uint8Array(1024 * 1024);
 
-/** As `Disk.preallocate`. What was made is removed again when a step fails. */
+/** See `Disk.preallocate`. The file is removed if a step fails. */
 export function preallocateFile(path: string, bytes: number, done: Done): void {
   if (!Number.isSafeInteger(bytes) || bytes < 0) {
     setImmediate(done, new DiskError('preallocate', path, 'EINVAL', `${bytes} is not a size`));
     return;
   }
-  // Exclusive: what is removed after a failure is never somebody else's file.
+  // Create exclusively, so that the clean-up after a failure never removes another process's file.
   open(path, 'wx', (error, fd) => {
     if (error !== null) done(toDiskError('preallocate', path, error));
     else writeZeros(fd, 0, bytes, (failure) => finish(path, fd, failure, done));
@@ -43,7 +42,7 @@ function finish(path: string, fd: number, failure: SystemError | null, done: Don
   close(fd, (closeError) => {
     const cause = failure ?? closeError ?? null;
     if (cause === null) done(null);
-    // The remains are of no use, and may be what fills the disk. The first error is the one to tell.
+    // Remove the partial file, which may be filling the disk, and report the first error.
     else unlink(path, () => done(toDiskError('preallocate', path, cause)));
   });
 }

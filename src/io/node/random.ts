@@ -1,8 +1,8 @@
-/** Draws from the system's randomness, which differ from process to process: nobody may know an election's timer. */
+/** Random numbers from the system. They differ between processes, so election timeouts are unpredictable. */
 import { randomFillSync } from 'node:crypto';
 import type { Random } from '../random.ts';
 
-/** Draws taken from the system at once: a call to it costs as much as hundreds of them. */
+/** Numbers are fetched in batches, because one system call costs as much as hundreds of draws. */
 const POOL_DRAWS = 256;
 const TWO_TO_32 = 2 ** 32;
 

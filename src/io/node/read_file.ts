@@ -1,7 +1,3 @@
-/**
- * Immutable files: mapped where that is possible, read piece by piece otherwise. Both are read within the call; a page
- * that is not in memory makes it wait for the device.
- */
 import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { DiskError } from '../../base/errors.ts';
 import type { ReadFile } from '../disk.ts';
@@ -11,21 +7,27 @@ import { type Mapping, mapFile } from './mmap.ts';
 import type { DirectSource, PageCache } from './page_cache.ts';
 
 /**
- * How immutable files are read that are opened for `random` access. `auto` maps them, and falls back to `pread` for a file that cannot be mapped (see
- * `mapFile`: no `koffi`, more than 2 GiB, too many mappings). `mmap` refuses such a file instead; `pread` never maps.
- * `direct` reads past the system's cache into one of its own (`page_cache.ts`), and falls back to `pread` where the file
- * system cannot.
+ * How files opened for `random` access are read:
+ * - `auto` maps a file, and falls back to `pread` if it cannot (no `koffi`, over 2 GiB, too many mappings).
+ * - `mmap` maps a file or fails.
+ * - `pread` never maps.
+ * - `direct` uses O_DIRECT and its own cache (`page_cache.ts`), and falls back to `pread` if the file system cannot.
  */
 export type Reads = 'auto' | 'mmap' | 'pread' | 'direct';
 
 /** @param cache For `direct`. */
 export function openReadFile(path: string, reads: Reads, cache: PageCache | null): ReadFile {
-  if (reads === 'direct' && cache !== null) return openDirect(path, cache);
   const fd = attempt('open', path, () => openSync(path, 'r'));
   try {
     const stat = fstatSync(fd);
     if (stat.isDirectory()) throw new DiskError('open', path, 'EISDIR', 'this is a directory');
-    // What cannot be mapped because it is empty needs no mapping.
+    if (reads === 'direct' && cache !== null && stat.size > 0) {
+      const file = openDirect(path, stat.size, cache);
+      if (file === null) cache.noteFallback();
+      else closeSync(fd);
+      return file ?? new PreadFile(path, fd, stat.size);
+    }
+    // An empty file cannot be mapped.
     if (reads === 'pread' || reads === 'direct' || stat.size === 0) return new PreadFile(path, fd, stat.size);
     const outcome = mapFile(fd, stat.size);
     if (outcome.ok) {
@@ -40,34 +42,19 @@ export function openReadFile(path: string, reads: Reads, cache: PageCache | null
   }
 }
 
-function openDirect(path: string, cache: PageCache): ReadFile {
-  const plain = attempt('open', path, () => openSync(path, 'r'));
-  try {
-    const stat = fstatSync(plain);
-    if (stat.isDirectory()) throw new DiskError('open', path, 'EISDIR', 'this is a directory');
-    if (stat.size === 0) return new PreadFile(path, plain, 0);
-    const direct = openPastCache(path);
-    if (direct === null) {
-      cache.noteFallback();
-      return new PreadFile(path, plain, stat.size);
-    }
-    const file = new DirectFile({ id: cache.nextId(), path, fd: direct, size: stat.size }, cache);
-    // A file system may take the flag and refuse to read: better to know it now.
-    if (!file.canRead()) {
-      file.close();
-      cache.noteFallback();
-      return new PreadFile(path, plain, stat.size);
-    }
-    closeSync(plain);
-    return file;
-  } catch (error) {
-    closeQuietly(plain);
-    throw toDiskError('open', path, error);
-  }
+/** Returns null if O_DIRECT does not work for this file. */
+function openDirect(path: string, size: number, cache: PageCache): ReadFile | null {
+  const fd = openUncached(path);
+  if (fd === null) return null;
+  const file = new DirectFile({ id: cache.nextId(), path, fd, size }, cache);
+  // A file system may accept the flag and still refuse every read.
+  if (file.canRead()) return file;
+  file.close();
+  return null;
 }
 
-/** Null: this system or file system does not. */
-function openPastCache(path: string): number | null {
+/** Returns null if the system or file system does not support O_DIRECT. */
+function openUncached(path: string): number | null {
   const flag: number | undefined = constants.O_DIRECT;
   if (flag === undefined) return null;
   try {
@@ -93,7 +80,7 @@ class DirectFile implements ReadFile {
     this.#cache = cache;
   }
 
-  /** Reads the last page, where whoever opens a table begins. */
+  /** Tries the last page, which opening a table reads first anyway. */
   canRead(): boolean {
     try {
       this.#cache.view(this.#source, this.size - 1, 1);
@@ -147,7 +134,6 @@ class PreadFile implements ReadFile {
   readonly mapped = null;
   readonly path: string;
   readonly size: number;
-  /** Null when closed. */
   #fd: number | null;
 
   constructor(path: string, fd: number, size: number) {

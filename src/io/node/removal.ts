@@ -1,9 +1,9 @@
 /**
- * Removes files without waiting for what that takes. A file goes with the last that has it open, and giving up its pages and
- * its space takes the system milliseconds for some MiB: so the name goes at once, and the rest on the thread pool.
+ * Removes files without blocking. Freeing a file's pages and space takes milliseconds, and happens at its last close. So the
+ * file is opened, unlinked at once, and closed on the thread pool.
  *
- * One file at a time, as syncs of the log wait for the same few threads; and few wait, as each is a descriptor: when a merge
- * lets go of more at once, the others are removed in the call.
+ * Files are closed one at a time, because log syncs share those threads. The queue is short, because each file holds a
+ * descriptor. When it is full, files are removed synchronously.
  */
 import { close, constants, openSync, unlinkSync } from 'node:fs';
 import { Queue } from '../../base/queue.ts';
@@ -14,7 +14,7 @@ const REMOVED_MAX = 32;
 
 const removed = new Queue<{ readonly fd: number; readonly pool: PoolShare }>();
 
-/** @throws what `unlinkSync` does. */
+/** @throws the errors of `unlinkSync`. */
 export function removeFile(path: string, pool: PoolShare): void {
   const fd = openToRemove(path);
   try {
@@ -27,7 +27,6 @@ export function removeFile(path: string, pool: PoolShare): void {
   }
 }
 
-/** It leaves the queue when it is closed. */
 function closeFirst(): void {
   const { first } = removed;
   first?.pool.run(
@@ -39,11 +38,11 @@ function closeFirst(): void {
   );
 }
 
-/** Null: it cannot be opened, or is not to be, or the system keeps the name of a file that is open. */
+/** Returns null if the file cannot be opened, the queue is full, or the system cannot unlink open files (Windows). */
 function openToRemove(path: string): number | null {
   if (process.platform === 'win32' || removed.size >= REMOVED_MAX) return null;
   try {
-    // Whatever it is, opening does not wait for it.
+    // O_NONBLOCK keeps a special file, such as a FIFO, from blocking the call.
     return openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   } catch {
     return null;

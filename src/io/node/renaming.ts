@@ -1,6 +1,5 @@
 /**
- * Renames a file or directory. On Windows a virus scanner or an indexer may have it open at that moment, which refuses the
- * rename: it is tried again for a while.
+ * Renames a file or directory. On Windows it retries for a while, because a virus scanner or indexer may have the file open.
  */
 import { renameSync } from 'node:fs';
 
@@ -8,7 +7,7 @@ const REFUSALS: readonly (string | undefined)[] = ['EPERM', 'EACCES', 'EBUSY'];
 const PAUSE_MS = 10;
 const ATTEMPTS_MAX = 100;
 
-/** @throws what `renameSync` does. */
+/** @throws the errors of `renameSync`. */
 export function renamePath(from: string, to: string): void {
   if (process.platform !== 'win32') {
     renameSync(from, to);

@@ -1,8 +1,7 @@
-/** Cryptography by `node:crypto`. */
 import { createHash, createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import type { Secrets } from '../secrets.ts';
 
-/** Part of the stored format: other costs need another name than `scrypt` before the hashes. */
+/** Part of the stored format. Hashes with other costs need a prefix other than `scrypt`. */
 const COST = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
 const HASH_BYTES = 32;
 

@@ -1,7 +1,6 @@
 /**
- * Timers and clocks as they were when this module was loaded. Tests replace the global ones by fakes, which stand still until
- * the test moves them: a write would never be synced. `node:timers` is imported because its exports stay what they are even
- * where fakes came first.
+ * The timers and clocks as they were when this module loaded. Applications' tests replace the globals with fakes, under
+ * which a write would never sync. The exports of `node:timers` stay real even if the fakes were installed first.
  */
 import * as timers from 'node:timers';
 
@@ -13,7 +12,7 @@ export const monotonicMs: () => number = performance.now.bind(performance);
 /** Milliseconds since the Unix epoch. */
 export const wallMs: () => number = Date.now;
 
-/** Fulfilled when sockets, disk and timers have had their turn. */
+/** Resolves after I/O and timers have had their turn. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);

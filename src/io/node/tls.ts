@@ -1,11 +1,12 @@
 /**
- * TLS 1.3 for a node: on the port that also takes plain connections, told apart by the first byte, and for dialling other nodes.
+ * TLS 1.3 for a node's listeners and for dialling other nodes. One port takes both TLS and plain connections, and the first
+ * byte tells them apart.
  *
- * A node is known by the name in its certificate, not by its address: addresses move, and clients have certificates of the same
- * authority. Handshakes are bounded in time and number; further ones wait, within the same time.
+ * A node is identified by the name in its certificate, because addresses change and clients have certificates from the same
+ * authority. Handshakes are limited in duration and number. Excess ones wait, under the same timeout.
  *
- * Where certificates are asked for, no session is resumed. OpenSSL verifies nothing on resumption, and a session does not keep the
- * chain, so an expired certificate would go on logging in.
+ * Session resumption is off when certificates are required. OpenSSL verifies nothing on resumption, so an expired
+ * certificate could keep logging in.
  */
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -32,7 +33,7 @@ export interface NodeTlsOptions {
   readonly handshakesMax?: number;
 }
 
-/** Gets the socket to go on with; `identity` is left out for a plain one. */
+/** Receives the socket to use. `identity` is absent for a plain connection. */
 export type Accepted = (socket: Socket, identity?: TlsIdentity) => void;
 
 /** The type of a TLS record that holds a handshake (RFC 8446, 5.1). No command and no peer begins with it. */
@@ -49,11 +50,11 @@ const PROTOCOL_OPTIONS = {
 
 export class NodeTls {
   readonly #options: NodeTlsOptions;
-  /** Listens nowhere: it is handed the sockets. */
+  /** Does not listen. `accept` passes the sockets to it. */
   readonly #server: Server;
   #context: SecureContext;
   #expiresAtMs: number;
-  /** Handshakes under way, by the ends of their connection. */
+  /** Running handshakes, keyed by the connection's addresses and ports. */
   readonly #running = new Map<string, Accepted>();
   readonly #waiting = new Set<() => void>();
   #loggedAtMs = Number.NEGATIVE_INFINITY;
@@ -63,7 +64,7 @@ export class NodeTls {
     this.#options = options;
     this.#context = createSecureContext(contextOptions(credentials));
     this.#expiresAtMs = new Certificates(credentials).expiresAtMs;
-    // A certificate is optional here; one that is shown must hold.
+    // A client certificate is optional here, but must be valid if presented.
     this.#server = createServer({
       ...contextOptions(credentials),
       requestCert: credentials.ca !== undefined,
@@ -75,7 +76,7 @@ export class NodeTls {
     );
   }
 
-  /** For connections from now on. @throws Error as the constructor, and then changes nothing. */
+  /** Uses new credentials for future connections. @throws Error if they are unusable, and then keeps the old ones. */
   renew(credentials: Credentials): void {
     const { expiresAtMs } = new Certificates(credentials);
     this.#context = createSecureContext(contextOptions(credentials));
@@ -107,15 +108,15 @@ export class NodeTls {
         return;
       }
       socket.unshift(bytes);
-      if (bytes[0] === HANDSHAKE) this.#shakeHands(socket, done);
+      if (bytes[0] === HANDSHAKE) this.#handshake(socket, done);
       else done(socket);
     });
   }
 
-  #shakeHands(socket: Socket, done: Accepted): void {
+  #handshake(socket: Socket, done: Accepted): void {
     const { handshakeMs = HANDSHAKE_MS, handshakesMax = HANDSHAKES_MAX } = this.#options;
     const ends = endsOf(socket);
-    const patience = setTimeout(() => this.#refuse(socket, 'the handshake takes too long'), handshakeMs);
+    const timeout = setTimeout(() => this.#refuse(socket, 'the handshake takes too long'), handshakeMs);
     const startNext = (): void => {
       for (const next of this.#waiting) {
         if (this.#running.size >= handshakesMax) return;
@@ -124,7 +125,7 @@ export class NodeTls {
       }
     };
     const finish = (): void => {
-      clearTimeout(patience);
+      clearTimeout(timeout);
       socket.off('close', finish);
       if (!this.#waiting.delete(start)) this.#running.delete(ends);
       startNext();
@@ -155,7 +156,7 @@ export class NodeTls {
   }
 
   #identityOf({ subject }: PeerCertificate): TlsIdentity {
-    // Several common names come as a list, and name nobody.
+    // Node gives several common names as a list. Such a certificate identifies nobody.
     const name = typeof subject?.CN === 'string' ? subject.CN : '';
     return { name, isNode: this.#options.nodeNames.includes(name) };
   }

@@ -3,7 +3,7 @@ import { Duplex, PassThrough } from 'node:stream';
 import { connect, createServer } from 'node:tls';
 import type { Credentials, Requirements } from './certificates.ts';
 
-/** Resolves to the reason for which the other side would refuse these credentials; null: it would not. */
+/** Resolves to the reason why a peer would reject these credentials, or to null if it would accept them. */
 export function trialHandshake(
   credentials: Credentials,
   { purposes, needsAuthority }: Requirements,

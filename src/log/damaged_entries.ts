@@ -1,19 +1,15 @@
-/**
- * The damaged entries of one group: those whose identity is known and whose bytes are not, ascending by index. They are
- * few, or they are many and found in order; so it is a sorted array.
- */
+/** The damaged entries of one group, as a sorted array. That is enough, because they are either few or found in order. */
 import type { EntryKind, Index } from './entry.ts';
 
-export class Holes {
+export class DamagedEntries {
   readonly #indices: Index[] = [];
-  /** What the entry's header says it is; null: the header is lost. */
+  /** Each entry's kind, or null if its header is lost. */
   readonly #kinds: (EntryKind | null)[] = [];
 
   get count(): number {
     return this.#indices.length;
   }
 
-  /** The lowest; infinity: there is none. */
   get first(): Index {
     return this.#indices.length === 0 ? Number.POSITIVE_INFINITY : this.#indices[0];
   }
@@ -22,13 +18,12 @@ export class Holes {
     return this.#indices.length > 0 && this.#indices[this.#rank(index)] === index;
   }
 
-  /** The lowest at or above `index`; infinity: there is none. O(log n). */
+  /** The lowest damaged index at or after `index`, or Infinity. O(log n). */
   nextFrom(index: Index): Index {
     const at = this.#rank(index);
     return at === this.#indices.length ? Number.POSITIVE_INFINITY : this.#indices[at];
   }
 
-  /** Undefined: the entry is not damaged. */
   kindOf(index: Index): EntryKind | null | undefined {
     const at = this.#rank(index);
     return this.#indices[at] === index ? this.#kinds[at] : undefined;
@@ -51,7 +46,7 @@ export class Holes {
     this.#kinds.splice(at, 1);
   }
 
-  /** Forgets those from `index` on: their entries are replaced. */
+  /** Forgets the entries from `index` on. */
   dropFrom(index: Index): void {
     if (this.#indices.length === 0) return;
     const at = this.#rank(index);
@@ -59,7 +54,7 @@ export class Holes {
     this.#kinds.length = at;
   }
 
-  /** Forgets those up to `index`: nobody needs their entries. */
+  /** Forgets the entries up to `index`. */
   dropTo(index: Index): void {
     if (this.#indices.length === 0) return;
     const at = this.#rank(index + 1);
@@ -67,7 +62,7 @@ export class Holes {
     this.#kinds.splice(0, at);
   }
 
-  /** How many are below `index`. */
+  /** The number of damaged entries before `index`. */
   #rank(index: Index): number {
     let low = 0;
     let high = this.#indices.length;

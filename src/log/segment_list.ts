@@ -1,6 +1,6 @@
 /**
- * The segments that are there, from the first to the last that is sealed, and their removal: the oldest first and one at a
- * time, so that a directory never shows a gap, whenever power fails.
+ * Tracks the sealed segments and removes obsolete ones. They are removed oldest first and one at a time, so a power cut
+ * never leaves a gap.
  */
 import { DiskError, toError } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
@@ -12,31 +12,30 @@ import type { Logger } from '../io/logger.ts';
 import type { SealedSegments } from './sealed_segments.ts';
 import { segmentPath } from './segment_header.ts';
 
-export interface SegmentRowOptions {
+export interface SegmentListOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly names: DirectorySync;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly sealed: SealedSegments;
-  /** Number of the first segment with something that somebody needs; null: none may be removed now. */
+  /** The first segment still needed, or null if none may be removed now. */
   readonly firstNeeded: () => number | null;
-  /** It is not known whether a removal is durable. */
+  /** Called if a removal could not be made durable. */
   readonly onFailure: (error: Error) => void;
 }
 
 const RETRY_MS = 1000;
 
-export class SegmentRow {
-  readonly #options: SegmentRowOptions;
-  /** Number of the first segment that is there. */
+export class SegmentList {
+  readonly #options: SegmentListOptions;
   #first: number;
-  /** The ends of the sealed ones, from the first on. */
+  /** The end offset of each sealed segment, oldest first. */
   readonly #ends: number[];
   #bytes: number;
   #isRemoving = false;
 
-  constructor(options: SegmentRowOptions, first: number, ends: number[]) {
+  constructor(options: SegmentListOptions, first: number, ends: number[]) {
     this.#options = options;
     this.#first = first;
     this.#ends = ends;
@@ -47,18 +46,17 @@ export class SegmentRow {
     return this.#first;
   }
 
-  /** Of all that are sealed. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** The next one has ended there. */
+  /** Adds a newly sealed segment with this end offset. */
   seal(end: number): void {
     this.#ends.push(end);
     this.#bytes += end;
   }
 
-  /** The first segment from which on there are at most so many bytes; `tail` are those of the one that is written to. */
+  /** The first segment from which the log takes at most `bytes`. `tail` is the size of the current segment. */
   firstWithin(bytes: number, tail: number): number {
     let segment = this.#first;
     let rest = this.#bytes + tail;
@@ -70,8 +68,7 @@ export class SegmentRow {
     return segment;
   }
 
-  /** Removes what nobody needs. */
-  removeUseless(): void {
+  removeObsolete(): void {
     const { disk, directory, clock, logger, sealed, firstNeeded } = this.#options;
     if (this.#isRemoving || this.#first >= (firstNeeded() ?? 0)) return;
     const path = segmentPath(directory, this.#first);
@@ -79,7 +76,7 @@ export class SegmentRow {
     sometimes('a segment of the log is removed');
     try {
       sealed.forget(this.#first);
-      // It may have been missing from the start.
+      // The file may have been missing when the log was opened.
       if (disk.exists(path)) disk.remove(path);
       this.#first++;
       this.#bytes -= this.#ends.shift() ?? 0;
@@ -87,14 +84,14 @@ export class SegmentRow {
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
       logger.log('warn', 'log-segment-not-removed', { path, why: error.message });
-      // Once more when more has been compacted; meanwhile the log is only larger than it need be.
+      // The next compaction retries. Until then the log is merely larger than necessary.
       clock.later(() => {
         this.#isRemoving = false;
       });
     }
   }
 
-  /** Makes a removal durable: no other is begun before. */
+  /** Makes a removal durable before the next one starts. */
   #sync(path: string): void {
     const { names, clock, onFailure } = this.#options;
     names.sync((error) => {
@@ -102,15 +99,15 @@ export class SegmentRow {
       else if (error !== null) onFailure(error);
       else {
         this.#isRemoving = false;
-        this.removeUseless();
+        this.removeObsolete();
       }
     });
   }
 
-  /** A sync that failed for want of space may have dropped it: the file would come back and leave a gap. */
+  /** A sync that ran out of space may have dropped the removal, and the file could reappear after a crash. */
   #removeAgain(path: string): void {
     const { disk, clock, onFailure, firstNeeded } = this.#options;
-    // The next start does it.
+    // The next opening repeats the removal.
     if (firstNeeded() === null) return;
     try {
       repeatRemoval(disk, path);
@@ -122,7 +119,7 @@ export class SegmentRow {
   }
 }
 
-/** Removes a file that is gone already, but perhaps in the system's memory only. */
+/** Repeats a removal that may have reached only the page cache. */
 export function repeatRemoval(disk: Disk, path: string): void {
   if (!disk.exists(path)) disk.create(path).close();
   disk.remove(path);

@@ -1,0 +1,214 @@
+/**
+ * Coordinates the background jobs of a store: one flush, one compaction, a range repair, the reclaimer and the scrubber. It
+ * starts the jobs that are due, derives the write pressure from their backlog, and stops them all after a failure.
+ */
+import { type CorruptionError, EnvelopeError, toError } from '../base/errors.ts';
+import { rarely } from '../base/rare.ts';
+import type { Index } from '../log/entry.ts';
+import { debtBytes, pendingRuns } from './compaction.ts';
+import { Compactor, type CompactorHost } from './compactor.ts';
+import { Flusher, type FlusherHost } from './flusher.ts';
+import type { Memtables } from './memtables.ts';
+import { RangeRepair, type RangeRepairHost } from './range_repair.ts';
+import { Reclaimer, type ReclaimerHost } from './reclaimer.ts';
+import { Scrubber } from './scrubber.ts';
+import type { OpenedFiles } from './store_files.ts';
+import type { StoreSettings, WritePressure } from './store_options.ts';
+import type { Table } from './table.ts';
+import { type OpenedTable, TableSet } from './table_set.ts';
+
+type Done = (error: Error | null) => void;
+
+/** The callbacks of the `Store` that owns the jobs. */
+export interface StoreEvents {
+  flush(done: Done): void;
+  onWritable(): void;
+  onDamage(table: Table, error: CorruptionError): void;
+  onFailure(error: Error): void;
+}
+
+export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHost, ReclaimerHost {
+  readonly tables: TableSet;
+  readonly flusher: Flusher;
+  readonly compactor: Compactor;
+  readonly repair: RangeRepair;
+  readonly reclaimer: Reclaimer;
+  readonly scrubber: Scrubber | null;
+  /** Sequence numbers of the held snapshots, ascending, one element for each snapshot. */
+  readonly heldSnapshots: Index[] = [];
+  stalls = 0;
+  readonly #settings: StoreSettings;
+  readonly #memtables: Memtables;
+  readonly #store: StoreEvents;
+  /** Without quarantine every read finds the same damage again. It is logged only once. */
+  readonly #loggedDamage = new WeakSet<Table>();
+  #failure: Error | null = null;
+  #isClosed = false;
+  #compactionPressure: WritePressure = 'none';
+  #wasWritable = true;
+
+  constructor(
+    settings: StoreSettings,
+    files: OpenedFiles,
+    opened: readonly OpenedTable[],
+    memtables: Memtables,
+    store: StoreEvents,
+  ) {
+    this.#settings = settings;
+    this.#memtables = memtables;
+    this.#store = store;
+    const tables = new TableSet(settings, files, opened, this);
+    this.tables = tables;
+    this.compactor = new Compactor(settings, tables, this);
+    this.flusher = new Flusher(settings, tables, memtables, this);
+    this.repair = new RangeRepair(settings, tables, this);
+    this.reclaimer = new Reclaimer(settings, tables, memtables, this, (done) => store.flush(done));
+    // Tables that could not be opened raise no event: the owner reads `Store.quarantined`.
+    for (const table of tables.version.quarantined)
+      if (table.damage !== null) this.#logDamage(table, table.damage);
+    const { clock, scrubBytesPerSecond: bytesPerSecond, logger } = settings;
+    const onDiskError = (table: Table, error: unknown): void => {
+      logger.log('warn', 'table-not-scrubbed', { path: table.path, why: toError(error).message });
+    };
+    const version = () => tables.version;
+    const onDamage = this.onDamage.bind(this);
+    this.scrubber =
+      bytesPerSecond > 0 ? new Scrubber({ clock, bytesPerSecond, version, onDamage, onDiskError }) : null;
+  }
+
+  get pressure(): WritePressure {
+    return this.#memtables.waiting < this.#settings.immutableMemtablesMax ? this.#compactionPressure : 'stop';
+  }
+
+  get outOfSpace(): Error | null {
+    return this.flusher.outOfSpace ?? this.compactor.outOfSpace ?? this.tables.outOfSpace;
+  }
+
+  readonly isUrgent = (): boolean => this.pressure !== 'none' || this.flusher.isInstalling;
+
+  /** Returns a copy. A running job may ignore later snapshots, because they see only the newest versions of its input. */
+  snapshots(): Index[] {
+    return [...new Set(this.heldSnapshots)];
+  }
+
+  isIdle(): boolean {
+    return !this.flusher.isBusy && !this.compactor.isBusy && !this.compactor.isPaused;
+  }
+
+  mayReplaceAll(): boolean {
+    return !this.compactor.isBusy && !this.repair.isCommitted;
+  }
+
+  /** If the store has failed or is closed, returns false and calls `done` later with the error. */
+  isUsable(done: Done): boolean {
+    const error =
+      this.#failure ?? (this.#isClosed ? new EnvelopeError('CLOSED', 'the store is closed') : null);
+    if (error !== null) this.#settings.clock.later(() => done(error));
+    return error === null;
+  }
+
+  work(): void {
+    if (this.#isClosed || this.#failure !== null) return;
+    this.flusher.work();
+    this.compactor.work();
+    this.#updatePressure();
+  }
+
+  /** Makes the active memtable immutable if any applied entry is not yet flushed or queued for a flush. */
+  rotateApplied(): void {
+    const memtables = this.#memtables;
+    if (memtables.appliedIndex <= (memtables.coveredIndex ?? this.tables.flushedIndex)) return;
+    memtables.rotate();
+    this.work();
+  }
+
+  flushApplied(done: Done): void {
+    this.rotateApplied();
+    this.flusher.awaitFlush(done);
+  }
+
+  resumeCompactions(): void {
+    if (!this.repair.isActive && !this.#isClosed && !this.flusher.isInstalling) this.compactor.resume();
+  }
+
+  onFlushed(): void {
+    this.reclaimer.wake();
+    this.work();
+  }
+
+  onInstalled(): void {
+    this.reclaimer.wake();
+    this.compactor.resume();
+    this.#updatePressure();
+    this.#store.onWritable();
+  }
+
+  /** Logs the shortage once, not on every retry. */
+  onOutOfSpace({ message: why }: Error): void {
+    if (this.outOfSpace === null) this.#settings.logger.log('warn', 'store-out-of-space', { why });
+  }
+
+  onDamage(table: Table, error: CorruptionError): void {
+    if (this.#settings.damagedTables === 'quarantine') table.quarantine(error);
+    rarely('a damaged table is put aside');
+    this.#logDamage(table, error);
+    this.#store.onDamage(table, error);
+  }
+
+  onFailure(error: Error): void {
+    if (this.#failure !== null || this.#isClosed) return;
+    this.#failure = error;
+    const { logger, directory } = this.#settings;
+    logger.log('error', 'store-failed', { directory, why: error.message });
+    // A failed sync may have dropped data that other jobs rely on, so no running job may report success.
+    this.#stopJobs(error);
+    this.flusher.failWaiters(error);
+    this.#store.onFailure(error);
+  }
+
+  /** @param onClosing Runs once, when `isUsable` has become false and before the jobs stop. */
+  close(onClosing: () => void): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    onClosing();
+    const error = new EnvelopeError('CLOSED', 'the store was closed');
+    this.scrubber?.stop();
+    this.#stopJobs(error);
+    this.tables.close();
+    this.flusher.failWaiters(error);
+  }
+
+  #stopJobs(error: Error): void {
+    this.flusher.stop();
+    this.repair.stop();
+    this.reclaimer.stop();
+    this.compactor.stop(error);
+  }
+
+  #logDamage(table: Table, { message: why }: CorruptionError): void {
+    if (this.#loggedDamage.has(table)) return;
+    this.#settings.logger.log('error', 'table-damaged', { path: table.path, why });
+    this.#loggedDamage.add(table);
+  }
+
+  #updatePressure(): void {
+    // Writers are not held back by a backlog that no compaction is reducing.
+    this.#compactionPressure = this.compactor.isBusy ? this.#pressureOfBacklog() : 'none';
+    const isWritable = this.pressure !== 'stop';
+    if (isWritable === this.#wasWritable) return;
+    this.#wasWritable = isWritable;
+    if (isWritable) this.#store.onWritable();
+    else this.stalls++;
+  }
+
+  #pressureOfBacklog(): WritePressure {
+    const { slowAtRuns, stopAtRuns, slowAtDebtBytes, stopAtDebtBytes, mergeAtTables } = this.#settings;
+    const runs = pendingRuns(this.tables.version, this.#settings);
+    const debt = debtBytes(this.tables.version, this.#settings);
+    if (runs >= Math.max(stopAtRuns, 2 * mergeAtTables) || debt >= stopAtDebtBytes) {
+      rarely('writes wait for a compaction');
+      return 'stop';
+    }
+    return runs >= Math.max(slowAtRuns, mergeAtTables + 1) || debt >= slowAtDebtBytes ? 'slow' : 'none';
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Iterates over the records that a memtable held when the cursor was created, the newest version of each key first. Later
+ * writes have higher addresses and are skipped, even those of the same log entry.
+ */
+import { compareBytes } from '../codec/bytes.ts';
+import type { Index } from '../log/entry.ts';
+import type { Memtable } from './memtable.ts';
+import { RecordKind, type TwoWayCursor } from './record.ts';
+import type { ValuePlace } from './value_place.ts';
+
+const EMPTY = new Uint8Array(0);
+
+export class MemtableCursor implements TwoWayCursor {
+  readonly #memtable: Memtable;
+  readonly #end: number;
+  #node = 0;
+  #key: Uint8Array | null = null;
+  #value: Uint8Array | null = null;
+
+  constructor(memtable: Memtable) {
+    this.#memtable = memtable;
+    this.#end = memtable.end;
+  }
+
+  get isValid(): boolean {
+    return this.#node !== 0;
+  }
+
+  get key(): Uint8Array {
+    this.#key ??= this.#memtable.keyAt(this.#node);
+    return this.#key;
+  }
+
+  get sequence(): Index {
+    return this.#memtable.sequenceAt(this.#node);
+  }
+
+  get kind(): RecordKind {
+    return this.#memtable.kindAt(this.#node);
+  }
+
+  get value(): Uint8Array {
+    this.#value ??= this.kind === RecordKind.Put ? this.#memtable.valueAt(this.#node) : EMPTY;
+    return this.#value;
+  }
+
+  placeValue(place: ValuePlace): void {
+    this.#memtable.placeValue(this.#node, place);
+  }
+
+  next(): void {
+    this.#skipLater(this.#memtable.after(this.#node));
+  }
+
+  seekToFirst(): void {
+    this.#skipLater(this.#memtable.after(0));
+  }
+
+  seek(key: Uint8Array): void {
+    this.#skipLater(this.#memtable.seek(key));
+  }
+
+  seekToLast(): void {
+    this.#skipLaterBackwards(this.#memtable.last());
+  }
+
+  seekBelow(key: Uint8Array): void {
+    this.#skipLaterBackwards(this.#memtable.below(key));
+  }
+
+  #skipLater(from: number): void {
+    let node = from;
+    while (node >= this.#end) node = this.#memtable.after(node);
+    this.#moveTo(node);
+  }
+
+  /** Like `#skipLater`, but moves to the previous key when all versions of a key are too new. */
+  #skipLaterBackwards(from: number): void {
+    let newest = from;
+    while (newest !== 0) {
+      const key = this.#memtable.keyAt(newest);
+      let node = newest;
+      while (node >= this.#end) node = this.#memtable.after(node);
+      if (node === newest || (node !== 0 && compareBytes(this.#memtable.keyAt(node), key) === 0)) {
+        this.#moveTo(node);
+        return;
+      }
+      newest = this.#memtable.below(key);
+    }
+    this.#moveTo(0);
+  }
+
+  #moveTo(node: number): void {
+    this.#node = node;
+    this.#key = null;
+    this.#value = null;
+  }
+}
