@@ -1,20 +1,18 @@
 /**
- * Which values can still make a difference.
+ * Decides which values can still affect an answer.
  *
- * A value that no operation of the history expects or saw, and that cannot grow by appends into one that is, does the
- * same as any other such value: reads of it contradict, comparisons with it fail, it exists, it cannot be counted on
- * from, and what is appended to it is again such a value. So all of them may be held to be one, the dead value, without
- * a difference to any answer; the order of writes that nobody saw then no longer matters. This is what keeps searches
- * over appends small: of all the orders in which they may have happened, only those that lead to what was read differ.
+ * A value is dead if no operation expects or reads it, and appends cannot turn it into such a value. All dead values behave
+ * alike: they exist, no read or comparison matches them, increments fail, and appending leaves them dead. So the search
+ * treats them as one value, and the order of unobserved writes stops mattering. This keeps searches over appends small.
  */
 import { type Call, eachObserved, type Op } from './model.ts';
 
 export class AliveValues {
-  /** Stands for every value that can make no difference. */
+  /** Represents every dead value. */
   readonly dead: string;
-  /** Per key, what was expected or seen, ascending. */
+  /** The values expected or read for each key, sorted. */
   readonly #observed = new Map<string, readonly string[]>();
-  /** Keys that are counted on: numbers are alive, and whatever appends may turn into one. */
+  /** Keys that are incremented. Their numbers are alive, and so is any text that appends may turn into a number. */
   readonly #counted = new Set<string>();
 
   constructor(calls: readonly Pick<Call, 'op' | 'result'>[]) {
@@ -29,20 +27,20 @@ export class AliveValues {
     }
     for (const [key, values] of sets) {
       this.#observed.set(key, [...values].sort(compareText));
-      // It must itself not be the beginning of anything that was seen.
+      // The dead value must not be a prefix of any observed value.
       for (const value of values) while (value.startsWith(dead)) dead += '?';
     }
     this.dead = dead;
   }
 
-  /** The value itself if it can make a difference, else the dead one. */
+  /** Returns the value if it is alive, otherwise the dead value. */
   standFor(key: string, value: string): string {
     if (this.#counted.has(key) && /^-?\d*$/.test(value)) return value;
     const observed = this.#observed.get(key);
     return observed !== undefined && isBeginningOfAny(value, observed) ? value : this.dead;
   }
 
-  /** Can what ends in this text make a difference? */
+  /** Whether a value that ends in this text can be alive. */
   isPartOfAny(key: string, text: string): boolean {
     if (this.#counted.has(key) && /^-?\d*$/.test(text)) return true;
     return this.#observed.get(key)?.some((value) => value.includes(text)) ?? false;
@@ -58,7 +56,7 @@ function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** What begins with a text stands together in ascending order, from where the text itself would stand. */
+/** In a sorted list, the strings with a given prefix are adjacent and start where the prefix would be inserted. */
 function isBeginningOfAny(value: string, ascending: readonly string[]): boolean {
   let low = 0;
   let high = ascending.length;

@@ -1,4 +1,4 @@
-/** Is a whole history linearizable? Part by part, with the smallest beginning of a part that contradicts itself. */
+/** Checks a whole history for linearizability, one partition at a time, and finds the shortest failing prefix. */
 import { AliveValues } from './alive.ts';
 import { Machine } from './machine.ts';
 import { type Call, canFail } from './model.ts';
@@ -16,8 +16,8 @@ export type Verdict =
       readonly type: 'not linearizable';
       readonly keys: readonly string[];
       /**
-       * The smallest beginning of the part's history, by return time, that already contradicts itself: what had not
-       * returned by then is of unknown outcome.
+       * The shortest prefix of the partition's history, by return time, that is not linearizable. Calls that had not
+       * returned by then have an unknown outcome.
        */
       readonly calls: readonly Call[];
       /** The call whose return completes the contradiction. */
@@ -51,7 +51,7 @@ export function checkCalls(history: readonly Call[], options: CheckOptions = CHE
   return { type: 'linearizable', statesVisited };
 }
 
-/** Operations that cannot fail by their own rules were refused if they did: as if they had not been asked. */
+/** False for a refused operation: one that failed although the model never fails it. */
 export function tookEffect({ op, result }: Call): boolean {
   return result.type !== 'fail' || canFail(op);
 }
@@ -69,9 +69,8 @@ function searchPart(
 }
 
 /**
- * A beginning of a linearizable history is linearizable, so the shortest failing one can be found by bisection. Each is
- * judged as if there were nothing else: what joins keys later does not yet make one part of them, for which the order of
- * a program would be promised.
+ * Every prefix of a linearizable history is linearizable, so bisection finds the shortest failing prefix. Each prefix is
+ * partitioned afresh: a later multi-key operation must not impose program order on it.
  */
 function refute(
   { keys, calls }: Partition,
@@ -85,7 +84,7 @@ function refute(
   while (low < high) {
     const middle = (low + high) >> 1;
     const parts = partition(beginning(calls, returned.slice(0, middle)));
-    // When a search gave up its part is not known to fail: the shortest that certainly does is looked for.
+    // A search that gives up proves nothing, so look for the shortest prefix that definitely fails.
     if (parts.some((part) => searchPart(part, options).outcome === 'none')) high = middle;
     else low = middle + 1;
   }
@@ -93,7 +92,7 @@ function refute(
   return { type: 'not linearizable', keys, calls: beginning(calls, kept), offender: kept[kept.length - 1] };
 }
 
-/** The history as it was when the last of these had returned: what had not returned by then is of unknown outcome. */
+/** The history at the moment when the last of `returned` returned. Calls in flight then have an unknown outcome. */
 function beginning(calls: readonly Call[], returned: readonly (Call & { return: number })[]): Call[] {
   const kept = new Set(returned.map(({ id }) => id));
   const now = returned[returned.length - 1].return;

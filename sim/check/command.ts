@@ -19,7 +19,7 @@ With - for a file it reads standard input.
 Exit code: 0 linearizable, 1 not, 2 bad input or wrong usage, 3 not decided in time.
 `;
 
-/** Where the command reads and writes, and what tells it the time. */
+/** The command's input, output and clock. */
 export interface CheckSurroundings {
   readonly read: (file: string) => string | Uint8Array;
   readonly write: (text: string) => void;
@@ -28,11 +28,11 @@ export interface CheckSurroundings {
   readonly nowMs: () => number;
 }
 
-/** Of one part: of either about what fits into a gigabyte. */
+/** Limits per partition. Each corresponds to about a gigabyte of memory. */
 const STATES_MAX = 20_000_000;
 const CELLS_MAX = 50_000_000;
 
-/** Codes of what may be wrong with the file. */
+/** Error codes that mean the file cannot be read. */
 const FILE_ERRORS: readonly string[] = ['HISTORY', 'ENCODING'];
 
 const SURROUNDINGS: CheckSurroundings = {
@@ -46,7 +46,7 @@ export function checkCommand(args: readonly string[]): number {
   return checkWith(args, SURROUNDINGS);
 }
 
-/** @throws UsageError and those of reading the file */
+/** @throws UsageError, or an error from reading the file. */
 export function checkWith(
   args: readonly string[],
   { read, write, writeError, nowMs }: CheckSurroundings,
@@ -74,7 +74,7 @@ export function checkWith(
     writeError(`${file}: ${error.message}\n`);
     return 2;
   }
-  // A file that was never written is no proof of anything.
+  // An empty history proves nothing, so it must not pass.
   if (calls.length === 0) {
     writeError(`${file}: holds no operation: there is nothing to check\n`);
     return 2;

@@ -1,6 +1,6 @@
 /**
- * A set of configurations: short runs of 32-bit integers. Open addressing over one array that holds them all; members
- * are compared whole, so that two of equal hash are never taken for one.
+ * A hash set of configurations, each a short sequence of 32-bit integers. It uses open addressing over one array. Members
+ * are compared in full, so a hash collision cannot merge two.
  */
 import { assert } from '../../src/base/assert.ts';
 
@@ -9,10 +9,10 @@ const WORDS_START = 8192;
 
 export class ConfigurationSet {
   #size = 0;
-  /** Position in `#words` of the member's length, plus one; 0: free. A power of two of slots. */
+  /** Each slot holds a member's position in `#words` plus one, or 0 if it is free. The length is a power of two. */
   #slots = new Int32Array(SLOTS_START);
   #hashes = new Int32Array(SLOTS_START);
-  /** Members behind each other, each led by its length. */
+  /** The members back to back, each preceded by its length. */
   #words = new Int32Array(WORDS_START);
   #end = 0;
 
@@ -20,7 +20,7 @@ export class ConfigurationSet {
     return this.#size;
   }
 
-  /** Adds the first `length` words. False: they were a member already. */
+  /** Adds the first `length` words as one member. Returns false if it was already present. */
   add(words: Int32Array, length: number): boolean {
     assert(length <= words.length, 'a configuration lies within its words');
     const hash = hashOf(words, length);

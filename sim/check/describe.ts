@@ -1,4 +1,4 @@
-/** Operations and their answers in words, and as a lined-up table for a person. */
+/** Formats operations and their answers as text and as tables. */
 import { unreachable } from '../../src/base/assert.ts';
 import type { Call, Op, Result } from './model.ts';
 
@@ -38,7 +38,7 @@ export function describeOp(op: Op): string {
   }
 }
 
-/** Empty if it says only that the operation was done. */
+/** Returns an empty string for a success without a value. */
 export function describeResult(result: Result): string {
   if (result.type === 'fail') return 'failed';
   if (result.type === 'unknown') return '';
@@ -48,15 +48,13 @@ export function describeResult(result: Result): string {
   return `[${value.map(describeElement).join(', ')}]`;
 }
 
-/** What a key holds. */
 export function describeValue(value: string | null): string {
   return value === null ? 'none' : shorten(value);
 }
 
 /**
- * One line a call, by time of invocation.
- *
- * @param marked Its line is pointed at; null: none is.
+ * Formats one call per line, ordered by invocation time.
+ * @param marked The call to highlight, if any.
  */
 export function formatCalls(calls: readonly Call[], marked: Call | null): string {
   const rows = [...calls]
@@ -103,7 +101,7 @@ function scalar(value: unknown): string | null {
   return value === null ? null : String(value);
 }
 
-/** A text on one line, of its first words only: a run of spaces or dots is padding. */
+/** Shortens a text to its first words, on one line. A run of spaces or dots counts as padding. */
 function shorten(text: string): string {
   const line = JSON.stringify(text).slice(1, -1);
   const quoted = text === '' || text === 'none' ? `'${line}'` : line;

@@ -1,11 +1,8 @@
-/**
- * JSON lets an object name a field twice, and `JSON.parse` takes the last: a line that says two things would be checked
- * for one of them. This looks for such a field.
- */
+/** Finds duplicate fields in JSON. `JSON.parse` silently keeps the last one, which would hide an ambiguous line. */
 
 /** An object or a list that is still open. */
 interface Open {
-  /** Of an object: the names so far. Null: a list. */
+  /** The field names seen so far in an object, or null for a list. */
   readonly names: Set<string> | null;
   /** The field or the position that is being read. */
   name: string;
@@ -13,8 +10,8 @@ interface Open {
 }
 
 /**
- * @param json Has been parsed: nothing but names is looked at.
- * @returns The first field that its object has had before, as in `op.steps[1].key`; null: there is none.
+ * @param json Must be valid JSON.
+ * @returns The path of the first duplicate field, such as `op.steps[1].key`, or null.
  */
 export function duplicateField(json: string): string | null {
   const open: Open[] = [];
@@ -54,7 +51,7 @@ export function duplicateField(json: string): string | null {
   return null;
 }
 
-/** Behind the quotation mark that ends the string which begins at `start`. */
+/** The position after the closing quote of the string that starts at `start`. */
 function endOfString(json: string, start: number): number {
   let at = start + 1;
   while (json[at] !== '"') at += json[at] === '\\' ? 2 : 1;

@@ -1,9 +1,8 @@
 /**
- * Why a history is not linearizable, for a person: the call that cannot be placed, what its keys could have held when it
- * was asked, and the smallest beginning of the history that contradicts itself, as a table.
+ * Explains why a history is not linearizable: which call cannot be placed, what its keys could have held, and the shortest
+ * failing prefix as a table.
  *
- * A long beginning is cut where nothing was under way: what the keys could have held there says all that the search
- * needs to know of what came before.
+ * A long prefix is cut at a moment with no operation in flight. The keys' possible values then summarize the earlier part.
  */
 import type { Verdict } from './check_calls.ts';
 import { describeOp, describeResult, describeValue, formatCalls } from './describe.ts';
@@ -15,19 +14,19 @@ import { type Limits, type Position, Search } from './search.ts';
 type Refutation = Extract<Verdict, { type: 'not linearizable' }>;
 
 export interface Explanation {
-  /** Which call, and why not. */
+  /** The call that cannot be placed, and why. */
   readonly reason: string;
-  /** The calls that it takes to see that, with what was left out before them. */
+  /** The calls that show the violation, with a summary of the omitted earlier ones. */
   readonly table: string;
 }
 
-/** A person reads more than that only if asked to. */
+/** A longer table is cut. */
 const ROWS_MAX = 40;
-/** As many as give an impression, where there are more. */
+/** A cut table keeps at least this many rows. */
 const ROWS_MIN = 8;
 const KEYS_SHOWN_MAX = 6;
 const STATES_SHOWN_MAX = 6;
-/** Explaining is worth a moment, not minutes. */
+/** Small limits: an explanation must not take minutes. */
 const LIMITS: Limits = { statesMax: 20_000, cellsMax: 1_000_000, isOver: () => false };
 
 export function explain({ keys, calls, offender }: Refutation, order: Order): Explanation {
@@ -67,7 +66,7 @@ function table(keys: readonly string[], calls: readonly Call[], offender: Call, 
   return `(${summary}${pending})\n${formatCalls(shown, offender)}`;
 }
 
-/** The latest time at which nothing was under way, and behind which enough is left to show. */
+/** The latest time with no operation in flight that leaves enough rows to show. */
 function cutAt(calls: readonly Call[]): number {
   const sorted = [...calls].sort((a, b) => a.call - b.call || a.id - b.id);
   let busyUntil = Number.NEGATIVE_INFINITY;
@@ -79,7 +78,7 @@ function cutAt(calls: readonly Call[]): number {
   return cut;
 }
 
-/** What the keys could have held at a time at which nothing was under way. */
+/** The keys' possible values at a time with no operation in flight. */
 function statesAt(keys: readonly string[], calls: readonly Call[], time: number, order: Order): string {
   const { problem, start } = prepare(
     keys,
@@ -104,7 +103,7 @@ function prepare(
   return { problem, start };
 }
 
-/** @param offender Only its keys are told; null: all. */
+/** @param offender Only this call's keys are described; null describes all keys. */
 function describeStates(machine: Machine, states: readonly number[], offender: Call | null): string {
   const named =
     offender === null ? [] : [...keysOf(offender.op), ...keysAnswered(offender.op, offender.result)];

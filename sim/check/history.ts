@@ -1,4 +1,4 @@
-/** What clients asked, when, and what they were told: the input of the linearizability check. */
+/** Records the clients' operations, their times and their answers: the input of the linearizability check. */
 
 export type OperationKind =
   | 'set'
@@ -20,75 +20,75 @@ export type OperationKind =
 export interface Operation {
   readonly id: number;
   readonly client: number;
-  /** Of several keys the first. */
+  /** The key, or the first key of a multi-key operation. */
   readonly key: string;
   readonly kind: OperationKind;
-  /** What a set, a cas, a getset writes, an append adds, an increment counts. */
+  /** The value to write or append, or the amount of an increment. */
   readonly argument: string | null;
-  /** What a cas wants to find. */
+  /** The value that a cas expects. */
   readonly expected?: string | null;
-  /** All keys of an mget or mset, and what an mset writes to each; the steps of a transaction; all keys of a bucket that is dropped. */
+  /** The keys of an mget, the keys and values of an mset, the steps of a transaction, or the keys of a dropped bucket. */
   readonly parts?: readonly Part[];
-  /** What a set writes expires. */
+  /** The expiry of the value that a set writes. */
   readonly expiry?: Expiry;
-  /** Without it nothing of a transaction is done. */
+  /** The condition under which a transaction runs. */
   readonly guard?: KeyGuard;
   /** Integer time, of any unit. */
   readonly invokedAt: number;
   /** Null: the outcome is unknown. A write may then take effect at any time after its invocation, or never. */
   returnedAt: number | null;
-  /** What a get or a getset answered (null: no such key), an exists, a cas or a setnx ('1' or '0'), an increment. */
+  /** The value that a get or getset returned (null for no key); '1' or '0' for exists, cas and setnx; an increment's sum. */
   result: string | null;
-  /** It was never answered, but is known to have taken effect by `returnedAt`: maybe after what its client asked later. */
+  /** The operation got no reply but took effect by `returnedAt`, possibly after its client's later operations. */
   isNarrowed?: true;
-  /** It was asked more than once, in a session: maybe again after what its client asked later. */
+  /** The operation was retried in a session, so it may have taken effect after its client's later operations. */
   isRepeated?: true;
-  /** It was asked in a session that may have expired by then: that a log holds it does not say that it took effect. */
+  /** The operation's session may have expired, so a log entry does not prove that it took effect. */
   mayBeVoid?: true;
-  /** What an mget answered; what each step of a transaction did, null for one that writes. */
+  /** The values of an mget, or the result of each transaction step (null for a write). */
   results?: readonly (string | null)[];
-  /** What a scan of a bucket answered; keys are as the server names them. */
+  /** The entries that a scan returned. The keys have no bucket prefix. */
   entries?: readonly (readonly [key: string, value: string])[];
 }
 
-/** Of what is written, in the unit of `invokedAt`. */
+/** When a written value expires, in the unit of `invokedAt`. */
 export interface Expiry {
-  /** It may be gone from then on, once, if nothing has overwritten it. */
+  /** The earliest time at which the value may vanish. */
   readonly earliestAt: number;
-  /** It is gone when so long has passed since it had been written; null: clocks are such that nobody can tell. */
+  /** The value must be gone this long after the write. Null if the clocks give no bound. */
   readonly latestAfter: number | null;
 }
 
-/** The key holds this, or, null, nothing. */
+/** A condition on a key's value. Null means that the key must not exist. */
 export interface KeyGuard {
   readonly key: string;
   readonly expected: string | null;
 }
 
-/** What only some operations have. */
+/** The fields that only some kinds of operation have. */
 export type Details = Pick<Operation, 'expected' | 'parts' | 'guard' | 'expiry'>;
 
 export interface Part {
   readonly key: string;
-  /** Null: it is only read. */
+  /** The value to write, or null for a read. */
   readonly value: string | null;
 }
 
 export class History {
-  /** By number, in the order in which they were asked. */
+  /** By id, in invocation order. */
   readonly #operations = new Map<number, Operation>();
   readonly #pending = new Set<Operation>();
   #refused: Operation[] = [];
-  /** Operations on a key, by its name. */
+  /** The number of operations on each key. */
   readonly #keys = new Map<string, number>();
   #asked = 0;
-  /** Of those that were asked, the ones that are as if they had not been. */
+  /** The number of operations that definitely failed. */
   #undone = 0;
-  /** What has been checked can be forgotten; if not, it is kept for reports. */
+  /** Whether checked operations are kept for reports, instead of being discarded. */
   isKept = true;
-  /** Is told of operations that have returned, or have been given up. */
+  /** Called when an operation returns or is abandoned. */
   onEnded: (operation: Operation) => void = () => {};
-  /** Is told of operations that end without an answer that counts. */
+  /** Called when an operation fails or its outcome becomes unknown. */
   onGivenUp: (operation: Operation, outcome: 'unknown' | 'refused') => void = () => {};
 
   invoke(
@@ -125,14 +125,14 @@ export class History {
     this.onEnded(operation);
   }
 
-  /** It certainly did not take effect and never will: it is as if it had not been asked. */
+  /** Records that the operation did not take effect and never will. */
   fail(operation: Operation): void {
     this.#undo(operation);
     this.#refused.push(operation);
     this.onGivenUp(operation, 'refused');
   }
 
-  /** Without an answer, or with one that leaves it open: it stays as it was invoked. */
+  /** Records that the operation's outcome is unknown. */
   unknown(operation: Operation): void {
     operation.returnedAt = null;
     this.#pending.delete(operation);
@@ -140,12 +140,12 @@ export class History {
     this.onEnded(operation);
   }
 
-  /** It has been checked. */
+  /** Discards a checked operation, unless the history is kept. */
   forget(id: number): void {
     if (!this.isKept) this.#operations.delete(id);
   }
 
-  /** Lets go of those that were refused, and gives them. */
+  /** Removes and returns the refused operations. */
   takeRefused(): readonly Operation[] {
     const taken = this.#refused;
     this.#refused = [];
@@ -153,8 +153,8 @@ export class History {
   }
 
   /**
-   * Tells what became of operations of unknown outcome. `find` gives the time by which one had taken effect, `never`, or
-   * null: nobody knows.
+   * Settles operations of unknown outcome. `find` returns the time by which one took effect, `never`, or null if that is
+   * still unknown.
    */
   narrow(find: (operation: Operation) => number | 'never' | null): void {
     for (const operation of [...this.#operations.values()]) {
@@ -168,27 +168,27 @@ export class History {
     }
   }
 
-  /** Those that failed for certain. */
+  /** The operations that definitely failed. */
   refused(): readonly Operation[] {
     return this.#refused;
   }
 
-  /** That are held. */
+  /** The operations that have not been discarded. */
   operations(): readonly Operation[] {
     return [...this.#operations.values()];
   }
 
-  /** Have been asked and not ended. */
+  /** The operations in flight. */
   get pending(): ReadonlySet<Operation> {
     return this.#pending;
   }
 
-  /** How many there were, those that failed for certain aside. */
+  /** The number of operations so far, without those that definitely failed. */
   get count(): number {
     return this.#asked - this.#undone;
   }
 
-  /** That operations were on, but for scans and drops; sorted. */
+  /** The keys of all operations except scans and drops, sorted. */
   keys(): string[] {
     return [...this.#keys.keys()].sort();
   }

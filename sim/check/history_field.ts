@@ -1,11 +1,11 @@
-/** The fields of an operation in a history file, and what is said of those that are not as they should be. */
+/** Reads and validates the fields of an operation in a history file. */
 import { EnvelopeError } from '../../src/base/errors.ts';
 
-/** Not a history: the message names the line, and the field where it is one field's fault. */
+/** The file is not a valid history. The message names the line, and the field if one is at fault. */
 export class HistoryFileError extends EnvelopeError {
-  /** From 1. */
+  /** Counted from 1. */
   readonly line: number;
-  /** As in `op.key`; empty: the whole line. */
+  /** A path such as `op.key`, or empty if the whole line is at fault. */
   readonly field: string;
 
   constructor(line: number, field: string, problem: string) {
@@ -15,10 +15,10 @@ export class HistoryFileError extends EnvelopeError {
   }
 }
 
-/** Of a value that a message shows. */
+/** The most characters of a value that a message shows. */
 const CHARACTERS_SHOWN_MAX = 60;
 
-/** A place in an operation's JSON that knows its name. */
+/** A value in an operation's JSON, with its path for error messages. */
 export class HistoryField {
   readonly #line: number;
   readonly #name: string;
@@ -34,7 +34,7 @@ export class HistoryField {
     throw new HistoryFileError(this.#line, this.#name, problem);
   }
 
-  /** As `fail`, and shows the value. */
+  /** Like `fail`, but the message also shows the value. */
   #refuse(problem: string): never {
     const json = JSON.stringify(this.#value);
     const shown = json.length > CHARACTERS_SHOWN_MAX ? `${json.slice(0, CHARACTERS_SHOWN_MAX)}...` : json;
@@ -48,7 +48,7 @@ export class HistoryField {
     return field;
   }
 
-  /** Null: it is missing, or null. */
+  /** Returns null if the field is missing or null. */
   optional(name: string): HistoryField | null {
     const field = this.#find(name);
     return field.#value === undefined || field.#value === null ? null : field;
@@ -104,12 +104,12 @@ export class HistoryField {
     );
   }
 
-  /** What the format names is meant in any letters. Null: it is no text. */
+  /** The value as a case-insensitive keyword, or null if it is not a string. */
   #word(): string | null {
     return typeof this.#value === 'string' ? this.#value.trim().toLowerCase() : null;
   }
 
-  /** Numbers may be saved as text. NaN: it is none. */
+  /** The value as a number, which may be written as a string. NaN if it is not a number. */
   #number(): number {
     if (typeof this.#value === 'number') return this.#value;
     const text = this.#word() ?? '';

@@ -13,11 +13,11 @@ import type { Call, Guard, KeyOp, Op, Result, Value } from './model.ts';
 export { HistoryFileError } from './history_field.ts';
 
 /**
- * Also reads what others save: one list of operations instead of lines, UTF-16, numbers as text, names of fields and
- * operations in other letters, as long as it can mean but one thing. Calls are numbered as they stand.
+ * Also accepts unambiguous variants that other tools write: one JSON list instead of lines, UTF-16, numbers as strings, and
+ * names in any letter case. Calls are numbered in file order.
  *
- * @param source A file as bytes may be larger than a text can be.
- * @throws HistoryFileError, and EnvelopeError `ENCODING` of bytes that are no text
+ * @param source Pass bytes for a file that is too large for a string.
+ * @throws HistoryFileError, or EnvelopeError `ENCODING` if the bytes are not valid text.
  */
 export function parseHistory(source: string | Uint8Array): Call[] {
   const calls: Call[] = [];
@@ -28,7 +28,7 @@ export function parseHistory(source: string | Uint8Array): Call[] {
   return calls;
 }
 
-/** Half a character has no bytes of its own: two keys could become one. */
+/** A lone surrogate has no UTF-8 encoding, so replacing it could merge two keys. */
 function encode(text: string): Uint8Array {
   const half = text.search(/\p{Surrogate}/u);
   if (half < 0) return utf8(text);
@@ -48,7 +48,7 @@ function formatCall({ process, call, return: returned, op, result }: Call): stri
   return JSON.stringify({ process, call, return: returned, op: withoutDefaults(op), result });
 }
 
-/** What says nothing is left out. */
+/** Omits fields that have their default value. */
 function withoutDefaults(op: Op): object {
   if (op.type !== 'scan') return op;
   const entries = Object.entries(op).filter(([name, value]) => name === 'prefix' || value !== null);
@@ -60,7 +60,7 @@ function parseRecord(text: string, line: number, id: number): Call {
   try {
     json = JSON.parse(text);
   } catch (error) {
-    // Where V8 also counts lines, it counts those of this record.
+    // V8's line numbers count within this record, not within the file.
     const why = error instanceof Error ? error.message.replace(/ \(line .*\)$/, '') : String(error);
     throw new HistoryFileError(line, '', `is not JSON: ${why}`);
   }
@@ -76,7 +76,7 @@ function parseRecord(text: string, line: number, id: number): Call {
   if (returned === null && result.type !== 'unknown') {
     at.get('return').fail(`is null, but the result is '${result.type}'`);
   }
-  // When an error came back that leaves the outcome open does not say when the operation takes effect.
+  // The time of an ambiguous error does not bound when the operation takes effect.
   return { id, process, call, return: result.type === 'unknown' ? null : returned, op, result };
 }
 
@@ -176,7 +176,7 @@ function parseAnswer(at: HistoryField, op: Op): Result {
     case 'scan':
       return { type, value: at.get('value').list(parseEntry) };
     case 'transaction': {
-      // Of an MSET no more is known than that it was carried out.
+      // An MSET reports only that it was executed, without a result per step.
       const answers = at.optional('value');
       return answers === null ? { type } : { type, value: parseAnswers(answers, op.steps) };
     }

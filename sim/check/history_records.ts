@@ -1,11 +1,11 @@
 /**
- * Cuts a history file into operations: one a line, or all in one list, which may spread over any number of lines. Each is
- * decoded by itself, as the whole may be longer than a text can be.
+ * Splits a history file into operations: one per line, or the elements of one JSON list. Each is decoded separately, because
+ * the file may be larger than the longest string.
  */
 import { HistoryFileError } from './history_field.ts';
 
 export interface HistoryRecord {
-  /** On which it begins, from 1. */
+  /** The line on which the record starts, counted from 1. */
   readonly line: number;
   readonly text: string;
 }
@@ -21,7 +21,7 @@ const LIST_START = 0x5b;
 const LIST_END = 0x5d;
 const OBJECT_START = 0x7b;
 const OBJECT_END = 0x7d;
-/** Well below what a text can hold. */
+/** Well below the maximum length of a string. */
 const RECORD_BYTES_MAX = 1 << 28;
 
 /** @param bytes UTF-8 without a byte order mark. @throws HistoryFileError */
@@ -91,7 +91,7 @@ class Cursor {
     while (isBlank(this.byte)) this.step();
   }
 
-  /** To the end of an element, whose JSON is not checked. False: the file ends before. */
+  /** Skips one list element without validating it. Returns false if the file ends first. */
   skipValue(): boolean {
     let depth = 0;
     for (; this.byte !== undefined; this.step()) {
@@ -106,7 +106,7 @@ class Cursor {
     return false;
   }
 
-  /** From a quotation mark to the one that ends the string. */
+  /** Skips a string, starting at its opening quote. */
   #skipString(): boolean {
     for (this.step(); this.byte !== undefined && this.byte !== QUOTE; this.step()) {
       if (this.byte === BACKSLASH) this.step();
@@ -121,7 +121,7 @@ function isBlank(byte: number | undefined): boolean {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Bytes that are no text are refused: read as replacement characters, two keys could become one. */
+/** Refuses invalid UTF-8, because replacement characters could merge two keys. */
 function decode(bytes: Uint8Array, line: number): string {
   if (bytes.length > RECORD_BYTES_MAX)
     throw new HistoryFileError(line, '', `is longer than ${RECORD_BYTES_MAX} bytes`);

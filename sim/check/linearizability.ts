@@ -1,24 +1,24 @@
 /**
- * Linearizability of what clients saw, in the words of `History`.
- * The search is that of `check_calls.ts`.
+ * Checks a `History` for linearizability by translating it for `check_calls.ts`.
  *
- * A value that expires may vanish, once, at any time from its earliest: a delete of unknown outcome that takes effect only
- * where that value is. That it does vanish in time is checked beside this, see `expiry.ts`.
+ * An expiring value may vanish once, at any time after its earliest expiry. That is modelled as a conditional delete of
+ * unknown outcome. `sim/world/checks/expiry.ts` checks that it does vanish in time.
  *
- * Operations of one client on one key take effect in the order in which it asked for them, also when they overlap in a
- * pipeline: the server promises that, and it keeps the search small.
+ * One client's operations on one key take effect in the order of their calls, even in a pipeline. The server promises that,
+ * and it keeps the search small.
  */
-import { type CheckOptions as CallCheckOptions, CHECK_DEFAULTS, checkCalls } from './check_calls.ts';
+import { CHECK_DEFAULTS, checkCalls } from './check_calls.ts';
 import { explain } from './explain.ts';
 import type { Operation, OperationKind, Part } from './history.ts';
 import type { Call, KeyOp, Op, Result } from './model.ts';
+import type { Limits } from './search.ts';
 
 export type Verdict =
   | { readonly ok: true; readonly statesVisited: number }
   | {
       readonly ok: false;
       readonly key: string;
-      /** The smallest beginning of the key's history, by return time, that already contradicts itself. */
+      /** The shortest prefix of the key's history, by return time, that is not linearizable. */
       readonly operations: readonly Operation[];
       /** Which operation cannot be placed, and what the key could have held. */
       readonly explanation: string;
@@ -36,8 +36,12 @@ export function checkLinearizability(
   history: readonly Operation[],
   { statesMax }: CheckOptions = CHECK_DEFAULTS,
 ): Verdict {
-  const options: CallCheckOptions = { ...CHECK_DEFAULTS, order: 'program', statesMax };
-  const verdict = checkCalls(history.flatMap(toCalls), options);
+  return checkWithin(history, { statesMax });
+}
+
+/** Like `checkLinearizability`, with any of the search's limits. */
+export function checkWithin(history: readonly Operation[], limits: Partial<Limits>): Verdict {
+  const verdict = checkCalls(history.flatMap(toCalls), { ...CHECK_DEFAULTS, ...limits, order: 'program' });
   switch (verdict.type) {
     case 'linearizable':
       return { ok: true, statesVisited: verdict.statesVisited };
@@ -56,7 +60,7 @@ export function checkLinearizability(
   }
 }
 
-/** The operation in the words of the model, and what expires by it. */
+/** Translates an operation into a call, plus a second call for its expiry if it has one. */
 export function toCalls(operation: Operation): Call[] {
   const { id, key, argument, expiry } = operation;
   const call = toCall(operation);
@@ -77,7 +81,7 @@ export function toCall(operation: Operation): Call {
   const { id, client, invokedAt, returnedAt } = operation;
   const isTold = returnedAt !== null && operation.isNarrowed !== true;
   const result: Result = isTold ? resultOf(operation) : { type: 'unknown' };
-  // Of what was asked over a connection that broke the client's order is not kept.
+  // Program order does not hold for a request whose connection broke.
   const isInOrder = operation.isNarrowed !== true && operation.isRepeated !== true;
   const process = isInOrder ? client : -1 - id;
   return { id, process, call: invokedAt, return: returnedAt, op: opOf(operation), result };
@@ -167,7 +171,7 @@ function resultOf({ kind, key, result, results = [], entries = [], parts = [] }:
   }
 }
 
-/** A table for a person: one line an operation, by time of invocation. */
+/** Formats the operations as a table, one per line, ordered by invocation time. */
 export function formatOperations(operations: readonly Operation[]): string {
   const rows = [...operations]
     .sort((a, b) => a.invokedAt - b.invokedAt)

@@ -1,18 +1,18 @@
 /**
- * The model of one partition's keys as the search needs it: states and operations are small integers, and a step from
- * a state by an operation is looked up, because the search asks for the same ones over and over.
+ * The model of one partition's keys, prepared for the search. States and operations are small integers. Transitions are
+ * cached, because the search repeats the same ones many times.
  */
 import { assert } from '../../src/base/assert.ts';
 import type { AliveValues } from './alive.ts';
 import { agrees, compareKeys, type Op, perform, type Result, type Store } from './model.ts';
 
-/** The answer contradicts: the operation cannot take effect in this state. */
+/** The result of a step whose recorded answer is wrong in the given state. */
 export const IMPOSSIBLE = -1;
 
-/** What a state takes besides its keys' values. */
+/** The memory overhead of a state, in cells. */
 const STATE_CELLS = 16;
 
-/** What keys hold, in the order of the machine's keys. */
+/** The keys' values, in the order of the machine's keys. */
 export type KeyValues = readonly (string | null)[];
 
 interface Action {
@@ -26,7 +26,7 @@ export class Machine {
   readonly #alive: AliveValues | null;
   readonly #states: KeyValues[] = [];
   readonly #numbers = new Map<string | null, number>();
-  /** Only for partitions of several keys: values by number, to name a state by. */
+  /** Numbers the values, to build short state names for partitions with several keys. */
   readonly #values = new Map<string | null, number>();
   readonly #actions: Action[] = [];
   /** Per action, the next state by state; undefined: not yet computed. */
@@ -34,7 +34,7 @@ export class Machine {
   #computed = 0;
   readonly #scratch: Scratch;
 
-  /** @param alive Null: values are kept as they are. */
+  /** @param alive Merges dead values; null keeps all values distinct. */
   constructor(keys: readonly string[], alive: AliveValues | null) {
     this.keys = [...keys].sort(compareKeys);
     this.#alive = alive;
@@ -56,7 +56,7 @@ export class Machine {
     return number;
   }
 
-  /** How much it has come to remember: keys of states, and steps. About 20 bytes each. */
+  /** The size of the cached states and transitions, in cells of about 20 bytes. */
   get cells(): number {
     return this.#states.length * (this.keys.length + STATE_CELLS) + this.#computed;
   }
@@ -65,14 +65,14 @@ export class Machine {
     return this.#states[state];
   }
 
-  /** The number of an operation with its answer. */
+  /** The id of an operation together with its answer. */
   action(op: Op, result: Result): number {
     this.#actions.push({ op, result });
     this.#next.push([]);
     return this.#actions.length - 1;
   }
 
-  /** An operation that does the same, with values that can make no difference as one. */
+  /** An equivalent operation in which dead values are merged (`alive.ts`). */
   simplified(op: Op): Op {
     const alive = this.#alive;
     if (alive === null) return op;

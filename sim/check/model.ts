@@ -1,10 +1,8 @@
 /**
- * The model that answers are held against: what one copy of the store, doing one operation at a time, would say.
+ * The sequential model of the linearizability checker: one store that executes one operation at a time.
  *
- * A key holds a string or nothing. Every operation is a function of the store, so one that takes effect at a given point
- * has one answer and one outcome; what several machines do to it is left to the search (`search.ts`).
- *
- * The store that is served has not all of these operations; those that it lacks have their place here already.
+ * A key holds a string or nothing. Each operation is deterministic; `search.ts` deals with concurrency. The checker also
+ * reads histories of other systems, so it has some operations that EnvelopeDB lacks.
  */
 import { unreachable } from '../../src/base/assert.ts';
 
@@ -14,13 +12,13 @@ export type KeyOp =
   | { readonly type: 'write'; readonly key: string; readonly value: string }
   /** Writes if the key holds `expected` (null: nothing); else it fails and changes nothing. */
   | { readonly type: 'cas'; readonly key: string; readonly expected: string | null; readonly value: string }
-  /** Adds to the end; a key that holds nothing is as if it held the empty text. */
+  /** Appends to the value. A missing key counts as the empty string. */
   | { readonly type: 'append'; readonly key: string; readonly value: string }
   | { readonly type: 'delete'; readonly key: string }
   | { readonly type: 'exists'; readonly key: string }
-  /** Counts on from 0 if the key holds nothing; fails if it holds no whole number, or would leave +-(2^53 - 1). */
+  /** A missing key counts as 0. Fails if the value is not an integer, or the sum is beyond +-(2^53 - 1). */
   | { readonly type: 'increment'; readonly key: string; readonly by: number }
-  /** Writes, and answers what was there before. */
+  /** Writes, and returns the previous value. */
   | { readonly type: 'getset'; readonly key: string; readonly value: string }
   /** Writes if the key holds nothing (`absent`) or something (`present`); else it fails. */
   | {
@@ -39,7 +37,7 @@ export interface Guard {
 export type Op =
   | KeyOp
   | { readonly type: 'mget'; readonly keys: readonly string[] }
-  /** The keys with `prefix` that are not below `from` and below `to`, in order of their code points. */
+  /** The keys with `prefix` from `from` (inclusive) to `to` (exclusive), in code point order. */
   | {
       readonly type: 'scan';
       readonly prefix: string;
@@ -47,7 +45,7 @@ export type Op =
       readonly to: string | null;
       readonly limit: number | null;
     }
-  /** All steps at one point, or none if a guard does not hold. A step that fails does not stop the others. */
+  /** Runs all steps atomically, or none if a guard fails. A failed step does not stop the others. */
   | { readonly type: 'transaction'; readonly guards: readonly Guard[]; readonly steps: readonly KeyOp[] };
 
 /** Read, getset: the value, or null. Exists, delete: a boolean. Increment: the new number. Mget, scan, transaction: lists. */
@@ -71,17 +69,17 @@ export interface Call {
   readonly process: number;
   /** Time of the call, of any unit. */
   readonly call: number;
-  /** By when it had taken effect; null: it may take effect at any time after its call, or never. */
+  /** The time by which the call took effect. Null if it may take effect at any time after its call, or never. */
   readonly return: number | null;
   readonly op: Op;
-  /** `unknown` together with a return: it has taken effect, and nobody knows its answer. */
+  /** `unknown` with a return time means that the call took effect, but its answer is unknown. */
   readonly result: Result;
 }
 
-/** What an operation is done to. */
+/** The store that operations run against. */
 export interface Store {
   get(key: string): string | null;
-  /** Null: the key holds nothing any more. */
+  /** A null value deletes the key. */
   set(key: string, value: string | null): void;
   /** Every key that may hold something, in order of code points. */
   keys(): Iterable<string>;
@@ -90,7 +88,7 @@ export interface Store {
 const OK: Result = { type: 'ok' };
 const FAIL: Result = { type: 'fail' };
 
-/** Does the operation, and says what its answer is. */
+/** Executes the operation and returns its answer. */
 export function perform(op: Op, store: Store): Result {
   switch (op.type) {
     case 'read':
@@ -142,7 +140,7 @@ function writeIf(
   return OK;
 }
 
-/** Numbers as `increment` takes them; `01` and `-0` are none. */
+/** The integers that `increment` accepts, which exclude `01` and `-0`. */
 const NUMBER = /^(0|-?[1-9]\d{0,15})$/;
 
 function increment(key: string, by: number, store: Store): Result {
@@ -171,14 +169,14 @@ export function isInRange({ prefix, from, to }: Scan, key: string): boolean {
   return (from === null || compareKeys(key, from) >= 0) && (to === null || compareKeys(key, to) < 0);
 }
 
-/** By code points, which is the order of the bytes in UTF-8; `<` on strings is not, beyond U+FFFF. */
+/** Compares by code point, like UTF-8 bytes. `<` on strings differs from that above U+FFFF. */
 export function compareKeys(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at++) {
     const left = a.charCodeAt(at);
     const right = b.charCodeAt(at);
     if (left === right) continue;
-    // Halves of a pair stand for a code point above all that need none.
+    // A surrogate belongs to a code point above every single-unit character.
     const leftIsHalf = left >= 0xd800 && left < 0xe000;
     const rightIsHalf = right >= 0xd800 && right < 0xe000;
     return leftIsHalf === rightIsHalf ? left - right : leftIsHalf ? 1 : -1;
@@ -186,7 +184,7 @@ export function compareKeys(a: string, b: string): number {
   return a.length - b.length;
 }
 
-/** Is what was recorded an answer that the model gives? An answer without a value leaves the value open. */
+/** Whether the recorded answer matches the model's. A recorded answer without a value matches any value. */
 export function agrees(given: Result, recorded: Result): boolean {
   if (recorded.type === 'unknown') return true;
   if (given.type !== recorded.type) return false;
@@ -206,12 +204,12 @@ function isResult(value: unknown): value is Result {
   return typeof value === 'object' && value !== null && 'type' in value;
 }
 
-/** Can it fail by its own rules? `fail` as the answer of any other says that it was refused, and had no effect. */
+/** Whether the model can fail this operation. For any other, `fail` means that it was refused and had no effect. */
 export function canFail({ type }: Op): boolean {
   return type === 'cas' || type === 'increment' || type === 'set-if' || type === 'transaction';
 }
 
-/** It changes nothing wherever this can be its answer. */
+/** Whether the operation changes nothing in every state where it gives this answer. */
 export function isObserver(op: Op, result: Result): boolean {
   if (isReading(op) || result.type === 'fail') return true;
   if (result.type !== 'ok') return false;
@@ -228,7 +226,7 @@ function isReading({ type }: Op): boolean {
   return type === 'read' || type === 'exists' || type === 'mget' || type === 'scan';
 }
 
-/** Keys that it names; a scan names none. */
+/** The keys that the operation names. A scan names none. */
 export function keysOf(op: Op): readonly string[] {
   switch (op.type) {
     case 'mget':
@@ -242,7 +240,7 @@ export function keysOf(op: Op): readonly string[] {
   }
 }
 
-/** Keys that a scan's answer tells of. */
+/** The keys in a scan's answer. */
 export function keysAnswered(op: Op, result: Result): readonly string[] {
   if (op.type !== 'scan' || result.type !== 'ok' || !Array.isArray(result.value)) return [];
   return result.value.map((entry: unknown) => (Array.isArray(entry) ? String(entry[0]) : ''));

@@ -1,14 +1,14 @@
 /**
- * A look ahead. Many operations tell, by their answer, exactly what a key held when they took effect: a point, a key
- * with a value, that some order must pass through. A search that has left a point that is still needed, with nothing left
- * that could come to it again, is at a dead end long before it gets to the operation that needs it.
+ * Look-ahead for the search. Many answers reveal exactly what a key held. Such a key and value is a "point" that every valid
+ * order must pass through. If the search leaves a point that is still needed and no remaining operation can restore it, it
+ * can backtrack at once.
  *
- * With values that are written once, as in most histories, this settles the order of most writes at once.
+ * When each value is written once, as in most histories, this fixes the order of most writes.
  */
 import type { KeyValues } from './machine.ts';
 import type { Op, Result } from './model.ts';
 
-/** No operation needs to find what the key holds. */
+/** Marks a key whose current value no operation needs. */
 export const NO_POINT = -1;
 
 interface Asked {
@@ -21,7 +21,7 @@ export class Needs {
   readonly #points = new Map<string, Map<string | null, number>>();
   #count = 0;
 
-  /** @param calls All whose answers count. */
+  /** @param calls The calls whose answers are known. */
   constructor(keys: readonly string[], calls: readonly Asked[]) {
     this.#keys = keys;
     const visit = (key: string, value: string | null): void => this.#add(key, value);
@@ -32,14 +32,14 @@ export class Needs {
     return this.#count;
   }
 
-  /** Points that the operation must find. */
+  /** The points that must hold before the operation. */
   neededBy(op: Op, result: Result): readonly number[] {
     const needed: number[] = [];
     eachNeeded(op, result, (key, value) => needed.push(this.#points.get(key)?.get(value) ?? NO_POINT));
     return needed;
   }
 
-  /** Points that the operation may come to, by its answer. */
+  /** The points that the operation may produce, given its answer. */
   reachedBy(op: Op, result: Result): readonly number[] {
     if (result.type === 'fail') return [];
     switch (op.type) {
@@ -64,7 +64,7 @@ export class Needs {
     }
   }
 
-  /** For each key the point that a state is at. */
+  /** Each key's point in this state. */
   at(values: KeyValues): Int32Array {
     return Int32Array.from(
       values,
@@ -89,7 +89,7 @@ export class Needs {
   }
 }
 
-/** Calls `visit` for each key of which the answer says what it held before. */
+/** Calls `visit` for each key whose previous value the answer reveals. */
 function eachNeeded(op: Op, result: Result, visit: (key: string, value: string | null) => void): void {
   if (result.type !== 'ok') return;
   const value: unknown = result.value;
@@ -109,7 +109,7 @@ function eachNeeded(op: Op, result: Result, visit: (key: string, value: string |
       if (value === false) visit(op.key, null);
       return;
     case 'increment':
-      // What counts as 0 may have been nothing.
+      // An increment from 0 may have started from a missing key.
       if (typeof value === 'number' && value !== op.by) visit(op.key, String(value - op.by));
       return;
     case 'mget':

@@ -1,8 +1,9 @@
 /**
- * Splits a history into parts that can be checked alone: linearizability is local (Herlihy and Wing, "Linearizability:
- * a correctness condition for concurrent objects", 1990), so a history is linearizable exactly if the part of each
- * object is. An object is a key, or all keys that some operation joins: those of a transaction, of a read of several
- * keys, or all in the range of a scan, for a key that a scan did not see is as much of its answer as one that it saw.
+ * Splits a history into partitions that can be checked separately. A history is linearizable exactly if each object's
+ * history is (Herlihy and Wing, "Linearizability: a correctness condition for concurrent objects", 1990).
+ *
+ * An object is a key, or a set of keys joined by a transaction, a multi-key read or a scan. A scan joins all keys in its
+ * range, because its answer also says which keys are absent.
  */
 import { type Call, isInRange, keysAnswered, keysOf, type Op } from './model.ts';
 
@@ -28,7 +29,7 @@ export function partition(calls: readonly Call[]): readonly Partition[] {
     const root = key === undefined ? null : joined.rootOf(key);
     let part = parts.get(root);
     if (part === undefined) {
-      // Of operations that touch nothing, like a scan of an empty range.
+      // Operations that touch no key, such as a scan of an empty range, share one partition.
       part = { keys: [], calls: [] };
       parts.set(root, part);
     }

@@ -1,12 +1,12 @@
-/** The operations of one partition, made ready for the search: numbered, and with what may happen to what. */
+/** Prepares one partition's operations for the search: numbers them and works out which can affect which. */
 import type { KeyValues, Machine } from './machine.ts';
 import { type Call, isInRange, isObserver, keysOf, type Op } from './model.ts';
 import { Needs } from './needs.ts';
 
 /**
- * What order is promised beyond real time. `program`: the operations of one process take effect in the order of their
- * calls, also where they overlap, as those of a pipeline do. That is held part by part (`partition.ts`): over keys that
- * nothing joins it is not a local property.
+ * The order required besides real time. `program`: one process's operations take effect in the order of their calls, even if
+ * they overlap in a pipeline. This is checked only within each partition (`partition.ts`), because it is not a local
+ * property.
  */
 export type Order = 'real-time' | 'program';
 
@@ -19,16 +19,16 @@ export interface Step {
   /** The step that must be taken before it; -1: none. */
   readonly after: number;
   readonly isObserver: boolean;
-  /** Classes of unknown operations that can make a difference to it. */
+  /** The classes of unknown operations that can affect this step. */
   readonly heeds: readonly number[];
-  /** What it must find, and what it may come to (`needs.ts`). */
+  /** The points that the step needs, and those that it may produce (`needs.ts`). */
   readonly needed: readonly number[];
   readonly reached: readonly number[];
 }
 
-/** Operations of unknown outcome that do the same. */
+/** A class of identical operations of unknown outcome. */
 export interface UnknownClass {
-  /** The same for what does the same. */
+  /** Identical operations have the same name. */
   readonly name: string;
   readonly action: number;
   readonly ids: readonly number[];
@@ -46,7 +46,7 @@ export interface Problem {
   readonly needs: Needs;
 }
 
-/** @param calls All of one partition, whose keys are the machine's. Refused ones are not among them. */
+/** @param calls The partition's calls, without refused ones. The machine must have the partition's keys. */
 export function pose(calls: readonly Call[], machine: Machine, order: Order): Problem {
   const sorted = [...calls].sort((a, b) => a.call - b.call || a.id - b.id);
   const unknown = groupUnknown(sorted.filter(isUnknown), machine);
@@ -88,7 +88,7 @@ export function isUnknown(call: Call): boolean {
   return call.return === null;
 }
 
-/** Holds nothing at all. */
+/** The values of an empty store. */
 export function nothing(machine: Machine): KeyValues {
   return machine.keys.map(() => null);
 }
@@ -104,7 +104,7 @@ interface UnknownGroup {
 function groupUnknown(calls: readonly Call[], machine: Machine): UnknownGroup[] {
   const groups = new Map<string, UnknownGroup>();
   for (const call of calls) {
-    // Whether an operation that changes nothing took effect cannot be told.
+    // A read of unknown outcome constrains nothing.
     if (isObserver(call.op, call.result)) continue;
     const op = machine.simplified(call.op);
     const name = JSON.stringify(op);
@@ -118,7 +118,7 @@ function groupUnknown(calls: readonly Call[], machine: Machine): UnknownGroup[] 
   return [...groups.values()];
 }
 
-/** Which unknown operations can make a difference to which operation: they share a key, if need be by way of others. */
+/** Finds the unknown operations that can affect an operation: those that share a key with it, directly or through others. */
 class Relevance {
   readonly #groups: readonly UnknownGroup[];
   readonly #machine: Machine;
@@ -138,7 +138,7 @@ class Relevance {
     let relevant = this.#known.get(name);
     if (relevant === undefined) {
       relevant = this.#find(keys);
-      // What it overwrites unseen might as well not have happened, unless that did something elsewhere too.
+      // A blind write hides earlier writes to its key, unless they also changed other keys.
       if (isBlind && relevant.every((at) => this.#groups[at].keys.length === 1)) relevant = [];
       this.#known.set(name, relevant);
     }

@@ -1,23 +1,19 @@
 /**
- * Is there an order of operations, compatible with real time, in which each answer is what one copy of the store would
- * have given? The search of Wing and Gong ("Testing and verifying concurrent objects", 1993) with Lowe's memoisation
- * ("Testing for linearizability", 2017), on a linked list of call and return events: repeatedly take an operation whose
- * call stands before the first return, try it, take it out; at a dead end go back. Configurations (which operations
- * are taken, what the keys hold) that were left without success are remembered and never entered again.
+ * Searches for an order of the operations that respects real time and explains every answer. This is the algorithm of Wing
+ * and Gong ("Testing and verifying concurrent objects", 1993) with Lowe's memoization ("Testing for linearizability", 2017).
+ * Calls and returns form a linked list. The search takes an operation whose call precedes the first return, applies it,
+ * unlinks it, and backtracks at a dead end. It never enters the same configuration (the operations taken and the keys'
+ * values) twice.
  *
- * Three things are ours. All leave out only what cannot matter, so the answer is exact:
+ * We add three optimizations, none of which changes the verdict:
  *
- * An observer (an operation that changes nothing wherever its answer is right) that may come next, and whose answer is
- * right, is taken at once, without a look at other orders: whatever may follow later may follow it now.
- *
- * Operations of unknown outcome are not in the list. Think of an order that explains every answer with as few of them
- * as can be, each as late as can be. There each stands immediately before one that tells whether it has happened: if
- * leaving it out, or letting its neighbour go first, changed no answer and came to the same state, the order would not
- * have been that one. So they are considered only in chains before an operation that they make a difference to, and each
- * link of a chain must make a difference to the next. Those that do the same are interchangeable: the one that was
- * called first is as good as any.
- *
- * Configurations from which some answer is out of reach are not entered (`needs.ts`).
+ * - An observer is an operation that changes nothing when its answer is right. If one may come next and its answer is right,
+ *   it is taken at once, without trying other orders.
+ * - Operations of unknown outcome are not in the list. Consider a valid order with as few of them as possible, each as late
+ *   as possible. In it, each directly precedes an operation that it affects; otherwise it could be dropped or delayed. So
+ *   they are tried only in chains before an operation that they affect, and each link must affect the next. Identical ones
+ *   are interchangeable, so the earliest is used first.
+ * - A configuration from which some answer is unreachable is not entered (`needs.ts`).
  */
 import { ConfigurationSet } from './configuration_set.ts';
 import { IMPOSSIBLE } from './machine.ts';
@@ -27,9 +23,9 @@ import type { Problem, Step } from './problem.ts';
 export interface Limits {
   /** Configurations to enter before giving up. */
   readonly statesMax: number;
-  /** What the machine may come to remember (`Machine.cells`) before giving up; looked at every thousand configurations. */
+  /** The search gives up when `Machine.cells` exceeds this. Polled every `STEPS_PER_POLL` steps. */
   readonly cellsMax: number;
-  /** Looked at every thousand configurations: true gives up. */
+  /** The search gives up when this returns true. Polled every `STEPS_PER_POLL` steps. */
   readonly isOver: () => boolean;
 }
 
@@ -51,10 +47,10 @@ interface ChainOption {
   readonly state: number;
 }
 
-/** A configuration on the way from the start, with the choice that led to it and what is left to try. */
+/** A configuration on the current search path, with the choice that led to it and the choices left to try. */
 interface Frame {
   readonly state: number;
-  /** Position of the call that was taken to come here; 0: the start. */
+  /** The position of the call that led here, or 0 at the start. */
   readonly call: number;
   /** Classes of the unknown operations that came before it. */
   readonly chain: readonly number[] | null;
@@ -66,8 +62,8 @@ interface Frame {
 
 const FRESH = -1;
 const EXHAUSTED = -2;
-const LOOK_EVERY = 1024;
-/** Links of chains that may be tried for each configuration that may be entered. */
+export const STEPS_PER_POLL = 1024;
+/** How many chain links the search may try per allowed configuration. */
 const LINKS_PER_STATE = 32;
 
 export class Search {
@@ -77,7 +73,7 @@ export class Search {
   /** Events by position from 1; 0 is the head of the list and the end. */
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
-  /** For a call its step, for a return -1. */
+  /** For each event: the step number if it is a call, -1 if it is a return. */
   readonly #stepOf: Int32Array;
   readonly #callOf: Int32Array;
   readonly #returnOf: Int32Array;
@@ -85,22 +81,22 @@ export class Search {
   /** One bit a step. */
   readonly #taken: Int32Array;
   #takenCount = 0;
-  /** All words of `#taken` before it are full. */
+  /** Every word of `#taken` before this index has all bits set. */
   #low = 0;
   readonly #used: number[];
   #usedCount = 0;
   readonly #seen = new ConfigurationSet();
   readonly #words: Int32Array;
   readonly #frames: Frame[] = [];
-  /** Per point, how many steps that are not taken need it, and how many operations that are left may come to it. */
+  /** For each point (`needs.ts`): how many remaining steps need it, and how many remaining operations can reach it. */
   readonly #needed: Int32Array;
   readonly #reaching: Int32Array;
-  /** Per state, the points that it is at. */
+  /** The cached points of each state. */
   readonly #pointsOf: Int32Array[] = [];
   readonly #linksMax: number;
   #links = 0;
   #gaveUp = false;
-  /** States in which the watched step could have been taken, if it had agreed. */
+  /** The states in which real time allowed the watched step to come next. */
   readonly #watchedStates = new Set<number>();
   #watched = -1;
 
@@ -129,7 +125,7 @@ export class Search {
     this.#layEvents(steps);
   }
 
-  /** Ends at the first order found, or goes on to all states that orders may end in, for `onEnd`. */
+  /** Stops at the first valid order. With `onEnd`, it continues and reports every possible end position. */
   run(starts: readonly Position[], onEnd: ((end: Position) => void) | null = null): Outcome {
     let outcome: Outcome = 'none';
     for (const start of starts) {
@@ -155,10 +151,10 @@ export class Search {
     return this.#gaveUp;
   }
 
-  /** As `run`; gives the states that a step met where it might have been next. */
+  /** Runs the search and returns the states in which real time allowed `step` to come next. */
   statesBefore(step: number, starts: readonly Position[]): ReadonlySet<number> {
     this.#watched = step;
-    // It is where the others let it be, whatever it needs itself.
+    // Ignore the step's own needs, so that they do not prune the states we want to see.
     addTo(this.#needed, this.#problem.steps[step].needed, -1);
     this.run(starts, ignoreEnd);
     return this.#watchedStates;
@@ -203,14 +199,14 @@ export class Search {
     if (this.#problem.steps[this.#watched].call <= this.#firstReturn()) this.#watchedStates.add(state);
   }
 
-  /** Leaves the last configuration: nothing more can be tried from it. */
+  /** Backtracks from the current configuration, which has no choices left. */
   #goBack(): void {
     const frame = this.#frames.pop();
     if (frame === undefined || frame.call === 0) return;
     this.#undo(frame.call, frame.chain);
   }
 
-  /** Goes on to a configuration that was not seen before. False: there is none to go to from here. */
+  /** Enters a new configuration. Returns false if none is reachable from this frame. */
   #advance(frame: Frame): boolean {
     const { machine, steps } = this.#problem;
     if (frame.cursor === FRESH) {
@@ -227,7 +223,7 @@ export class Search {
     while (frame.cursor >= 0) {
       const call = frame.cursor;
       const step = this.#stepOf[call];
-      // Behind the first return nothing may come next.
+      // An operation called after the first return cannot come next.
       if (step < 0) {
         frame.cursor = EXHAUSTED;
         break;
@@ -255,7 +251,7 @@ export class Search {
     return false;
   }
 
-  /** Does the way between two states leave a point that is still needed, and that nothing leads to any more? */
+  /** Whether the transition leaves a point that is still needed and cannot be reached again. */
   #leavesNeeded(from: number, to: number): boolean {
     if (from === to) return false;
     const left = this.#pointsAt(from);
@@ -268,7 +264,7 @@ export class Search {
     return false;
   }
 
-  /** Is the state at every point that is needed and that nothing leads to? */
+  /** Whether every needed point is either current or still reachable. */
   #needsAreInReach(state: number): boolean {
     const here = this.#pointsAt(state);
     for (let point = 0; point < this.#needed.length; point++) {
@@ -287,7 +283,7 @@ export class Search {
     return points;
   }
 
-  /** A call, before the first return, of an observer whose answer is right in this state; 0: there is none. */
+  /** The position of an observer that may come next and whose answer is right in this state, or 0. */
   #freeObserver(state: number): number {
     const { machine, steps } = this.#problem;
     for (let at = this.#next[0]; this.#stepOf[at] >= 0; at = this.#next[at]) {
@@ -298,7 +294,7 @@ export class Search {
     return 0;
   }
 
-  /** The same process's step before it, if its order counts, has been taken. */
+  /** Whether the step's predecessor in program order, if it has one, has been taken. */
   #isReady({ after }: Step): boolean {
     return after < 0 || this.#isTaken(after);
   }
@@ -316,7 +312,7 @@ export class Search {
     return options;
   }
 
-  /** Time of the first return that is left: what was called by then may take effect now. */
+  /** The time of the first remaining return. Any operation called by then may take effect now. */
   #firstReturn(): number {
     let at = this.#next[0];
     while (this.#stepOf[at] >= 0) at = this.#next[at];
@@ -324,7 +320,7 @@ export class Search {
   }
 
   /**
-   * Adds each unknown operation that makes a difference to the end of a chain, and keeps what lets the step follow.
+   * Extends the chain with each unknown operation that has an effect, and collects the chains that let `step` follow.
    *
    * @param before The state before the chain's last link.
    */
@@ -344,7 +340,7 @@ export class Search {
       const used = this.#used[at];
       if (used >= calls.length || calls[used] > bound) continue;
       if (this.#links++ > this.#linksMax) this.#gaveUp = true;
-      if (this.#links % LOOK_EVERY === 0 && this.#isOver()) this.#gaveUp = true;
+      if (this.#links % STEPS_PER_POLL === 0 && this.#isOver()) this.#gaveUp = true;
       if (this.#gaveUp) return;
       const linked = machine.step(state, action);
       if (linked === state) continue;
@@ -362,7 +358,7 @@ export class Search {
     }
   }
 
-  /** Does an unknown operation make a difference to the one behind it? Of two that commute, only one order counts. */
+  /** Whether unknown operation `last` affects `next`. Of two that commute, only one order is tried. */
   #isLink(before: number, last: number, next: number, linked: number): boolean {
     const { machine, classes } = this.#problem;
     const without = machine.step(before, classes[next].action);
@@ -421,7 +417,7 @@ export class Search {
     this.#previous[this.#next[at]] = at;
   }
 
-  /** Remembers the configuration. False: it has been entered before, and nothing came of it. */
+  /** Records the configuration. Returns false if it was entered before. */
   #isNew(state: number): boolean {
     const words = this.#words;
     words[0] = state;
@@ -442,7 +438,7 @@ export class Search {
     if (!this.#seen.add(words, length)) return false;
     this.statesVisited++;
     if (this.statesVisited > this.#limits.statesMax) this.#gaveUp = true;
-    if (this.statesVisited % LOOK_EVERY === 0 && this.#isOver()) this.#gaveUp = true;
+    if (this.statesVisited % STEPS_PER_POLL === 0 && this.#isOver()) this.#gaveUp = true;
     return true;
   }
 

@@ -1,13 +1,12 @@
 /**
- * Checks a history while it grows, and forgets what it has checked, so that memory does not grow with it. The verdict is
- * that of `checkCalls` over the whole; what is lost is the beginning, to show when a part contradicts itself.
+ * Checks a history while it grows and discards the checked part, so memory stays flat. The verdict equals that of
+ * `checkCalls` on the whole history, but a failure can show only the operations still in memory.
  *
- * A scan joins all keys in its range, also those that nobody has asked for yet: each range has a name of its own, by
- * which a key that comes later finds the part. Until then it held nothing: had an operation on it been under way, the
- * part would not have been cut.
+ * A scan joins all keys in its range, including keys not used yet. So each range has a name, through which a new key finds
+ * its partition. Such a key was empty until then: an operation in flight on it would have prevented the cut.
  *
- * In program order, the order of one process over several keys is held from the moment on at which something joins them:
- * `declare` what will.
+ * Program order across keys is checked only from the moment that an operation joins them. Use `declare` to join them
+ * earlier.
  */
 import { tookEffect } from './check_calls.ts';
 import { type Call, isInRange, isObserver, keysAnswered, keysOf, type Op } from './model.ts';
@@ -18,9 +17,9 @@ export type StreamVerdict =
   | {
       readonly type: 'not linearizable' | 'gave up';
       readonly keys: readonly string[];
-      /** What has been held since the last piece was dropped, and what is of unknown outcome. */
+      /** The calls since the last discarded piece, and those of unknown outcome. */
       readonly calls: readonly Call[];
-      /** What the keys may have held before. */
+      /** The keys' possible values before these calls. */
       readonly before: string;
     };
 
@@ -34,53 +33,51 @@ export class HistoryStream {
   readonly #options: PartOptions;
   /** By key. */
   readonly #parts = new Map<string, StreamPart>();
-  /** By their names. */
+  /** The scanned ranges, by name. */
   readonly #ranges = new Map<string, Scan>();
 
   constructor(options: PartOptions) {
     this.#options = options;
   }
 
-  /** Operations held, those of unknown outcome included. */
+  /** The number of operations in memory, including those of unknown outcome. */
   get size(): number {
     let size = 0;
     for (const part of this.#distinct()) size += part.held.length + part.open.length;
     return size;
   }
 
-  /** Of unknown outcome so far. */
+  /** The operations whose outcome is still unknown. */
   open(): Call[] {
     return this.#distinct().flatMap((part) => part.open);
   }
 
-  /** An operation that has returned, or has been given up. Not before all that returned by the last `advance`. */
+  /** Adds an operation that returned or was abandoned. It must not have returned before the last `advance`. */
   add(call: Call): void {
     if (!tookEffect(call)) return;
     const part = this.#partOf(this.#namesOf(call.op, keysAnswered(call.op, call.result)));
-    // Whether an operation that changes nothing took effect cannot be told.
+    // A read of unknown outcome constrains nothing.
     if (call.return !== null || !isObserver(call.op, call.result)) part.add(call);
   }
 
-  /** Such an operation will come: what it joins is one part from now on. */
+  /** Joins the keys of a future operation into one partition now. */
   declare(op: Op): void {
     this.#partOf(this.#namesOf(op, []));
   }
 
-  /** An open operation has taken effect by `at`, since the last `advance`. */
+  /** Records that an open operation took effect by `at`, which is after the last `advance`. */
   settle(call: Call, at: number): void {
     const [key] = keysOf(call.op);
     this.#parts.get(key)?.settle(call, at);
   }
 
-  /** An open operation has not taken effect, nor ever will. */
+  /** Records that an open operation did not take effect and never will. */
   discard(call: Call): void {
     const [key] = keysOf(call.op);
     this.#parts.get(key)?.discard(call);
   }
 
-  /**
-   * An open operation takes no effect from here on, whether it has done so before or not. False: it cannot be retired yet.
-   */
+  /** Records that an open operation has no effect from now on. Returns false if it cannot be retired yet. */
   retire(call: Call): boolean {
     const [key] = keysOf(call.op);
     const part = this.#parts.get(key);
@@ -93,10 +90,10 @@ export class HistoryStream {
   }
 
   /**
-   * Checks and forgets what nothing overlaps that is still under way.
+   * Checks and discards the operations that overlap nothing in flight.
    *
-   * @param pending Operations that have been called and neither returned nor been given up.
-   * @param least Operations that a piece must hold for that; left out: as many as it is to have.
+   * @param pending The operations in flight.
+   * @param least The smallest piece to check. Defaults to the partition's own minimum.
    */
   advance(now: number, pending: Iterable<Pick<Call, 'op' | 'call'>>, least?: number): StreamVerdict {
     const busySince = this.#touchedBy(pending);
@@ -107,7 +104,7 @@ export class HistoryStream {
     return LINEARIZABLE;
   }
 
-  /** Nothing follows. */
+  /** Checks the remaining operations at the end of the history. */
   finish(): StreamVerdict {
     for (const part of this.#distinct()) {
       const outcome = part.finish(this.#options);
@@ -116,7 +113,7 @@ export class HistoryStream {
     return LINEARIZABLE;
   }
 
-  /** Parts with the time since when something of them is under way. */
+  /** For each partition with an operation in flight, the earliest call time of such an operation. */
   #touchedBy(pending: Iterable<Pick<Call, 'op' | 'call'>>): ReadonlyMap<StreamPart, number> {
     const since = new Map<StreamPart, number>();
     for (const { op, call } of pending) {
@@ -130,14 +127,14 @@ export class HistoryStream {
     return since;
   }
 
-  /** Of the keys that an operation joins, and of ranges. */
+  /** The names of the keys and ranges that an operation joins. */
   #namesOf(op: Op, answered: readonly string[]): string[] {
     const names = new Set([...keysOf(op), ...answered]);
     if (op.type === 'scan') {
       names.add(this.#nameOf(op));
       for (const key of this.#keysIn(op)) names.add(key);
     }
-    // An operation on nothing, such as an empty transaction, has an answer all the same.
+    // An operation without keys, such as an empty transaction, still has an answer to check.
     if (names.size === 0) return [NO_KEY];
     for (const name of [...names]) {
       if (!this.#parts.has(name)) for (const range of this.#rangesOf(name)) names.add(range);
@@ -189,7 +186,7 @@ export class HistoryStream {
   }
 }
 
-/** The name of another range is no key: two ranges are joined by a key that lies in both. */
+/** A range's name is not a key. Two ranges are joined only by a key that lies in both. */
 function isKeyInRange(scan: Scan, name: string): boolean {
   return !name.startsWith(NO_KEY) && isInRange(scan, name);
 }

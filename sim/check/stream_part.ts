@@ -1,60 +1,59 @@
 /**
- * The keys of a running history that operations join, checked and forgotten piece by piece.
+ * One partition of a growing history, checked and discarded piece by piece.
  *
- * Where nothing is under way, what came before matters only by what the keys may hold now and by which operations of
- * unknown outcome may have been used up for that: the places from which what follows may go on. So there the piece is
- * searched for all its ends, and dropped. Operations of unknown outcome are carried on, until they have taken effect in
- * every order or are known to have taken effect.
+ * At a moment with no operation in flight, the past matters only through its possible end states, called places: the keys'
+ * values, and the unknown operations used to reach them. So the piece before that moment is searched for all its places and
+ * then discarded. An operation of unknown outcome stays open until every place has used it or its outcome is known.
  */
 import { IMPOSSIBLE, Machine } from './machine.ts';
 import type { Call } from './model.ts';
 import { type Order, type Problem, pose } from './problem.ts';
 import { type Limits, type Outcome, type Position, Search } from './search.ts';
 
-/** A state of affairs that explains everything so far. */
+/** One possible state that explains the history so far. */
 interface Place {
-  /** What keys hold; those that are missing hold nothing. */
+  /** The keys' values. A key that is missing here does not exist. */
   readonly values: ReadonlyMap<string, string>;
   /** How many of each class of unknown operations have taken effect. */
   readonly used: ReadonlyMap<string, number>;
-  /** Operations that are known to have taken effect, and had done so before that was known. */
+  /** Settled operations that had already taken effect in this place before they were settled. */
   readonly taken: ReadonlySet<number>;
 }
 
 export interface PartOptions extends Limits {
   readonly order: Order;
-  /** A piece holds at least so many operations that have returned. */
+  /** The fewest returned operations in a piece. */
   readonly pieceMin: number;
   /**
-   * Configurations to enter for the ends of a piece: beyond that it is kept, and tried again when it has grown. Left
-   * out: `statesMax`, and beyond that the whole is given up.
+   * The search limit for one piece. A piece that exceeds it is kept and retried when it has grown. Without this option the
+   * limit is `statesMax`, and exceeding it gives up the whole check.
    */
   readonly cutStatesMax?: number;
-  /** A piece is kept that could have been dropped, had it fewer ends or were they easier to find. */
+  /** Called when a piece is kept because its end states are too many or too hard to find. */
   readonly onKept?: (why: 'too many ends' | 'too many states') => void;
-  /** These are not held any more. */
+  /** Called with the operations that are discarded. */
   readonly onDropped?: (calls: readonly Call[]) => void;
 }
 
-/** More places are not carried on: the piece is kept, and tried again when it has grown. */
+/** A piece with more end states is kept, and retried when it has grown. */
 const PLACES_MAX = 256;
-/** Each place is a start of the next search. */
+/** The most places that `retire` may create. Each is a starting point of the next search. */
 const RETIRED_PLACES_MAX = 16;
 
-/** The hardest piece may cost so many times as much as others. */
+/** The largest factor by which retries raise a piece's search limit. */
 const EFFORT_MAX = 16;
 
 const NOWHERE: Place = { values: new Map(), used: new Map(), taken: new Set() };
 
 export class StreamPart {
   readonly keys = new Set<string>();
-  /** Have returned since the last piece was dropped. */
+  /** The operations that have returned since the last piece was discarded. */
   held: Call[] = [];
-  /** Of unknown outcome. */
+  /** The operations of unknown outcome. */
   open: Call[] = [];
   #places: readonly Place[] = [NOWHERE];
   #pieceMin: number;
-  /** How many times as many configurations the next piece is worth. */
+  /** The factor on the next piece's search limit. */
   #effort = 1;
 
   constructor(pieceMin: number) {
@@ -66,7 +65,7 @@ export class StreamPart {
     else this.held.push(call);
   }
 
-  /** Takes in what another part holds. */
+  /** Merges another partition into this one. */
   absorb(other: StreamPart): void {
     for (const key of other.keys) this.keys.add(key);
     this.held.push(...other.held);
@@ -75,10 +74,10 @@ export class StreamPart {
   }
 
   /**
-   * Checks and drops what is held, moment by moment at which nothing was under way.
+   * Checks and discards pieces, cutting at moments with no operation in flight.
    *
-   * @param until What returned before was not overlapped by anything that has not returned yet.
-   * @param least Operations that a piece holds; left out: as many as it is to have.
+   * @param until No operation in flight was called before this time.
+   * @param least The smallest piece to check. Defaults to the current minimum.
    */
   cut(options: PartOptions, until: number, least?: number): Outcome {
     if (this.held.length < (least ?? this.#pieceMin)) return 'found';
@@ -91,7 +90,7 @@ export class StreamPart {
     }
   }
 
-  /** The shortest beginning of what is held that may be dropped, with no operation over its end; null: there is none. */
+  /** The shortest prefix of `held` that no later operation overlaps, or null. */
   #nextPiece(until: number, least: number): readonly Call[] | null {
     if (this.held.length < least || this.held.length === 0) return null;
     this.held.sort((one, other) => one.call - other.call || one.id - other.id);
@@ -105,7 +104,7 @@ export class StreamPart {
     return null;
   }
 
-  /** `kept`: its ends are too many, or too hard to find. */
+  /** Returns `kept` if the piece's end states are too many or too hard to find. */
   #cutPiece(piece: readonly Call[], options: PartOptions): Outcome | 'kept' {
     const problem = this.#problem(options, piece);
     const ends: Position[] = [];
@@ -116,7 +115,7 @@ export class StreamPart {
     if (outcome === 'none' || (outcome === 'gave up' && cutStatesMax === undefined)) return outcome;
     const best = outcome === 'found' ? withoutWorse(ends) : [];
     if (outcome === 'gave up' || best.length > PLACES_MAX) {
-      // The same piece again at the same cost would end as it did.
+      // A retry needs a larger piece or a higher limit, or it would end the same way.
       if (outcome === 'found' || this.#effort === EFFORT_MAX)
         this.#pieceMin = Math.max(this.#pieceMin, 2 * piece.length);
       else this.#effort *= 2;
@@ -133,22 +132,22 @@ export class StreamPart {
     return outcome;
   }
 
-  /** Checks what is held, as if nothing followed. */
+  /** Checks the remaining operations at the end of the history. */
   finish(options: PartOptions): Outcome {
     const problem = this.#problem(options, this.held);
     return new Search(problem, options).run(this.#starts(problem));
   }
 
-  /** It was of unknown outcome and has taken effect by `at`, which is later than all that was dropped. */
+  /** Records that an open operation took effect by `at`, which is after all discarded operations. */
   settle(call: Call, at: number): void {
-    // What has taken effect in every order needs no more.
+    // The operation is already closed if every place has used it.
     if (!this.#close(call)) return;
     const name = nameOf(call);
     const left = this.#openLike(name);
     this.add({ ...call, return: at });
     this.#places = this.#places.flatMap((place) => {
       const count = place.used.get(name) ?? 0;
-      // What took effect before may have been this one, or another that does the same.
+      // A place that used an operation of this class may have used this one or an identical one.
       const asBefore = count <= left ? [place] : [];
       if (count === 0) return asBefore;
       const used = withCount(place.used, name, count - 1);
@@ -156,19 +155,19 @@ export class StreamPart {
     });
   }
 
-  /** It was of unknown outcome, and has not taken effect, nor ever will. */
+  /** Records that an open operation did not take effect and never will. */
   discard(call: Call): void {
     const name = nameOf(call);
     const wasOpen = this.#close(call);
     const left = wasOpen ? this.#openLike(name) : -1;
-    // Nothing explains what was seen of it, if it was.
+    // Remove the places that depended on the operation.
     this.#places = this.#places.filter(({ used }) => left >= (used.get(name) ?? 0));
   }
 
   /**
-   * An operation of unknown outcome can take effect no longer. It may have done so without being seen yet, which the search does
-   * not record: each place gets a twin in which it has. Returns false if that must wait, since operations are held or the places
-   * would be too many.
+   * Records that an open operation has no effect from now on. It may have taken effect unobserved, which the search does not
+   * record, so each place gets a twin in which it did. Returns false if this must wait because operations are unchecked or
+   * there would be too many places.
    */
   retire(call: Call): boolean {
     if (this.held.length > 0) return false;
@@ -179,7 +178,7 @@ export class StreamPart {
     const byName = new Map<string, Place>();
     for (const place of this.#places) {
       const count = place.used.get(name) ?? 0;
-      // If one like it was used, that may have been another one. Counting it as this one only allows more.
+      // The place may have used an identical operation instead. Counting it as this one can only allow more histories.
       const used = withCount(place.used, name, count - 1);
       const before = machine.state(machine.keys.map((key) => place.values.get(key) ?? null));
       const after = count < this.#openLike(name) ? machine.step(before, action) : IMPOSSIBLE;
@@ -194,12 +193,12 @@ export class StreamPart {
     return true;
   }
 
-  /** Could the key hold this value, for all that is known? Yes, where something is held that has not been checked. */
+  /** Whether the key may hold this value. Always true while some operations are unchecked. */
   mayHold(key: string, value: string): boolean {
     return this.held.length > 0 || this.#places.some(({ values }) => values.get(key) === value);
   }
 
-  /** False: it is not open any more. */
+  /** Returns false if the call was already closed. */
   #close(call: Call): boolean {
     const before = this.open.length;
     this.open = this.open.filter(({ id }) => id !== call.id);
@@ -210,7 +209,7 @@ export class StreamPart {
     return this.open.filter((other) => nameOf(other) === name).length;
   }
 
-  /** What the keys may have held before what is held, for people. */
+  /** Describes the keys' possible values before the unchecked operations. */
   describePlaces(): string {
     const shown = this.#places.slice(0, 3).map(({ values }) => {
       const pairs = [...values].map(([key, value]) => `${key} = ${value.slice(0, 40)}`);
@@ -220,7 +219,7 @@ export class StreamPart {
   }
 
   #problem({ order }: PartOptions, piece: readonly Call[]): Problem {
-    // Values stay what they are: what follows may yet see any of them.
+    // Do not merge dead values: a later operation may still read any of them.
     return pose([...piece, ...this.open], new Machine([...this.keys], null), order);
   }
 
@@ -232,7 +231,7 @@ export class StreamPart {
     }));
   }
 
-  /** Operations that have taken effect in all places need not be carried on. Gives them. */
+  /** Closes and returns the open operations that every place has used. */
   #dropUsedUp({ classes }: Problem): Call[] {
     const dropped: Call[] = [];
     for (const { name, ids } of classes) {
@@ -250,7 +249,7 @@ export class StreamPart {
   }
 }
 
-/** As the classes of a problem are named. */
+/** The name of the call's class, as in `problem.ts`. */
 function nameOf({ op }: Call): string {
   return JSON.stringify(op);
 }
@@ -285,7 +284,7 @@ function merge(one: Place, two: Place): Place {
   };
 }
 
-/** Of ends in the same state, one that has used more operations than another explains nothing that the other does not. */
+/** Drops each end that reaches the same state as another but uses more unknown operations. It explains nothing more. */
 function withoutWorse(ends: readonly Position[]): readonly Position[] {
   const byState = new Map<number, Position[]>();
   for (const end of ends) {

@@ -1,6 +1,6 @@
 /**
- * Answers as plain values, so that what the reference model says, what the state machine answers and what comes over the
- * wire can be compared. An error is `!` and the phrase by which its message is known.
+ * Answers as plain values, so that the model, the state machine and the wire can be compared. An error is `!` followed by
+ * the phrase that identifies its message.
  */
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
@@ -8,7 +8,7 @@ import type { Result } from '../../src/kv/result.ts';
 
 export type Answer = string | number | bigint | null | readonly Answer[];
 
-/** Of two that are in a message the first counts. */
+/** Phrases that identify errors. If a message contains two, the earlier one in this list counts. */
 export const REFUSALS = [
   'not an integer',
   'would overflow',
@@ -54,7 +54,7 @@ export const REFUSALS = [
 
 export type Refusal = (typeof REFUSALS)[number];
 
-/** The answer that is an error whose message has this phrase in it. */
+/** The error answer that this phrase identifies. */
 export function refused(why: Refusal): string {
   return `!${why}`;
 }
@@ -63,24 +63,23 @@ export function isRefusal(answer: Answer): answer is string {
   return typeof answer === 'string' && answer.startsWith('!');
 }
 
-/** Of a transaction that the command at this place, from 0, has undone. */
+/** The answer of a transaction that was rolled back by its command at position `at`, counted from 0. */
 export function undoneBy(at: number): string {
   return `!command ${at + 1} of the transaction failed`;
 }
 
-/** @param message Of an error. */
+/** Reduces an error message to the phrase that identifies it. */
 export function refusalIn(message: string): string {
   const undone = /command \d+ of the transaction failed/.exec(message);
   return `!${undone?.[0] ?? REFUSALS.find((phrase) => message.includes(phrase)) ?? message}`;
 }
 
-/** As small a type as holds it. */
+/** A number if the value is a safe integer, otherwise the bigint. */
 export function integerAnswer(value: bigint): number | bigint {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;
 }
 
-/** What the state machine has answered. */
 export function answerOfResult(result: Result): Answer {
   switch (result.type) {
     case 'ok':
@@ -112,7 +111,6 @@ export function answerOfResult(result: Result): Answer {
   }
 }
 
-/** What a server has replied. */
 export function answerOfReply(reply: ClientReply): Answer {
   switch (reply.type) {
     case 'simple':

@@ -1,6 +1,6 @@
 /**
- * What an answer of the change feed may say, by the reference model. Which of several changes a page ends with is the
- * server's choice; what it tells must be so, and nothing up to where it ends may be missing.
+ * Checks a page of the change feed against the reference model. The server chooses where a page ends. Every change in the
+ * page must be true, and no change up to its end may be missing.
  */
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { LongRead } from '../../src/kv/request.ts';
@@ -8,10 +8,10 @@ import type { Answer } from './answer.ts';
 import type { ReferenceModel } from './model.ts';
 
 export interface FeedWindow {
-  /** Revisions of the last entry that was committed when the feed was asked for, and when it was answered. */
+  /** The commit index when the request was sent; `answeredAt` is the commit index when the reply arrived. */
   readonly askedAt: number;
   readonly answeredAt: number;
-  /** The time of the state that it was read from. */
+  /** The state machine's time when the page was read. */
   readonly atMs: number;
 }
 
@@ -23,7 +23,7 @@ interface Change {
   readonly value: string | null;
 }
 
-/** Why this cannot be the answer; null: it can. */
+/** Returns why the page is wrong, or null if it is right. */
 export function feedProblem(
   model: ReferenceModel,
   read: Extract<LongRead, { type: 'feed' }>,
@@ -33,7 +33,7 @@ export function feedProblem(
   const told = readAnswer(answer);
   if (told === null) return 'is no feed';
   const { through, changes } = told;
-  // It is read behind all that the model has applied.
+  // The page must reflect every entry that the model has applied.
   const least = Math.max(askedAt, model.revision);
   const since = read.since ?? least;
   if (through < since || through > answeredAt) return `ends at ${through}, of ${answeredAt}`;
@@ -64,13 +64,13 @@ export function feedProblem(
     revision > since && revision <= through && (latest.get(key) ?? 0) < revision;
   if (isMissing(null, model.droppedAt(read.bucket))) return 'passes over a drop';
   for (const [key, { revision, expiresAtMs }] of cells) {
-    // What has expired is told when it is swept.
+    // The feed reports an expired key only once it is swept.
     if (expiresAtMs > atMs && isMissing(key, revision)) return `passes over ${key} at ${revision}`;
   }
   return null;
 }
 
-/** Null: it has not the form of one. */
+/** Returns null if the answer is not shaped like a feed page. */
 function readAnswer(
   answer: Answer,
 ): { readonly through: number; readonly changes: readonly Change[] } | null {

@@ -1,4 +1,4 @@
-/** Redis' patterns as regular expressions: plain, and not bounded in time. */
+/** Matches Redis glob patterns by translating them to regular expressions. Simple, but with no bound on time. */
 
 const PART = /\\(.)|\[(\^?)((?:\\.|[^\]]-.|[^\]])*)\]?|(.)/gs;
 

@@ -1,16 +1,16 @@
 /**
- * Edits and reads of parts of JSON documents as docs/commands.md tells them, by parsing and writing the whole: right for
- * documents without spaces, with numbers that JavaScript holds exactly below the top.
+ * The model of the JSON commands, written from docs/commands.md. It parses and rewrites the whole document. So it is right
+ * only for documents without spaces whose nested numbers JavaScript holds exactly.
  */
 import { refused } from './answer.ts';
 
 type Step = string | number;
 type Json = string | number | boolean | null | Json[] | { [name: string]: Json };
 
-/** An edited document and what is answered, or an error. */
+/** The edited document with the command's answer, or an error answer. */
 export type JsonEdit = { readonly text: string; readonly answer: string | number } | string;
 
-/** Null: it is no path. Names are of letters, digits and `_`, or in quotes without any in them. */
+/** Parses a path; returns null if it is invalid. A name is a word, or a quoted string with no quote inside. */
 function stepsOf(path: string): Step[] | null {
   if (path === '$') return [];
   if (!/^(\w+|\[(\d+|"[^"]*")\])(\.\w+|\[(\d+|"[^"]*")\])*$/.test(path)) return null;
@@ -37,7 +37,7 @@ function partOf(value: Json, steps: readonly Step[]): Json | undefined {
   return steps.reduce<Json | undefined>(childOf, value);
 }
 
-/** The part, a string raw. */
+/** Returns the value at `path`. A string is returned without quotes. */
 export function getPart(text: string, path: string): string {
   const steps = stepsOf(path);
   if (steps === null) return refused('invalid path');
@@ -48,7 +48,7 @@ export function getPart(text: string, path: string): string {
   return typeof part === 'string' ? part : textOf(text, steps, part);
 }
 
-/** @param text Null: there is no such key. */
+/** @param text The document, or null if the key does not exist. */
 export function setPart(text: string | null, path: string, json: string): JsonEdit {
   const value = parse(json);
   if (value === undefined) return refused('invalid JSON');
@@ -68,7 +68,7 @@ export function setPart(text: string | null, path: string, json: string): JsonEd
   return { text: JSON.stringify(document), answer: 'OK' };
 }
 
-/** Null: there is no such part. */
+/** Returns null if the path does not exist. */
 export function deletePart(text: string, path: string): JsonEdit | null {
   const steps = stepsOf(path);
   if (steps === null) return refused('invalid path');
@@ -106,7 +106,7 @@ function isObject(value: Json | undefined): value is { [name: string]: Json } {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The whole keeps digits that JavaScript would lose. */
+/** The root is returned as stored, which keeps digits that JavaScript would lose. */
 function textOf(document: string, steps: readonly Step[], part: Json): string {
   return steps.length === 0 ? document : JSON.stringify(part);
 }

@@ -1,8 +1,8 @@
 /**
- * The reference model: what every command promises, over a plain map, written from docs/commands.md and not from the code.
- * Unit tests, the command trial and the explorers of a world hold the server's answers against it.
+ * The reference model: the effect and answer of every request, over a plain map. It is written from docs/commands.md, not
+ * from the code. Unit tests, trials and explorers compare the server's answers with it.
  *
- * A key that has expired stays in the map and is passed over; there is no sweep, no draft and no encoding.
+ * An expired key stays in the map and reads skip it. The model has no sweep and no encoding.
  */
 
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -21,7 +21,7 @@ import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from './answ
 import { matchesGlob } from './glob.ts';
 import { addToPart, deletePart, getPart, type JsonEdit, setPart } from './json.ts';
 
-/** What a key holds, or that it was deleted. */
+/** A key's value or tombstone. */
 export interface Cell {
   /** Null: the key was deleted by this revision. */
   readonly text: string | null;
@@ -31,7 +31,7 @@ export interface Cell {
 
 type Value = Cell & { readonly text: string };
 
-/** An edit of a batch: without a value it deletes, with a time to live of 0 the value stays. */
+/** One edit of a batch. A null value deletes the key; a `ttlMs` of 0 means no expiry. */
 export interface Edit {
   readonly bucket: string;
   readonly key: Uint8Array;
@@ -39,7 +39,7 @@ export interface Edit {
   readonly ttlMs: number;
 }
 
-/** A command of a transaction or a script; `calls` is a script that calls these and lists their answers. */
+/** A command of a transaction or a script. `calls` is a script that runs its steps and returns their answers. */
 export type ModelStep =
   | Point
   | Exclude<LongRead, { type: 'feed' }>
@@ -63,7 +63,7 @@ export class ReferenceModel {
   /** The revision at which each bucket was dropped last. */
   readonly #drops = new Map<string, number>();
   readonly #sessions = new Map<number, Session>();
-  /** What the edits of a batch say. */
+  /** Decodes the edits of a batch. */
   readonly #editsOf: (edits: Uint8Array) => readonly Edit[];
   #nowMs = 0;
   #revision = 0;
@@ -72,25 +72,25 @@ export class ReferenceModel {
     this.#editsOf = editsOf;
   }
 
-  /** The latest time that was told; 0: time has not mattered yet. */
+  /** The latest entry time so far, or 0 until a write depends on time. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Of the last entry applied. */
+  /** The index of the last applied entry. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Time never runs back. */
+  /** Moves time forward. An earlier time is ignored. */
   advance(timeMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, timeMs);
   }
 
-  /** @param timeMs What the entry says of the time. */
+  /** @param timeMs The entry's timestamp. */
   apply(revision: number, timeMs: number, write: Write): Answer {
     this.#revision = revision;
-    // Time matters from the first write on that can see it.
+    // The model's clock starts with the first write that depends on time.
     if (this.#nowMs > 0 || !this.isTimeless(write)) this.advance(timeMs);
     switch (write.type) {
       case 'tick':
@@ -125,7 +125,7 @@ export class ReferenceModel {
     }
   }
 
-  /** Whether it does the same at any time. */
+  /** Whether the write has the same effect at any time. */
   isTimeless(write: Write): boolean {
     if (write.type !== 'batch') return ['set', 'delete', 'delete-range'].includes(write.type);
     return this.#editsOf(write.edits).every(({ value, ttlMs }) => value === null || ttlMs === 0);
@@ -163,7 +163,7 @@ export class ReferenceModel {
     return isRefusal(answers) ? answers : [branch === 'success' ? 1 : 0, answers];
   }
 
-  /** Carries out all steps at this revision and lists their answers; or none, if one fails. */
+  /** Runs the steps atomically at this revision and returns their answers. If one fails, none takes effect. */
   run(revision: number, steps: readonly ModelStep[]): Answer {
     this.#revision = revision;
     const before = new Map(this.#cells);
@@ -186,7 +186,7 @@ export class ReferenceModel {
     return 'OK';
   }
 
-  /** RANDOMKEY is answered with all keys that it may tell. @param atMs As of this time, and of all that was applied. */
+  /** Answers a read as of time `atMs`. For RANDOMKEY it returns every key that the server may pick. */
   read(read: PointRead | Exclude<LongRead, { type: 'feed' }>, atMs = this.#nowMs): Answer {
     switch (read.type) {
       case 'get':
@@ -268,7 +268,7 @@ export class ReferenceModel {
     }
   }
 
-  /** In order. */
+  /** The bucket's live keys, sorted. */
   keysOf(bucket: string, atMs = this.#nowMs): string[] {
     return [...this.cellsOf(bucket)]
       .filter(([, cell]) => isThere(cell, atMs))
@@ -283,19 +283,19 @@ export class ReferenceModel {
     return [...new Set(['default', ...names])].sort();
   }
 
-  /** The keys of a bucket that were written since it was dropped last, be they deleted or expired. */
+  /** Every key written since the bucket was last dropped, including deleted and expired keys. */
   *cellsOf(bucket: string): Iterable<readonly [key: string, cell: Cell]> {
     const prefix = nameOf(bucket, '');
     for (const [name, cell] of this.#cells)
       if (name.startsWith(prefix)) yield [name.slice(prefix.length), cell];
   }
 
-  /** The revision at which the bucket was dropped last; 0: it never was. */
+  /** The revision at which the bucket was last dropped, or 0 if it never was. */
   droppedAt(bucket: string): number {
     return this.#drops.get(bucket) ?? 0;
   }
 
-  /** Null: there is no such key at this time. */
+  /** Returns null if the key does not exist at `atMs`. */
   find({ bucket, key }: { bucket: string; key: Uint8Array }, atMs = this.#nowMs): Value | null {
     const cell = this.#cells.get(nameOf(bucket, fromUtf8(key)));
     return cell !== undefined && isThere(cell, atMs) ? cell : null;
@@ -422,7 +422,7 @@ export class ReferenceModel {
     return 'OK';
   }
 
-  /** False: it was not there. */
+  /** Returns whether the key existed. */
   #remove(bucket: string, key: string): boolean {
     if (this.find({ bucket, key: utf8(key) }) === null) return false;
     this.#cells.set(nameOf(bucket, key), { text: null, revision: this.#revision, expiresAtMs: FOREVER });
@@ -491,7 +491,7 @@ function matching(names: string[], patterns: readonly Uint8Array[] | undefined):
   return names.filter((name) => patterns?.some((pattern) => matchesGlob(fromUtf8(pattern), name)) ?? true);
 }
 
-/** For numbers without an exponent and with up to 17 places; null: one of them is no number. */
+/** Adds two decimals that have no exponent and at most 17 places. Returns null if either is not a number. */
 function decimalSum(...texts: readonly string[]): string | null {
   if (!texts.every((text) => /^[+-]?(\d+\.?\d*|\.\d+)$/.test(text))) return null;
   const [a, b] = texts

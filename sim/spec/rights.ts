@@ -1,4 +1,4 @@
-/** What a user may do, told from docs/security.md and not from the code. */
+/** The model of a user's permissions, written from docs/security.md, not from the code. */
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Point } from '../../src/kv/request.ts';
 import type { SimRandom } from '../env/random.ts';
@@ -16,9 +16,9 @@ const BANS: readonly (readonly [string, RegExp])[] = [
 ];
 
 export class ModelRights {
-  /** For ACL SETUSER; they replace all that the user had. */
+  /** Arguments for ACL SETUSER that replace all of the user's earlier rules. */
   readonly rules: readonly string[];
-  /** As a scan of this user is restricted. */
+  /** The key and bucket patterns that limit this user's scans. */
   readonly view: { readonly visible: Uint8Array[]; readonly buckets: Uint8Array[] };
   readonly #readable: readonly string[];
   readonly #writable: readonly string[];
@@ -45,7 +45,7 @@ export class ModelRights {
     ];
   }
 
-  /** @param bucket `*`: all of them. */
+  /** @param bucket `*` means all buckets. */
   mayRun(verb: string, bucket: string): boolean {
     if (verb.startsWith('FLUSH') && !this.#writable.includes('*')) return false;
     return !this.#banned.test(verb) && matchesAny(this.#buckets, bucket);

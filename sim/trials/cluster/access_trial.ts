@@ -1,19 +1,22 @@
 /**
- * A user whose rules keep changing sends commands alone, in transactions and in scripts, scans and follows feeds. Each answer is held
- * against the reference model and a model of the rules; so is what the administrator sees in the end.
+ * A user whose ACL rules keep changing sends single commands, transactions, scripts, scans and feed requests. Each reply,
+ * and the final contents, are checked against the reference model and the model of permissions.
  */
+
+import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Point } from '../../../src/kv/request.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { drawTinySizes } from '../../env/tiny_sizes.ts';
 import { type Answer, isRefusal, refused } from '../../spec/answer.ts';
+import { drawPoint, meaningOf } from '../../spec/connection_commands.ts';
+import { Draws } from '../../spec/draws.ts';
+import { bind, isPoint } from '../../spec/meaning.ts';
 import { type ModelStep, ReferenceModel } from '../../spec/model.ts';
 import { isReadVerb, ModelRights } from '../../spec/rights.ts';
-import { patternOf } from '../../world/explorer/commands.ts';
-import { drawPoint, meaningOf } from '../../world/explorer/connection_commands.ts';
-import { Draws } from '../../world/explorer/draws.ts';
+import { CALLS_SCRIPT, scriptForm } from '../../spec/scripts.ts';
+import { patternOf } from '../../spec/store_commands.ts';
 import { anyOf } from '../../world/explorer/judge.ts';
-import { bind, isPoint } from '../../world/explorer/meaning.ts';
-import { CALLS_SCRIPT, scriptForm } from '../../world/explorer/scripts.ts';
 import { type Mark, runTrial } from '../trial.ts';
 import { Caller, settle } from './caller.ts';
 import { NodeGroup } from './node_group.ts';
@@ -21,7 +24,7 @@ import { NodeGroup } from './node_group.ts';
 const STEPS = 40;
 const BUCKETS = ['default', 'db1'];
 const DENIED = refused('NOPERM');
-/** Explorers deal with times and revisions. */
+/** Words that involve times or revisions, which the explorers cover. */
 const LEFT_OUT = /^<|^(P?EX|PX|P?SETEX|GETEX|P?TTL|IFREV|REV|GETREV)(?!ISTS)/;
 
 interface Call {
@@ -44,6 +47,7 @@ class AccessTrial {
   #bucket = 'default';
 
   constructor(random: SimRandom) {
+    setTinySizes(drawTinySizes(random.fork('sizes')));
     const group = new NodeGroup({ random, machines: random.pick([1, 2]), nodeOptions: () => ({}) });
     for (const machine of group.machines) group.boot(machine);
     settle(group);
@@ -96,7 +100,7 @@ class AccessTrial {
     return this.#rights;
   }
 
-  /** Mostly one that is allowed: otherwise few transactions would be. */
+  /** Draws a command, usually a permitted one. Otherwise few transactions would be permitted. */
   #draw(): Call {
     for (;;) {
       const words = drawPoint(this.#draws);

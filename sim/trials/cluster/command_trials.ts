@@ -1,5 +1,4 @@
-import { tryCommands } from '../storage/command_trial.ts';
-import { tryTime } from '../storage/time_trial.ts';
+import { tryCommands, tryTime } from '../storage/command_trial.ts';
 import type { Trial } from '../trial.ts';
 import { tryAccess } from './access_trial.ts';
 import { tryExploring } from './explorer_trial.ts';

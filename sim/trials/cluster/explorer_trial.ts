@@ -1,30 +1,33 @@
 /**
- * An explorer (`sim/explorer/`) that asks one whole node, as fast as it is answered: hundreds of commands of all kinds over
- * few keys, where a cluster under faults leaves room for a few dozen. In half of the trials the machine loses its power once.
+ * One explorer sends commands to a single node at full speed. That covers hundreds of commands, where a cluster under faults
+ * has time for a few dozen. In half of the runs the machine loses power once.
  */
+
+import { setTinySizes } from '../../../src/base/sizes.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { drawTinySizes } from '../../env/tiny_sizes.ts';
 import { Invariants } from '../../world/checks/invariants.ts';
 import { EntryLog } from '../../world/explorer/entry_log.ts';
 import { Explorer } from '../../world/explorer/explorer.ts';
 import { type Mark, runTrial } from '../trial.ts';
 import { NodeGroup } from './node_group.ts';
 
-/** Of each half. */
+/** The length of each half of the run. */
 const RUN_MS = 300;
-/** All that was asked has been answered. */
+/** Enough time for the last replies to arrive. */
 const END_MS = 200;
 const THINK_MS_MAX = 8;
 const MEMTABLE_BYTES = 1 << 12;
 
-/** What went wrong, or null. */
 export function tryExploring(random: SimRandom, mark: Mark = () => {}): string | null {
   return runTrial(random, mark, [], () => explore(random, mark));
 }
 
 function explore(random: SimRandom, mark: Mark): void {
-  // What is in tables before a crash is not told by feeds behind it.
+  setTinySizes(drawTinySizes(random.fork('sizes')));
+  // A small memtable forces flushes. After a crash, feeds cannot report changes that were flushed before it.
   const store = { memtableBytes: MEMTABLE_BYTES };
   const group = new NodeGroup({
     random,

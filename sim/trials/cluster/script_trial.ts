@@ -1,13 +1,15 @@
 /**
- * Clients at three nodes count on one key, by pipelined scripts that read and write it and by INCR. Every count is told once, none is
- * lost, and no script is refused or run twice, unless the leader is cut off meanwhile. Some scripts are long: one that cannot pause must leave
- * the event loop, and no write may make it begin again. Then a watched key changes under a transaction with a script, and a scan passes its
- * cursor between scripts and plain commands.
+ * Clients on three nodes increment one key with pipelined scripts and INCR. Each count must be returned once and none lost.
+ * No script may be refused or run twice, unless the leader is cut off. A long script that cannot pause must leave the event
+ * loop, and no write may restart it.
+ *
+ * Then the trial checks WATCH with a script, SCAN cursors shared by scripts and plain commands, and Lua's libraries.
  */
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import { type LuaRunner, SAME_THREAD } from '../../../src/script/lua_runner.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { describeAnswer } from '../../spec/answer.ts';
+import { drawLuaCalls } from '../../spec/lua.ts';
 import { type Mark, runTrial } from '../trial.ts';
 import { Caller, settle } from './caller.ts';
 import { NodeGroup } from './node_group.ts';
@@ -99,6 +101,12 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
     one.expect(['EXEC'], null);
     other.expect(['GET', 'w'], '7');
     scanByTurns(random.pick(callers), random);
+    const calls = drawLuaCalls(random);
+    const script = `return { ${calls.map(([expression]) => expression).join(', ')} }`;
+    one.expect(
+      ['EVAL', script, '0'],
+      calls.map(([, answer]) => answer),
+    );
   });
 }
 

@@ -8,14 +8,14 @@
 import { assert } from '../../../src/base/assert.ts';
 import { rarely } from '../../../src/base/rare.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { copyOf, type State } from '../../spec/vectors/model.ts';
+import { Queries, type Query } from '../../spec/vectors/queries.ts';
+import { type Command, command, INDEX_NAMES, SET_KEYS, Writes } from '../../spec/vectors/writes.ts';
 import { type Mark, runTrial } from '../trial.ts';
 import { settle } from './caller.ts';
 import { checkAtRest, checkNothingPinned } from './vectors/at_rest.ts';
 import { Link, Reader, Timeline, Writer } from './vectors/clients.ts';
 import { Cluster } from './vectors/cluster.ts';
-import { copyOf, type State } from './vectors/model.ts';
-import { Queries, type Query } from './vectors/queries.ts';
-import { type Command, command, INDEX_NAMES, SET_KEYS, Writes } from './vectors/writes.ts';
 
 const MAYBES = ['short-append', 'needless-snapshot', 'slow-install'];
 const LEVELS = ['LINEARIZABLE', 'LEASE', 'STALE', 'STALE'] as const;

@@ -1,315 +1,280 @@
 /**
- * The state machine alone, with what several keys, conditions and repetitions are about: transactions whose commands see
- * what those before them have written, conditions, numbered writes of sessions that come twice, and a feed that a copy is
- * kept by, through kills and crashes after which it applies again what tables do not cover.
+ * Applies a log to the state machine alone, on a store with tiny memtables, through kills and crashes. Entries carry the
+ * times of leaders whose clocks disagree. Every answer is compared with the reference model. There are two workloads:
  *
- * Each answer is compared with that of the reference model. The copy equals it whenever the feed says that it has told all;
- * where the feed says that it cannot, the copy is made anew.
+ * - `commands`: the key commands of `sim/spec`, alone, in transactions and repeated in sessions, with a change feed.
+ * - `time`: up to 400 expiring keys in two buckets, which are sometimes dropped.
+ *
+ * A key that has expired by the reader's clock may be read only after a tick. The final sweep must remove every expired or
+ * dropped key. Sometimes a read fails in the middle of an entry, which is then rolled back and applied again. The digests
+ * must still equal those of a replica that applies the whole log without failures.
  */
-import { equalBytes, utf8 } from '../../../src/codec/bytes.ts';
+import { CorruptionError } from '../../../src/base/errors.ts';
+import { equalBytes } from '../../../src/codec/bytes.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../src/kv/journal.ts';
-import { isExpiryKey, isUserKey, timeKey } from '../../../src/kv/key_space.ts';
-import type { Condition, Guard, OnceWrite, Point, PointWrite, Write } from '../../../src/kv/request.ts';
+import { bucketRange, isExpiryKey, isUserKey, timeKey } from '../../../src/kv/key_space.ts';
+import type { PointRead, Write } from '../../../src/kv/request.ts';
 import type { Result } from '../../../src/kv/result.ts';
+import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { encodeWrite } from '../../../src/kv/write_codec.ts';
 import type { Store, StoreOptions } from '../../../src/lsm/store.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { type Answer, answerOfResult, describeAnswer, sameAnswer } from '../../spec/answer.ts';
+import { feedProblem } from '../../spec/feed.ts';
+import { isRead } from '../../spec/meaning.ts';
 import { ReferenceModel } from '../../spec/model.ts';
+import { CommandWorkload, TimeWorkload, type Workload } from './command_workloads.ts';
+import { DigestWatch, FailingReads } from './digest_watch.ts';
 import { StoreMachine, SYNC_US } from './store_machine.ts';
 
 const LIVES_MAX = 4;
-const ROUNDS_MAX = 8;
-const BATCH_MAX = 8;
-const POINTS_MAX = 4;
-const DIRECTORY = '/store';
-const BUCKET = 'b';
+const ROUNDS_MAX = 10;
 const START_MS = 1_700_000_000_000;
-/** No session ends. */
-const IDLE_MS = 1_000_000;
-/** No more answers of a session are kept. */
-const NUMBERS_MAX = 60;
-const NO_PREFIX = new Uint8Array(0);
+/** The offsets of leaders' clocks, in milliseconds. */
+const CLOCKS = [-40, 0, 25, 300] as const;
+const ROUND_MS_MAX = 40;
+/** A tick sweeps 256 keys. */
+const FINAL_TICKS_MAX = 20;
+const FAILING_PERMILLE = 100;
+const READS_BEFORE_MAX = 4;
+const EMPTY = new Uint8Array(0);
 
-/** What went wrong, or null. */
 export function tryCommands(random: SimRandom): string | null {
-  return new CommandTrial(random).run();
+  return new CommandTrial(random, new CommandWorkload(random)).run();
+}
+
+export function tryTime(random: SimRandom): string | null {
+  return new CommandTrial(random, new TimeWorkload(random)).run();
 }
 
 interface Live {
   readonly store: Store;
+  /** The store as the state machine sees it. */
+  readonly reads: FailingReads;
   readonly machine: StateMachine;
-}
-
-interface Session {
-  readonly id: number;
-  last: number;
+  readonly digest: StateDigest;
 }
 
 class CommandTrial {
   readonly #random: SimRandom;
+  readonly #workload: Workload;
   readonly #machine: StoreMachine;
   readonly #tuning: Partial<StoreOptions>;
   readonly #journal: JournalLimits;
-  readonly #keys: number;
-  /** What a log would hold: entry `i` is at `i - 1`. */
-  readonly #entries: Write[] = [];
+  readonly #windowEntries: number;
+  /** The log: entry `i` is at position `i - 1`. */
+  readonly #entries: Uint8Array[] = [];
   readonly #model = new ReferenceModel();
-  readonly #sessions: Session[] = [];
-  /** What a feed has told, up to this revision; null: the keys must be read first. */
-  #copy = new Map<string, string>();
-  #since: number | null = null;
+  readonly #digests = new DigestWatch();
+  #elapsedMs = 0;
+  /** The offset of the current leader's clock. */
+  #offsetMs = 0;
+  /** The revision at which the last feed page ended. */
+  #since = 0;
 
-  constructor(random: SimRandom) {
+  constructor(random: SimRandom, workload: Workload) {
     this.#random = random;
+    this.#workload = workload;
     this.#machine = new StoreMachine(random);
-    this.#keys = random.pick([2, 4, 12]);
     this.#journal = random.pick([DEFAULT_JOURNAL_LIMITS, { changes: 12, keyBytes: 1000 }]);
+    this.#windowEntries = random.between(1, 6);
     this.#tuning = {
-      memtableBytes: 1 << random.between(8, 11),
+      memtableBytes: 1 << random.between(8, 12),
       blockBytes: 1 << random.between(6, 10),
       immutableMemtablesMax: random.pick([1, 2, 4]),
       mergeAtTables: random.between(2, 5),
+      compaction: random.pick(['levelled', 'size-tiered']),
       tableBytes: 1 << random.between(8, 12),
       levelBytes: 1 << random.between(9, 12),
+      stepBytes: 1 << random.between(8, 12),
+      reclaimAfterMs: random.pick([1, 5, 5000]),
     };
   }
 
   run(): string | null {
-    const random = this.#random;
-    for (let lives = random.between(2, LIVES_MAX); lives > 0 && this.#machine.failure === null; lives--) {
-      const live = this.#open();
-      if (live === null) break;
-      for (
-        let rounds = random.between(1, ROUNDS_MAX);
-        rounds > 0 && this.#machine.failure === null;
-        rounds--
-      ) {
-        this.#machine.guarded(() => this.#round(live));
-        this.#machine.scheduler.runUntil(this.#machine.scheduler.nowUs + random.below(4 * SYNC_US.max));
+    const [random, machine] = [this.#random, this.#machine];
+    for (let lives = random.between(2, LIVES_MAX); lives > 0 && machine.failure === null; lives--) {
+      const store = machine.openSoundStore('/store', this.#tuning);
+      if (store === null) break;
+      const live = this.#liveOn(store);
+      machine.guarded(() => this.#replay(live));
+      for (let rounds = random.between(1, ROUNDS_MAX); rounds > 0 && machine.failure === null; rounds--) {
+        machine.guarded(() => this.#round(live));
+        machine.scheduler.runUntil(machine.scheduler.nowUs + random.below(4 * SYNC_US.max));
       }
-      if (lives === 1) this.#machine.guarded(() => this.#closeSessions(live));
-      this.#machine.endLife(random);
+      if (lives === 1) machine.guarded(() => this.#checkLeftovers(live));
+      machine.endLife(random);
     }
-    return this.#machine.failure;
+    if (machine.failure === null) this.#compareDigests();
+    return machine.failure;
   }
 
-  #open(): Live | null {
-    const store = this.#machine.openSoundStore(DIRECTORY, this.#tuning);
-    if (store === null) return null;
-    let live: Live | null = null;
-    this.#machine.guarded(() => {
-      const machine = new StateMachine(store, this.#journal);
-      for (let index = store.flushedIndex + 1; index <= this.#entries.length; index++)
-        machine.apply(index, this.#encoded(index), 'not-wanted');
-      live = { store, machine };
-      this.#readAll(live);
-    });
-    return this.#machine.failure === null ? live : null;
+  /** The leader's wall clock. */
+  get #wallMs(): number {
+    return START_MS + this.#elapsedMs + this.#offsetMs;
+  }
+
+  #liveOn(store: Store): Live {
+    const reads = new FailingReads(store);
+    const digest = new StateDigest(this.#windowEntries);
+    return { store, reads, digest, machine: new StateMachine(reads, this.#journal, 'throw', digest) };
+  }
+
+  /** Applies the entries that the tables do not cover. */
+  #replay(live: Live): void {
+    for (let index = live.store.flushedIndex + 1; index <= this.#entries.length; index++)
+      this.#apply(live, index, 'not-wanted');
+    this.#checkDigests(live);
+    this.#readAll(live);
   }
 
   #round(live: Live): void {
     const random = this.#random;
-    for (let count = random.between(0, BATCH_MAX); count > 0 && live.store.writable; count--)
-      this.#append(live, this.#drawWrite());
-    if (random.chance(300)) this.#readAll(live);
-    if (random.chance(600)) this.#follow(live);
-    if (random.chance(300)) live.store.flush(() => {});
+    this.#elapsedMs += random.below(ROUND_MS_MAX);
+    if (random.chance(200)) this.#offsetMs = random.pick(CLOCKS);
+    for (let count = random.between(0, this.#workload.batchMax); count > 0 && live.store.writable; count--) {
+      const request = this.#workload.draw(this.#model, this.#wallMs);
+      if (isRead(request)) this.#read(live, request as PointRead, 0);
+      else this.#append(live, request);
+    }
+    for (let count = random.between(0, 3); count > 0; count--) this.#readAsLeader(live);
+    if (random.chance(300) && live.machine.isTickDue(this.#wallMs)) this.#append(live, { type: 'tick' });
+    if (random.chance(100) && live.store.writable) this.#append(live, { type: 'tick', pruneFrom: EMPTY });
+    if (random.chance(200)) this.#readAll(live);
+    if (this.#workload.type === 'commands' && random.chance(600)) this.#readFeed(live);
+    this.#checkDigests(live);
+    if (random.chance(200)) live.store.flush(() => {});
   }
 
-  #append({ machine }: Live, write: Write): void {
-    this.#entries.push(write);
-    const index = this.#entries.length;
-    const expected = this.#model.apply(index, START_MS + index, write);
-    const result = machine.apply(index, this.#encoded(index), 'wanted');
-    this.#compare(`${write.type} at entry ${index}`, result, expected);
-    if (write.type === 'session-open') this.#sessions.push({ id: index, last: 0 });
+  #append(live: Live, write: Write): void {
+    // From protocol revision 6 on, drops and ticks may erase ranges.
+    const revision = this.#random.pick([5, 6]);
+    const index = this.#entries.push(encodeWrite(write, this.#wallMs, () => revision).slice());
+    const failures = live.reads.failures;
+    const result = this.#apply(live, index, 'wanted');
+    const expected = this.#model.apply(index, this.#wallMs, write);
+    // A tick may return where pruning stopped. A delete whose read failed takes effect, but cannot report its count.
+    if (write.type === 'tick' || (write.type === 'delete' && live.reads.failures > failures)) return;
+    this.#compare(write.type, result, expected);
   }
 
-  /** Nothing is left of them but when they would have expired. */
-  #closeSessions(live: Live): void {
-    const { store } = live;
-    for (const { id } of this.#sessions) {
+  /** Rolls back a failed entry in the same order as `src/replica/applier.ts`. */
+  #apply({ store, reads, machine }: Live, index: number, result: 'wanted' | 'not-wanted'): Result | null {
+    if (this.#random.chance(FAILING_PERMILLE)) reads.failNext(this.#random.below(READS_BEFORE_MAX));
+    try {
+      return machine.apply(index, this.#entries[index - 1].slice(), result);
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error;
+      store.abandonEntry();
+      machine.abandonEntry();
+      return machine.apply(index, this.#entries[index - 1].slice(), result);
+    } finally {
+      reads.failNoMore();
+    }
+  }
+
+  #compare(what: string, result: Result | 'due' | null, expected: Answer): void {
+    const answer = result === null || result === 'due' ? result : answerOfResult(result);
+    if (sameAnswer(answer, expected)) return;
+    const [actual, right] = [answer, expected].map(describeAnswer);
+    throw new Error(`${what} at entry ${this.#entries.length} returned ${actual}, expected ${right}`);
+  }
+
+  /** @param wallMs The reader's clock, or 0 for a stale read. */
+  #read({ machine }: Live, read: PointRead, wallMs: number): void {
+    this.#compare(read.type, machine.read(read, wallMs), this.#model.read(read));
+  }
+
+  #readAsLeader(live: Live): void {
+    const { buckets, keys } = this.#workload;
+    const get = { type: 'get', bucket: this.#random.pick(buckets), key: this.#random.pick(keys) } as const;
+    const held = this.#model.find(get);
+    if (held !== null && held.expiresAtMs <= this.#wallMs) {
+      this.#compare('get of a key that is due to expire', live.machine.read(get, this.#wallMs), 'due');
+      this.#append(live, { type: 'tick' });
+    }
+    this.#read(live, get, this.#wallMs);
+  }
+
+  #readAll(live: Live): void {
+    for (const bucket of this.#workload.buckets) {
+      for (const key of this.#workload.keys) {
+        this.#read(live, { type: 'get', bucket, key }, 0);
+        if (this.#model.find({ bucket, key }) !== null)
+          this.#read(live, { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' }, 0);
+      }
+    }
+  }
+
+  #readFeed({ machine }: Live): void {
+    const [since, revision, limit] = [this.#since, this.#entries.length, this.#random.pick([1, 3, 100])];
+    const read = { type: 'feed', bucket: this.#workload.buckets[0], since, prefix: EMPTY, limit } as const;
+    const page = machine.readLong(read, 0);
+    if (page === 'due' || 'step' in page) throw new Error('a feed page was not returned at once');
+    this.#since = revision;
+    // The journal loses changes when the state machine restarts or the journal overflows.
+    if (page.type === 'error' && page.code === 'invalid') return;
+    const answer = answerOfResult(page);
+    const window = { askedAt: revision, answeredAt: revision, atMs: this.#model.nowMs };
+    const problem = feedProblem(this.#model, read, answer, window);
+    if (problem !== null) throw new Error(`the feed from ${since} ${problem}: ${describeAnswer(answer)}`);
+    this.#since = Number((answer as Answer[])[0]);
+    if (this.#since === since && since < revision)
+      throw new Error(`the feed is stuck at ${since} of ${revision}`);
+  }
+
+  /** Closes the sessions and sweeps. The store must then hold no dead key and no session. */
+  #checkLeftovers(live: Live): void {
+    const { store, machine } = live;
+    for (const { id } of this.#workload.sessions) {
       if (!store.writable) return;
       this.#append(live, { type: 'session-close', session: id });
     }
-    const iterator = store.iterator();
-    while (iterator.next()) {
-      const key = iterator.key();
-      if (!isUserKey(key) && !isExpiryKey(key) && !equalBytes(key, timeKey))
-        this.#machine.fail(`all sessions are closed, and the store still has the key ${key.join(' ')}`);
-    }
-    iterator.close();
-  }
-
-  #compare(what: string, result: Result | null, expected: Answer): void {
-    const answer = result === null ? null : answerOfResult(result);
-    if (sameAnswer(answer, expected)) return;
-    const [told, right] = [answer, expected].map(describeAnswer);
-    this.#machine.fail(`${what} is answered ${told}, and not ${right}`);
-  }
-
-  #encoded(index: number): Uint8Array {
-    return encodeWrite(this.#entries[index - 1], START_MS + index);
-  }
-
-  #drawWrite(): Write {
-    const random = this.#random;
-    if (random.chance(40)) return { type: 'session-open', idleMs: IDLE_MS };
-    const write: OnceWrite = random.chance(400) ? this.#drawTransaction() : this.#drawPointWrite();
-    const session = this.#sessions.length === 0 ? undefined : random.pick(this.#sessions);
-    if (session === undefined || session.last === NUMBERS_MAX || random.chance(500)) return write;
-    // Whoever was not answered asks again, under the number of before.
-    const isAgain = session.last > 0 && random.chance(400);
-    const number = isAgain ? random.between(1, session.last) : ++session.last;
-    return { type: 'session-write', session: session.id, number, write };
-  }
-
-  #drawTransaction(): OnceWrite {
-    const random = this.#random;
-    const points = (): Point[] =>
-      Array.from({ length: random.between(0, POINTS_MAX) }, () =>
-        random.chance(450) ? this.#drawRead() : this.#drawPointWrite(),
+    if (this.#workload.type === 'commands') {
+      const left = keysIn(store).find(
+        (key) => !isUserKey(key) && !isExpiryKey(key) && !equalBytes(key, timeKey),
       );
-    const guards = Array.from({ length: random.pick([0, 1, 1, 2]) }, () => this.#drawGuard());
-    return { type: 'transaction', guards, success: points(), failure: points() };
-  }
-
-  #drawGuard(): Guard {
-    const random = this.#random;
-    const of = { bucket: BUCKET, key: this.#drawKey() };
-    const held = this.#model.find(of);
-    if (random.chance(500)) {
-      const value = utf8(random.chance(500) ? (held?.text ?? '') : 'other');
-      return { type: 'value', is: random.pick(['=', '!=']), value, ...of };
+      if (left !== undefined)
+        throw new Error(`all sessions are closed, but the store has the key ${left.join(' ')}`);
     }
-    const revision = random.chance(500) ? (held?.revision ?? 0) : random.below(this.#entries.length + 2);
-    return { type: 'revision', is: random.pick(['=', '!=', '<', '>']), revision, ...of };
+    for (let ticks = 0; machine.hasBacklog; ticks++) {
+      if (!store.writable) return;
+      if (ticks === FINAL_TICKS_MAX) throw new Error(`${ticks} ticks did not finish the sweep`);
+      this.#append(live, { type: 'tick' });
+    }
+    this.#readAll(live);
+    for (const bucket of this.#workload.buckets) {
+      const [count, expected] = [keysIn(store, bucket).length, this.#model.keysOf(bucket).length];
+      if (count !== expected)
+        throw new Error(`bucket ${bucket} has ${expected} keys, but the store holds ${count}`);
+    }
   }
 
-  #drawRead(): Point {
-    const key = this.#drawKey();
-    if (this.#random.chance(700)) return { type: 'get', bucket: BUCKET, key };
-    return { type: 'exists', bucket: BUCKET, keys: [key, this.#drawKey()] };
+  #checkDigests({ digest }: Live): void {
+    const problem = this.#digests.review(digest);
+    if (problem !== null) throw new Error(problem);
   }
 
-  #drawPointWrite(): PointWrite {
-    const random = this.#random;
-    const of = { bucket: BUCKET, key: this.#drawKey() };
-    const value = utf8(`${this.#entries.length + 1}`);
-    switch (random.pick(['set', 'set', 'append', 'add', 'set-if', 'get-delete', 'delete'])) {
-      case 'append':
-        return { type: 'append', value: value.slice(-1), ...of };
-      case 'add':
-        return { type: 'add', by: BigInt(random.between(-5, 5)), ...of };
-      case 'set-if': {
-        const condition = this.#drawCondition(of);
-        // It does not come to expire: the time trial has that. Here it is to be kept, or not, by the next write.
-        const expiry = random.chance(500)
-          ? ({ type: 'at', ms: 2 * START_MS } as const)
-          : ({ type: 'never' } as const);
-        return { type: 'set-if', value, condition, expiry, answer: 'flag', ...of };
+  /** Applies the whole log to a second store, without failures. */
+  #compareDigests(): void {
+    const store = this.#machine.openSoundStore('/another', {});
+    if (store === null) return;
+    const live = this.#liveOn(store);
+    this.#machine.guarded(() => {
+      for (const [at, entry] of this.#entries.entries()) {
+        live.machine.apply(at + 1, entry.slice(), 'not-wanted');
+        this.#checkDigests(live);
       }
-      case 'get-delete':
-        return { type: 'get-delete', ...of };
-      case 'delete':
-        return { type: 'delete', bucket: BUCKET, keys: [of.key, this.#drawKey()] };
-      default:
-        return { type: 'set', value, ...of };
-    }
-  }
-
-  #drawCondition(of: { bucket: string; key: Uint8Array }): Condition {
-    const random = this.#random;
-    const held = this.#model.find(of);
-    switch (random.pick(['absent', 'present', 'value', 'revision'])) {
-      case 'absent':
-        return { type: 'absent' };
-      case 'present':
-        return { type: 'present' };
-      case 'value':
-        return { type: 'value', value: utf8(random.chance(500) ? (held?.text ?? '') : 'other') };
-      default:
-        return { type: 'revision', revision: random.chance(500) ? (held?.revision ?? 0) : 1 };
-    }
-  }
-
-  #drawKey(): Uint8Array {
-    return utf8(`k${this.#random.below(this.#keys)}`);
-  }
-
-  #readAll({ machine }: Live): void {
-    for (let at = 0; at < this.#keys; at++) {
-      const get = { type: 'get', bucket: BUCKET, key: utf8(`k${at}`) } as const;
-      const what = `get k${at} after ${this.#entries.length} entries`;
-      this.#compare(what, asResult(machine.read(get, 0)), this.#model.read(get));
-      const expiry = { ...get, type: 'expiry', from: 'epoch', unit: 'ms' } as const;
-      this.#compare(`the expiry of k${at}`, asResult(machine.read(expiry, 0)), this.#model.read(expiry));
-    }
-  }
-
-  /** One page of the feed. */
-  #follow({ machine }: Live): void {
-    const revision = this.#entries.length;
-    const limit = this.#random.pick([1, 3, 100]);
-    const since = this.#since;
-    if (since === null) {
-      this.#copy = this.#values();
-      this.#since = revision;
-      return;
-    }
-    const request = { type: 'feed', bucket: BUCKET, since, prefix: NO_PREFIX, limit } as const;
-    const page = asResult(machine.readLong(request, 0));
-    // What it asks for is not kept any more: everybody may say so behind a start, and when there was too much of it.
-    if (page.type === 'error' && page.code === 'invalid') {
-      this.#since = null;
-      return;
-    }
-    const [through, changes] = page.type === 'list' ? page.items : [];
-    if (through?.type !== 'count' || changes?.type !== 'list') {
-      this.#machine.fail(`a feed from ${since} is answered ${JSON.stringify(page)}`);
-      return;
-    }
-    if (through.count < since || (through.count === since && since < revision))
-      this.#machine.fail(`a feed from ${since} ends at ${through.count}, of ${revision}`);
-    for (const change of changes.items) this.#take(change);
-    this.#since = through.count;
-    if (changes.items.length < limit && through.count !== revision)
-      this.#machine.fail(
-        `a feed from ${since} tells ${changes.items.length} of ${limit}, and ends at ${through.count}`,
-      );
-    if (through.count === revision) this.#compareCopy(since);
-  }
-
-  #take(change: Result): void {
-    const [, word, key, value] = change.type === 'list' ? change.items.map(answerOfResult) : [];
-    if (word === 'delete') this.#copy.delete(String(key));
-    else if (word === 'set') this.#copy.set(String(key), String(value));
-    else this.#machine.fail(`a feed tells ${JSON.stringify(change)}`);
-  }
-
-  #values(): Map<string, string> {
-    const entries = [...this.#model.cellsOf(BUCKET)];
-    return new Map(entries.flatMap(([key, { text }]) => (text === null ? [] : [[key, text]])));
-  }
-
-  #compareCopy(since: number): void {
-    const values = this.#values();
-    for (let at = 0; at < this.#keys; at++) {
-      const name = `k${at}`;
-      const expected = values.get(name);
-      const found = this.#copy.get(name);
-      if (found !== expected)
-        this.#machine.fail(
-          `a copy that is kept by a feed, from ${since} to ${this.#since}, has ${found} in ${name}, and not ${expected}`,
-        );
-    }
+    });
   }
 }
 
-/** Nothing expires, and a page of a feed is read at once. */
-function asResult(found: ReturnType<StateMachine['readLong']>): Result {
-  if (found === 'due' || 'step' in found) throw new Error('this read is answered at once');
-  return found;
+/** The raw keys of one bucket, or of the whole store. */
+function keysIn(store: Store, bucket?: string): Uint8Array[] {
+  const iterator = store.iterator(bucket === undefined ? {} : bucketRange(bucket));
+  const keys: Uint8Array[] = [];
+  while (iterator.next()) keys.push(iterator.key().slice());
+  iterator.close();
+  return keys;
 }

@@ -1,6 +1,6 @@
 /**
- * What digests say of one log, however often and in whatever pieces it is applied: a window has one digest, if any. And reads
- * that fail in the middle of an entry, as they do where a table is damaged, so that it is taken back and applied again.
+ * `DigestWatch` checks that a window of the log has the same digest every time it is applied. `FailingReads` fails a read in
+ * the middle of an entry, as a damaged table would, so that the entry is rolled back and applied again.
  */
 import { CorruptionError } from '../../../src/base/errors.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from '../../../src/kv/key_value_store.ts';
@@ -11,31 +11,34 @@ import type { Index } from '../../../src/log/entry.ts';
 export class DigestWatch {
   readonly #digests = new Map<Index, number>();
 
-  /** Between two entries. Null: nothing is said that contradicts what was said before. */
+  /** Call between entries. Describes a digest that differs from an earlier one, or returns null. */
   review(digest: StateDigest): string | null {
     digest.settle();
     for (const { index, digest: found } of digest.windows) {
       const known = this.#digests.get(index) ?? found;
       this.#digests.set(index, known);
-      if (found !== known) return `the window up to entry ${index} has the digest ${found}, and had ${known}`;
+      if (found !== known)
+        return `the window up to entry ${index} has the digest ${found}, but had ${known} before`;
     }
     return null;
   }
 }
 
-/** A store of which one read of an entry may fail. */
+/** A store that can fail one read during an entry. */
 export class FailingReads implements KeyValueStore {
+  /** How many reads have failed. */
+  failures = 0;
   readonly #store: KeyValueStore;
-  /** Reads of the entry at hand that do not fail; infinity: none of them does. */
+  /** How many more reads of the current entry succeed. */
   #left = Number.POSITIVE_INFINITY;
-  /** What it is for the next entry. */
+  /** The value of `#left` for the next entry. */
   #leftNext = Number.POSITIVE_INFINITY;
 
   constructor(store: KeyValueStore) {
     this.#store = store;
   }
 
-  /** Of the next entry that is begun the read behind so many others fails, if there is one. */
+  /** Fails one read of the next entry, after `readsBefore` successful ones. */
   failNext(readsBefore: number): void {
     this.#leftNext = readsBefore;
   }
@@ -85,6 +88,7 @@ export class FailingReads implements KeyValueStore {
   #countRead(): void {
     if (this.#left-- !== 0) return;
     this.#left = Number.POSITIVE_INFINITY;
-    throw new CorruptionError('/store', 0, 'a read of a trial fails');
+    this.failures++;
+    throw new CorruptionError('/store', 0, 'injected read failure');
   }
 }

@@ -1,7 +1,6 @@
 /**
- * A copy of a bucket that is kept up by its change feed alone (`src/kv/feed.ts`), through one life of a state machine. It
- * must be what the bucket is behind each entry. A feed may be refused only when a snapshot has come since it was last
- * read: then what there is is taken anew.
+ * A copy of a bucket, maintained only through its change feed until the state machine restarts. It must equal the bucket
+ * after each entry. The feed may refuse a request only after a snapshot was installed; the copy is then reloaded.
  */
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import type { Result } from '../../../src/kv/result.ts';
@@ -19,10 +18,10 @@ export class FeedCopy {
   readonly #bucket: string;
   readonly #random: SimRandom;
   #copy: Map<string, string>;
-  /** Told up to this revision. */
+  /** The copy is complete up to this revision. */
   #through: Index;
 
-  /** @param state What the bucket holds now, behind the entry `appliedIndex`. */
+  /** @param state The bucket's contents after entry `appliedIndex`. */
   constructor(machine: StateMachine, bucket: string, random: SimRandom, appliedIndex: Index, state: State) {
     this.#machine = machine;
     this.#bucket = bucket;
@@ -32,10 +31,10 @@ export class FeedCopy {
   }
 
   /**
-   * Reads on, up to the entry `appliedIndex`, behind which the bucket holds `state`.
+   * Reads the feed up to entry `appliedIndex` and checks that the copy equals `state`.
    *
-   * @param mayBeRefused A snapshot has come since the last time.
-   * @throws Error what is wrong with the feed.
+   * @param mayBeRefused A snapshot was installed since the last call.
+   * @throws Error if the feed is wrong.
    */
   follow(appliedIndex: Index, state: State, mayBeRefused: boolean): void {
     while (this.#through < appliedIndex) {
@@ -59,7 +58,7 @@ export class FeedCopy {
     if (copied !== held) throw new Error(`a copy by the feed is ${copied} at entry ${appliedIndex}: ${held}`);
   }
 
-  /** Null: refused. */
+  /** Reads one page. Returns null if the feed refuses. */
   #read(): { readonly through: Index; readonly changes: [string, string | null][] } | null {
     const limit = this.#random.pick(LIMITS);
     const answer = this.#machine.readLong(

@@ -1,23 +1,22 @@
 /**
- * Whether what expires is gone in time. The linearizability check knows only that a value may vanish once; this is the
- * other half, which needs clocks that agree: nobody who asks when the time is over may be told the value.
+ * Checks that no read returns a value after it has expired. This needs clocks that agree. The linearizability check covers
+ * the other half: an expiring value may vanish once and never returns.
  */
 import type { Operation } from '../../check/history.ts';
 import type { WorldOptions } from '../options.ts';
 import type { Scenario } from '../scenario.ts';
 import { keepsTime } from './kept_time.ts';
 
-/** Two clocks that drift apart by 2 * 100 ppm do so by less than this within a run of a few minutes. */
+/** Two clocks that each drift by 100 ppm differ by less than this after a few minutes. */
 const SKEW_MS = 100;
 const DRIFT_PPM_MAX = 100;
-/** Longer storms count. */
+/** A storm longer than this adds to the allowed skew. */
 const LONG_STORM_MS = 60_000;
 const CLOCK_STROKES: ReadonlySet<string> = new Set(['drift', 'wall-jump', 'freeze', 'thaw']);
 
 /**
- * By how many milliseconds a value may vanish too early or late, beside what the time is corrected by; null: by anything.
- *
- * @param stormMs What follows the storm lasts some minutes at most.
+ * How many milliseconds early or late a value may expire, apart from clock slewing. Null if there is no bound.
+ * @param stormMs The length of the storm. The later phases last a few minutes at most.
  */
 export function expirySkewMsMax(
   options: WorldOptions,
@@ -27,7 +26,7 @@ export function expirySkewMsMax(
   const { surroundings, faults } = options;
   const skewMs = SKEW_MS + Math.ceil((2 * DRIFT_PPM_MAX * Math.max(0, stormMs - LONG_STORM_MS)) / 1e6);
   if (keepsTime(options, script)) return skewMs;
-  // A settled time that restarted nodes were told late stays behind the wall clocks, and jumps when all start anew.
+  // Without clock settling, expiry time can lag the wall clocks after restarts, and jump when all nodes restart.
   if (options.tuning.clockSettlingMs === 0) return null;
   const { driftEveryMs, wallJumpEveryMs, freezeEveryMs, frozenLeaderEveryMs } = faults;
   if (surroundings.wallClocks === 'apart' || surroundings.clockDriftPpm > DRIFT_PPM_MAX) return null;
@@ -36,7 +35,7 @@ export function expirySkewMsMax(
   return skewMs;
 }
 
-/** Returns which operation was told a value that had expired before it was asked, and of which write; null: none was. */
+/** Finds a read that started after the value it returned had expired. Returns the write and the read, or null. */
 export function findOverdue(
   operations: readonly Operation[],
 ): readonly [write: Operation, read: Operation] | null {
@@ -50,28 +49,28 @@ export function findOverdue(
   return null;
 }
 
-/** Writes of what expires in a time that can be told. */
+/** The writes whose latest expiry time is known. */
 export class ExpiringWrites {
-  /** By key and value, which is unique. */
+  /** By key and value. Values are unique. */
   readonly #writes = new Map<string, Operation>();
 
   get isEmpty(): boolean {
     return this.#writes.size === 0;
   }
 
-  /** An operation that has taken effect by its `returnedAt`: of interest if it is such a write. */
+  /** Records the operation if it is such a write. It must have taken effect by its `returnedAt`. */
   add(operation: Operation): void {
     const { key, argument, expiry, returnedAt } = operation;
     if (expiry === undefined || expiry.latestAfter === null || returnedAt === null) return;
     this.#writes.set(`${key} ${argument}`, operation);
   }
 
-  /** Nobody can be told its value any more. */
+  /** Forgets a write whose value can no longer be read. */
   remove({ key, argument }: Operation): void {
     this.#writes.delete(`${key} ${argument}`);
   }
 
-  /** The write whose value the operation was told although it had expired when that was asked for; null: there is none. */
+  /** Returns the write whose expired value the operation observed, or null. */
   overdueIn(operation: Operation): Operation | null {
     if (this.isEmpty) return null;
     for (const [key, value] of toldBy(operation)) {
@@ -85,7 +84,7 @@ export class ExpiringWrites {
   }
 }
 
-/** Keys with the values that an operation was told, or has found as it expected them. */
+/** The keys and values that an operation read or successfully compared. */
 function toldBy({
   kind,
   key,

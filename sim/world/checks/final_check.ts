@@ -1,32 +1,45 @@
 /**
- * What the clients of a world saw is held against what one copy of the store would have told them: while the run goes on,
- * piece by piece (`history_watch.ts`), and at its end, when it is known what became of each write that was not answered.
+ * Checks that the clients' history is linearizable: incrementally during the run (`history_watch.ts`), and again at the end,
+ * when the outcome of each unanswered write is known.
  *
- * Where the history is kept, as in all but long runs, it is checked as a whole when the pieces contradict each other, to
- * show the smallest beginning that does, or when they were too hard to search. The two checks must agree.
+ * All but long runs keep the whole history. If the incremental check fails or gives up, the whole history is checked too,
+ * which yields the shortest failing prefix. The two checks must agree.
  */
 
-import type { Operation } from '../../check/history.ts';
-import { checkLinearizability, formatOperations } from '../../check/linearizability.ts';
+import type { History, Operation } from '../../check/history.ts';
+import { checkWithin, formatOperations } from '../../check/linearizability.ts';
+import { stepBudget } from '../../check/step_budget.ts';
 import type { StreamVerdict } from '../../check/stream.ts';
-import type { World } from '../world.ts';
 import { findWrite, refusedButCommitted } from './acknowledgements.ts';
 import { findOverdue } from './expiry.ts';
+import { type HistoryWatch, SEARCH_STEPS_MAX } from './history_watch.ts';
+import type { Invariants } from './invariants.ts';
+
+/** The parts of a world that the check uses. */
+interface CheckedWorld {
+  readonly history: History;
+  readonly historyWatch: HistoryWatch;
+  readonly invariants: Invariants;
+  readonly scheduler: { readonly nowUs: number };
+  readonly explorers: readonly { findLeft(): string | null }[];
+  fail(check: string, message: string): void;
+  onOffending(operations: readonly Operation[]): void;
+}
 
 type Refutation = Exclude<StreamVerdict, { type: 'linearizable' }>;
 
 export class FinalCheck {
-  readonly #world: World;
-  /** The pieces were too hard, and the whole was checked. */
+  readonly #world: CheckedWorld;
+  /** How often the incremental check gave up and the whole history was checked instead. */
   wholeChecks = 0;
-  /** The whole was too hard as well. */
+  /** Whether the check of the whole history gave up too. */
   isUndecided = false;
 
-  constructor(world: World) {
+  constructor(world: CheckedWorld) {
     this.#world = world;
   }
 
-  /** After each event. What is kept is reckoned with at the end; what is forgotten can be shown now alone. */
+  /** Call after each event. A run that discards its history must report a violation now; others report it at the end. */
   look(): void {
     const { history, historyWatch, scheduler } = this.#world;
     const refutation = historyWatch.look(scheduler.nowUs);
@@ -34,7 +47,7 @@ export class FinalCheck {
       this.#refuse(refutation);
   }
 
-  /** @param hasSettled All machines have started anew and the cluster serves: what is not committed never will be. */
+  /** @param hasSettled All machines have restarted and the cluster serves, so an uncommitted write will never commit. */
   run(hasSettled: boolean): void {
     const { history, historyWatch, invariants, scheduler } = this.#world;
     const find = invariants.committedIndexOf.bind(invariants);
@@ -45,7 +58,7 @@ export class FinalCheck {
       if (left !== null) this.#world.fail('wrong answer', left);
     }
     const fateOf = hasSettled ? this.#fateOf : this.#fateInWaiting;
-    // It looks at what became of operations before that is written into them.
+    // `finish` must see the operations before `narrow` writes their outcomes into them.
     const verdict = historyWatch.finish(scheduler.nowUs, fateOf);
     history.narrow(fateOf);
     const overdue = historyWatch.overdue ?? findOverdue(history.operations());
@@ -59,7 +72,9 @@ export class FinalCheck {
   }
 
   #checkWhole({ type, keys }: Refutation): void {
-    const verdict = checkLinearizability(this.#world.history.operations());
+    // A known violation is worth a long search. A history that was only too hard gets a fixed budget.
+    const limits = type === 'gave up' ? { isOver: stepBudget(SEARCH_STEPS_MAX) } : {};
+    const verdict = checkWithin(this.#world.history.operations(), limits);
     if (verdict.ok === false) {
       this.#world.onOffending(verdict.operations);
       this.#world.fail('linearizability', `${verdict.explanation}\n${formatOperations(verdict.operations)}`);
@@ -70,12 +85,11 @@ export class FinalCheck {
         `in pieces ${keys.join(' ')} contradicts itself, as a whole it is ${whole}`,
       );
     } else if (verdict.ok === null) {
-      // Nothing is known to be wrong, nor to be right.
       this.isUndecided = true;
     } else this.wholeChecks++;
   }
 
-  /** Of a history that is not kept what is held of it is shown. */
+  /** Fails a run that discards its history, showing the operations that are still in memory. */
   #refuse({ type, keys, calls, before }: Refutation): void {
     const held = new Map(this.#world.history.operations().map((operation) => [operation.id, operation]));
     const operations = calls.flatMap(({ id }) => held.get(id) ?? []);
@@ -87,13 +101,13 @@ export class FinalCheck {
     );
   }
 
-  /** What became of each write of a value that was never answered. */
+  /** The outcome of an unanswered write in a settled cluster. */
   readonly #fateOf = (operation: Operation): number | 'never' | null => {
     const { invariants } = this.#world;
     return findWrite(operation, (...write) => invariants.committedAtUs(...write) ?? 'never');
   };
 
-  /** As `#fateOf`, of a cluster that waits: what stands in some log behind all that is committed may yet be. */
+  /** The same for a cluster that cannot make progress: an uncommitted entry in some log may still commit. */
   readonly #fateInWaiting = (operation: Operation): number | 'never' | null => {
     const { invariants } = this.#world;
     return findWrite(operation, (...write) => {

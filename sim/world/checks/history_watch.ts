@@ -1,23 +1,22 @@
 /**
- * Checks what the clients of a world see while they see it, and forgets what has been checked, so that a run may be of any
- * length: operations that have ended go to a `HistoryStream`, which is looked at twice a simulated second.
+ * Checks the clients' history during the run and discards the checked part, so that a run may be of any length. Finished
+ * operations go to a `HistoryStream`, which advances twice per simulated second.
  *
- * What was never answered is carried on. The log tells of a write of a value that it is committed, and when; such a write
- * has taken effect by then. One that was given up long ago, and that no log holds where it could yet be committed, never
- * will: nothing that is on its way in a world lives as long as that. That is held against the logs once more at the end.
- * Of operations that the log cannot tell (a delete, a count, a drop) the outcome stays unknown; as old as that, they take
- * no effect any more.
+ * Unanswered operations stay open. If the log shows such a write as committed, it took effect by then. If it was abandoned
+ * long ago and no log could still commit it, it is assumed lost; the end of the run verifies that. The log cannot identify a
+ * delete, an increment or a drop: once they are that old, they are assumed to have no later effect.
  *
- * Where many clients ask for few keys, something of each is always under way. So in a run whose history is not kept they
- * hold their breath every ten simulated seconds, until all that was asked has ended.
+ * With many clients on few keys, every key always has an operation in flight. So in a run that discards its history, clients
+ * pause every ten simulated seconds until all operations have finished.
  *
- * A value that expires may vanish: an operation of unknown outcome until nothing can hold that value any more.
+ * An expiry is modelled as a delete of unknown outcome, which stays open while the key may hold the value.
  */
 
 import { CHECK_DEFAULTS } from '../../check/check_calls.ts';
 import type { History, Operation } from '../../check/history.ts';
 import { opOf, toCall, toCalls } from '../../check/linearizability.ts';
 import type { Call } from '../../check/model.ts';
+import { stepBudget } from '../../check/step_budget.ts';
 import { HistoryStream, type StreamVerdict } from '../../check/stream.ts';
 import type { Workload } from '../clients/workload.ts';
 import { findWrite, refusedButCommitted } from './acknowledgements.ts';
@@ -30,7 +29,7 @@ export interface HistoryWatchOptions {
   readonly workload: Workload;
 }
 
-/** A write that was never answered, and what the world knows of it when all is over. */
+/** The outcome of an unanswered write: the time by which it took effect, `never`, or null if unknown. */
 export type Fate = number | 'never' | null;
 
 interface Vanishing {
@@ -39,43 +38,48 @@ interface Vanishing {
 }
 
 const LOOK_EVERY_US = 500_000;
-/** A request whose client gave it up so long ago is nowhere on its way any more. */
-const GONE_AFTER_US = 40_000_000;
-/** In a long run clients hold their breath so often, for so long at most, that nothing is under way for a moment. */
-const BREATH_EVERY_US = 10_000_000;
-const BREATH_US_MAX = 20_000_000;
+/** A request abandoned this long ago can no longer be in flight. */
+const LOST_AFTER_US = 40_000_000;
+/** How often clients pause in a long run; the next constant limits the length of a pause. */
+const PAUSE_EVERY_US = 10_000_000;
+const PAUSE_US_MAX = 20_000_000;
 const PIECE_MIN = 24;
 const CUT_STATES_MAX = 20_000;
+/** The search steps that one pass over a kept history may take in total: some seconds of processor time. */
+export const SEARCH_STEPS_MAX = 8_000_000;
 
 export class HistoryWatch {
   readonly #history: History;
   readonly #invariants: Invariants;
   readonly #stream: HistoryStream;
   #nextLookUs = LOOK_EVERY_US;
-  #breathAtUs = BREATH_EVERY_US;
-  /** Writes that were never answered, whose fate the log may tell, with the time at which they were given up. */
+  #pauseAtUs = PAUSE_EVERY_US;
+  /** Unanswered writes that the log can identify, with the time at which each was abandoned. */
   readonly #open = new Map<Operation, number>();
-  /** The same of those of which it can't. */
-  readonly #untold = new Map<Operation, number>();
+  /** Unanswered operations that the log cannot identify, with the same time. */
+  readonly #untraceable = new Map<Operation, number>();
   readonly #vanishing = new Map<number, Vanishing>();
-  /** Writes that are taken to be gone for good. */
+  /** Refused writes, kept for a while to check that they are not committed. */
   #refused: { readonly operation: Operation; readonly atUs: number }[] = [];
   readonly #gone: { readonly bucket: string; readonly key: string; readonly value: string }[] = [];
   #failed: StreamVerdict | null = null;
-  #wronged: string | null = null;
+  #wronglyCommitted: string | null = null;
   readonly #expiring = new ExpiringWrites();
   #overdue: readonly [write: Operation, read: Operation] | null = null;
-  /** Operations held at most, after a look. */
+  /** The largest number of operations held after a check. */
   peak = 0;
-  /** How often a piece was kept that was too hard to cut, by reason. */
+  /** How often a piece of the history was too hard to discard, by reason. */
   readonly kept = new Map<string, number>();
 
   constructor({ history, invariants, workload }: HistoryWatchOptions) {
     this.#history = history;
     this.#invariants = invariants;
+    const isSpent = stepBudget(SEARCH_STEPS_MAX);
     this.#stream = new HistoryStream({
       ...CHECK_DEFAULTS,
       order: 'program',
+      // A run that discards its history has no second pass to fall back on.
+      isOver: () => history.isKept && isSpent(),
       pieceMin: PIECE_MIN,
       cutStatesMax: CUT_STATES_MAX,
       onKept: (why) => this.kept.set(why, (this.kept.get(why) ?? 0) + 1),
@@ -90,26 +94,26 @@ export class HistoryWatch {
     history.onEnded = (operation) => this.#onEnded(operation);
   }
 
-  /** Operations held. */
+  /** The number of operations in memory. */
   get size(): number {
     return this.#stream.size + this.#history.pending.size;
   }
 
-  /** Who was told a value that had expired, while this looked; null: nobody. */
+  /** The first read that returned an expired value, with the value's write, or null. */
   get overdue(): readonly [write: Operation, read: Operation] | null {
     return this.#overdue;
   }
 
-  /** Those that failed for certain, so far as they are not forgotten. */
+  /** The operations that definitely failed and are still in memory. */
   get refused(): readonly Operation[] {
     return [...this.#refused.map(({ operation }) => operation), ...this.#history.refused()];
   }
 
-  /** Returns what is wrong with one that is forgotten now: it has taken effect. Null: nothing. */
+  /** Discards old refused operations. Describes one that was committed anyway, or returns null. */
   #forgetRefused(nowUs: number): string | null {
     if (this.#history.isKept) return null;
     for (const operation of this.#history.takeRefused()) this.#refused.push({ operation, atUs: nowUs });
-    const old = this.#refused.findIndex(({ atUs }) => nowUs - atUs < GONE_AFTER_US);
+    const old = this.#refused.findIndex(({ atUs }) => nowUs - atUs < LOST_AFTER_US);
     const gone = this.#refused.splice(0, old < 0 ? this.#refused.length : old);
     return refusedButCommitted(
       gone.map(({ operation }) => operation),
@@ -117,22 +121,22 @@ export class HistoryWatch {
     );
   }
 
-  /** Clients are to ask for nothing new. */
+  /** Whether clients must pause. */
   get isHolding(): boolean {
-    return !this.#history.isKept && this.#nextLookUs > this.#breathAtUs;
+    return !this.#history.isKept && this.#nextLookUs > this.#pauseAtUs;
   }
 
-  /** What contradicts itself; null: nothing so far. To be called often. */
+  /** Advances the check if it is due. Returns a violation, or null. Call it after every event. */
   look(nowUs: number): StreamVerdict | null {
     const isQuiet = this.isHolding && this.#history.pending.size === 0;
     if ((nowUs < this.#nextLookUs && !isQuiet) || this.#failed !== null) return null;
     this.#nextLookUs = nowUs + LOOK_EVERY_US;
-    this.#wronged ??= this.#forgetRefused(nowUs);
+    this.#wronglyCommitted ??= this.#forgetRefused(nowUs);
     this.#settle(nowUs);
     const pending = [...this.#history.pending].map((one) => ({ op: opOf(one), call: one.invokedAt }));
     const verdict = this.#stream.advance(nowUs, pending, isQuiet ? 1 : undefined);
     this.#retire(nowUs);
-    if (isQuiet || nowUs - this.#breathAtUs > BREATH_US_MAX) this.#breathAtUs = nowUs + BREATH_EVERY_US;
+    if (isQuiet || nowUs - this.#pauseAtUs > PAUSE_US_MAX) this.#pauseAtUs = nowUs + PAUSE_EVERY_US;
     this.peak = Math.max(this.peak, this.size);
     if (verdict.type === 'linearizable') return null;
     this.#failed = verdict;
@@ -140,9 +144,8 @@ export class HistoryWatch {
   }
 
   /**
-   * Nothing follows.
-   *
-   * @param fateOf As `History.narrow`'s.
+   * Checks the rest of the history at the end of the run.
+   * @param fateOf See `History.narrow`.
    */
   finish(nowUs: number, fateOf: (operation: Operation) => Fate): StreamVerdict {
     if (this.#failed !== null) return this.#failed;
@@ -156,9 +159,9 @@ export class HistoryWatch {
     return this.#stream.finish();
   }
 
-  /** A write that was refused, or was taken to be gone, and has taken effect; null: there is none. */
+  /** Describes a write that took effect although it was refused or assumed lost, or returns null. */
   findReturned(): string | null {
-    if (this.#wronged !== null) return this.#wronged;
+    if (this.#wronglyCommitted !== null) return this.#wronglyCommitted;
     for (const { bucket, key, value } of this.#gone) {
       if (this.#invariants.committedIndexOf(bucket, key, value) !== null)
         return `${bucket}/${key} ${value} was given up a minute before it was committed`;
@@ -183,8 +186,8 @@ export class HistoryWatch {
     const call = openCall(operation);
     if (committedAt === null) {
       this.#stream.add(call);
-      const isTold = findWrite(operation, () => true) === true;
-      (isTold ? this.#open : this.#untold).set(operation, atUs);
+      const isTraceable = findWrite(operation, () => true) === true;
+      (isTraceable ? this.#open : this.#untraceable).set(operation, atUs);
     } else this.#stream.add({ ...call, return: Math.max(committedAt, operation.invokedAt) });
     for (const other of others) this.#add(other, operation);
   }
@@ -198,7 +201,7 @@ export class HistoryWatch {
     for (const [operation, givenUpUs] of this.#open) {
       const at = findWrite(operation, (...write) => this.#invariants.committedAtUs(...write));
       if (at !== null) this.#stream.settle(openCall(operation), Math.max(at, operation.invokedAt));
-      else if (nowUs - givenUpUs < GONE_AFTER_US || this.#mayYetCommit(operation)) continue;
+      else if (nowUs - givenUpUs < LOST_AFTER_US || this.#mayYetCommit(operation)) continue;
       else {
         this.#stream.discard(openCall(operation));
         findWrite(operation, (bucket, key, value) => this.#gone.push({ bucket, key, value }));
@@ -212,7 +215,7 @@ export class HistoryWatch {
     return findWrite(operation, (...write) => this.#invariants.mayYetCommit(...write)) === true;
   }
 
-  /** What can take effect no more: a value that is gone or was overwritten can't vanish, nor comes a request back for ever. */
+  /** Closes operations that can no longer take effect: expiries of overwritten values, and long-abandoned requests. */
   #retire(nowUs: number): void {
     for (const [id, { call, write }] of this.#vanishing) {
       if (this.#open.has(write) || this.#stream.mayHold(write.key, write.argument ?? '')) continue;
@@ -220,20 +223,20 @@ export class HistoryWatch {
       this.#vanishing.delete(id);
       this.#expiring.remove(write);
     }
-    for (const [operation, givenUpUs] of this.#untold) {
-      if (nowUs - givenUpUs < GONE_AFTER_US || !this.#stream.retire(openCall(operation))) continue;
-      this.#untold.delete(operation);
+    for (const [operation, givenUpUs] of this.#untraceable) {
+      if (nowUs - givenUpUs < LOST_AFTER_US || !this.#stream.retire(openCall(operation))) continue;
+      this.#untraceable.delete(operation);
       this.#history.forget(operation.id);
     }
   }
 }
 
-/** Of unknown outcome, and bound to no order of its client's. */
+/** The operation as a call of unknown outcome, free of its client's program order. */
 function openCall(operation: Operation): Call {
   return { ...toCall(operation), process: -1 - operation.id, return: null, result: { type: 'unknown' } };
 }
 
-/** What a client asks of several keys at once joins those of a bucket. */
+/** Whether the workload has multi-key operations, which force a bucket's keys to be checked together. */
 function joinsKeys({ scanPermille, dropPermille, manyPermille, transactionPermille }: Workload): boolean {
   return scanPermille + dropPermille + manyPermille + transactionPermille > 0;
 }

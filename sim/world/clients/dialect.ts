@@ -2,9 +2,10 @@
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import type { Operation, OperationKind } from '../../check/history.ts';
+import type { Dialect } from '../../spec/draws.ts';
 import { bucketName, type WorkloadRequest } from './workload.ts';
 
-export type Dialect = 'text' | 'resp';
+export type { Dialect };
 
 /** What is to come for a command: what its operation waits for, or one of these words. */
 export type Expected = 'answer' | 'OK' | 'QUEUED';

@@ -1,15 +1,15 @@
-/** What an explorer asks in one go: a command or a few, or a transaction with its watches. */
+/** Draws an explorer's next pipeline: a few commands, or a transaction with its watches. */
 
 import type { SimRandom } from '../../env/random.ts';
+import { drawPoint, drawWords, type ExplorerVerb, VERBS } from '../../spec/connection_commands.ts';
+import { Draws } from '../../spec/draws.ts';
+import { drawMistake } from '../../spec/mistakes.ts';
 import type { Dialect } from '../clients/dialect.ts';
-import { drawPoint, drawWords, type ExplorerVerb, VERBS } from './connection_commands.ts';
 import type { Sent } from './conversation.ts';
-import { Draws } from './draws.ts';
-import { drawMistake } from './mistakes.ts';
 
 const TRANSACTION_PERMILLE = 150;
 const PIPELINE_MAX = 16;
-/** They leave something to find, or have much to say. */
+/** Verbs that are drawn more often, because they create keys or have many outcomes. */
 const OFTEN = [
   'SET',
   'SET',
@@ -26,7 +26,7 @@ const OFTEN = [
 const OFTEN_PERMILLE = 300;
 const DROP_PERMILLE = 250;
 const MISTAKE_PERMILLE = 80;
-/** In lines of text their value is all that is left. */
+/** In the text protocol, the value of these commands is the rest of the line. */
 const ENDING_IN_VALUE: readonly string[] = [
   'SET',
   'SETX',
@@ -64,7 +64,7 @@ function withOddValue(words: string[], draws: Draws): string[] {
   const value = words[before.length];
   if (draws.as === 'resp' || !ENDING_IN_VALUE.includes(words[0]) || !draws.chance(ODD_PERMILLE)) return words;
   if (words[0] === 'JSET') return [...before, '"w  x"'];
-  // Numbers and documents are to be of use to other commands.
+  // Leave numbers and documents intact, so that other commands can use them.
   return /^[v+]/.test(value) ? [...before, draws.odd(value)] : words;
 }
 
@@ -78,7 +78,7 @@ function drawTransaction(random: SimRandom, draw: Draw): Sent[] {
   const batch: Sent[] = [];
   if (random.chance(500))
     batch.push(draw((draws) => (draws.chance(100) ? ['WATCH'] : drawWords('WATCH', draws))));
-  // It may write what is watched.
+  // This command may write a watched key.
   if (random.chance(300)) batch.push(draw(drawPoint));
   batch.push(draw(() => ['MULTI']));
   for (let count = random.between(0, 4); count > 0; count--) {

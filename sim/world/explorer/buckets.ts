@@ -1,19 +1,19 @@
 /**
- * The buckets that explorers own: nobody else writes there, so what they hold is known exactly. Each explorer has two at a
- * time, and leaves both for new ones when the outcome of a write is not known.
+ * Each explorer owns two buckets. No other client writes there, so their contents are known exactly. When the outcome of a
+ * write is unknown, the explorer abandons both and takes new ones.
  */
 
-/** SELECT knows so many, beside the default one. */
+/** The number of buckets that SELECT can reach, besides the default bucket. */
 const DATABASES = 15;
 const DATABASES_EACH = 5;
 
 export interface OwnBuckets {
   readonly main: string;
-  /** One of those that SELECT knows, as long as there are any. */
+  /** A bucket that SELECT can reach, until those run out. */
   readonly side: string;
 }
 
-/** @param explorer From 1. @param generation From 0. */
+/** Explorers are numbered from 1, generations from 0. */
 export function ownBuckets(explorer: number, generation: number): OwnBuckets {
   const database = (explorer - 1) * DATABASES_EACH + generation + 1;
   const main = `e${explorer}.${generation}`;

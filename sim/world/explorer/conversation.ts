@@ -1,6 +1,6 @@
 /**
- * One connection of an explorer: takes its commands in turn, each with its reply, keeps the connection's state (bucket,
- * watches, queued commands, terms, cursors) and lets the judge compare.
+ * The model of one explorer connection. It takes each command with its reply, tracks the connection's state (bucket,
+ * watches, queued commands, read level, cursors), and has the judge check the reply.
  */
 
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
@@ -14,15 +14,16 @@ import {
   refused,
   sameAnswer,
 } from '../../spec/answer.ts';
+import { type AnyMeaning, meaningOf, type Terms } from '../../spec/connection_commands.ts';
+import { bind, isPoint, isRead, isSaid, says as saying } from '../../spec/meaning.ts';
+import { isMistake } from '../../spec/mistakes.ts';
 import type { ModelStep } from '../../spec/model.ts';
+import { placeholderIn, resolveFromModel } from '../../spec/placeholders.ts';
+import { scriptForm } from '../../spec/scripts.ts';
+import { patternOf } from '../../spec/store_commands.ts';
 import type { Dialect } from '../clients/dialect.ts';
 import type { OwnBuckets } from './buckets.ts';
-import { patternOf } from './commands.ts';
-import { type AnyMeaning, meaningOf, type Terms } from './connection_commands.ts';
 import { anyOf, type Form, type Judge, PLAIN, type Watched, type Window } from './judge.ts';
-import { bind, isPoint, isRead, isSaid, says as saying } from './meaning.ts';
-import { isMistake } from './mistakes.ts';
-import { scriptForm } from './scripts.ts';
 
 /** A command as it was sent. */
 export interface Sent {
@@ -30,7 +31,7 @@ export interface Sent {
   readonly words: readonly string[];
 }
 
-/** A command between MULTI and EXEC: it is asked of the store, or has this answer. */
+/** A command between MULTI and EXEC: either a step for the store, or a fixed answer. */
 type Queued = { readonly step: ModelStep; readonly form: (as: Dialect) => Form } | { readonly says: Answer };
 
 /** How the reply to a command is judged. */
@@ -51,7 +52,7 @@ function says(answer: Answer): Step {
   return { type: 'says', answer };
 }
 
-/** Any error: which of several mistakes is told is the server's choice. */
+/** Matches any error. When a command has several mistakes, the server chooses which to report. */
 const REFUSED = '!';
 
 const LINEARIZABLE: Terms = ['LINEARIZABLE'];
@@ -64,20 +65,20 @@ export class Conversation {
   readonly #buckets: OwnBuckets;
   #bucket = 'default';
   #watched: Watched[] = [];
-  /** Null: not between MULTI and EXEC. */
+  /** The commands queued since MULTI, or null outside a transaction. */
   #queue: Queued[] | null = null;
   /** The bucket of the next queued command; it stays in use if EXEC succeeds. */
   #queuedBucket = '';
   #isBroken = false;
   #terms = LINEARIZABLE;
-  /** Keys that the node remembers under a number. */
+  /** The key that each numbered cursor on the node stands for. */
   readonly #cursors = new Map<string, string>();
   #cursor = '0';
   /** Where the last page of a range ended. */
   #page = '-';
   #session = 0;
   #number = 0;
-  /** Up to where the last feed has told all, and the oldest revision that one may begin at. */
+  /** The revision at which the last feed page ended; `#oldest` is the oldest at which a feed may start. */
   #told = 0;
   #oldest = 0;
 
@@ -86,7 +87,7 @@ export class Conversation {
     this.#buckets = buckets;
   }
 
-  /** The bucket in use is one of its own. */
+  /** Whether the current bucket belongs to this explorer. */
   get isAtHome(): boolean {
     return this.#isOwn(this.#bucket);
   }
@@ -95,11 +96,9 @@ export class Conversation {
     return this.#queue !== null;
   }
 
-  /** The word that is to be sent for one in angle brackets. */
+  /** Replaces a placeholder in angle brackets with its current value. */
   resolve(word: string): string {
-    const [, name, argument = ''] = /^<(\w+):?([^>]*)>$/.exec(word) ?? [];
-    const nowMs = this.#judge.model.nowMs;
-    const of = { bucket: this.#bucket, key: utf8(argument) };
+    const [name, argument] = placeholderIn(word);
     switch (name) {
       case 'main':
         return this.#buckets.main;
@@ -107,15 +106,6 @@ export class Conversation {
         return this.#buckets.side;
       case 'database':
         return /^db(\d+)$/.exec(this.#buckets.side)?.[1] ?? '16';
-      case 'revision':
-        return String(this.#judge.model.find(of)?.revision ?? 0);
-      case 'value':
-        // As one word, in text too.
-        return /^\S+$/.exec(this.#judge.model.find(of)?.text ?? '')?.[0] ?? 'none';
-      case 'ms':
-        return String(Math.floor(nowMs) + Number(argument));
-      case 'seconds':
-        return String(Math.floor(nowMs / 1000) + Number(argument));
       case 'written':
         return String(this.#judge.writtenAt);
       case 'session':
@@ -134,13 +124,13 @@ export class Conversation {
       case 'oldest':
         return String(this.#oldest);
       default:
-        return word;
+        return resolveFromModel(word, this.#judge.model, this.#bucket, this.#judge.model.nowMs);
     }
   }
 
   /**
-   * @param excuse A damaged or leaderless world may answer so: the command was not carried out.
-   * @returns what is wrong with the reply; null: nothing.
+   * @param excuse `not done`: the reply is a refusal that a fault explains, and the command was not executed.
+   * @returns What is wrong with the reply, or null.
    */
   take({ as, words }: Sent, reply: ClientReply, window: Window, excuse: 'none' | 'not done'): string | null {
     const isWrong = isMistake(words, as);
@@ -196,7 +186,7 @@ export class Conversation {
     const request = bind(meaning, this.#bucket);
     if (isRead(request))
       return { type: 'read', read: request, terms: this.#terms, form: this.#formOf(request) };
-    // A person wants to hear that the key is gone.
+    // In the text protocol, DEL answers OK instead of a count.
     const isShort = request.type === 'delete' && as === 'text';
     return { type: 'write', meantFor: () => request, form: isShort ? () => 'OK' : PLAIN };
   }
@@ -261,7 +251,7 @@ export class Conversation {
         const inner = found?.type === 'session-write' ? found.write : null;
         return { type: 'session-write', session, number, write: step.meantFor(inner) as OnceWrite };
       },
-      // The number may be that of another command, whose answer then comes again.
+      // If the number repeats an earlier command's, the session returns that command's answer.
       form: (right, told) => (sameAnswer(right, told) ? told : step.form(right, told)),
     };
   }
@@ -304,7 +294,7 @@ export class Conversation {
     this.#isBroken = false;
   }
 
-  /** The answer to a command behind MULTI. */
+  /** Queues a command after MULTI and returns the expected answer. */
   #enqueue(queue: Queued[], meaning: AnyMeaning): Answer {
     const queued = this.#queuedOf(meaning);
     if (queued !== null) {
@@ -321,7 +311,7 @@ export class Conversation {
     return refused('is not allowed in a transaction');
   }
 
-  /** Null: it is refused. */
+  /** Returns null if a transaction may not contain the command. */
   #queuedOf(meaning: AnyMeaning): Queued | null {
     const bucket = this.#queuedBucket;
     if (isSaid(meaning)) return isRefusal(meaning.says) ? null : meaning;
@@ -370,7 +360,7 @@ export class Conversation {
     return { type: 'range', answer: 'keys', order: 'ascending', ...of };
   }
 
-  /** Buckets of others may be in the list as well. */
+  /** The list may also contain the buckets of other clients. */
   readonly #listForm: Form = (right, told) => {
     const names = typeof told === 'string' ? told.split(' ') : told;
     if (!Array.isArray(names) || !Array.isArray(right)) return right;
@@ -378,7 +368,7 @@ export class Conversation {
     return sameAnswer(names.filter(isKnown), right) ? told : right;
   };
 
-  /** A page of keys with the cursor in place of the key to go on at. */
+  /** Converts the model's page to a SCAN reply, with a cursor in place of the next key. */
   #pageForm(as: Dialect, right: Answer, told: Answer): Answer {
     const [next, keys] = right as [string | null, Answer];
     const cursor = Array.isArray(told) ? String(told[0]) : '';
@@ -420,12 +410,15 @@ export class Conversation {
     return null;
   }
 
-  /** What a remembered cursor stands for is not known when its page was not compared. */
+  /** Keeps the cursor for the next SCAN, unless it is a numbered cursor from an unchecked page, whose key is unknown. */
   #goOnAt(cursor: string): void {
     if (BigInt(cursor) < REMEMBERED_CURSORS || this.#cursors.has(cursor)) this.#cursor = cursor;
   }
 
-  /** A feed may refuse `since`: its changes are not kept any more, or have not come yet. @param least It is known to hold so much. */
+  /**
+   * A feed may refuse a `since` that is too old or in the future.
+   * @param least A revision that the node is known to have applied.
+   */
   #takeRefusal(since: number | null, message: string, least: number): string | null {
     const oldest = Number(/are not kept any more, only those behind (\d+):/.exec(message)?.[1] ?? 0);
     this.#oldest = Math.max(this.#oldest, oldest);
@@ -435,14 +428,14 @@ export class Conversation {
   }
 }
 
-/** Keys that are longer make no cursor below 2^53. */
+/** The longest key whose cursor is below 2^53. */
 const SHORT_KEY = 6;
 
 function isExecIn(meaning: AnyMeaning): boolean {
   return 'does' in meaning && meaning.does === 'exec';
 }
 
-/** The bytes behind a 1, as a decimal number. */
+/** A cursor is the byte 1 followed by the key's bytes, read as one decimal number. */
 function cursorOf(key: string): string {
   return String(BigInt(`0x01${Buffer.from(key).toString('hex')}`));
 }

@@ -1,6 +1,6 @@
 /**
- * The committed entries as explorers look at them: the writes to their buckets, and the time of the state machine behind each
- * entry. Entries are taken down when a log shows them first, and count once they are committed.
+ * The committed log as explorers need it: the writes to their buckets, and the state machine's time after each entry. An
+ * entry is recorded when it first appears in any log, and counts once it is committed.
  */
 import type { Write } from '../../../src/kv/request.ts';
 import { decodeWrite, type TimedWrite } from '../../../src/kv/write_codec.ts';
@@ -11,7 +11,7 @@ export interface CommittedWrite {
   readonly write: Write;
 }
 
-/** What an entry says of the time, and what it writes if explorers care for it. */
+/** An entry's timestamp, and its write if that concerns an explorer. */
 interface Noted {
   readonly timeMs: number;
   readonly isTimeless: boolean;
@@ -24,16 +24,16 @@ export class EntryLog {
   readonly #committedTermAt: (index: number) => number | null;
   /** By index and term. */
   readonly #noted = new Map<string, Noted>();
-  /** Of the state machine behind each committed entry; position 0 is unused. */
+  /** The state machine's time after each committed entry. Position 0 is unused. */
   readonly #times: number[] = [0];
   readonly #writes: CommittedWrite[] = [];
 
-  /** @param committedTermAt Null: nothing is committed there. */
+  /** @param committedTermAt Returns null for an index that is not committed. */
   constructor(committedTermAt: (index: number) => number | null) {
     this.#committedTermAt = committedTermAt;
   }
 
-  /** An entry has appeared in some log. @param payload A view, valid for now. */
+  /** Records an entry that has appeared in some log. @param payload Valid only during the call. */
   note(index: number, term: number, payload: Uint8Array, { timeMs, write }: TimedWrite): void {
     const buckets = bucketsOf(write);
     const isOwned = buckets.some(isOfExplorer) || (buckets.length === 0 && write.type !== 'tick');
@@ -42,18 +42,18 @@ export class EntryLog {
     this.#noted.set(`${index}/${term}`, { timeMs, isTimeless, write: kept });
   }
 
-  /** Of the last committed entry. */
+  /** The index of the last committed entry. */
   get lastIndex(): number {
     this.#settle();
     return this.#times.length - 1;
   }
 
-  /** The time of the state machine when it has applied so much. */
+  /** The state machine's time after it has applied entry `index`. */
   timeAt(index: number): number {
     return this.#times[Math.min(index, this.lastIndex)];
   }
 
-  /** The first committed write behind `index` that is one of these; null: there is none yet. */
+  /** The first committed write after `index` that satisfies `isMeant`, or null. */
   next(index: number, isMeant: (committed: CommittedWrite) => boolean): CommittedWrite | null {
     this.#settle();
     let first = this.#writes.length;
@@ -61,7 +61,7 @@ export class EntryLog {
     return this.#writes.slice(first).find(isMeant) ?? null;
   }
 
-  /** Looks at what has been committed since the last time. */
+  /** Processes the entries committed since the last call. */
   #settle(): void {
     for (let index = this.#times.length; ; index++) {
       const term = this.#committedTermAt(index);
@@ -77,7 +77,7 @@ export class EntryLog {
   }
 }
 
-/** Those that a write names. */
+/** The buckets that a write names. */
 export function bucketsOf(write: Write): string[] {
   switch (write.type) {
     case 'transaction':

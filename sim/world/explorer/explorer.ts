@@ -1,9 +1,8 @@
 /**
- * A simulated client that sends every command the server knows, in either dialect, and knows each answer before it comes: it
- * writes to buckets of its own, see `judge.ts`. It asks one batch at a time; when the outcome of one is not known it leaves
- * its buckets and goes on in new ones.
+ * A simulated client that sends every command of `sim/spec`, in either protocol, and checks each reply exactly (`judge.ts`).
+ * It sends one batch at a time, to buckets of its own. If the outcome of a batch is unknown, it moves to new buckets.
  *
- * What it asks is drawn as it goes, or comes from a script, as of the other clients (`client.ts`).
+ * Batches are drawn at random or replayed from a scenario.
  */
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
@@ -11,6 +10,7 @@ import type { Clock, Timer } from '../../../src/io/clock.ts';
 import type { Address, Connection, Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { answerOfReply } from '../../spec/answer.ts';
+import { marksOf } from '../../spec/outcomes.ts';
 import { isAboutADisk, isBlocked, isRefused, isUnknown } from '../clients/refusals.ts';
 import type { Batch } from '../clients/workload.ts';
 import { drawBatch } from './batch.ts';
@@ -18,27 +18,26 @@ import { ownBuckets } from './buckets.ts';
 import { Conversation, type Sent } from './conversation.ts';
 import type { EntryLog } from './entry_log.ts';
 import { Judge } from './judge.ts';
-import { marksOf } from './outcomes.ts';
 import { write } from './writing.ts';
 
-/** Commands as they were drawn: words in angle brackets are put in when they are sent. */
+/** Commands as drawn, with their placeholders not yet filled in. */
 type SentBatch = Batch<Sent>;
 
 export interface ExplorerOptions {
-  /** From 1, of the explorers. */
+  /** The explorer's number, from 1. */
   readonly id: number;
-  /** Its number among all clients, by which a script knows it. */
+  /** Its number among all clients, which scenarios use. */
   readonly client: number;
   readonly addresses: readonly Address[];
   readonly network: Network;
   readonly clock: Clock;
   readonly random: SimRandom;
-  /** Between an answer and the next batch. */
+  /** The longest pause between a reply and the next batch. */
   readonly thinkMsMax: number;
   readonly entries: EntryLog;
   /** Virtual time in microseconds. */
   readonly nowUs: () => number;
-  /** Only these batches, in this order; null: draw them. */
+  /** The batches to replay, in order, or null to draw them. */
   readonly script: readonly SentBatch[] | null;
   readonly onBatch: (batch: SentBatch) => void;
   readonly mayBeDamaged: () => boolean;
@@ -47,11 +46,11 @@ export interface ExplorerOptions {
 }
 
 interface Asked extends Sent {
-  /** The last committed entry when it was sent. */
+  /** The commit index when the command was sent. */
   readonly askedAt: number;
 }
 
-/** What a conversation begins with. */
+/** The first commands on a connection: they select the explorer's bucket and fill it. */
 const MOVING_IN: readonly Sent[] = [
   { as: 'text', words: ['USE', '<main>'] },
   { as: 'text', words: ['SESSION', 'OPEN', 'PX', '20000'] },
@@ -60,7 +59,7 @@ const MOVING_IN: readonly Sent[] = [
     words: ['MSET', 'n1', '1', 'n2', '20', 'j1', '{"n":1,"l":[1]}', 'j2', '[1]', 't', 'text', 'tb', 'x'],
   },
 ];
-/** A transaction with one of these also names a key: its entry is found by that. */
+/** These commands name no key. In a transaction `LANDMARK` precedes them, so that the log entry names the bucket. */
 const NAMING_NO_KEY = /^(SCAN|KEYS|RANGE|DBSIZE|RANDOMKEY|LIST|DROP|FLUSHDB)$/;
 const LANDMARK: Sent = { as: 'resp', words: ['EXISTS', 't'] };
 const US_PER_MS = 1000;
@@ -69,10 +68,10 @@ const RECONNECT_MS_MAX = 200;
 
 export class Explorer {
   readonly #options: ExplorerOptions;
-  /** Of what is asked, and when: a script takes its place. */
+  /** Draws the batches and their timing. A replay does not use it. */
   readonly #draws: SimRandom;
   #connection: Connection | null = null;
-  /** Number of the node connected with, from 1. */
+  /** The connected node's number, from 1. */
   #node = 0;
   #reader = new ReplyReader();
   #asked: Asked[] = [];
@@ -94,12 +93,12 @@ export class Explorer {
     this.#connect(this.#anyNode());
   }
 
-  /** Asks nothing new; what is under way may still end. */
+  /** Stops sending. Commands in flight may still complete. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Nobody writes any more. Returns what took effect without having been answered so; null: nothing. */
+  /** Call after all writes have stopped. Describes a committed write that was never acknowledged, or returns null. */
   findLeft(): string | null {
     return this.#asked.length > 0 ? null : this.#judge.findLeft();
   }
@@ -156,7 +155,7 @@ export class Explorer {
     this.#patience = this.#options.clock.after(PATIENCE_MS, () => this.#reconnect(this.#anyNode()));
   }
 
-  /** The connection is open and everything asked has been answered. */
+  /** Schedules the next batch. The connection is open and has nothing in flight. */
   #next(): void {
     this.#patience?.cancel();
     const { clock, script, nowUs, thinkMsMax } = this.#options;
@@ -211,7 +210,7 @@ export class Explorer {
     if (this.#asked.length === 0) this.#next();
   }
 
-  /** False: what was asked may take effect at any time, or never. */
+  /** Checks a reply. Returns false if the command's outcome is unknown. */
   #take(asked: Asked, reply: ClientReply): boolean {
     const { entries, mayBeDamaged, onMark, onWrongAnswer } = this.#options;
     const coded = reply.type === 'error' ? reply.text : '';

@@ -1,7 +1,7 @@
 /**
- * Holds what an explorer is told against the reference model. Nobody else writes to its buckets, so the model takes in the
- * committed entries that touch them, one for each write that was answered, and knows all that can be read there, but for the
- * time of the state it is read from: that lies between two that are known, and never runs back.
+ * Checks an explorer's replies against the reference model. For each answered write, the model applies the next committed
+ * entry that touches the explorer's buckets. No other client writes there, so only the time of a read is uncertain. That
+ * time lies between two known times and never goes back.
  */
 import type { LongRead, PointRead, Read, Write } from '../../../src/kv/request.ts';
 import { type Answer, describeAnswer, isRefusal, sameAnswer } from '../../spec/answer.ts';
@@ -10,25 +10,25 @@ import { type ModelStep, ReferenceModel } from '../../spec/model.ts';
 import type { OwnBuckets } from './buckets.ts';
 import { bucketsOf, type CommittedWrite, type EntryLog } from './entry_log.ts';
 
-/** The last committed entry, when something was asked for and when it was answered. */
+/** The commit index when a command was sent, and when it was answered. */
 export interface Window {
   readonly askedAt: number;
   readonly answeredAt: number;
 }
 
-/** What the model answers, as the command is replied to: where several replies are right, the one that was given. */
+/** Converts the model's answer to the expected reply. Where several replies are right, it returns the actual one. */
 export type Form = (right: Answer, told: Answer) => Answer;
 
 export const PLAIN: Form = (right) => right;
 
-/** One of the listed answers, or nothing when there is none. */
+/** Accepts any of the listed answers, or null if the list is empty. */
 export const anyOf: Form = (right, told) =>
   Array.isArray(right) && !right.includes(told) ? (right[0] ?? null) : told;
 
 export interface Watched {
   readonly bucket: string;
   readonly key: Uint8Array;
-  /** One of these. */
+  /** The revisions that WATCH may have seen. */
   readonly revisions: readonly number[];
 }
 
@@ -36,7 +36,7 @@ export class Judge {
   readonly model = new ReferenceModel();
   readonly #log: EntryLog;
   readonly #buckets: OwnBuckets;
-  /** Of the last entry that was taken in. */
+  /** The index of the last entry that the model applied. */
   #writtenAt: number;
 
   constructor(log: EntryLog, buckets: OwnBuckets) {
@@ -50,9 +50,8 @@ export class Judge {
   }
 
   /**
-   * A write was answered.
-   * @param meantFor What it should be, by the entry that it is in.
-   * @returns what is wrong; null: nothing.
+   * Checks the reply to a write. Returns what is wrong, or null.
+   * @param meantFor Builds the expected write, given the one found in the log.
    */
   write(meantFor: (found: Write | null) => Write, told: Answer, form: Form): string | null {
     const meant = meantFor(null);
@@ -70,8 +69,8 @@ export class Judge {
   }
 
   /**
-   * A script was answered, or a transaction with a script or a scan. The model does the steps at the place of its entry; later reads
-   * show whether the entry has done the same.
+   * Checks the reply to a script, or to a transaction with a script or a scan. The model runs the steps at the entry's
+   * index. Later reads show whether the entry had the same effect.
    */
   evaluated(
     watched: readonly Watched[],
@@ -90,7 +89,7 @@ export class Judge {
     return this.#compare(told, isChanged ? null : form(this.model.run(found.index, steps), told), PLAIN);
   }
 
-  /** A read was answered that must see all that was written before it was asked for. */
+  /** Checks the reply to a linearizable read. */
   read(read: Read, told: Answer, window: Window, form: Form): string | null {
     const lowMs = Math.max(this.model.nowMs, this.#log.timeAt(window.askedAt));
     const seenMs = this.#findTime(read, told, window, form, lowMs);
@@ -99,22 +98,22 @@ export class Judge {
     return null;
   }
 
-  /** A read of what some node holds: it has applied entry `least` at least. */
+  /** Checks the reply to a stale read from a node that has applied at least entry `least`. */
   readStale(read: Read, told: Answer, window: Window, form: Form, least: number): string | null {
-    // It may have missed some of the writes.
+    // The node may not have applied the explorer's latest writes, so the reply cannot be checked.
     if (least < this.#writtenAt) return null;
     const seenMs = this.#findTime(read, told, { ...window, askedAt: least }, form, this.#log.timeAt(least));
     return typeof seenMs === 'string' ? seenMs : null;
   }
 
-  /** What the keys' revisions may have been in this window, each of them. */
+  /** For each key, the revisions that it may have had during the window. */
   revisions(bucket: string, keys: readonly Uint8Array[], { askedAt, answeredAt }: Window): number[][] {
     const lowMs = Math.max(this.model.nowMs, this.#log.timeAt(askedAt));
     const times = this.#timesFrom(lowMs, answeredAt);
     return keys.map((key) => times.map((atMs) => this.model.find({ bucket, key }, atMs)?.revision ?? 0));
   }
 
-  /** Something was committed that nobody was told of, or that was refused; null: nothing was. */
+  /** Describes a committed write that was refused or never acknowledged, or returns null. */
   findLeft(): string | null {
     const left = this.#log.next(this.#writtenAt, ({ write }) => this.#isInOwnBucket(write));
     return left === null
@@ -122,7 +121,7 @@ export class Judge {
       : `entry ${left.index} was refused or asked for once: ${describe(left.write)}`;
   }
 
-  /** The first time at which this is the answer, or what is wrong with it at all of them. */
+  /** Returns the earliest time at which the reply is right, or the problem if there is no such time. */
   #findTime(read: Read, told: Answer, window: Window, form: Form, lowMs: number): number | string {
     let problem = '';
     for (const atMs of this.#timesFrom(lowMs, window.answeredAt)) {
@@ -142,7 +141,7 @@ export class Judge {
     return this.#compare(told, right, form);
   }
 
-  /** From `lowMs` to the time at which `index` was applied: when it begins, and whenever a key expires. */
+  /** The times that a read can distinguish: `lowMs`, and each later expiry up to the time of entry `index`. */
   #timesFrom(lowMs: number, index: number): number[] {
     const highMs = this.#log.timeAt(index);
     const times = [lowMs];
@@ -157,7 +156,7 @@ export class Judge {
     return write.type.startsWith('session-') || bucketsOf(write).length > 0;
   }
 
-  /** What is of no bucket is known by what it says, and a new session by its number. */
+  /** A write that names no bucket is recognized by its contents, and a new session also by its id. */
   #isOwn({ index, write }: CommittedWrite, meant: Write, told: Answer): boolean {
     if (bucketsOf(write).length > 0) return this.#isInOwnBucket(write);
     return isSame(write, meant) && (write.type !== 'session-open' || index === told);
@@ -174,7 +173,7 @@ export class Judge {
   }
 }
 
-/** Whether they hold the same, in any order of their fields. */
+/** Deep equality that ignores the order of fields. */
 function isSame(a: unknown, b: unknown): boolean {
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return a === b;
   const [names, others] = [Object.keys(a), Object.keys(b)];

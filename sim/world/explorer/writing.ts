@@ -1,6 +1,6 @@
 /**
- * The bytes of a command, in one of the ways that docs/commands.md allows: all of them mean the same. Which one depends on the
- * command alone, so that a schedule that was made small is written as it was.
+ * Encodes a command in one of the equivalent ways that docs/commands.md allows. The choice depends only on the command, so
+ * shrinking a scenario does not change its bytes.
  */
 
 import type { SimRandom } from '../../env/random.ts';

@@ -9,12 +9,12 @@ import { headerRange, lastNumberOf } from '../../../../src/kinds/vector_set/reco
 import { Owner, systemKey } from '../../../../src/kv/key_space.ts';
 import type { Node } from '../../../../src/server/node.ts';
 import { bytesOf } from '../../../../src/vector/floats.ts';
+import { documentsUnder, type State } from '../../../spec/vectors/model.ts';
 import { uselessTables } from '../../../world/checks/leftovers.ts';
 import { compareReplicas } from '../../../world/checks/replica_equality.ts';
 import { settle } from '../caller.ts';
 import type { GroupMachine, NodeGroup } from '../node_group.ts';
 import type { Cluster } from './cluster.ts';
-import { documentsUnder, type State } from './model.ts';
 
 /** A failed index is retried after ten seconds. */
 const PATIENCE_MS = 40_000;

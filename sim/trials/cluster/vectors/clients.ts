@@ -6,12 +6,12 @@
 import type { Network } from '../../../../src/io/network.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { type Answer, answerOfReply, describeAnswer, isRefusal } from '../../../spec/answer.ts';
+import { emptyState, type State } from '../../../spec/vectors/model.ts';
+import type { Query } from '../../../spec/vectors/queries.ts';
+import type { Command } from '../../../spec/vectors/writes.ts';
 import { format } from '../../../world/clients/dialect.ts';
 import { LineClient } from '../line_client.ts';
 import type { GroupMachine, NodeGroup } from '../node_group.ts';
-import { emptyState, type State } from './model.ts';
-import type { Query } from './queries.ts';
-import type { Command } from './writes.ts';
 
 type Words = readonly string[];
 

@@ -1,11 +1,13 @@
-/** The script that explorers send: it calls the commands in its arguments, each after the number of its words, and lists their answers. */
-import { type Answer, isRefusal } from '../../spec/answer.ts';
+/**
+ * The Lua script that explorers send. Its arguments are commands, each preceded by its word count. It returns their answers.
+ */
+import { type Answer, isRefusal } from './answer.ts';
 
-/** Without blanks, so that it is one word of a line of text too. */
+/** The script has no spaces, so it is one word in the text protocol too. */
 export const CALLS_SCRIPT =
   'return(function(r,i)while(ARGV[i])do;r[#r+1]=redis.call(unpack(ARGV,i+1,i+ARGV[i]));i=i+1+ARGV[i];end;return(r)end)({},1)';
 
-/** Lua's numbers are doubles, and a script that fails tells the error of its command. */
+/** Allows for two differences in scripts: Lua rounds large integers, and a failed script reports its command's error. */
 export function scriptForm(right: Answer, told: Answer): Answer {
   if (!Array.isArray(right) || !Array.isArray(told))
     return isRefusal(right) && isRefusal(told) ? told : right;

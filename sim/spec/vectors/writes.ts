@@ -1,6 +1,6 @@
-/** Draws the writes of the vector trial. Each is applied to the model as it is drawn, so its answer is known. */
-import type { SimRandom } from '../../../env/random.ts';
-import { type Answer, isRefusal, sameAnswer } from '../../../spec/answer.ts';
+/** Draws vector writes. Each is applied to the model as it is drawn, so its answer is known. */
+import type { SimRandom } from '../../env/random.ts';
+import { type Answer, isRefusal, sameAnswer } from '../answer.ts';
 import type { Element, Metric, State, Vector, VectorSet } from './model.ts';
 
 export interface Command {
@@ -41,7 +41,7 @@ export class Writes {
     this.#lastVector = new Array(this.dimensions).fill(0);
   }
 
-  /** Some are zero, and some repeat the last one. */
+  /** Draws a vector. Some are zero, and some repeat the previous one. */
   vector(): Vector {
     const random = this.#random;
     if (random.chance(10)) return this.#lastVector.map(() => 0);
@@ -122,7 +122,7 @@ export class Writes {
     );
   }
 
-  /** It fails when it is applied, and undoes its transaction or script. */
+  /** A command that fails when applied, and so rolls back its transaction or script. */
   failing(): Command {
     return { words: ['RENAME', 'missing', SET_KEYS[0]], accepts: isRefusal };
   }

@@ -1,14 +1,12 @@
 /**
- * Commands as clients get them wrong: a right one with a word too few or too many, an option that is there already or that the
- * verb does not have, something that is no number or out of range. Whatever it would mean, it must be refused, must change
- * nothing, and the next command must be understood.
+ * Draws malformed commands: a missing or extra word, a repeated or unknown option, an invalid number. The server must refuse
+ * each one, change nothing, and understand the next command.
  */
-import type { Dialect } from '../clients/dialect.ts';
 import { drawWords, VERBS } from './connection_commands.ts';
-import type { Draws } from './draws.ts';
+import type { Dialect, Draws } from './draws.ts';
 import { isUsage } from './usage.ts';
 
-/** What no change of a right command comes to. */
+/** Mistakes that mutating a valid command does not produce. */
 const WRONG: ReadonlySet<string> = new Set([
   'GETT t',
   'E t',
@@ -80,12 +78,12 @@ export function drawMistake(draws: Draws): string[] {
   return draws.pick([...WRONG]).split(' ');
 }
 
-/** It must be refused as it stands. */
+/** Whether the server must refuse the command for its syntax. */
 export function isMistake(words: readonly string[], as: Dialect): boolean {
   return !isUsage(words, as) || WRONG.has(words.join(' '));
 }
 
-/** One change, anywhere behind the verb. */
+/** Makes one random change after the verb. */
 function changed(words: readonly string[], draws: Draws): string[] {
   const at = draws.pick([...words.keys(), words.length].slice(1));
   const [before, after] = [words.slice(0, at), words.slice(at)];

@@ -1,18 +1,18 @@
 /**
- * The commands that a connection remembers something of, or that carry others: how an explorer draws them, and what they
- * mean. What comes of them says `conversation.ts`.
+ * The commands that change a connection's state or wrap other commands, and the table of all modelled commands.
+ * `sim/world/explorer/conversation.ts` models the connection's state.
  */
 
-import { utf8 } from '../../../src/codec/bytes.ts';
-import type { Verb } from '../../../src/protocol/commands.ts';
-import { isRefusal, refused } from '../../spec/answer.ts';
-import type { Dialect } from '../clients/dialect.ts';
-import { isStoreVerb, STORE_COMMANDS, type StoreVerb } from './commands.ts';
-import type { Draws } from './draws.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import type { Verb } from '../../src/protocol/commands.ts';
+import { isRefusal, refused } from './answer.ts';
+import { type Behaviour, type Command, commandBuilder } from './command.ts';
+import type { Dialect, Draws } from './draws.ts';
 import { guardOf, isPoint, isSaid, type Meaning, type Point, says } from './meaning.ts';
 import { CALLS_SCRIPT } from './scripts.ts';
+import { PAGE, STORE_COMMANDS, type StoreVerb } from './store_commands.ts';
 
-/** Words of READ and CONSISTENCY. */
+/** The read level arguments of READ and CONSISTENCY. */
 export type Terms = readonly string[];
 
 export type ConnectionMeaning =
@@ -20,7 +20,7 @@ export type ConnectionMeaning =
   | { readonly does: 'watch'; readonly keys: readonly Uint8Array[] }
   | { readonly does: 'use'; readonly bucket: string }
   | { readonly does: 'group'; readonly group: number }
-  /** Null: asks for those in force. */
+  /** Null terms query the current read level. */
   | { readonly does: 'consistency'; readonly terms: Terms | null }
   | { readonly does: 'read'; readonly terms: Terms; readonly carried: AnyMeaning }
   | {
@@ -35,11 +35,11 @@ export type ConnectionMeaning =
 
 export type AnyMeaning = Meaning | ConnectionMeaning;
 
-const VECTOR_TRIAL = 'the vector trial has it';
-const DOOR_TRIAL = 'the access trial sends it, to a cluster of its own';
+const VECTOR_TRIAL = 'the vector trial sends it, from sim/spec/vectors';
+const ACCESS_TRIAL = 'the access trial sends it, to a cluster of its own';
 const OF_NODE = 'it is about the node, not about what is stored; test/server has it';
 
-/** Commands that no explorer sends. */
+/** The commands that explorers do not send, each with the reason. */
 export const LEFT_OUT = {
   ERRORS: 'it changes how failures begin, and nothing else; test/server has it',
   QUIT: 'it ends the connection; test/server has it',
@@ -47,14 +47,14 @@ export const LEFT_OUT = {
   ROLE: OF_NODE,
   SLOWLOG: OF_NODE,
   BACKUP: 'the backup trial has it',
-  FLUSHALL: DOOR_TRIAL,
-  AUTH: DOOR_TRIAL,
-  ACL: DOOR_TRIAL,
-  RESET: DOOR_TRIAL,
-  SCRIPT: DOOR_TRIAL,
-  EVALSHA: DOOR_TRIAL,
-  EVAL_RO: DOOR_TRIAL,
-  EVALSHA_RO: DOOR_TRIAL,
+  FLUSHALL: ACCESS_TRIAL,
+  AUTH: ACCESS_TRIAL,
+  ACL: ACCESS_TRIAL,
+  RESET: ACCESS_TRIAL,
+  SCRIPT: ACCESS_TRIAL,
+  EVALSHA: ACCESS_TRIAL,
+  EVAL_RO: ACCESS_TRIAL,
+  EVALSHA_RO: ACCESS_TRIAL,
   VADD: VECTOR_TRIAL,
   VREM: VECTOR_TRIAL,
   VSIM: VECTOR_TRIAL,
@@ -84,28 +84,13 @@ export const LEFT_OUT = {
 
 export type ExplorerVerb = Exclude<Verb, keyof typeof LEFT_OUT>;
 
-interface ConnectionCommand {
-  readonly draw: (draws: Draws) => string[];
-  readonly means: (args: readonly string[], as: Dialect) => AnyMeaning;
-}
+type ConnectionCommand = Behaviour<AnyMeaning>;
 
-const POINT_VERBS = (Object.keys(STORE_COMMANDS) as StoreVerb[]).filter(
-  (verb) =>
-    ![
-      'RANGE',
-      'RANDOMKEY',
-      'KEYS',
-      'DBSIZE',
-      'FEED',
-      'LIST',
-      'DROP',
-      'FLUSHDB',
-      'PING',
-      'ECHO',
-      'CONFIG',
-      'COMMAND',
-    ].includes(verb),
-);
+const command = commandBuilder<AnyMeaning>();
+
+const STALE = 'STALE [MAXAGE positive] [MINREV revision] {REV}';
+const NOT_POINT = /^(RANGE|RANDOMKEY|KEYS|DBSIZE|FEED|LIST|DROP|FLUSHDB|PING|ECHO|CONFIG|COMMAND)$/;
+const POINT_VERBS = (Object.keys(STORE_COMMANDS) as StoreVerb[]).filter((verb) => !NOT_POINT.test(verb));
 const READ_VERBS = [
   'GET',
   'MGET',
@@ -121,7 +106,7 @@ const READ_VERBS = [
 const TERMS_MAX_AGE = '9000';
 const DEFAULT_SCAN = 10;
 
-/** A command of named keys, its verb first. */
+/** Draws a command on named keys, starting with its verb. */
 export function drawPoint(draws: Draws): string[] {
   const verb = draws.pick(POINT_VERBS);
   return [verb, ...STORE_COMMANDS[verb].draw(draws)];
@@ -137,7 +122,7 @@ function drawTerms(draws: Draws): string[] {
   return draws.pick([['LINEARIZABLE'], ['LEASE'], stale, [...stale, 'REV']]);
 }
 
-/** All that stale terms say, in order. */
+/** Normalizes a read level: fills in the defaults of STALE and orders its options. */
 function termsOf([first, ...words]: readonly string[]): Terms {
   if (first !== 'STALE') return [first];
   const boundOf = (name: string, usual: string): string =>
@@ -146,7 +131,7 @@ function termsOf([first, ...words]: readonly string[]): Terms {
   return [first, ...bounds, ...(words.includes('REV') ? ['REV'] : [])];
 }
 
-/** How many of these words are terms. */
+/** Counts the leading words that belong to the read level. */
 function countTerms([first, ...rest]: readonly string[]): number {
   if (first !== 'STALE') return 1;
   let count = 1;
@@ -173,7 +158,7 @@ function drawSteps(draws: Draws): string[] {
   return draws.some(() => drawPoint(draws)).flatMap((words) => [String(words.length), ...words]);
 }
 
-/** `words` are those behind THEN or ELSE. */
+/** @param words The words after THEN or ELSE. */
 function stepsOf(words: readonly string[]): Point[] | Meaning {
   const points: Point[] = [];
   for (let at = 0; at < words.length; ) {
@@ -211,17 +196,29 @@ const TXN: ConnectionCommand = {
   means: transactionOf,
 };
 
-export const CONNECTION_COMMANDS = {
-  MULTI: BARE('multi'),
-  EXEC: BARE('exec'),
-  DISCARD: BARE('discard'),
-  UNWATCH: BARE('unwatch'),
-  WATCH: { draw: (draws) => draws.keys(), means: (keys) => ({ does: 'watch', keys: keys.map(utf8) }) },
-  TXN,
-  EVAL: {
+const CONNECTION_COMMANDS = {
+  MULTI: command(
+    '',
+    ['OK', 'MULTI calls can not be nested', 'QUEUED', 'is not allowed in a transaction'],
+    BARE('multi'),
+  ),
+  EXEC: command(
+    '',
+    ['a list', 'nothing', 'command n of the transaction failed', 'Transaction discarded', 'without MULTI'],
+    BARE('exec'),
+  ),
+  DISCARD: command('', ['OK', 'without MULTI'], BARE('discard')),
+  UNWATCH: command('', ['OK'], BARE('unwatch')),
+  WATCH: command('many', ['OK'], {
+    draw: (draws) => draws.keys(),
+    means: (keys) => ({ does: 'watch', keys: keys.map(utf8) }),
+  }),
+  // This usage accepts any words, so `mistakes.ts` lists malformed transactions.
+  TXN: command('many', ['then', 'else', 'command n of the transaction failed'], TXN),
+  EVAL: command(['any revision', 'any revision many'], ['a list', 'not an integer'], {
     draw: (draws) => {
       for (;;) {
-        // Each call names a key, so the script's entry is known by its bucket. Its words are those of RESP.
+        // Each call names a key, so the bucket identifies the script's log entry. Calls use the RESP syntax.
         const words = drawSteps(draws);
         const sample = words.map((word) => (word.startsWith('<') ? '1' : word));
         if (Array.isArray(stepsOf(sample)) && !words.some((word) => /^<(ms|seconds)/.test(word)))
@@ -232,61 +229,73 @@ export const CONNECTION_COMMANDS = {
       const calls = stepsOf(words);
       return Array.isArray(calls) ? { does: 'script', calls } : calls;
     },
-  },
-  HELLO: {
+  }),
+  HELLO: command(['', 'many'], ['a list'], {
     draw: (draws) => [draws.pick(['2', '3', '3'])],
     means: ([protocol]) => ({ does: 'hello', protocol: Number(protocol) }),
-  },
-  SESSION: {
-    draw: (draws) => {
-      if (draws.chance(200)) return ['OPEN', 'PX', draws.pick(['1000', '5000', '60000'])];
-      if (draws.chance(60)) return ['CLOSE', '<session>'];
-      const number = draws.pick([
-        '<number+1>',
-        '<number+1>',
-        '<number+1>',
-        '<number-0>',
-        '<number-1>',
-        '<number-70>',
-        '<number+64>',
-        '<number-64>',
-      ]);
-      const carried = draws.chance(200) ? ['TXN', ...TXN.draw(draws)] : drawPoint(draws);
-      return ['DO', '<session>', number, ...carried];
+  }),
+  SESSION: command(
+    ['OPEN [PX idle]', 'CLOSE positive', 'DO positive positive command'],
+    ['OPEN', 'CLOSE', 'DO', 'is not open', 'is too old', 'SESSION DO takes a write'],
+    {
+      draw: (draws) => {
+        if (draws.chance(200)) return ['OPEN', 'PX', draws.pick(['1000', '5000', '60000'])];
+        if (draws.chance(60)) return ['CLOSE', '<session>'];
+        const number = draws.pick([
+          '<number+1>',
+          '<number+1>',
+          '<number+1>',
+          '<number-0>',
+          '<number-1>',
+          '<number-70>',
+          '<number+64>',
+          '<number-64>',
+        ]);
+        const carried = draws.chance(200) ? ['TXN', ...TXN.draw(draws)] : drawPoint(draws);
+        return ['DO', '<session>', number, ...carried];
+      },
+      means: ([word, session, number, ...carried], as) => {
+        if (word === 'OPEN') return { type: 'session-open', idleMs: Number(number) };
+        if (word === 'CLOSE') return { type: 'session-close', session: Number(session) };
+        const meaning = meaningOf(carried, as);
+        if (isSaid(meaning) && isRefusal(meaning.says)) return meaning;
+        return {
+          does: 'once',
+          session: Number(session),
+          number: Number(number),
+          carried: meaning,
+        };
+      },
     },
-    means: ([word, session, number, ...carried], as) => {
-      if (word === 'OPEN') return { type: 'session-open', idleMs: Number(number) };
-      if (word === 'CLOSE') return { type: 'session-close', session: Number(session) };
-      const meaning = meaningOf(carried, as);
-      if (isSaid(meaning) && isRefusal(meaning.says)) return meaning;
-      return {
-        does: 'once',
-        session: Number(session),
-        number: Number(number),
-        carried: meaning,
-      };
+  ),
+  READ: command(
+    ['LINEARIZABLE words', 'LEASE words', `${STALE} words`],
+    ['LINEARIZABLE', 'LEASE', 'STALE', 'READ takes a read'],
+    {
+      draw: (draws) => {
+        const verb = draws.chance(100) ? 'SET' : draws.pick(READ_VERBS);
+        return [...drawTerms(draws), verb, ...STORE_COMMANDS[verb].draw(draws)];
+      },
+      means: (args, as) => {
+        const count = countTerms(args);
+        const carried = meaningOf(args.slice(count), as);
+        if (isSaid(carried) && isRefusal(carried.says)) return carried;
+        return { does: 'read', terms: termsOf(args.slice(0, count)), carried };
+      },
     },
-  },
-  READ: {
-    draw: (draws) => {
-      const verb = draws.chance(100) ? 'SET' : draws.pick(READ_VERBS);
-      return [...drawTerms(draws), verb, ...STORE_COMMANDS[verb].draw(draws)];
+  ),
+  CONSISTENCY: command(
+    ['', 'LINEARIZABLE', 'LEASE', STALE],
+    ['OK', 'a value', 'is not LINEARIZABLE, LEASE or STALE'],
+    {
+      draw: (draws) => draws.pick([[], drawTerms(draws), ['LINEARIZABLE'], ['SOON']]),
+      means: (terms) => {
+        if (terms[0] === 'SOON') return says(refused('is not LINEARIZABLE, LEASE or STALE'));
+        return { does: 'consistency', terms: terms.length === 0 ? null : termsOf(terms) };
+      },
     },
-    means: (args, as) => {
-      const count = countTerms(args);
-      const carried = meaningOf(args.slice(count), as);
-      if (isSaid(carried) && isRefusal(carried.says)) return carried;
-      return { does: 'read', terms: termsOf(args.slice(0, count)), carried };
-    },
-  },
-  CONSISTENCY: {
-    draw: (draws) => draws.pick([[], drawTerms(draws), ['LINEARIZABLE'], ['SOON']]),
-    means: (terms) => {
-      if (terms[0] === 'SOON') return says(refused('is not LINEARIZABLE, LEASE or STALE'));
-      return { does: 'consistency', terms: terms.length === 0 ? null : termsOf(terms) };
-    },
-  },
-  SCAN: {
+  ),
+  SCAN: command('cursor {MATCH any} {TYPE any} {COUNT positive}', [...PAGE, 'invalid cursor'], {
     draw: (draws) => [
       draws.pick(['0', '<cursor>', '<cursor>', '<cursor>', 'x']),
       ...draws.pick([[], ['MATCH', 't*'], ['MATCH', draws.pattern()], ['TYPE', 'string']]),
@@ -303,12 +312,12 @@ export const CONNECTION_COMMANDS = {
         limit: options.includes('COUNT') ? Number(count) : DEFAULT_SCAN,
       };
     },
-  },
-  USE: {
+  }),
+  USE: command('any', ['OK'], {
     draw: (draws) => [draws.pick(['<main>', '<main>', '<side>'])],
     means: ([bucket]) => ({ does: 'use', bucket }),
-  },
-  SELECT: {
+  }),
+  SELECT: command('database', ['OK', 'invalid DB index', 'DB index is out of range'], {
     draw: (draws) => [draws.pick(['<database>', '<database>', '16', 'x'])],
     means: ([index]) => {
       if (index === 'x') return says(refused('invalid DB index'));
@@ -316,27 +325,25 @@ export const CONNECTION_COMMANDS = {
         ? says(refused('DB index is out of range'))
         : { does: 'use', bucket: `db${index}` };
     },
-  },
-  GROUP: {
+  }),
+  GROUP: command('positive', ['OK', 'does not host group', 'UNWATCH first'], {
     draw: (draws) => [draws.pick(['1', '2'])],
     means: ([group]) => ({ does: 'group', group: Number(group) }),
-  },
-} as const satisfies Record<Exclude<ExplorerVerb, StoreVerb>, ConnectionCommand>;
+  }),
+};
 
-export const VERBS = [
-  ...Object.keys(STORE_COMMANDS),
-  ...Object.keys(CONNECTION_COMMANDS),
-] as readonly ExplorerVerb[];
+/** Every command that explorers send. A verb of the server must be either here or in `LEFT_OUT`. */
+export const MODELLED: Readonly<Record<ExplorerVerb, Command<AnyMeaning>>> = {
+  ...STORE_COMMANDS,
+  ...CONNECTION_COMMANDS,
+};
+
+export const VERBS = Object.keys(MODELLED) as readonly ExplorerVerb[];
 
 export function drawWords(verb: ExplorerVerb, draws: Draws): string[] {
-  const command = isStoreVerb(verb) ? STORE_COMMANDS[verb] : CONNECTION_COMMANDS[verb];
-  return [verb, ...command.draw(draws)];
+  return [verb, ...MODELLED[verb].draw(draws)];
 }
 
-/** What a command with its arguments means. */
 export function meaningOf([verb, ...args]: readonly string[], as: Dialect): AnyMeaning {
-  const command: ConnectionCommand = isStoreVerb(verb)
-    ? STORE_COMMANDS[verb]
-    : CONNECTION_COMMANDS[verb as keyof typeof CONNECTION_COMMANDS];
-  return command.means(args, as);
+  return MODELLED[verb as ExplorerVerb].means(args, as);
 }

@@ -1,5 +1,5 @@
-/** What a command asks of the state machine, before it is known which bucket is in use. */
-import { utf8 } from '../../../src/codec/bytes.ts';
+/** The meaning of a command: its request to the state machine, without the bucket. */
+import { utf8 } from '../../src/codec/bytes.ts';
 import type {
   Condition,
   Expiry,
@@ -9,8 +9,8 @@ import type {
   PointWrite,
   Read,
   Write,
-} from '../../../src/kv/request.ts';
-import { type Answer, refused } from '../../spec/answer.ts';
+} from '../../src/kv/request.ts';
+import { type Answer, refused } from './answer.ts';
 
 type Unbound<Variant> = Variant extends { readonly bucket: string }
   ? Omit<Variant, 'bucket' | 'toBucket'>
@@ -30,7 +30,7 @@ export type Asked =
       readonly failure: readonly Point[];
     };
 
-/** What it asks, or the answer that it is given without asking: an error, mostly. */
+/** A request, or an answer that the server gives without one (usually an error). */
 export type Meaning = Asked | { readonly says: Answer };
 
 export function says(answer: Answer): Meaning {
@@ -41,7 +41,7 @@ type SetIf = Unbound<Extract<PointWrite, { type: 'set-if' }>>;
 
 const SECOND = 1000;
 
-/** SET with options, or one of its relatives. */
+/** The meaning of SET with options, and of its variants such as SETNX. */
 export function setIf(
   key: string,
   value: string,
@@ -85,7 +85,7 @@ function conditionOf(option: string, argument: string): Condition {
   return { type: option === 'NX' ? 'absent' : 'present' };
 }
 
-/** Of EX, PX, EXAT or PXAT; null: it is no time. */
+/** Parses the argument of EX, PX, EXAT or PXAT. Returns null if it is invalid. */
 export function expiryOf(
   option: string,
   amount: string,
@@ -97,7 +97,7 @@ export function expiryOf(
   return { type: option.endsWith('AT') ? 'at' : 'after', ms };
 }
 
-/** Of a TXN: behind IF. */
+/** Parses one condition after the IF of a TXN. */
 export function guardOf([kind, key, is, operand]: readonly string[]): Unbound<Guard> {
   const of = { key: utf8(key) };
   if (kind === 'EXISTS') return { type: 'revision', is: '!=', revision: 0, ...of };
@@ -139,7 +139,7 @@ const NOT_OF_KEYS: ReadonlySet<string> = new Set([
   'session-close',
 ]);
 
-/** It may stand in a transaction: it reads or writes named keys. */
+/** Whether the command reads or writes named keys, so that TXN accepts it. */
 export function isPoint(meaning: object): meaning is Point {
   return 'type' in meaning && !NOT_OF_KEYS.has(String(meaning.type));
 }
@@ -148,7 +148,7 @@ export function isRead(request: Write | Read): request is Read {
   return POINT_READS.has(request.type) || LONG_READS.has(request.type);
 }
 
-/** In this bucket, where it names none. */
+/** Fills in the bucket wherever the request names none. */
 export function bind(asked: Asked, bucket: string): Write | Read {
   if (asked.type === 'session-open' || asked.type === 'session-close' || asked.type === 'list-buckets')
     return asked;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { isMistake } from '../../../sim/spec/mistakes.ts';
 import type { Dialect } from '../../../sim/world/clients/dialect.ts';
-import { isMistake } from '../../../sim/world/explorer/mistakes.ts';
 
 const wrongIn = (as: Dialect, lines: readonly string[]): string[] =>
   lines.filter((line) => isMistake(line.split(' '), as));

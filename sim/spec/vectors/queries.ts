@@ -1,6 +1,6 @@
-/** Draws the reads of the vector trial. Each can tell whether an answer is right for a given state of the model. */
-import type { SimRandom } from '../../../env/random.ts';
-import { type Answer, isRefusal, sameAnswer } from '../../../spec/answer.ts';
+/** Draws vector reads. Each can check an answer against a given state of the model. */
+import type { SimRandom } from '../../env/random.ts';
+import { type Answer, isRefusal, sameAnswer } from '../answer.ts';
 import {
   documentsUnder,
   isRightSearch,
@@ -86,7 +86,7 @@ export class Queries {
           text: answer[at + 2],
         });
       }
-      // So few sign bits say too little about a vector for any bound.
+      // Binary quantization of so few dimensions is too coarse for a bound on recall.
       const recall = set.settings.includes('BIN') ? { wanted: 0, found: 0 } : this.recall;
       return isRightSearch(set, { ...terms, query }, rows, recall);
     });
@@ -166,7 +166,7 @@ export class Queries {
   }
 }
 
-/** @param words The second is the key. */
+/** @param words The command; its second word is the key. */
 function setQuery(words: readonly string[], fits: (set: VectorSet, answer: Answer) => boolean): Query {
   return {
     words,

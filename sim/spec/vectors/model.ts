@@ -1,5 +1,5 @@
-/** The reference model of the vector trial: one bucket as plain maps, searched by comparing every element. */
-import type { Answer } from '../../../spec/answer.ts';
+/** The reference model of the vector commands: one bucket as plain maps, searched by comparing every element. */
+import type { Answer } from '../answer.ts';
 
 export type Vector = readonly number[];
 export type Metric = 'cosine' | 'l2' | 'ip';
@@ -14,7 +14,7 @@ export interface Element {
 
 export interface VectorSet {
   readonly metric: Metric;
-  /** The options of VADD that created it. */
+  /** The VADD options that created the set. */
   readonly settings: readonly string[];
   readonly elements: Map<string, Element>;
 }
@@ -45,7 +45,7 @@ export interface Row {
   readonly name: string;
   /** The cosine, the Euclidean distance or the inner product. */
   readonly score: number;
-  /** Undefined: it was not asked for. */
+  /** Undefined if the query did not request it. */
   readonly text: Answer | undefined;
 }
 
@@ -71,8 +71,8 @@ export function documentsUnder({ documents }: State, prefix: string): Map<string
 }
 
 /**
- * Every answer has full length and lists distinct, live, matching elements with their true scores, best first. An exact one has
- * the best scores too. A right approximate one is added to `recall`.
+ * Checks that a search result has full length and lists distinct, live, matching elements with their true scores, best
+ * first. An exact search must also return the best scores. A valid approximate result is counted in `recall`.
  */
 export function isRightSearch(
   { metric, elements }: Pick<VectorSet, 'metric' | 'elements'>,
