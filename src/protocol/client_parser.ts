@@ -24,9 +24,9 @@ export class ClientParser implements CommandParser {
   #text: TextParser;
   #resp: RespParser;
   #dialect: Dialect = 'text';
-  #isWithin = false;
+  #isInCommand = false;
   /** Set after a fatal error, when the start of the next command is unknown. */
-  #isOver = false;
+  #isAbandoned = false;
 
   constructor(limits: ProtocolLimits, commands: Commands = COMMAND_TABLE) {
     this.#context = { commands, bucket: DEFAULT_BUCKET, used: [], ...limits };
@@ -55,31 +55,31 @@ export class ClientParser implements CommandParser {
   }
 
   get heldBytes(): number {
-    return this.#input.bytes + (this.#isWithin ? this.#text.heldBytes + this.#resp.heldBytes : 0);
+    return this.#input.bytes + (this.#isInCommand ? this.#text.heldBytes + this.#resp.heldBytes : 0);
   }
 
   abandon(): void {
-    this.#isOver = true;
+    this.#isAbandoned = true;
     this.#input.clear();
     this.#text = new TextParser(this.#input, this.#context);
     this.#resp = new RespParser(this.#input, this.#context);
   }
 
   get isEmpty(): boolean {
-    return !this.#isWithin && this.#input.bytes === 0;
+    return !this.#isInCommand && this.#input.bytes === 0;
   }
 
   push(bytes: Uint8Array): void {
-    if (!this.#isOver) this.#input.push(bytes);
+    if (!this.#isAbandoned) this.#input.push(bytes);
   }
 
   next(): ClientCommand | null {
-    while (!this.#isOver && (this.#isWithin || this.#begin())) {
+    while (!this.#isAbandoned && (this.#isInCommand || this.#begin())) {
       this.#context.used = [];
       const reading = this.#dialect === 'resp' ? this.#resp.read() : this.#text.read();
-      this.#isWithin = reading === 'incomplete';
+      this.#isInCommand = reading === 'incomplete';
       if (reading === 'incomplete') return null;
-      if (reading !== 'nothing') return this.#handOut(reading);
+      if (reading !== 'nothing') return this.#abandonIfFatal(reading);
     }
     return null;
   }
@@ -89,13 +89,13 @@ export class ClientParser implements CommandParser {
    * half a line may be a valid command that nobody meant.
    */
   end(): ClientCommand | null {
-    if (this.#isOver) return null;
+    if (this.#isAbandoned) return null;
     const refusal =
-      this.#isWithin && this.#dialect === 'resp' ? this.#resp.refuseRest() : this.#text.refuseRest();
-    return refusal === null ? null : this.#handOut(refusal);
+      this.#isInCommand && this.#dialect === 'resp' ? this.#resp.refuseRest() : this.#text.refuseRest();
+    return refusal === null ? null : this.#abandonIfFatal(refusal);
   }
 
-  #handOut(command: ClientCommand): ClientCommand {
+  #abandonIfFatal(command: ClientCommand): ClientCommand {
     if (command.verb === 'invalid' && command.fatal) this.abandon();
     return command;
   }

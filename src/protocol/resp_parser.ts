@@ -44,7 +44,7 @@ export class RespParser {
   /** Bytes of an oversized bulk, its CRLF included, still to be skipped. */
   #skip = 0;
   /** Why the current command is refused. The parser still reads it to its end. */
-  #objection: string | null = null;
+  #error: string | null = null;
   /** The refused command may be a WATCH, which must then fail its transaction. */
   #mayBeWatch = false;
 
@@ -57,7 +57,7 @@ export class RespParser {
   /** Memory of the current command. */
   get heldBytes(): number {
     if (this.#elements < 0) return 0;
-    return this.#objection === null
+    return this.#error === null
       ? this.#argBytes + VIEW_BYTES * this.#args.length
       : POINTER_BYTES * this.#args.length;
   }
@@ -88,15 +88,15 @@ export class RespParser {
     this.#argBytes = 0;
     // The words of a refused command are counted but not stored.
     this.#mayBeWatch = elements > WORDS_MAX;
-    this.#objection = elements > WORDS_MAX ? tooManyWords(String(elements)).message : null;
+    this.#error = elements > WORDS_MAX ? tooManyWords(String(elements)).message : null;
   }
 
   #finish(): ClientCommand {
     const args = this.#args;
     this.#elements = -1;
     this.#args = [];
-    if (this.#objection !== null) {
-      return this.#mayBeWatch ? unwatched(this.#objection) : invalid(this.#objection);
+    if (this.#error !== null) {
+      return this.#mayBeWatch ? unwatched(this.#error) : invalid(this.#error);
     }
     const command = makeCommand(args[0], args.slice(1), this.#context);
     return command.verb === 'invalid' ? inRedisWords(command) : command;
@@ -108,8 +108,8 @@ export class RespParser {
       const length = this.#readHeader(DOLLAR);
       if (length === INCOMPLETE) return 'incomplete';
       if (length === MALFORMED || length < 0 || length > BULK_BYTES_MAX) return broken('invalid bulk length');
-      this.#object(length);
-      if (this.#objection !== null) {
+      this.#checkLength(length);
+      if (this.#error !== null) {
         this.#skip = length + 2;
         return this.#skipBulk();
       }
@@ -128,16 +128,16 @@ export class RespParser {
   }
 
   /** Checks an element's announced length against the limits, before storing any of it. */
-  #object(length: number): void {
-    if (this.#objection !== null) return;
+  #checkLength(length: number): void {
+    if (this.#error !== null) return;
     const { keyBytes, valueBytes } = this.#context;
     const longest = Math.max(keyBytes, valueBytes);
     if (length > longest) {
-      this.#objection = `value is ${length} bytes, the limit is ${longest} (max value bytes)`;
+      this.#error = `value is ${length} bytes, the limit is ${longest} (max value bytes)`;
     } else if (this.#argBytes + length > this.#commandBytesMax) {
-      this.#objection = `command is longer than ${this.#commandBytesMax} bytes (max command bytes)`;
+      this.#error = `command is longer than ${this.#commandBytesMax} bytes (max command bytes)`;
     }
-    if (this.#objection === null) return;
+    if (this.#error === null) return;
     this.#mayBeWatch = this.#args.length > 0 && isWord(this.#args[0], 'WATCH');
     this.#args.fill(EMPTY);
   }

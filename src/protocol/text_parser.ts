@@ -165,7 +165,7 @@ function argumentsOf(line: Uint8Array, start: number, text: TextForm | undefined
   if (text !== undefined && 'phrases' in text) return cutPhrases(line, start, text.phrases);
   if (text === undefined || !('valueBehind' in text)) return cut(line, start, WORDS_MAX);
   const { valueBehind } = text;
-  return valueBehind === 'VALUE' ? cutBehindValueWord(line, start) : cut(line, start, valueBehind);
+  return valueBehind === 'VALUE' ? cutAfterValueWord(line, start) : cut(line, start, valueBehind);
 }
 
 /**
@@ -189,7 +189,7 @@ function cut(line: Uint8Array, start: number, wordsMax: number): Uint8Array[] {
 }
 
 /** `key [options] VALUE value`: the value is the rest of the line. */
-function cutBehindValueWord(line: Uint8Array, start: number): Uint8Array[] {
+function cutAfterValueWord(line: Uint8Array, start: number): Uint8Array[] {
   const words = cut(line, start, WORDS_MAX);
   let at = 1;
   while (at < words.length && !isWord(words[at], 'VALUE')) at += takesArgument(words[at]) ? 2 : 1;

@@ -55,7 +55,7 @@ export class Node {
   #shutdown: Shutdown | null = null;
   #stopped = false;
 
-  /** Recovers and starts a node. `done` comes once it listens. */
+  /** Recovers and starts a node. Calls `done` once the node listens. */
   static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
     const monitor = new DiskMonitor({ ...given, runBuilder: given.store?.runBuilder ?? undefined });
     const { disk, runBuilder } = monitor;
@@ -79,7 +79,7 @@ export class Node {
   }
 
   private constructor(options: NodeOptions, { log, groups }: NodeParts, diskMonitor: DiskMonitor) {
-    // Throws before anything has started.
+    // Checks the memory budget before anything starts.
     memoryPlan(options);
     this.#options = options;
     this.diskMonitor = diskMonitor;
@@ -125,12 +125,11 @@ export class Node {
     this.#peers.linkMembers();
   }
 
-  /** The groups that this node hosts, by number. */
   get groups(): ReadonlyMap<GroupId, HostedGroup> {
     return this.#groups;
   }
 
-  /** The port listened on, once it is known. */
+  /** The port that the node listens on, or 0 until it is open. */
   get port(): number {
     return this.#listeners.port;
   }
@@ -140,24 +139,24 @@ export class Node {
     return !this.#door.users.isOpen;
   }
 
-  /** As `ACL SETUSER`, without a login: for the program that runs the node. */
+  /** Like `ACL SETUSER` without a login, for the program that runs the node. */
   setUser(name: string, rules: readonly string[], done: (error: Error | null) => void): void {
     setUser([name, ...rules].map(utf8), this.#door, (reply) =>
       done(reply.type === 'error' ? new Error(reply.text) : null),
     );
   }
 
-  /** Has stopped, or is about to. */
+  /** The node has stopped or is shutting down. */
   get isStopped(): boolean {
     return this.#stopped || this.#shutdown !== null;
   }
 
-  /** What INFO shows: lined-up `name:value` pairs, flat. */
+  /** The fields of the node's INFO section. */
   status(): Record<string, string | number> {
     return nodeStatus(this.#door, this.#peers, this.diskMonitor, this.whyNotReady());
   }
 
-  /** Empty: it is ready for clients. */
+  /** Empty if the node is ready for clients. */
   whyNotReady(): NotReady[] {
     if (this.isStopped) return ['stopping'];
     const { status } = this.diskMonitor;
@@ -170,8 +169,8 @@ export class Node {
   }
 
   /**
-   * Stops in order: hands leadership over, answers what was asked (both within a bounded time), makes what is in the log
-   * durable, closes the files. A node that is stopping already is left to it: then `done` comes at once.
+   * Shuts down gracefully: transfers leadership, answers pending requests (both within a time limit), syncs the log and
+   * closes the files. If the node is already stopping, `done` is called at once.
    */
   stop(done: (error: Error | null) => void): void {
     if (this.isStopped) {
@@ -223,7 +222,7 @@ export class Node {
     const { clock, logger, id, timing = DEFAULT_TIMING } = this.#options;
     const { voters, outgoing, learners } = this.replica.raft.configuration;
     const members = { voters: voters.join(' '), outgoing: outgoing.join(' '), learners: learners.join(' ') };
-    // An entry that says who they are is appended, and committed later.
+    // This runs when a configuration entry is appended and again when it commits. Log it only once.
     if (Object.values(members).join() !== this.#loggedMembers) {
       this.#loggedMembers = Object.values(members).join();
       logger.log('info', 'members-changed', { node: id, ...members });

@@ -17,7 +17,7 @@ export interface NodeParts {
   readonly groups: readonly GroupParts[];
 }
 
-/** `done` gets what could not be opened or is not what this node has written, or all of it. */
+/** Fails if a file cannot be opened, or if the files are inconsistent with each other. */
 export function openParts(options: NodeOptions, done: (outcome: Outcome<NodeParts>) => void): void {
   const { disk, directory, clock, logger, id, groups = [FIRST_GROUP] } = options;
   assert(groups.includes(FIRST_GROUP), 'every node hosts the first group', { groups: groups.join(' ') });
@@ -60,8 +60,8 @@ export function openParts(options: NodeOptions, done: (outcome: Outcome<NodePart
 }
 
 /**
- * Of a node that cannot be made of them: their timers would keep the process alive, and the directory locked. The log is
- * left alone: to close it is to write its end, and a segment that is missing behind it may still be put back.
+ * Closes the files after a failed start. Otherwise their timers would keep the process alive and the directory locked. The
+ * log stays open: closing writes an end mark, and an operator may still restore a missing last segment.
  */
 export function releaseParts({ groups }: NodeParts): void {
   for (const { store, hardState } of groups) {
@@ -72,7 +72,7 @@ export function releaseParts({ groups }: NodeParts): void {
 
 type Opener<T> = (group: GroupId, opened: (outcome: Outcome<T>) => void) => void;
 
-/** Opens something for each group, one after the other; `done` gets them in the order of the groups. */
+/** Opens one item per group, sequentially, and passes them to `done` in the same order. */
 function openEach<T>(
   groups: readonly GroupId[],
   open: Opener<T>,
@@ -97,8 +97,8 @@ function openEach<T>(
 }
 
 /**
- * Null: the log is there, or this node has never been part of anything. A log is durable before a node of it takes part in
- * any term, so without one it has forgotten what it has acknowledged.
+ * Returns an error if the node has a term but no log. The log is durable before the node takes part in any term, so such a
+ * node has lost entries that it acknowledged.
  */
 function missingLog({ disk, directory }: NodeOptions, hardStates: readonly HardStateFile[]): Error | null {
   try {
@@ -113,9 +113,9 @@ function missingLog({ disk, directory }: NodeOptions, hardStates: readonly HardS
 }
 
 /**
- * Of a group without term and vote. Those of the first one are durable before there is a log at all; a group that comes to a
- * node later finds the log of the others.
- * @throws CorruptionError when it is not new; EnvelopeError, DiskError when the log cannot be read.
+ * Checks that a group without term and vote is really new. The first group's are durable before the log exists. A group that
+ * is added later finds a log, but no entries of its own.
+ * @throws CorruptionError if the group is not new; EnvelopeError or DiskError if the log cannot be read.
  */
 function assertHasNoEntries({ disk, directory }: NodeOptions, group: GroupId): void {
   const path = `${directory}/log`;
@@ -131,7 +131,7 @@ function assertHasNoEntries({ disk, directory }: NodeOptions, group: GroupId): v
   );
 }
 
-/** The first group's data lie where those of a node's only group always did. */
+/** The first group uses the node's directory itself. */
 export function directoryOf(directory: string, group: GroupId): string {
   return group === FIRST_GROUP ? directory : `${directory}/group-${group}`;
 }

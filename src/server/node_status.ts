@@ -7,7 +7,7 @@ import { SERVING_LAG_MAX } from '../replica/replica.ts';
 import type { DiskMonitor } from './disk/disk_monitor.ts';
 import type { FrontDoor } from './front/front_door.ts';
 import type { HostedGroup } from './hosted_group.ts';
-import { describeProblem, type ToldProblem } from './peers/ongoing_problems.ts';
+import { describeProblem, type LoggedProblem } from './peers/ongoing_problems.ts';
 import type { Peers } from './peers/peers.ts';
 
 type Status = Record<string, string | number>;
@@ -40,7 +40,7 @@ export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStat
 }
 
 /** Appends a problem to those that the status lists. */
-function withProblem(status: Status, problem: ToldProblem | null): Status {
+function withProblem(status: Status, problem: LoggedProblem | null): Status {
   if (problem === null) return status;
   const problems = Number(status.problems) + 1;
   return { ...status, problems, [`problem_${problems}`]: describeProblem(problem) };

@@ -213,7 +213,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     what: 'a client that was refused since there were too many takes up a place when it has gone',
     file: 'src/server/listening/connection_limit.ts',
     find: '    this.#all.delete(connection);\n',
-    replace: '    if (!this.#passing.has(connection)) this.#all.delete(connection);\n',
+    replace: '    if (!this.#provisional.has(connection)) this.#all.delete(connection);\n',
   },
   {
     name: 'rule-unchecked-in-multi',

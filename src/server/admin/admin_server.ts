@@ -1,8 +1,8 @@
 /**
- * The HTTP port: /livez, /readyz, /status and /metrics. It only reads.
+ * The read-only HTTP port: /livez, /readyz, /status and /metrics.
  *
- * The probes need neither TLS nor a login, since those who probe seldom have one. The other two follow the rules of the client port
- * and need a user who may ask INFO. The port opens before the node recovers, so a long start is not taken for a dead process.
+ * The two health probes need neither TLS nor a login. The other paths follow the rules of the client port, and need a user
+ * who may run INFO. The port opens before the node recovers, so that a long start does not look like a dead process.
  */
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http';
 import { createServer, type Socket } from 'node:net';
@@ -19,7 +19,7 @@ import type { Node } from '../node.ts';
 import { clientRefusal } from '../security.ts';
 import { type MetricSources, Metrics } from './metrics.ts';
 
-/** One more closes the oldest, so idle connections keep no probe out. */
+/** A further connection closes the oldest, so idle connections cannot block a health probe. */
 const CONNECTIONS_MAX = 32;
 /** A connection serves one request, within this time. */
 const CONNECTION_MS = 15_000;
@@ -28,7 +28,7 @@ const PATHS = ['/livez', '/readyz', '/status', '/metrics'];
 type Answer = readonly [status: number, body: string, headers?: Readonly<Record<string, string>>];
 
 export class AdminServer {
-  /** Null while it starts. */
+  /** Null while the node starts. */
   node: Node | null = null;
   readonly #metrics: Metrics;
   readonly #tls: NodeTls | undefined;
@@ -52,7 +52,7 @@ export class AdminServer {
     this.#tls = tls;
   }
 
-  /** It does not keep the process alive. @throws EnvelopeError when the address cannot be had. */
+  /** The port does not keep the process alive. @throws EnvelopeError if it cannot be opened. */
   listen(address: Address): Promise<void> {
     return new Promise((resolve, reject) => {
       createServer({ allowHalfOpen: true }, (socket) => this.#accept(socket))
@@ -122,7 +122,7 @@ async function refusalOf(
     : [403, 'this user may not ask INFO'];
 }
 
-/** As for a client: by its login, else by its certificate, else those of `default` if that needs no password. */
+/** Finds the rights as for a client: from the login, else the certificate, else `default` if that user needs no password. */
 async function rightsOf(
   { headers, socket }: IncomingMessage,
   certified: string | null,

@@ -1,4 +1,4 @@
-/** What /metrics says of a node. */
+/** The metrics that /metrics exposes. */
 
 import { AggregatorRegistry, Registry } from 'prom-client';
 import type { PageCache } from '../../io/node/page_cache.ts';
@@ -13,12 +13,12 @@ import { ProcessMetrics } from './process_metrics.ts';
 
 export interface MetricSources {
   readonly version: string;
-  /** How often each event of the log has occurred. */
+  /** How often each log event has occurred. */
   readonly events: ReadonlyMap<string, number>;
   readonly pageCache: PageCache | null;
 }
 
-/** All are there from a command's first call on: Prometheus sees no increase in a series that has just appeared. */
+/** Every code is exported from a command's first call, because Prometheus sees no increase in a new series. */
 const ERROR_CODES = ['rejected', 'unavailable', 'overloaded', 'unknown', 'corruption', 'internal'] as const;
 
 export class Metrics {
@@ -69,7 +69,7 @@ function clients(out: Families, door: FrontDoor): void {
   );
   out.histogram(
     'request_duration_seconds',
-    'From taking a command up to answering it',
+    'From the start of a command to its reply',
     all.map(({ name, durations }) => [{ command: name }, durations]),
   );
   out.counter('slow_requests_total', 'Entries made in the slow log', door.slowLog.count);
@@ -84,8 +84,8 @@ function clients(out: Families, door: FrontDoor): void {
     by('direction', { received: counts.bytesIn, sent: counts.bytesOut }),
   );
   out.gauge('connections', 'Open connections, those of other nodes included', node.connections.size);
-  out.gauge('connections_max', 'Connections that the node takes', node.connections.max);
-  out.counter('connections_accepted_total', 'Clients let in', counts.clients);
+  out.gauge('connections_max', 'Limit on open connections', node.connections.max);
+  out.counter('connections_accepted_total', 'Clients admitted', counts.clients);
   out.counter('connections_rejected_total', 'Connections past the limit', counts.rejected);
   out.counter('connections_evicted_total', 'Clients closed to free memory', door.memory.evicted);
   out.gauge('backups', 'Backups being read', door.backups.size);
@@ -98,7 +98,7 @@ function consensus(out: Families, { replica, groupLog, internals }: Node, { even
   out.gauge('is_leader', 'Whether this node leads', Number(replica.isLeader));
   out.counter(
     'leader_changes_total',
-    'Leaders that this node has come to know',
+    'Leader changes that this node has seen',
     events.get('leader-known') ?? 0,
   );
   out.gauge('term', 'The current term', raft.term);
@@ -112,7 +112,7 @@ function consensus(out: Families, { replica, groupLog, internals }: Node, { even
   out.counter('proposals_total', 'Writes that this node has proposed as leader', counts.proposals);
   out.histogram(
     'commit_duration_seconds',
-    'From proposing a write until it is committed and its turn to be applied',
+    'From proposing a write until it is committed and next to be applied',
     counts.commits,
   );
   out.histogram('apply_duration_seconds', 'Applying one batch of entries', counts.applies);
@@ -174,7 +174,7 @@ function health(out: Families, node: Node, { events }: MetricSources): void {
   );
   const space = node.internals.door.node.options.diskSpace?.();
   out.gauge('disk_free_bytes', 'Space left for the data directory', space?.freeBytes ?? []);
-  out.gauge('disk_size_bytes', 'Size of its file system', space?.totalBytes ?? []);
+  out.gauge('disk_size_bytes', 'Size of the file system of the data directory', space?.totalBytes ?? []);
 }
 
 function tables(out: Families, { store }: Node, statistics: StoreStatistics): void {
@@ -198,9 +198,9 @@ function tables(out: Families, { store }: Node, statistics: StoreStatistics): vo
     'Tables written',
     by('cause', { flush: flushedBytes, compaction: mergedBytes }),
   );
-  out.gauge('compaction_debt_bytes', 'What levels hold above their size', statistics.debtBytes);
+  out.gauge('compaction_debt_bytes', 'Bytes by which levels exceed their target sizes', statistics.debtBytes);
   out.gauge('write_stalled', 'Whether writes wait for a flush or a compaction', Number(!store.writable));
-  out.counter('write_stalls_total', 'How often they began to', store.stalls);
+  out.counter('write_stalls_total', 'Write stalls', store.stalls);
   out.counter(
     'filter_lookups_total',
     'Answers of Bloom filters',
@@ -210,7 +210,7 @@ function tables(out: Families, { store }: Node, statistics: StoreStatistics): vo
       false_positive: filterFalsePositives,
     }),
   );
-  out.counter('scrubbed_bytes_total', 'Tables read through for damage', statistics.scrubbedBytes);
+  out.counter('scrubbed_bytes_total', 'Table bytes checked for damage', statistics.scrubbedBytes);
 }
 
 function memory(
@@ -233,7 +233,7 @@ function memory(
     'Shares of memory-bytes',
     by('budget', { ...plan, ...(pages && { page_cache: pages.budgetBytes }) }),
   );
-  out.gauge('memory_used_bytes', 'Use of the shares that are not filled for good', by('budget', used));
+  out.gauge('memory_used_bytes', 'Use of the shares whose size varies', by('budget', used));
   const vectors = door.node.first.replica.vectors.totals;
   out.gauge('vector_memory_bytes', 'Vector indexes, which no budget bounds', vectors.memoryBytes);
   out.gauge('vector_pending_changes', 'Changes that vector indexes have yet to build', vectors.pending);
@@ -249,7 +249,7 @@ function memory(
   );
   out.counter(
     'cache_misses_total',
-    'Lookups that it did not',
+    'Lookups that a cache missed',
     by('cache', { block: statistics.blockCacheMisses, page: pages?.misses ?? 0 }),
   );
 }

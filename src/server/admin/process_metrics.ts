@@ -1,6 +1,6 @@
 /**
- * The usual metrics of a process. The client library's own collectors run at every garbage collection and wake the process a
- * hundred times a second; these wake it ten times.
+ * The usual process metrics. The client library's own collectors run at every garbage collection and wake the process a
+ * hundred times a second. These wake it ten times a second.
  */
 import { Histogram } from '../../base/histogram.ts';
 import { Families } from './families.ts';

@@ -18,7 +18,7 @@ import type { RaftTiming } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { isQuorum } from '../../raft/quorum.ts';
 import { type DiskStatus, HEALTHY_DISKS } from '../../replica/disk_status.ts';
-import type { ToldProblem } from '../peers/ongoing_problems.ts';
+import type { LoggedProblem } from '../peers/ongoing_problems.ts';
 import { DiskProbe } from './disk_probe.ts';
 import type { DiskReport } from './disk_report.ts';
 import { MeteredBuilder } from './metered_builder.ts';
@@ -67,7 +67,7 @@ export class DiskMonitor {
   /** As of the last tick. */
   status: DiskStatus = HEALTHY_DISKS;
   /** Null while the disk is `ok`. */
-  problem: ToldProblem | null = null;
+  problem: LoggedProblem | null = null;
   /** How long the disk keeps this node waiting, as of the last tick. */
   waitMs = 0;
   readonly #options: DiskMonitorOptions;

@@ -23,7 +23,7 @@ import { directoryOf } from '../node_opening.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import type { ClientState } from './client_state.ts';
 
-/** Each keeps tables on the disk that compaction has replaced. */
+/** Each backup keeps tables on disk that compaction has replaced. */
 const BACKUPS_MAX = 4;
 const IDLE_MS = 120_000;
 
@@ -34,7 +34,7 @@ const TOO_MANY = failureReply('overloaded', `this node serves ${BACKUPS_MAX} bac
 
 interface Backup {
   readonly group: HostedGroup;
-  /** Null while it is opened. */
+  /** Null until OPEN completes. */
   held: HeldTables | null;
   idle: Timer | null;
 }
@@ -68,7 +68,7 @@ export class BackupSource {
       if (error !== null) end(failureReply('unavailable', error.message));
       else end(this.#guarded(client, () => this.#hold(backup)));
     };
-    // Any linearizable read of this replica will do.
+    // Any linearizable read makes this replica catch up.
     group.replica.read([{ type: 'revisions', bucket: SYSTEM_BUCKET, keys: [] }], ({ refusal }) => {
       if (refusal !== null) end(plainAnswer(refusal));
       else if (!isSound(group)) end(UNSOUND);
@@ -121,7 +121,7 @@ export class BackupSource {
     return replyOf([secretsOf(this.#options).sha256(offer), offer]);
   }
 
-  /** Checks what may have changed since the client asked last. */
+  /** Runs a task after checking that the backup is still open and allowed, and that the replica is still sound. */
   #guarded(client: ClientState, task: (backup: Backup) => Reply): Reply {
     const backup = this.#backups.get(client);
     if (backup === undefined) return NOT_OPEN;

@@ -1,3 +1,4 @@
+/** Logs refused HTTP requests at most once a minute, since a web page can send thousands. */
 import type { Connection } from '../../io/network.ts';
 import type { NodeOptions } from '../node_options.ts';
 
@@ -5,9 +6,9 @@ const PAUSE_MS = 60_000;
 
 export class HttpRefusals {
   readonly #options: Pick<NodeOptions, 'id' | 'clock' | 'logger'>;
-  #toldAtMs = Number.NEGATIVE_INFINITY;
+  #loggedAtMs = Number.NEGATIVE_INFINITY;
   /** Refusals since the last log line. */
-  #untold = 0;
+  #unlogged = 0;
 
   constructor(options: NodeOptions) {
     this.#options = options;
@@ -15,13 +16,13 @@ export class HttpRefusals {
 
   readonly onRefused = (connection: Connection): void => {
     const { id, clock, logger } = this.#options;
-    this.#untold++;
+    this.#unlogged++;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#toldAtMs + PAUSE_MS) return;
+    if (nowMs < this.#loggedAtMs + PAUSE_MS) return;
     const why = 'a browser or another HTTP client sent a request to this port; nothing of it was carried out';
-    const fields = { node: id, from: connection.remote, refused: this.#untold, why };
+    const fields = { node: id, from: connection.remote, refused: this.#unlogged, why };
     logger.log('warn', 'http-refused', fields);
-    this.#toldAtMs = nowMs;
-    this.#untold = 0;
+    this.#loggedAtMs = nowMs;
+    this.#unlogged = 0;
   };
 }

@@ -31,14 +31,14 @@ const OK: Result = { type: 'ok' };
 
 export class Users {
   table: UserTable = NO_USERS;
-  /** That of the stored value; 0: no user was ever made. */
+  /** The revision of the stored value, or 0 if no user was ever created. */
   revision = 0;
   onChange: () => void = () => {};
   readonly #group: HostedGroup;
   readonly #clock: Clock;
-  /** A user who has not changed keeps the same object. */
+  /** Cache by name. An unchanged user keeps the same object. */
   readonly #rights = new Map<string, Rights>();
-  /** When the last question was sent that the leader has answered; null: none yet. */
+  /** When the last successful confirmation was requested, or null before the first. */
   #confirmedAtMs: number | null = null;
   #isRefreshing = false;
   /** This node's own copy is damaged. */
@@ -51,12 +51,12 @@ export class Users {
     this.#load();
   }
 
-  /** A connection that has not logged in is served. */
+  /** Whether connections are served without a login. */
   get isOpen(): boolean {
     return this.rightsOf(DEFAULT_USER)?.user.hashes === null;
   }
 
-  /** Null: there is no such user, or it is off. */
+  /** Returns null if the user does not exist or is turned off. */
   rightsOf(name: string): Rights | null {
     const user = this.table.get(name);
     if (user === undefined || !user.isOn) return null;
@@ -65,11 +65,13 @@ export class Users {
     return rights;
   }
 
-  /** Whether a request may go on without `confirm`. Stale reads go by the users of the state that they read. */
+  /**
+   * Whether a request may proceed without `confirm`. A stale read is checked against the users of the state that it reads.
+   */
   isTrusted(purpose: 'request' | 'stale-read'): boolean {
     if (purpose === 'stale-read' && !this.#isUnreadable) return true;
     if (this.#confirmedAtMs === null) return false;
-    // Every change has gone through this node.
+    // A standalone node has applied every change itself.
     if (this.#group.replica.isAlone) return true;
     const ageMs = this.#clock.monotonicMs() - this.#confirmedAtMs;
     if (ageMs > TRUSTED_MS) return false;
@@ -77,7 +79,7 @@ export class Users {
     return true;
   }
 
-  /** As `confirm`, with nobody waiting. */
+  /** Runs `confirm` in the background. */
   refresh(): void {
     if (this.#isRefreshing || this.#group.replica.leader === null) return;
     this.#isRefreshing = true;
@@ -86,7 +88,7 @@ export class Users {
     });
   }
 
-  /** After `ok` the table holds every change that was acknowledged before this call. */
+  /** After the result `ok`, the table holds every change that was acknowledged before this call. */
   confirm(done: (result: Result) => void, requester: Requester | null = null): void {
     const { router } = this.#group;
     const askedAtMs = this.#clock.monotonicMs();
@@ -108,7 +110,7 @@ export class Users {
     );
   }
 
-  /** @param edit Changes a copy of the table, and returns the answer. It is called again when another change came first. */
+  /** @param edit Changes a copy of the table, and returns the result. It runs again after a conflict with another change. */
   change(edit: (users: Map<string, User>) => Result, done: (result: Result) => void, attempt = 1): void {
     const users = new Map(this.table);
     const answer = edit(users);
@@ -149,7 +151,7 @@ export class Users {
     this.#isUnreadable = result.type === 'error';
     this.#take(result);
     if (revisionIn(result) <= store.flushedIndex) return;
-    // A node that restarts without a leader applies nothing of its log: it must find the users in its tables.
+    // Flush now: a node that restarts without a leader does not replay its log, so the users must be in its tables.
     this.#clock.later(() => {
       if (!replica.isStopped && !replica.isInstalling) store.flush(() => {});
     });

@@ -72,10 +72,10 @@ export function checkPassword(
   door.logins.add(`${host} ${name}`, {
     guess: secretsOf(door.node.options).sha256(password),
     isAbandoned,
-    check: (tell) =>
+    check: (report) =>
       passwords.match(password, users.rightsOf(name)?.user.hashes ?? [], (hash) => {
         matched = hash;
-        tell(isRight());
+        report(isRight());
       }),
     done: (wasRight) => done(wasRight && isRight() ? { name, hash: matched } : null),
   });

@@ -10,13 +10,13 @@ import type { Connection } from '../../io/network.ts';
 /** Extra places for peers, which have two connections each. */
 const PEERS_SPARE = 32;
 /** Extra places for connections that have sent nothing yet or were refused. */
-const PASSING_MAX = 32;
+const PROVISIONAL_MAX = 32;
 
 export class ConnectionLimit implements Iterable<Connection> {
   max: number;
   readonly #all = new Set<Connection>();
   /** Connections that do not count towards the limit, oldest first. */
-  readonly #passing = new Set<Connection>();
+  readonly #provisional = new Set<Connection>();
 
   /** @param max Includes connections from peers. */
   constructor(max: number) {
@@ -36,28 +36,28 @@ export class ConnectionLimit implements Iterable<Connection> {
     const isFull = this.#taken >= this.max;
     this.#all.add(connection);
     if (!isFull) return;
-    this.#passing.add(connection);
-    const [oldest] = this.#passing;
-    if (this.#passing.size <= PASSING_MAX || oldest === undefined) return;
+    this.#provisional.add(connection);
+    const [oldest] = this.#provisional;
+    if (this.#provisional.size <= PROVISIONAL_MAX || oldest === undefined) return;
     this.delete(oldest);
     oldest.destroy();
   }
 
   /** Decides, after its first byte, whether a connection may stay. */
   admits(connection: Connection, who: 'client' | 'peer'): boolean {
-    if (!this.#passing.has(connection)) return true;
+    if (!this.#provisional.has(connection)) return true;
     if (this.#taken >= this.max + (who === 'peer' ? PEERS_SPARE : 0)) return false;
-    this.#passing.delete(connection);
+    this.#provisional.delete(connection);
     return true;
   }
 
   /** Idempotent. */
   delete(connection: Connection): void {
     this.#all.delete(connection);
-    this.#passing.delete(connection);
+    this.#provisional.delete(connection);
   }
 
   get #taken(): number {
-    return this.#all.size - this.#passing.size;
+    return this.#all.size - this.#provisional.size;
   }
 }

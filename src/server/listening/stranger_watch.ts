@@ -3,13 +3,13 @@ import type { Clock, Timer } from '../../io/clock.ts';
 import type { Connection } from '../../io/network.ts';
 import { STRANGER_MS } from '../security.ts';
 
-const LOOK_MS = 1000;
+const CHECK_MS = 1000;
 
 export class StrangerWatch {
   readonly #clock: Clock;
   readonly #strangers: () => readonly Connection[];
   /** Consecutive checks that found each stranger. Counting checks instead of time tolerates a pause of this process. */
-  #looks = new Map<Connection, number>();
+  #checks = new Map<Connection, number>();
   #timer: Timer | null = null;
 
   constructor(clock: Clock, strangers: () => readonly Connection[]) {
@@ -19,11 +19,12 @@ export class StrangerWatch {
 
   /** Idempotent. */
   start(): void {
-    this.#timer ??= this.#clock.after(LOOK_MS, () => {
-      this.#looks = new Map(
-        this.#strangers().map((connection) => [connection, (this.#looks.get(connection) ?? 0) + 1]),
+    this.#timer ??= this.#clock.after(CHECK_MS, () => {
+      this.#checks = new Map(
+        this.#strangers().map((connection) => [connection, (this.#checks.get(connection) ?? 0) + 1]),
       );
-      for (const [connection, looks] of this.#looks) if (looks * LOOK_MS > STRANGER_MS) connection.destroy();
+      for (const [connection, checks] of this.#checks)
+        if (checks * CHECK_MS > STRANGER_MS) connection.destroy();
       this.#timer = null;
       this.start();
     });

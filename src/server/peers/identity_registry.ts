@@ -84,7 +84,7 @@ export class IdentityRegistry {
   /** A new member is not admitted until the write succeeds. */
   #writeLater(id: NodeId, identity: number, written: () => void): void {
     if (this.#isStopped) return;
-    rarely('the identity of a member waits for space');
+    rarely('an identity file waits for disk space');
     const retry = (): void => {
       this.#retries.delete(id);
       this.#write(id, identity, written);

@@ -16,7 +16,7 @@ export interface Problem {
   readonly why: string;
 }
 
-export interface ToldProblem extends Problem {
+export interface LoggedProblem extends Problem {
   readonly since: string;
 }
 
@@ -25,10 +25,10 @@ interface Entry {
   readonly sinceMs: number;
   /** The problem ends at this time unless it is noted again. */
   endsAtMs: number;
-  tellAtMs: number;
+  logAtMs: number;
   /** The cause that was logged last, or null before the first log line. */
-  toldWhy: string | null;
-  toldAtMs: number;
+  loggedWhy: string | null;
+  loggedAtMs: number;
   intervalMs: number;
 }
 
@@ -57,13 +57,13 @@ export class OngoingProblems {
   }
 
   /** The current problems that have been logged. */
-  get told(): readonly ToldProblem[] {
-    const told = [...this.#entries.values()].filter(({ toldWhy }) => toldWhy !== null);
-    return told.map(({ problem, sinceMs }) => ({ ...problem, since: this.#wallTime(sinceMs) }));
+  get logged(): readonly LoggedProblem[] {
+    const logged = [...this.#entries.values()].filter(({ loggedWhy }) => loggedWhy !== null);
+    return logged.map(({ problem, sinceMs }) => ({ ...problem, since: this.#wallTime(sinceMs) }));
   }
 
-  isTold(key: string): boolean {
-    return (this.#entries.get(key)?.toldWhy ?? null) !== null;
+  isLogged(key: string): boolean {
+    return (this.#entries.get(key)?.loggedWhy ?? null) !== null;
   }
 
   /** The latest cause of the problem, or null if there is no such problem. */
@@ -85,17 +85,17 @@ export class OngoingProblems {
         problem,
         sinceMs: nowMs,
         endsAtMs,
-        tellAtMs: nowMs + GRACE_MS,
-        toldWhy: null,
-        toldAtMs: nowMs,
+        logAtMs: nowMs + GRACE_MS,
+        loggedWhy: null,
+        loggedAtMs: nowMs,
         intervalMs: REPEAT_MIN_MS,
       });
     } else {
       entry.problem = problem;
       entry.endsAtMs = endsAtMs;
       // A changed cause is logged early, but at most once a minute.
-      if (entry.toldWhy !== null && entry.toldWhy !== problem.why) {
-        entry.tellAtMs = Math.min(entry.tellAtMs, Math.max(nowMs, entry.toldAtMs + REPEAT_MIN_MS));
+      if (entry.loggedWhy !== null && entry.loggedWhy !== problem.why) {
+        entry.logAtMs = Math.min(entry.logAtMs, Math.max(nowMs, entry.loggedAtMs + REPEAT_MIN_MS));
       }
     }
     this.#setTimer(nowMs);
@@ -106,8 +106,8 @@ export class OngoingProblems {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
-    const { problem, toldWhy, sinceMs } = entry;
-    if (toldWhy === null || problem.endEvent === null) return;
+    const { problem, loggedWhy, sinceMs } = entry;
+    if (loggedWhy === null || problem.endEvent === null) return;
     const { node, logger } = this.#options;
     const since = this.#wallTime(sinceMs);
     logger.log('info', problem.endEvent, { node, about: problem.subject, since });
@@ -126,7 +126,7 @@ export class OngoingProblems {
 
   #setTimer(nowMs: number): void {
     let atMs = Number.POSITIVE_INFINITY;
-    for (const { tellAtMs, endsAtMs } of this.#entries.values()) atMs = Math.min(atMs, tellAtMs, endsAtMs);
+    for (const { logAtMs, endsAtMs } of this.#entries.values()) atMs = Math.min(atMs, logAtMs, endsAtMs);
     if (atMs >= this.#timerAtMs || atMs === Number.POSITIVE_INFINITY) return;
     this.#timer?.cancel();
     this.#timerAtMs = atMs;
@@ -141,15 +141,15 @@ export class OngoingProblems {
     if (this.#isStopped) return;
     const nowMs = this.#options.clock.monotonicMs();
     for (const [key, { endsAtMs }] of [...this.#entries]) if (endsAtMs <= nowMs) this.end(key);
-    const isDue = [...this.#entries.values()].some(({ tellAtMs }) => tellAtMs <= nowMs);
-    if (isDue) this.#tell(nowMs);
+    const isDue = [...this.#entries.values()].some(({ logAtMs }) => logAtMs <= nowMs);
+    if (isDue) this.#logDue(nowMs);
     this.#setTimer(nowMs);
   };
 
-  #tell(nowMs: number): void {
+  #logDue(nowMs: number): void {
     const groups = new Map<string, Entry[]>();
     for (const entry of this.#entries.values()) {
-      if (entry.tellAtMs > nowMs + TOGETHER_MS) continue;
+      if (entry.logAtMs > nowMs + TOGETHER_MS) continue;
       const name = `${entry.problem.event} ${entry.problem.why}`;
       groups.set(name, [...(groups.get(name) ?? []), entry]);
     }
@@ -162,15 +162,15 @@ export class OngoingProblems {
         .join(', ');
       const since = this.#wallTime(Math.min(...group.map(({ sinceMs }) => sinceMs)));
       logger.log('warn', problem.event, { node, about, since, why: problem.why });
-      for (const entry of group) this.#onTold(entry, nowMs);
+      for (const entry of group) this.#onLogged(entry, nowMs);
     }
   }
 
-  #onTold(entry: Entry, nowMs: number): void {
-    if (entry.toldWhy !== entry.problem.why) entry.intervalMs = REPEAT_MIN_MS;
-    entry.toldWhy = entry.problem.why;
-    entry.toldAtMs = nowMs;
-    entry.tellAtMs = nowMs + entry.intervalMs;
+  #onLogged(entry: Entry, nowMs: number): void {
+    if (entry.loggedWhy !== entry.problem.why) entry.intervalMs = REPEAT_MIN_MS;
+    entry.loggedWhy = entry.problem.why;
+    entry.loggedAtMs = nowMs;
+    entry.logAtMs = nowMs + entry.intervalMs;
     entry.intervalMs = Math.min(2 * entry.intervalMs, REPEAT_MAX_MS);
   }
 
@@ -185,6 +185,6 @@ function byNumber(a: string, b: string): number {
   return a.localeCompare(b, 'en', { numeric: true });
 }
 
-export function describeProblem({ event, subject, since, why }: ToldProblem): string {
+export function describeProblem({ event, subject, since, why }: LoggedProblem): string {
   return `${event} since ${since}: ${subject}: ${why}`;
 }

@@ -132,7 +132,7 @@ export class PeerLink {
   hurry(): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#closed || this.#isUp || nowMs - this.#hurriedAtMs < REDIAL_MAX_MS) return;
-    sometimes('a link dials since its peer has spoken');
+    sometimes('a link redials at once because its peer has connected');
     this.#hurriedAtMs = nowMs;
     const hanging = this.#connection;
     // Ignore further events of the old connection.

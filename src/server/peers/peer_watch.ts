@@ -35,7 +35,7 @@ export class PeerWatch {
   readonly #peers = new Map<NodeId, Peer>();
   #isMember = false;
   /** Number of open inbound connections from each peer. */
-  readonly #comings = new Map<NodeId, number>();
+  readonly #inbound = new Map<NodeId, number>();
 
   constructor(options: PeerWatchOptions) {
     this.#options = options;
@@ -87,14 +87,14 @@ export class PeerWatch {
     this.#setAnswering(peer, false);
   }
 
-  onCome(peer: NodeId): void {
-    this.#comings.set(peer, (this.#comings.get(peer) ?? 0) + 1);
-    this.#reviewComing(peer);
+  onInboundOpened(peer: NodeId): void {
+    this.#inbound.set(peer, (this.#inbound.get(peer) ?? 0) + 1);
+    this.#reviewInbound(peer);
   }
 
-  onGone(peer: NodeId): void {
-    this.#comings.set(peer, (this.#comings.get(peer) ?? 1) - 1);
-    this.#reviewComing(peer);
+  onInboundClosed(peer: NodeId): void {
+    this.#inbound.set(peer, (this.#inbound.get(peer) ?? 1) - 1);
+    this.#reviewInbound(peer);
   }
 
   /** This node has refused a peer that claims this address. */
@@ -132,12 +132,12 @@ export class PeerWatch {
 
   /** The INFO fields: unreachable peers, and the problems that were logged. */
   status(): Record<string, string | number> {
-    const { told } = this.#problems;
-    const unreachable = [...this.#peers.keys()].filter((peer) => this.#problems.isTold(`to ${peer}`));
-    const lines = told.map((problem, at) => [`problem_${at + 1}`, describeProblem(problem)]);
+    const { logged } = this.#problems;
+    const unreachable = [...this.#peers.keys()].filter((peer) => this.#problems.isLogged(`to ${peer}`));
+    const lines = logged.map((problem, at) => [`problem_${at + 1}`, describeProblem(problem)]);
     return {
       unreachable: unreachable.join(' ') || 'none',
-      problems: told.length,
+      problems: logged.length,
       ...Object.fromEntries(lines),
     };
   }
@@ -150,13 +150,13 @@ export class PeerWatch {
     const known = this.#peers.get(peer);
     if (known === undefined || known.isAnswering === isAnswering) return;
     known.isAnswering = isAnswering;
-    this.#reviewComing(peer);
+    this.#reviewInbound(peer);
   }
 
-  #reviewComing(peer: NodeId): void {
+  #reviewInbound(peer: NodeId): void {
     const known = this.#peers.get(peer);
     const key = `from ${peer}`;
-    if (known === undefined || !known.isAnswering || (this.#comings.get(peer) ?? 0) > 0) {
+    if (known === undefined || !known.isAnswering || (this.#inbound.get(peer) ?? 0) > 0) {
       this.#problems.end(key);
       return;
     }

@@ -34,7 +34,7 @@ export class Peers {
   /** This node's own address. */
   readonly #address: string;
   /** The address that each peer announced in its hello. */
-  readonly #saidAddresses = new Map<NodeId, string>();
+  readonly #announcedAddresses = new Map<NodeId, string>();
   #hasStarted = false;
 
   /** @param groups The hosted groups. The owner fills the map before it calls any method. */
@@ -136,12 +136,12 @@ export class Peers {
 
   /** A peer has opened an inbound connection. */
   onGreeted(peer: NodeId): void {
-    this.watch.onCome(peer);
+    this.watch.onInboundOpened(peer);
     if (this.#hasStarted) this.#links.get(peer)?.main.hurry();
   }
 
   onInboundClosed(peer: NodeId): void {
-    this.watch.onGone(peer);
+    this.watch.onInboundClosed(peer);
     for (const { replica } of this.#groups.values()) replica.onPeerLost(peer);
   }
 
@@ -154,7 +154,7 @@ export class Peers {
     }
     if (to !== id) {
       return forNow(
-        `node ${from} looks for node ${to} at the address of node ${id}: one of the two has moved`,
+        `node ${from} checks for node ${to} at the address of node ${id}: one of the two has moved`,
       );
     }
     const member = this.#known().find((one) => one.id === from);
@@ -185,8 +185,8 @@ export class Peers {
   #reviewMembership(): void {
     const { configuration } = this.#firstGroup.replica.raft;
     const isMember = memberOf(configuration, this.#options.id) !== undefined;
-    const isTold = configuration.members.length > 0;
-    this.watch.onMembership(isMember ? 'member' : isTold ? 'no-member' : 'unknown');
+    const hasConfiguration = configuration.members.length > 0;
+    this.watch.onMembership(isMember ? 'member' : hasConfiguration ? 'no-member' : 'unknown');
   }
 
   /** The other members of the committed configuration and of all later ones. */
@@ -213,11 +213,11 @@ export class Peers {
 
   #onLinkFailed(peer: NodeId, why: string | null): void {
     this.watch.onFailed(peer, why);
-    const said = this.#saidAddresses.get(peer);
+    const announced = this.#announcedAddresses.get(peer);
     // The peer may have announced a new address while the old link still seemed to be up.
-    if (said !== undefined && this.#links.has(peer)) {
+    if (announced !== undefined && this.#links.has(peer)) {
       this.#options.clock.later(() => {
-        if (this.#links.has(peer)) this.#follow(peer, said);
+        if (this.#links.has(peer)) this.#follow(peer, announced);
       });
     }
   }
@@ -236,7 +236,7 @@ export class Peers {
 
   /** Adopts the address that a peer announced. A working link to another address stays until it fails. */
   #follow(peer: NodeId, text: string): void {
-    this.#saidAddresses.set(peer, text);
+    this.#announcedAddresses.set(peer, text);
     const link = this.#links.get(peer);
     const address = parseAddress(text);
     if (

@@ -15,22 +15,22 @@ import type { Run } from '../../kv/run.ts';
 import { bytesOfRequest } from '../session/command_class.ts';
 
 const MIB = 1024 * 1024;
-/** Above what a pipeline of small commands gathers into one run. */
+/** Larger than any run of small commands. */
 const LARGE_BYTES = size('large-write-bytes', 2 * MIB, 100);
-/** A single run may exceed it. */
+/** A single run may exceed this limit. */
 const IN_FLIGHT_BYTES_MAX = 16 * MIB;
 const OVERLOADED = errorResult('overloaded', 'overloaded: too many large writes wait');
 
-/** Exactly one of the two is called. */
+/** Exactly one of the two functions is called. */
 export interface LargeWrite {
-  /** Calls `release` once, when the run is answered. */
+  /** Must call `release` once, when the run is answered. */
   readonly start: (release: () => void, hasWaited: boolean) => void;
   readonly refuse: (why: Result) => void;
 }
 
 interface Waiting extends LargeWrite {
   readonly bytes: number;
-  /** Others were in its way when it came. */
+  /** The run had to queue after other runs. */
   readonly hasWaited: boolean;
   readonly deadlineMs: number;
 }
@@ -48,7 +48,7 @@ export class LargeWrites {
     this.#waitMs = waitMs;
   }
 
-  /** A large command travels alone, so the first one decides. */
+  /** A large command is alone in its run, so checking the first one is enough. */
   static isLarge([first]: Run): boolean {
     return isWrite(first) && bytesOfRequest(first) >= LARGE_BYTES.value;
   }
@@ -60,7 +60,7 @@ export class LargeWrites {
     if (this.#timer === null) this.#plan();
   }
 
-  /** Refuses all that wait. */
+  /** Refuses all waiting runs. */
   stop(why: Result): void {
     this.#timer?.cancel();
     while (this.#waiting.size > 0) this.#waiting.shift()?.refuse(why);
@@ -78,7 +78,7 @@ export class LargeWrites {
     };
   }
 
-  /** Sets the timer for the first run that waits: at once if it has room, else for its deadline. */
+  /** Sets the timer for the first waiting run: now if there is room, otherwise at its deadline. */
   #plan(): void {
     this.#timer?.cancel();
     this.#timer = null;

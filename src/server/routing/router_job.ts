@@ -16,40 +16,39 @@ export const LOST = errorResult(
 export interface Requester {
   /** Monotonic time from which the run's wait for a leader counts. */
   readonly waitingSinceMs: number;
-  /** The client no longer waits, and may have sent the run again elsewhere: it must not be started. */
+  /** The client no longer waits and may have retried elsewhere, so the run must not start. */
   readonly hasGivenUp: boolean;
 }
 
 export type Done = (results: readonly Result[]) => void;
 
-/** A run on its way. */
 export interface Job {
   readonly run: Run;
-  /** Of the requests in front: more are said to follow. */
+  /** Results from partial responses, for a prefix of the run. */
   readonly results: Result[];
   readonly done: Done;
   readonly requester: Requester | null;
-  /** Until then a leader must have taken it. */
+  /** A leader must accept the run by this time. */
   readonly leaderDeadlineMs: number;
-  /** Until then whoever works on it must have answered. */
+  /** The results must arrive by this time. */
   readonly answerDeadlineMs: number;
-  /** Until then the peer must have answered that it was sent to: sooner, when that one leads no more or is gone. */
+  /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
   peerDeadlineMs: number;
-  /** Where it was sent; null while it waits, or is with the replica of this node. */
+  /** The peer that the run was forwarded to. Null while it waits or executes on this node. */
   peer: NodeId | null;
-  /** How many requests in front were sent there. */
+  /** Number of requests sent to that peer. */
   sent: number;
-  /** The connection that it was sent by is gone; its answer may still come by another one. */
+  /** The connection that carried the run has ended. The response may still arrive on another one. */
   isCutOff: boolean;
-  /** Reads that could not be answered here: the leader may know more, for one that a key has expired by now. */
+  /** Send these reads to the leader. It may know more than this node, for example that a key has expired. */
   isForLeader: boolean;
-  /** What the first read has met on a disk: this is its answer if nobody gives a better one in time. */
+  /** The corruption error that the first read hit. It is the result unless a retry succeeds in time. */
   damage: Result | null;
-  /** What is said when nobody takes it in time. */
+  /** The result if no node accepts the run in time. */
   refusal: Result;
 }
 
-/** The requests in front that a node of this revision knows. */
+/** The prefix of the run that a node of this protocol revision understands. */
 export function knownAt(revision: number, run: Run): Run {
   const at = revision >= PEER_REVISION ? -1 : run.findIndex((request) => revisionNeeded(request) > revision);
   return at < 0 ? run : run.slice(0, at);
@@ -59,7 +58,7 @@ export function isWriting({ run }: Job): boolean {
   return isWrite(run[0]);
 }
 
-/** What this node says of it is final: it was asked for what it holds. */
+/** A stale read asks for this node's own state, so it is never forwarded. */
 export function isStaleRead(request: Request): boolean {
   return !isWrite(request) && request.terms?.consistency === 'stale';
 }

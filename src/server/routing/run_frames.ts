@@ -13,7 +13,7 @@ import { outcomeOfOne, type Run, type RunOutcome, valueBytes } from '../../kv/ru
 import type { GroupId } from '../../log/entry.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 
-/** From which revision on a node knows runs. */
+/** The first protocol revision that has runs. */
 export const RUNS_REVISION = 3;
 
 export interface EarlierMember {
@@ -21,7 +21,7 @@ export interface EarlierMember {
   readonly revision: number;
 }
 
-/** Null: the member knows the request. */
+/** Returns an error if the member is too old to understand the request, otherwise null. */
 export function upgradeRefusal(request: Request, member: EarlierMember | null): Result | null {
   if (member === null || revisionNeeded(request) <= member.revision) return null;
   return errorResult(
@@ -30,10 +30,9 @@ export function upgradeRefusal(request: Request, member: EarlierMember | null): 
   );
 }
 
-/** Of values, behind which an outcome goes on in another frame. */
+/** An outcome continues in a new frame after this many bytes of values. */
 const PART_BYTES = size('outcome-frame-bytes', 1024 * 1024, 8);
 
-/** Frames that ask. */
 export type Question = PeerFrame & { readonly kind: 'request' | 'run' };
 export type Response = PeerFrame & { readonly kind: 'response' | 'outcome' };
 
@@ -49,7 +48,7 @@ export function runFrame(group: GroupId, id: number, run: Run): PeerFrame {
   return { kind: 'run', group, id, requests: run.map(encodeRequest) };
 }
 
-/** For a node of an earlier revision. */
+/** For a node before `RUNS_REVISION`. */
 export function requestFrame(group: GroupId, id: number, [first]: Run): PeerFrame {
   return { kind: 'request', group, id, request: encodeRequest(first) };
 }
@@ -59,7 +58,7 @@ export function runOf(frame: Question): Run {
   return frame.kind === 'request' ? [decodeRequest(frame.request)] : frame.requests.map(decodeRequest);
 }
 
-/** An outcome with long values takes several frames: together they may be longer than one can be. */
+/** Splits an outcome with long values into several frames, since it may exceed the frame limit. */
 export function responsesTo({ kind, group, id }: Question, { results, refusal }: RunOutcome): PeerFrame[] {
   if (kind === 'request') {
     return [{ kind: 'response', group, id, result: encodeResult(results[0] ?? (refusal as Result)) }];
@@ -82,14 +81,14 @@ export function responsesTo({ kind, group, id }: Question, { results, refusal }:
 }
 
 /**
- * @param run What was asked and is not answered.
+ * @param run The requests that have no result yet.
  * @throws EnvelopeError `FORMAT`
  */
 export function outcomeOf(frame: Response, run: Run): RunOutcome {
   if (frame.kind === 'response') return outcomeOfOne(run[0], decodeResult(frame.result));
   const { results, refusal, isLast } = frame;
-  const isOdd = isLast ? results.length === 0 && refusal === null : results.length === run.length;
-  if (isOdd || results.length > run.length) {
+  const isMalformed = isLast ? results.length === 0 && refusal === null : results.length === run.length;
+  if (isMalformed || results.length > run.length) {
     throw new EnvelopeError('FORMAT', `${results.length} results answer ${run.length} requests`);
   }
   return { results: results.map(decodeResult), refusal: refusal === null ? null : decodeResult(refusal) };

@@ -33,7 +33,7 @@ type Exec = Extract<ClientCommand, { verb: 'exec' }>;
 const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
 const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
 
-/** Requests and replies have no type in common. */
+/** Requests and replies have no `type` value in common. */
 export function isRequest(value: Request | Reply | null): value is Request {
   return value !== null && isRequestType(value.type);
 }
@@ -41,7 +41,7 @@ export function isRequest(value: Request | Reply | null): value is Request {
 export class Conversation {
   readonly #client: ClientState;
   readonly #door: FrontDoor;
-  /** Null: nothing is watched or queued. It lasts until EXEC is answered. */
+  /** Null if nothing is watched or queued. The transaction lasts until EXEC is answered. */
   #transaction: TransactionQueue | null = null;
 
   constructor(client: ClientState, door: FrontDoor) {
@@ -49,7 +49,7 @@ export class Conversation {
     this.#door = door;
   }
 
-  /** Watched keys and queued commands. */
+  /** Memory of the watched keys and queued commands. */
   get heldBytes(): number {
     return this.#transaction?.bytes ?? 0;
   }
@@ -59,14 +59,14 @@ export class Conversation {
     return this.#transaction?.isOpen === true;
   }
 
-  /** Takes the command that was parsed last. Returns what to ask the group, or the reply; null: it is a task, and may run. */
+  /** Takes the command that was parsed last. Returns a request for the group, a reply, or null for a task that may start. */
   take(command: ClientCommand): Request | Reply | null {
     const client = this.#client;
     const { used } = client.parser;
     client.lastCommand = used[0]?.name ?? client.lastCommand;
     const refusal = this.#refusalOf(command, used);
     if (refusal !== null) {
-      // A client that has not waited for this answer must not have its transaction carried out in part, or unwatched.
+      // A pipelining client has not seen this refusal. Its transaction must not execute in part or without its watches.
       const isWatch = command.verb === 'watch' || (command.verb === 'invalid' && command.unwatched === true);
       if (command.verb === 'exec') this.#endTransaction();
       else if (isWatch || this.isQueueing) this.#queue().refuse();
@@ -91,7 +91,7 @@ export class Conversation {
     const bound = this.#bind(command);
     if (!isRequest(bound)) return bound;
     const request = this.#rights.restrict(bound);
-    // Transactions rest on the revisions that WATCH notes: those are always the latest.
+    // WATCH is always linearizable, because the transaction depends on the revisions that it reads.
     if (
       client.terms === undefined ||
       command.verb === 'watch' ||
@@ -206,7 +206,7 @@ export class Conversation {
 
   #enqueue(command: ClientCommand, used: readonly FoundCommand[]): Reply {
     const queue = this.#queue();
-    // The commands that follow are parsed for that bucket.
+    // The following commands are parsed for the new bucket.
     if (command.verb === 'use') this.#client.parser.bucket = command.bucket;
     if (command.verb === 'task' && command.name === 'script|load')
       return queue.add({ verb: 'node', name: command.name, args: command.args }, used);
@@ -248,10 +248,10 @@ export class Conversation {
   #onExecuted(dialect: Dialect, result: Result): Reply {
     const commands = this.#endTransaction();
     if (result.type !== 'transaction') return answer(dialect, 'plain', result, null);
-    // The guards are the watched keys: one of them has changed.
+    // A guard failed, so a watched key has changed.
     if (result.branch === 'failure') return NO_LIST;
     const { results } = result;
-    // A number of a session that was used before brings the answers of that time.
+    // A reused session number returns the stored results, which may be those of other commands.
     if (results.length !== commands.filter(({ command }) => command.verb === 'ask').length)
       return answer(dialect, 'plain', { type: 'list', items: results }, null);
     let next = 0;
@@ -263,7 +263,7 @@ export class Conversation {
     return { type: 'array', items };
   }
 
-  /** Takes back a queued SELECT, and returns what was queued. */
+  /** Undoes a queued SELECT, and returns the queued commands. */
   #endTransaction(): readonly Queued[] {
     const queue = this.#transaction;
     const { parser } = this.#client;
@@ -301,7 +301,7 @@ export class Conversation {
       case 'group': {
         const found = this.#door.node.groups.get(command.group);
         if (found === undefined) return errorReply(`this node does not host group ${command.group}`);
-        // A watched revision belongs to the group that it was read from.
+        // A watched revision is valid only in the group that it was read from.
         if (this.#transaction?.isWatching === true)
           return errorReply('GROUP between WATCH and EXEC: UNWATCH first');
         client.group = found;
@@ -316,7 +316,7 @@ export class Conversation {
         client.usesCodes = command.form === 'codes';
         return OK;
       default:
-        // `take` has dealt with the others.
+        // `take` handles all other verbs.
         return unreachable(command as never);
     }
   }

@@ -226,7 +226,7 @@ export class Session implements ConnectionHandler, Holder {
       const kind = isQueued ? 'local' : classOf(command);
       this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
       if (this.#blocked !== null) {
-        sometimes('a command waits for those before it');
+        sometimes('a command waits for the next run');
         return;
       }
       this.#add(command, kind);
