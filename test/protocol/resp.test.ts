@@ -49,7 +49,7 @@ describe('RESP', () => {
     it(`reads ${JSON.stringify(parts)}`, () => expect(parse(array(...parts))).toEqual([expected]));
   }
 
-  it('tells of what it refuses that it is a WATCH, or may be one', () => {
+  it('marks a refused command that is, or may be, a WATCH', () => {
     const limits = { keyBytes: 8, valueBytes: 16, lineBytes: 100 };
     const long = 'x'.repeat(17);
     const isWatch = (parts: readonly string[]): unknown => {
@@ -89,7 +89,7 @@ describe('RESP', () => {
 
   const small: ProtocolLimits = { keyBytes: 4, valueBytes: 8, lineBytes: 20 };
 
-  it('names the limit that a command exceeds and goes on with the next', () => {
+  it('names the limit that a command exceeds, and continues with the next command', () => {
     const ping = PING;
     expect(parse(array('SET', '12345', 'v') + array('PING'), small)).toEqual([
       invalid('key is 5 bytes, the limit is 4 (max key bytes)'),

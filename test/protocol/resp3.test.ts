@@ -32,7 +32,7 @@ function read(bytes: Uint8Array, step: number) {
   return answers;
 }
 
-it('RESP3 says what RESP2 says, however its bytes are split', () => {
+it('RESP3 carries the same replies as RESP2, however its bytes are split', () => {
   const property = fc.property(reply, fc.integer({ min: 1, max: 9 }), (said, step) => {
     const [answer] = read(writeReply(said, 2), 1e6);
     expect(read(writeReply(said, 3), step)).toEqual([answer]);

@@ -8,7 +8,7 @@ import { readable } from './readable.ts';
 
 const LIMITS: ProtocolLimits = { keyBytes: 20, valueBytes: 60, lineBytes: 100 };
 
-/** The commands, each with its dialect, and what is said of what is left when no more bytes come. */
+/** Returns the commands with their dialects, and the error for an incomplete last command. */
 function parse(chunks: readonly Uint8Array[]): readonly (readonly [string, unknown])[] {
   const parser = new ClientParser(LIMITS);
   const commands: (readonly [string, unknown])[] = [];
@@ -17,7 +17,7 @@ function parse(chunks: readonly Uint8Array[]): readonly (readonly [string, unkno
     return command !== null;
   };
   for (const chunk of chunks) {
-    // Views of the chunk are kept: it must be a buffer of its own, as those of the network are.
+    // The parser keeps views of each chunk, so a chunk needs its own buffer, as on a real network.
     parser.push(chunk.slice());
     while (take(parser.next()));
   }
@@ -49,7 +49,7 @@ const respCommand = fc
   .map((words) => `*${words.length}\r\n${words.map((one) => `$${utf8(one).length}\r\n${one}\r\n`).join('')}`);
 
 const blank = fc.constantFrom('\n', '\r\n', '  \n', '*0\r\n', '\ufeff', '\ufeff\r\n');
-/** Ends what the stream is good for. */
+/** Input that ends the stream with a fatal error. */
 const foreign = fc.constantFrom(
   'POST / HTTP/1.1\r\n',
   'hOsT: x\n',
@@ -81,7 +81,7 @@ describe('any split of the bytes', () => {
     );
   });
 
-  it('hands out nothing that stands behind HTTP or UTF-16', () => {
+  it('returns no command that follows HTTP or UTF-16 input', () => {
     fc.assert(
       fc.property(fc.array(respCommand, { maxLength: 3 }), foreign, sizes, (before, line, cuts) => {
         const bytes = utf8(`${before.join('')}${line}FLUSHDB\r\n*1\r\n$7\r\nFLUSHDB\r\n`);

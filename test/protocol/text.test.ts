@@ -72,7 +72,7 @@ describe('the text dialect', () => {
 
   const small: ProtocolLimits = { keyBytes: 4, valueBytes: 8, lineBytes: 20 };
 
-  it('names the limit that a command exceeds and goes on with the next', () => {
+  it('names the limit that a command exceeds, and continues with the next command', () => {
     expect(parse('SET 12345 v\nPING\n', small)[0]).toEqual(
       invalid('key is 5 bytes, the limit is 4 (max key bytes)'),
     );
@@ -90,7 +90,7 @@ describe('the text dialect', () => {
     expect(parse('SET 1234 12345678\n', small)).toEqual([{ type: 'set', key: '1234', value: '12345678' }]);
   });
 
-  it('keeps nothing of a line that is too long, however much of it comes', () => {
+  it('stores nothing of an overlong line, however long it is', () => {
     const parser = new ClientParser(small);
     const chunk = new Uint8Array(1 << 20).fill(0x61);
     const before = process.memoryUsage().arrayBuffers;
@@ -106,7 +106,7 @@ describe('the text dialect', () => {
     expect(parser.next()).toEqual(PING);
   });
 
-  it('puts a line together that comes byte by byte', () => {
+  it('assembles a line that arrives byte by byte', () => {
     const parser = new ClientParser(DEFAULT_LIMITS);
     const line = utf8(`SET k ${'v'.repeat(5000)}\r\n`);
     for (const byte of line.subarray(0, -1)) {

@@ -11,7 +11,7 @@ const PATIENCE_MS = 1500;
 
 type State = 'idle' | 'watched' | 'asked' | 'reading';
 
-/** Transfers on and on; every now and then it reads all accounts at once. */
+/** Transfers in a loop, and occasionally reads all accounts at once. */
 class Banker {
   transfers = 0;
   lost = 0;
@@ -41,7 +41,7 @@ class Banker {
     const lines = this.#received.split('\r\n');
     if (lines.length < 2) return;
     if (lines.some((line) => /^-ERR (no leader|unknown outcome)/.test(line))) {
-      // What became of it nobody knows; a new connection begins with no watches and no queue.
+      // The outcome is unknown. A new connection starts without watches or queued commands.
       this.#client.end();
       this.#client = null;
       return;
@@ -114,7 +114,7 @@ class Banker {
 
 describe('transfers', () => {
   for (const seed of ['a']) {
-    it(`make and lose no money while nodes crash (${seed})`, () => {
+    it(`preserve the total balance while nodes crash (${seed})`, () => {
       const random = new SimRandom(`bank ${seed}`);
       const rig = new ServerRig(NODES);
       rig.leader();
@@ -139,7 +139,7 @@ describe('transfers', () => {
       expect(sums.filter((sum) => sum !== START * ACCOUNTS.length)).toEqual([]);
       expect(sums.length).toBeGreaterThan(30);
       expect(bankers.reduce((sum, { transfers }) => sum + transfers, 0)).toBeGreaterThan(30);
-      // Watches have been in each other's way.
+      // Some watches conflicted.
       expect(bankers.reduce((sum, { lost }) => sum + lost, 0)).toBeGreaterThan(3);
     });
   }

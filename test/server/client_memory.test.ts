@@ -9,7 +9,7 @@ import { ServerRig } from './rig.ts';
 const LONG = 'v'.repeat(20_000);
 const FULL = /^-ERR overloaded: the memory for clients is used up/;
 
-/** @param shares Of the budget: what clients leave unread. */
+/** @param shares The unread bytes of each client, as shares of the budget. */
 function withUnread(...shares: number[]) {
   const rig = new ServerRig(1);
   const { door } = (rig.machine(rig.leader()).node ?? expect.fail()).internals;
@@ -37,7 +37,7 @@ function withUnread(...shares: number[]) {
 }
 
 describe('when the memory for clients is full', () => {
-  it('short commands go on, and long ones and long answers are refused until it is free', () => {
+  it('short commands succeed, and long commands and long replies are refused until memory is free', () => {
     const { client, readers, closed } = withUnread(0.8);
     expect(client.ask('SET k 1\nGET k\n')).toBe('+OK\r\n$1\r\n1\r\n');
     expect(client.ask('GET long\n')).toMatch(FULL);
@@ -48,13 +48,13 @@ describe('when the memory for clients is full', () => {
     expect([client.ask('GET long\n').includes(LONG), closed()]).toEqual([true, [false]]);
   });
 
-  it('a client that has not read its answers is still heard', () => {
+  it('a client with unread replies can still send commands', () => {
     const { readers } = withUnread(0.8, 0.001);
     readers[1].session.onData(utf8('PING\n'));
     expect(readers[1].answers).toBe(2);
   });
 
-  it('a write that has taken effect is answered, however long its answer', () => {
+  it('a write that took effect gets its reply, however long the reply is', () => {
     expect(withUnread(0.8).client.ask('GETDEL long\n')).toContain(LONG);
   });
 
@@ -68,12 +68,12 @@ describe('when the memory for clients is full', () => {
   it.each([
     `SET k ${LONG}`,
     `*3\r\n$3\r\nSET\r\n$20000\r\n${LONG}\r\n`,
-  ])('half a long command is refused, and its connection ends: %#', (text) => {
+  ])('a partly received long command is refused and its connection closed: %#', (text) => {
     const { client } = withUnread(0.8);
     expect([client.ask(text), client.isClosed]).toEqual([expect.stringMatching(FULL), true]);
   });
 
-  it('the largest holder is closed after ten seconds, or at once past the whole budget', () => {
+  it('the largest connection is closed after ten idle seconds, or at once above the whole budget', () => {
     expect(withUnread(0.3, 0.5, 0.3).closed()).toEqual([false, true, false]);
     const { rig, client, closed } = withUnread(0.3, 0.5);
     rig.run(11_000);
@@ -82,7 +82,7 @@ describe('when the memory for clients is full', () => {
   });
 });
 
-it('counts what a connection holds until it closes', () => {
+it('the memory of a connection is counted until it closes', () => {
   const { rig, door, client } = withUnread();
   client.ask(`MULTI\nSET k ${LONG}\nSET k ${LONG}`);
   expect(door.memory.bytes).toBeGreaterThan(2 * LONG.length);

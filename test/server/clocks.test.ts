@@ -1,11 +1,11 @@
-/** What becomes of keys that expire when the wall clock of the leader is set, back or ahead. */
+/** Key expiry when the leader's wall clock is set back or ahead. */
 import { expect, it } from 'vitest';
 import { ServerRig } from './rig.ts';
 
 const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 24 * HOUR_MS;
 
-it('lets a new key expire in its time after the wall clock was set back', () => {
+it('expires a new key on time after the wall clock was set back', () => {
   const rig = new ServerRig(1);
   const { clock } = rig.machine(rig.leader());
   const client = rig.connect(1);
@@ -17,7 +17,7 @@ it('lets a new key expire in its time after the wall clock was set back', () => 
   expect(client.ask('GET new\n')).toBe('$-1\r\n');
 });
 
-it('lets a new key expire in its time after the wall clock was years ahead and is right again', () => {
+it('expires a new key on time after a wall clock that was years ahead is corrected', () => {
   const rig = new ServerRig(1);
   const { clock } = rig.machine(rig.leader());
   const client = rig.connect(1);
@@ -29,7 +29,7 @@ it('lets a new key expire in its time after the wall clock was years ahead and i
   expect(client.ask('GET new\n')).toBe('$-1\r\n');
 });
 
-it('keeps the time of the group when a node comes to lead whose wall clock is ahead or behind', () => {
+it('keeps the cluster time when the wall clock of a new leader is ahead or behind', () => {
   const rig = new ServerRig(3, { clockSettlingMs: 0 });
   const first = rig.leader();
   rig.run(100);
@@ -40,7 +40,7 @@ it('keeps the time of the group when a node comes to lead whose wall clock is ah
     ahead = -ahead;
   }
   const client = rig.connect(first);
-  // Each lasts for the time that the next two leaders take over in, and a little longer.
+  // Each key lives a little longer than the next two leader changes take.
   expect(client.ask('PSETEX a 20000 v\n')).toBe('+OK\r\n');
   const setAtUs = rig.scheduler.nowUs;
   for (let times = 0; times < 4; times++) {
@@ -57,7 +57,7 @@ it('keeps the time of the group when a node comes to lead whose wall clock is ah
   expect(rig.connect(1).ask('GET a\n')).toBe('$-1\r\n');
 });
 
-it('does not believe the clock of a node that starts beside others and comes to lead', () => {
+it('ignores the wall clock of a node that starts in a running cluster and becomes leader', () => {
   const rig = new ServerRig(3, { clockSettlingMs: 0 });
   const first = rig.leader();
   expect(rig.connect(first).ask('PSETEX a 20000 v\n')).toBe('+OK\r\n');
@@ -72,7 +72,7 @@ it('does not believe the clock of a node that starts beside others and comes to 
   expect(rig.machine(next).node?.status().clock_ahead_ms).toBeGreaterThan(9 * YEAR_MS);
 });
 
-it('goes on from a time that is years ahead when another node comes to lead', () => {
+it('continues from a cluster time that is years ahead after a leader change', () => {
   const rig = new ServerRig(3);
   const first = rig.leader();
   const { clock } = rig.machine(first);
@@ -81,7 +81,7 @@ it('goes on from a time that is years ahead when another node comes to lead', ()
   expect(client.ask('PSETEX old 1000 v\n')).toBe('+OK\r\n');
   clock.jumpWallMs(-10 * YEAR_MS);
   expect(client.ask('PSETEX new 5000 v\n')).toBe('+OK\r\n');
-  // Nothing is written meanwhile by which the next leader could tell how much time has passed.
+  // No write happens meanwhile, so the log does not show the next leader how much time has passed.
   rig.run(3000);
   const next = (first % 3) + 1;
   client.ask(`MEMBER TRANSFER ${next}\n`, 1000);

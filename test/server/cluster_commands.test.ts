@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ServerRig } from './rig.ts';
 
-it.each(['0.0.0.0', '::'])('tells cluster clients the address that they dialled, not %s', (host) => {
+it.each(['0.0.0.0', '::'])('gives cluster clients the address that they dialled instead of %s', (host) => {
   const rig = new ServerRig(1, { members: [{ host, port: 9000 }] });
   const client = rig.connect(rig.leader());
   expect(client.ask('CLUSTER SLOTS\n')).toContain('$5\r\nnode1\r\n:9000\r\n');

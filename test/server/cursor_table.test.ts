@@ -3,7 +3,7 @@ import { SimRandom } from '../../sim/env/random.ts';
 import { CursorTable } from '../../src/server/front/cursor_table.ts';
 
 describe('remembered cursors', () => {
-  it('stand for their keys, and for none in another life of the node', () => {
+  it('map to their keys, and are invalid after a restart', () => {
     const random = new SimRandom('cursors');
     const table = new CursorTable(random);
     const key = new Uint8Array(9);
@@ -17,7 +17,7 @@ describe('remembered cursors', () => {
     expect(later.find(cursor, 'ann')).toBeNull();
   });
 
-  it('are forgotten, the oldest first, when their keys take too much memory', () => {
+  it('are evicted oldest first when their keys take too much memory', () => {
     const table = new CursorTable(new SimRandom('cursors'));
     const cursors = Array.from({ length: 300 }, () => table.remember(new Uint8Array(65_536), 'ann'));
     const known = cursors.map((cursor) => table.find(cursor, 'ann') !== null);

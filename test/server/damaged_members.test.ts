@@ -1,11 +1,11 @@
-/** A node starts with the entry damaged that changes the members. */
+/** A node starts with a damaged configuration entry. */
 import { expect, it } from 'vitest';
 import { ServerRig } from './rig.ts';
 
 it.each([
   ['fetched from the others', 4],
   ['replaced by another leader', 3],
-])('knows its group and can lead again, when that entry is %s', (_how, members) => {
+])('recovers its membership and can lead again when the damaged configuration entry is %s', (_how, members) => {
   const rig = new ServerRig(3);
   const id = rig.leader();
   const client = rig.connect(id);

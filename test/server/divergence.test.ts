@@ -1,4 +1,4 @@
-/** Three nodes, one of which comes to hold something else: written into its tables past its state machine. */
+/** One node's state diverges, through a write to its store that bypasses the state machine. */
 import { describe, expect, it } from 'vitest';
 import { compareReplicas } from '../../sim/world/checks/replica_equality.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -40,7 +40,7 @@ function group(options: Partial<NodeOptions> = {}): Group {
   return { rig, alarms, leader, follower, third: 6 - leader - follower };
 }
 
-/** Two nodes, of which no majority agrees on anything that they do not agree on both. */
+/** A group of two, which has no majority if its nodes differ. */
 function pair(): Omit<Group, 'third'> {
   const alarms = new Alarms();
   const rig = new ServerRig(2, { digestWindowEntries: WINDOW, logger: alarms });
@@ -56,21 +56,21 @@ function write(rig: ServerRig, entries: number): void {
   rig.run(1000);
 }
 
-/** From now on the counter is another one on this node. */
+/** Changes the counter on this node only. */
 function falsify(rig: ServerRig, id: number, value = '1000'): void {
   const { store } = rig.machine(id).node ?? {};
   if (store === undefined) throw new Error('the node runs');
   store.put(storeKey('default', utf8('counter')), encodeStored(utf8(value), store.appliedIndex, NEVER));
 }
 
-/** What was falsified becomes durable with an entry that does not depend on it. */
+/** Makes the falsified value durable, by way of an unrelated entry. */
 function makeDurable(rig: ServerRig, leader: number, id: number): void {
   expect(rig.connect(leader).ask('SET other 1\r\n')).toContain('+OK');
   expect(rig.connect(id).ask('FLUSH\r\n')).toContain('+OK');
   rig.run(500);
 }
 
-/** As the node holds it, asked of nobody else. */
+/** The value in this node's own store. */
 function counterOn(rig: ServerRig, id: number): string {
   const stored = rig.machine(id).node?.store.get(storeKey('default', utf8('counter')));
   return stored === null || stored === undefined ? 'none' : fromUtf8(decodeStored(stored).value);
@@ -84,7 +84,7 @@ function expectSame({ rig }: Pick<Group, 'rig'>): void {
   }
 }
 
-/** Up to the moment at which the node knows that it is the odd one. */
+/** Runs until the node knows that it has diverged. */
 function writeUntilOdd(rig: ServerRig, id: number): void {
   const client = rig.connect(rig.leader());
   for (let n = 0; n < 2 * WINDOW; n++) {
@@ -105,7 +105,7 @@ interface Lagging {
   readonly others: readonly number[];
 }
 
-/** Five nodes, one of which is down and has tables that are older than the logs of the others reach back. */
+/** Five nodes. One is down, and its tables are older than the start of the others' logs. */
 function lagging(limits: Partial<SnapshotLimits> = {}): Lagging {
   const rig = new ServerRig(5, {
     store: { memtableBytes: 4096, blockBytes: 256 },
@@ -118,12 +118,12 @@ function lagging(limits: Partial<SnapshotLimits> = {}): Lagging {
   const client = rig.connect(leader);
   const fill = (): void => {
     for (let n = 0; n < 60; n++) {
-      // The time that keys expire by is what a start reads.
+      // A start reads the cluster time.
       expect(client.ask(`SETEX key${n} 100000 ${'x'.repeat(100)}${n}\r\n`, 20)).toBe('+OK\r\n');
     }
     rig.run(500);
   };
-  // The configuration becomes a part of the data.
+  // The configuration is flushed into the tables.
   expect(client.ask('MEMBER ADD node6:9000 77\r\n')).toBe(':6\r\n');
   fill();
   rig.kill(id);
@@ -131,7 +131,7 @@ function lagging(limits: Partial<SnapshotLimits> = {}): Lagging {
   return { rig, id, leader, source, others };
 }
 
-/** As a node that has found itself to be odd has left it. */
+/** Reproduces the files of a node that has detected its own divergence. */
 function writeOdd(rig: ServerRig, id: number, sources: readonly number[]): void {
   const { disk, process } = rig.machine(id);
   const file = disk.attach(process).create('/data/odd');
@@ -151,8 +151,8 @@ function expectSilence({ rig, alarms }: Group): void {
   }
 }
 
-describe('replicas that compare what they apply', () => {
-  it('say nothing as long as it is the same, through restarts and changes of the leader', () => {
+describe('replicas that compare their state digests', () => {
+  it('report nothing while they agree, across restarts and leader changes', () => {
     const cluster = group();
     const { rig, leader, follower } = cluster;
     write(rig, 20);
@@ -172,13 +172,13 @@ describe('replicas that compare what they apply', () => {
     expectSilence(cluster);
   });
 
-  it('raise the alarm on the leader and on the follower that differs, and nowhere else', () => {
+  it('report a divergence only on the leader and the diverged follower', () => {
     const { rig, alarms, leader, follower, third } = group();
     write(rig, 10);
     falsify(rig, follower);
     const before = Number(info(rig, follower, 'applied_index'));
     write(rig, WINDOW);
-    // The window that the first entry after it belongs to.
+    // The window of the next entry.
     const index = before - (before % WINDOW) + WINDOW;
     const [one, other] = alarms.all;
     expect(one).toMatchObject({ node: follower, with: leader, index, entries: WINDOW, windows: 1 });
@@ -203,7 +203,7 @@ describe('replicas that compare what they apply', () => {
     expect(info(rig, follower, 'diverged_index')).toBe(info(rig, follower, 'compared_index'));
   });
 
-  it('find a difference that was there before a restart', () => {
+  it('detect a divergence that existed before a restart', () => {
     const { rig, alarms, leader, follower } = group();
     write(rig, 10);
     falsify(rig, follower);
@@ -221,7 +221,7 @@ describe('replicas that compare what they apply', () => {
   it('do not compare windows of different sizes', () => {
     const cluster = group();
     const { rig, follower } = cluster;
-    // It starts anew with another size: the options of a rig are those of all its nodes.
+    // Restart it with another window size. A rig's options apply to all its nodes.
     rig.kill(follower);
     rig.bootWith(follower, { digestWindowEntries: 2 * WINDOW });
     rig.run(1000);
@@ -231,7 +231,7 @@ describe('replicas that compare what they apply', () => {
     expectSilence(cluster);
   });
 
-  it('begin when a group of one grows', () => {
+  it('start comparing when a single-node group grows', () => {
     const alarms = new Alarms();
     const rig = new ServerRig(1, { digestWindowEntries: WINDOW, logger: alarms });
     rig.leader();
@@ -248,7 +248,7 @@ describe('replicas that compare what they apply', () => {
   });
 });
 
-describe('the odd one out', () => {
+describe('a diverged node', () => {
   it('rebuilds its state from the others, and serves again', () => {
     const cluster = group();
     const { rig, alarms, leader, follower, third } = cluster;
@@ -267,13 +267,13 @@ describe('the odd one out', () => {
     expect(info(rig, third, 'rebuilt')).toBe('0');
   });
 
-  it('shows nothing of its state from the moment on, votes, and stores entries', () => {
+  it('stops serving its state at once, but still votes and stores entries', () => {
     const { rig, leader, follower, third } = group();
     write(rig, 10);
     falsify(rig, follower);
     writeUntilOdd(rig, follower);
     const applied = info(rig, follower, 'applied_index');
-    // Nobody is left of whom it could fetch anything.
+    // No node is left to fetch from.
     rig.kill(leader);
     rig.kill(third);
     expect(rig.connect(follower).ask('READ STALE MAXAGE 60000 GET counter\r\n')).toMatch(
@@ -287,7 +287,7 @@ describe('the odd one out', () => {
     expect(Number(info(rig, follower, 'durable_index'))).toBeGreaterThan(Number(applied));
   });
 
-  it('hands leadership over before it rebuilds', () => {
+  it('transfers leadership before it rebuilds', () => {
     const cluster = group();
     const { rig, alarms, leader, follower, third } = cluster;
     write(rig, 10);
@@ -305,11 +305,11 @@ describe('the odd one out', () => {
     expectSame(cluster);
   });
 
-  it('hands over to one that agrees, and not to another that is odd', () => {
+  it('transfers leadership to a node of the majority, not to another diverged node', () => {
     const { rig, id } = lagging({ bytesPerSecondMax: 100 });
     rig.boot(id);
     rig.run(3000);
-    // Of those who hold the same the first is asked.
+    // It fetches from the first node of the majority.
     for (const odd of [1, 2]) {
       rig.kill(odd);
       writeOdd(rig, odd, [3, 4, 5]);
@@ -325,8 +325,8 @@ describe('the odd one out', () => {
     for (const odd of [1, 2]) expect(info(rig, odd, 'odd_one_out')).toBe('rebuilding');
   });
 
-  it('goes on rebuilding when it was started anew', () => {
-    // The state takes longer to come than those who have it are there.
+  it('resumes rebuilding after a restart', () => {
+    // The source nodes go down before the transfer completes.
     const cluster = group({ snapshots: { chunkBytes: 1, bytesPerSecondMax: 1000 } });
     const { rig, alarms, leader, follower, third } = cluster;
     write(rig, 10);
@@ -351,11 +351,11 @@ describe('the odd one out', () => {
     expectSame(cluster);
   });
 
-  it('waits for no snapshot of a leader that is no more', () => {
+  it('does not wait for a snapshot from a leader that is down', () => {
     const { rig, id, leader, others, source } = lagging();
     writeOdd(rig, id, [leader, source]);
     rig.boot(id);
-    // Something comes, and less than all of it.
+    // Part of the state has arrived.
     for (let ms = 0; ms < 500 && !rig.machine(id).disk.files().includes('/data/snapshot'); ms++) rig.run(1);
     rig.run(100);
     expect(info(rig, id, 'odd_one_out')).toBe('rebuilding');
@@ -370,7 +370,7 @@ describe('the odd one out', () => {
     expect(info(rig, id, 'rebuilt')).toBe('1');
   });
 
-  it('asks nobody but those that agree, also when it can read nothing of its own', () => {
+  it('fetches only from nodes of the majority, even when its own state is unreadable', () => {
     const { rig, id, leader, source } = lagging();
     writeOdd(rig, id, [source]);
     const { disk } = rig.machine(id);
@@ -389,7 +389,7 @@ describe('the odd one out', () => {
     expect(info(rig, id, 'odd_one_out')).toBe('none');
   });
 
-  it('is nobody where no majority agrees', () => {
+  it('is not identified when no majority agrees', () => {
     const { rig, alarms, leader, follower, third } = group();
     write(rig, 10);
     falsify(rig, follower, '1000');
@@ -401,7 +401,7 @@ describe('the odd one out', () => {
     for (const id of [leader, follower, third]) expect(info(rig, id, 'rebuilt')).toBe('0');
   });
 
-  it('is nobody of two', () => {
+  it('is not identified in a group of two', () => {
     const { rig, alarms, leader, follower } = pair();
     write(rig, 10);
     falsify(rig, follower);
@@ -411,7 +411,7 @@ describe('the odd one out', () => {
     expect(info(rig, follower, 'rebuilt')).toBe('0');
   });
 
-  it('waits longer each time, and in the end shows nothing until it is replaced', () => {
+  it('backs off after each failed rebuild, and finally refuses reads until it is replaced', () => {
     const { rig, alarms, follower } = group();
     write(rig, 10);
     const phases: string[] = [];
@@ -426,9 +426,9 @@ describe('the odd one out', () => {
     expect(info(rig, follower, 'rebuilt')).toBe('3');
     expect(alarms.events).toContain(`state-rebuild-given-up ${follower}`);
     expect(rig.connect(follower).ask('READ STALE MAXAGE 60000 GET counter\r\n')).toMatch(/differs from/);
-    // The others go on with it.
+    // The group keeps accepting writes.
     write(rig, WINDOW);
-    // Nor is it forgotten by a start: that is one more chance.
+    // A restart remembers the divergence, and allows one more attempt.
     rig.kill(follower);
     rig.boot(follower);
     rig.run(100);

@@ -1,12 +1,12 @@
-/** Numbered writes under crashes: repeated until they are answered, each counts once. */
+/** Session writes under crashes: each is retried until it is answered, and takes effect once. */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const NODES = 3;
-/** Short of what a write takes, so that crashes come in the middle of one. */
+/** Shorter than a write takes, so that crashes interrupt writes. */
 const STEP_MS = 0.25;
-/** Without an answer for so long a client turns to another node. */
+/** A client switches to another node after this long without a reply. */
 const PATIENCE_MS = 1500;
 const WRITES = 60;
 
@@ -47,7 +47,7 @@ class Incrementer {
       if (!this.isDone) this.#ask(nowMs);
       return;
     }
-    // No leader, or an unknown outcome: the same number again will tell.
+    // No leader, or an unknown outcome: retry with the same number.
     expect(line).toMatch(/^-ERR (no leader|unknown outcome|the node is stopping)/);
     this.#turnElsewhere(nowMs);
   }
@@ -70,9 +70,9 @@ class Incrementer {
   }
 }
 
-describe('numbered writes', () => {
+describe('session writes', () => {
   for (const seed of ['a']) {
-    it(`count once each, although nodes crash while they are under way (${seed})`, () => {
+    it(`take effect exactly once when nodes crash while they are in flight (${seed})`, () => {
       const random = new SimRandom(`exactly once ${seed}`);
       const rig = new ServerRig(NODES);
       rig.leader();
@@ -82,7 +82,7 @@ describe('numbered writes', () => {
       for (let steps = 0; steps < 200_000 && clients.some((client) => !client.isDone); steps++) {
         for (const client of clients) client.step(nowMs);
         if (down === null && random.below(100) === 0) {
-          // The leader, more often than not: that is where writes are under way.
+          // Usually crash the leader, which has writes in flight.
           const leader = rig.machines.find(({ node }) => node?.replica.isLeader === true)?.id;
           down = leader !== undefined && random.below(4) > 0 ? leader : 1 + random.below(NODES);
           rig.crash(down);

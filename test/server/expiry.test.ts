@@ -7,12 +7,12 @@ import { storeKey } from '../../src/kv/key_space.ts';
 import { ServerRig } from './rig.ts';
 
 const KEYS = 60;
-/** One key after the other. */
+/** The keys expire one after the other. */
 const APART_MS = 60;
 const NAMES = Array.from({ length: KEYS }, (_none, n) => `key${n}`);
 
-/** Which of the keys an MGET has found. */
-/** An error, or a line for each key and one more for each that is there: the network cuts answers anywhere. */
+/** Which of the keys an MGET found. */
+/** A complete reply is an error, or one line per key plus one per value. The network may split it anywhere. */
 function isWhole(answer: string): boolean {
   if (!answer.endsWith('\r\n')) return false;
   const lines = answer.split('\r\n');
@@ -30,7 +30,7 @@ function found(answer: string): boolean[] {
 }
 
 describe('a key that expires', () => {
-  it('leaves the stores of all nodes although nobody asks for anything', () => {
+  it('is deleted on all nodes without any client request', () => {
     const rig = new ServerRig(3);
     const stored = () => rig.machines.map(({ node }) => node?.store.has(storeKey('default', utf8('k'))));
     expect(rig.connect(rig.leader()).ask('PSETEX k 1000 v\n')).toBe('+OK\r\n');
@@ -43,7 +43,7 @@ describe('a key that expires', () => {
     [0, 1000, -1000],
     [-500, 500, 0],
   ].entries()) {
-    it(`is gone for good once it was seen gone, on clocks that are off by ${offsets.join(', ')} ms`, () => {
+    it(`never reappears once it was read as expired, with clock offsets of ${offsets.join(', ')} ms`, () => {
       const random = new SimRandom(`expiry ${at}`);
       const rig = new ServerRig(3, {}, offsets);
       rig.leader();
@@ -66,7 +66,7 @@ describe('a key that expires', () => {
           expect([n, isThere && gone.has(n)]).toEqual([n, false]);
           if (!isThere) gone.add(n);
         }
-        // At once: what the answer rests on must be known to a majority already.
+        // Immediately: a majority must already know the time that the reply depends on.
         if (gone.size > before && random.below(4) === 0) {
           rig.crash(leader);
           rig.leader();

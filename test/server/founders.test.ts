@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { parseAddresses } from '../../src/base/address.ts';
 import { clusterChecksum } from '../../src/server/peers/founders.ts';
 
-/** Nodes refuse each other when it differs: these numbers hold for every version. */
+/** Nodes with different cluster numbers refuse each other, so these numbers must never change. */
 it.each([
   ['127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003', 1_667_740_519],
   [' 127.0.0.1:9001, 127.0.0.1:9002,\r\n127.0.0.1:9003,', 1_667_740_519],

@@ -1,4 +1,4 @@
-/** Where answers are this server's own, so that test/redis cannot have them. */
+/** Replies that differ from those of Redis, and so cannot be checked in test/redis. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { PREAMBLE } from '../../src/server/peers/peer_protocol.ts';
@@ -29,8 +29,8 @@ function locked() {
   return all;
 }
 
-describe('a stranger', () => {
-  it('is cut off after ten seconds, whether it is silent, talks, or begins as a peer', () => {
+describe('an unauthenticated connection', () => {
+  it('is closed after ten seconds, whether it is silent, sends commands, or poses as a peer', () => {
     const { rig, say } = locked();
     const strangers = [utf8(''), utf8('PING\n'), PREAMBLE].map((bytes) => {
       const client = rig.connect(1);
@@ -44,7 +44,7 @@ describe('a stranger', () => {
     expect(say('PING')).toBe('+PONG');
   });
 
-  it('may send little, but anything right after its AUTH', () => {
+  it('may send only a few bytes before AUTH, and any amount right after it', () => {
     const { rig } = locked();
     const long = `SET k ${'v'.repeat(200_000)}`;
     expect(rig.connect(1).ask(long)).toMatch(/^-ERR more than 16384 bytes/);
@@ -54,7 +54,7 @@ describe('a stranger', () => {
     );
   });
 
-  it('guesses four passwords a second with any number of connections, and is logged', () => {
+  it('can try only four passwords a second however many connections it opens, and is logged', () => {
     const { rig, say, events } = locked();
     const guessers = Array.from({ length: 20 }, () => rig.connect(1));
     for (const [at, guesser] of guessers.entries()) guesser.send(`AUTH guess${at}\n`);
@@ -69,7 +69,7 @@ describe('a stranger', () => {
 });
 
 describe('users', () => {
-  it('log in although a pool on their host keeps trying an old password', () => {
+  it('can log in while a connection pool on their host keeps trying an old password', () => {
     const { rig } = locked();
     for (let n = 0; n < 60; n++) rig.connect(1).send('AUTH old\n');
     rig.run(20);
@@ -79,7 +79,7 @@ describe('users', () => {
   it.each([
     ['nopass', ''],
     ['>old', 'AUTH old\n'],
-  ])('do not get in by %s through a node that was cut off when that changed', (rule, login) => {
+  ])('cannot get in by %s through a node that was partitioned when it changed', (rule, login) => {
     const { rig, leader, say } = started(3);
     const late = (leader % 3) + 1;
     say(`ACL SETUSER default ${rule}`);
@@ -95,7 +95,7 @@ describe('users', () => {
     expect(rig.connect(late).ask('AUTH new\nINCR n\n')).toBe('+OK\r\n:1\r\n');
   });
 
-  it('are listed as rules that make them again, and take the hashes of Redis', () => {
+  it('are listed as rules that recreate them, and accept password hashes from Redis', () => {
     const { say } = started();
     const sha256OfAbc = 'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad';
     expect(say(`ACL SETUSER ann ON #${sha256OfAbc} >abc %r~a* bucket:b &* +@all -keys`)).toBe('+OK');
@@ -113,14 +113,14 @@ describe('users', () => {
     expect(`${say('ACL GENPASS')} ${say('ACL GENPASS 9')}`).toMatch(/^\$64 \w{64} \$3 \w{3}$/);
   });
 
-  it('lose no change that is made at another node at the same time', () => {
+  it('keep concurrent changes that are made on different nodes', () => {
     const { rig, say } = started(3);
     for (const node of [1, 2, 3]) rig.connect(node).send(`ACL SETUSER u${node}\n`);
     rig.run(500);
     expect(say('ACL USERS')).toBe('*4 $7 default $2 u1 $2 u2 $2 u3');
   });
 
-  it('are told nothing by a feed that waited while their rules changed', () => {
+  it('get no changes from a feed that was waiting while their rules changed', () => {
     const { rig, say } = started();
     say('ACL SETUSER ann on nopass ~* +@all');
     const ann = rig.connect(1);

@@ -1,4 +1,4 @@
-/** A leader stops in order while requests are on their way to it that it will never read. */
+/** A leader shuts down gracefully while requests that it will never read are in transit. */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
@@ -10,7 +10,7 @@ import { loneDoor } from './lone_door.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const GROUPS = [1, 2] as const;
-/** Handing over, draining and closing; less than a request waits for a leader. */
+/** Covers transfer, drain and close, and is shorter than a request's wait for a leader. */
 const STOP_MS = 1500;
 
 interface Stopping {
@@ -26,7 +26,7 @@ function settle(groups: readonly number[] = [1]): Stopping {
   return { rig, leader, follower: (leader % 3) + 1 };
 }
 
-/** From now on nothing that the follower sends arrives at the leader; the way back is free. */
+/** Blocks traffic from the follower to the leader, but not the other way. */
 function holdUp({ rig, leader, follower }: Stopping): void {
   rig.network.block(`node${follower}`, `node${leader}`);
 }
@@ -36,7 +36,7 @@ function stop({ rig, leader }: Stopping): void {
   machine.process.run(() => machine.node?.stop((error) => expect(error).toBeNull()));
 }
 
-/** The process of a node that has stopped ends, and a new one finds what was sent to the old one nowhere. */
+/** Ends the stopped node's process, so that a new process never receives what was sent to the old one. */
 function restart({ rig, leader, follower }: Stopping): void {
   rig.kill(leader);
   rig.network.unblock(`node${follower}`, `node${leader}`);
@@ -49,8 +49,8 @@ function inGroup(rig: ServerRig, id: number, group: number): TestClient {
   return client;
 }
 
-describe('a leader that stops in order', () => {
-  it('has writes that it did not read carried out by the next leader, once and in their order', () => {
+describe('a leader that shuts down gracefully', () => {
+  it('lets the next leader execute the writes that it did not read, once and in order', () => {
     const stopping = settle();
     const { rig, leader, follower } = stopping;
     const client = rig.connect(follower);
@@ -67,7 +67,7 @@ describe('a leader that stops in order', () => {
     expect(rig.connect(leader).ask('GET k\r\n')).toBe('$4\r\nabcd\r\n');
   });
 
-  it('says it of each group', () => {
+  it('reports the last request read for each group', () => {
     const stopping = settle(GROUPS);
     const { rig, leader, follower } = stopping;
     const operator = inGroup(rig, follower, 2);
@@ -82,7 +82,7 @@ describe('a leader that stops in order', () => {
     expect(clients.map((client) => client.take())).toEqual([':2\r\n', ':1\r\n']);
   });
 
-  it('leaves open what it may have read when its goodbye is lost', () => {
+  it('leaves the outcome of forwarded writes unknown when its goodbye is lost', () => {
     const stopping = settle();
     const { rig, leader, follower } = stopping;
     const client = rig.connect(follower);
@@ -96,7 +96,7 @@ describe('a leader that stops in order', () => {
     expect(client.take()).toMatch(/^-ERR unknown outcome: the leader was lost before it answered/);
   });
 
-  it('leaves open what it may have read when it crashes', () => {
+  it('leaves the outcome of forwarded writes unknown when it crashes', () => {
     const stopping = settle();
     const { rig, leader, follower } = stopping;
     const client = rig.connect(follower);
@@ -110,8 +110,8 @@ describe('a leader that stops in order', () => {
   });
 });
 
-describe('clients of a node that stops in order', () => {
-  /** Stops a follower; how long that takes, in milliseconds. */
+describe('clients of a node that shuts down gracefully', () => {
+  /** Stops a follower, and measures how many milliseconds that takes. */
   function stopping(): {
     rig: ServerRig;
     follower: number;
@@ -135,7 +135,7 @@ describe('clients of a node that stops in order', () => {
     return { rig, follower, client, stop };
   }
 
-  it('are told so when they ask again, also some time later', () => {
+  it('get a refusal for their next request, even a little later', () => {
     const { rig, client, stop } = stopping();
     const progress = stop();
     rig.run(400);
@@ -147,7 +147,7 @@ describe('clients of a node that stops in order', () => {
     expect(progress.tookMs).toBeLessThan(700);
   });
 
-  it('are not waited for when they have been silent before, nor for long in any case', () => {
+  it('do not delay the shutdown if they were idle, and never delay it for long', () => {
     const silent = stopping();
     silent.rig.run(2000);
     const quick = silent.stop();
@@ -160,7 +160,7 @@ describe('clients of a node that stops in order', () => {
     expect(slow.tookMs).toBeLessThan(1200);
   });
 
-  it('are told so as well when they have connected and not asked yet', () => {
+  it('get a refusal if they had connected but not yet sent a request', () => {
     const { rig, follower, client, stop } = stopping();
     client.end();
     const newcomer = rig.connect(follower);
@@ -173,10 +173,10 @@ describe('clients of a node that stops in order', () => {
     expect(progress.tookMs).toBeLessThan(600);
   });
 
-  it('are told so when the answer that they have waited for came late', () => {
+  it('get a refusal for the request that follows a slow reply', () => {
     const { rig, follower, client, stop } = stopping();
     const leader = rig.leader();
-    // Else the connection that the answer waits in may be given up.
+    // Otherwise the connection that holds the response may be dropped.
     rig.network.setFaults({ stallResetPermille: 0 });
     rig.network.block(`node${leader}`, `node${follower}`);
     client.send('SET k 2\r\n');
@@ -192,7 +192,7 @@ describe('clients of a node that stops in order', () => {
     expect(progress.tookMs).toBeLessThan(1000);
   });
 
-  it('are answered before their connections end, also when the node has given up what they asked', () => {
+  it('get a reply before the connection closes, even for an abandoned request', () => {
     const { rig, follower, client, stop } = stopping();
     for (const other of rig.machines) {
       if (other.id === follower) continue;
@@ -210,13 +210,13 @@ describe('clients of a node that stops in order', () => {
     expect(client.isClosed).toBe(true);
   });
 
-  it('are told so, or not let in, whenever they come', () => {
+  it('get a refusal or fail to connect, whenever they arrive', () => {
     const { rig, client, follower, stop } = stopping();
     client.end();
     rig.run(50);
     const progress = stop();
     const newcomers: TestClient[] = [];
-    // Each asks ten milliseconds after it has connected.
+    // Each client sends a request ten milliseconds after it connects.
     while (progress.tookMs === null && newcomers.length < 3000) {
       newcomers.push(rig.connect(follower));
       newcomers.at(-20)?.send('SET k 2\r\n');
@@ -232,7 +232,7 @@ describe('clients of a node that stops in order', () => {
     expect(newcomers.every(({ isClosed }) => isClosed)).toBe(true);
   });
 
-  it('are not waited for when they have gone', () => {
+  it('do not delay the shutdown after they disconnect', () => {
     const { rig, client, stop } = stopping();
     client.end();
     rig.run(50);
@@ -242,8 +242,8 @@ describe('clients of a node that stops in order', () => {
   });
 });
 
-describe('a session that leaves', () => {
-  it('answers what waits for the store of its node to be done, and what came behind that', () => {
+describe('a session at shutdown', () => {
+  it('answers a pending MERGE and the commands after it', () => {
     const merges: ((error: Error | null) => void)[] = [];
     let later: (() => void)[] = [];
     let written = '';
@@ -273,7 +273,7 @@ describe('a session that leaves', () => {
     const answers = `+PONG\r\n${unknown}${'-ERR the node is stopping\r\n'.repeat(2)}+PONG\r\n`;
     expect(written).toBe(answers);
     expect(closed).toBe(1);
-    // The other one is not begun any more.
+    // The second MERGE never starts.
     expect(merges).toHaveLength(1);
     merges[0](null);
     for (const task of later) task();

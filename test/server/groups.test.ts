@@ -34,7 +34,7 @@ function connect(rig: ServerRig, id: number, group: number): TestClient {
 }
 
 describe('two groups', () => {
-  it('hold data of their own under the same keys, at every node', () => {
+  it('hold separate data under the same keys, on every node', () => {
     const rig = settle();
     for (const { id } of rig.machines) {
       for (const group of GROUPS) {
@@ -73,11 +73,11 @@ describe('two groups', () => {
       }
     }
     rig.run(1000);
-    // Of clients there are none any more: each pair of nodes has two connections either way.
+    // No clients are left: each pair of nodes has two connections in each direction.
     expect(rig.network.size).toBe(12);
   });
 
-  it('lose and regain leaders each for itself', () => {
+  it('lose and elect leaders independently', () => {
     const rig = settle();
     const first = leaderOf(rig, 1);
     const other = (first % 3) + 1;
@@ -89,7 +89,7 @@ describe('two groups', () => {
     expect([leaderOf(rig, 2), replicaOf(rig, other, 2).raft.term]).toEqual([other, terms]);
   });
 
-  it('find what each of them has acknowledged when power fails everywhere, over and over', () => {
+  it('keep their acknowledged writes through repeated power failures of all nodes', () => {
     const rig = settle();
     for (let round = 1; round <= 4; round++) {
       const through = 1 + (round % 3);
@@ -113,7 +113,7 @@ describe('two groups', () => {
     for (const { failure } of rig.machines) expect(failure).toBeNull();
   });
 
-  it('write to one log, and keep all else apart', () => {
+  it('share one log, and keep all other files separate', () => {
     const rig = settle();
     for (const group of GROUPS) {
       expect(connect(rig, leaderOf(rig, group), group).ask('SET k v\r\nFLUSH\r\n')).toBe('+OK\r\n+OK\r\n');
@@ -140,7 +140,7 @@ describe('two groups', () => {
     expect(connect(rig, 2, 2).ask('GET quiet\r\n')).toBe('$1\r\n1\r\n');
   });
 
-  it('hand over both when a node stops in order', () => {
+  it('both transfer leadership when a node shuts down gracefully', () => {
     const rig = settle();
     const leaving = leaderOf(rig, 1);
     connect(rig, leaving, 2).ask(`MEMBER TRANSFER ${leaving}\r\n`, 1000);

@@ -1,4 +1,4 @@
-/** Nodes that the group was founded with, told apart by their data directories. */
+/** Founding members are identified by their data directories. */
 import { describe, expect, it } from 'vitest';
 import { ServerRig } from './rig.ts';
 
@@ -16,7 +16,7 @@ function loseDisk(rig: ServerRig, id: number): void {
 }
 
 describe('a founding node', () => {
-  it('is known again after a restart, of it and of all', () => {
+  it('is recognised after it restarts, and after all nodes restart', () => {
     const { rig, leader, lost } = started();
     rig.crash(lost);
     rig.boot(lost);
@@ -29,7 +29,7 @@ describe('a founding node', () => {
     expect(rig.connect(leader).ask('GET a\r\n')).toBe('$1\r\n1\r\n');
   });
 
-  it('hears its leader as soon as it is back, however long it was away', () => {
+  it('hears from the leader as soon as it returns, however long it was down', () => {
     const { rig, leader, lost } = started();
     for (let n = 0; n < 5; n++) {
       rig.crash(lost);
@@ -41,7 +41,7 @@ describe('a founding node', () => {
     }
   });
 
-  it('is refused with an error that says so when it has lost its data directory, and the others go on', () => {
+  it('is refused with a clear error when it has lost its data directory, and the others keep serving', () => {
     const { rig, leader, lost } = started();
     loseDisk(rig, lost);
     rig.boot(lost, 4711);
@@ -54,7 +54,7 @@ describe('a founding node', () => {
     expect(rig.connect(leader).ask('SET a 2\r\n')).toBe('+OK\r\n');
   });
 
-  it('is refused after the others have started anew, and never helps a candidate whose log is behind', () => {
+  it('is still refused after the others restart, and never helps to elect a candidate with an outdated log', () => {
     const { rig, leader, lost } = started();
     const behind = [1, 2, 3].find((id) => id !== leader && id !== lost) ?? 0;
     rig.crash(behind);
@@ -64,14 +64,14 @@ describe('a founding node', () => {
     rig.boot(lost, 4711);
     rig.boot(behind);
     rig.run(5000);
-    // Together they would be a majority without what was acknowledged.
+    // Together they would be a majority that lacks acknowledged writes.
     expect(rig.machine(behind).node?.replica.isLeader).toBe(false);
     rig.boot(leader);
     rig.run(5000);
     expect(rig.connect(behind).ask('GET a\r\n')).toBe('$12\r\nacknowledged\r\n');
   });
 
-  it('comes back under another number once it was removed', () => {
+  it('can rejoin under a new id after it was removed', () => {
     const { rig, leader, lost } = started();
     loseDisk(rig, lost);
     expect(rig.connect(leader).ask(`MEMBER REMOVE ${lost}\r\n`, 3000)).toBe(`:${lost}\r\n`);
@@ -81,7 +81,7 @@ describe('a founding node', () => {
     expect(rig.connect(4).ask('GET a\r\n')).toBe('$1\r\n1\r\n');
   });
 
-  it('does not start on what is left of an identity that it has written down', () => {
+  it('does not start with a damaged identity file', () => {
     const { rig, leader, lost } = started();
     rig.crash(leader);
     const { disk } = rig.machine(leader);

@@ -39,7 +39,7 @@ it('proposes large writes one after the other, and lets small ones pass', { time
   expect(clients.map((client) => client.take())).toEqual(['+OK\r\n', '+OK\r\n', '+OK\r\n']);
 });
 
-it('refuses one that has waited for the answer timeout', { timeout: 60_000 }, () => {
+it('refuses a large write that has queued for the whole answer timeout', { timeout: 60_000 }, () => {
   const { rig, clients, proposed } = stuck();
   rig.run(2400);
   expect(clients.map((client) => client.take())).toEqual([

@@ -19,7 +19,7 @@ function withoutLeader(ms: number): { rig: ServerRig; client: TestClient; id: nu
   return { rig, client, id };
 }
 
-it('gives a later command its own wait', () => {
+it('gives a later command its own wait for a leader', () => {
   const { client } = withoutLeader(1000);
   expect(client.ask('SET x 1\n', 1000)).toBe('');
   expect(client.ask('GET x\n', noLeaderMs - 100)).toBe(REFUSED);
@@ -32,14 +32,14 @@ it('does not keep a PING waiting for a command that came after it', () => {
   expect(client.ask('GET x\n', noLeaderMs - 900)).toBe(`${REFUSED}+PONG\r\n${REFUSED}`);
 });
 
-it('counts the wait for input that the node could not read yet', () => {
+it('counts the wait from before the node could read the input', () => {
   const { client } = withoutLeader(1000);
   const pair = `SET x ${'v'.repeat(10_000)}\nGET x\n`;
   expect(client.ask(pair.repeat(100), 2000)).toBe(REFUSED.repeat(200));
   expect(client.ask('GET x\n', noLeaderMs - 100)).toBe('');
 });
 
-it('shares one wait among logins, feeds and the questions for the users', () => {
+it('shares one wait among logins, feeds and user confirmations', () => {
   const { client } = withoutLeader(6000);
   expect(client.ask('AUTH secret\nINCR n\nFEED 0 WAIT 100\nAUTH secret\nGET n\n', 2000)).toBe(
     REFUSED.repeat(5),
@@ -53,7 +53,7 @@ it('still answers a stale read of `nc -N` after a write was refused', () => {
   expect(client.ask('', 2500)).toMatch(/^-ERR no leader\r\n[^-]/);
 });
 
-it('starts nothing of a client that closed its connection while the node stood still', () => {
+it('executes no command of a client that disconnected while the node was paused', () => {
   const { rig, client, id } = withoutLeader(1000);
   client.ask('SET x 1\nGET x\nINCR n\n', 100);
   client.endSending();

@@ -1,11 +1,11 @@
-/** The log takes a bounded place on the disk, whatever is written. */
+/** The log's size on disk is bounded, whatever is written. */
 import { describe, expect, it } from 'vitest';
 import type { NodeOptions } from '../../src/server/node.ts';
 import { ServerRig } from './rig.ts';
 
 const SEGMENT_BYTES = 4096;
 const LOG_BYTES_MAX = 40_000;
-/** The segment that is written to, the next one, and one that is about to go; a batch may make one of them longer. */
+/** The active segment, the next one, and one that is about to be removed. A batch may make one of them longer. */
 const ALLOWED_BYTES = LOG_BYTES_MAX + 4 * SEGMENT_BYTES;
 
 function options(memtableBytes: number, logTailEntries: number | null): Partial<NodeOptions> {
@@ -21,7 +21,7 @@ function options(memtableBytes: number, logTailEntries: number | null): Partial<
   };
 }
 
-/** What the files of each node's log take. */
+/** The size of each node's log files. */
 function storedBytes(rig: ServerRig): number[] {
   return rig.machines.map(({ disk }) =>
     disk
@@ -32,7 +32,7 @@ function storedBytes(rig: ServerRig): number[] {
 }
 
 describe('the log of a node', () => {
-  it('keeps a tail of so many bytes for those who lag, where entries would allow more', () => {
+  it('limits the tail for lagging followers by bytes, even if the entry limit allows more', () => {
     const rig = new ServerRig(3, options(4096, 1_000_000));
     const client = rig.connect(rig.leader());
     let most = 0;
@@ -41,11 +41,11 @@ describe('the log of a node', () => {
       most = Math.max(most, ...storedBytes(rig));
     }
     expect(most).toBeLessThan(ALLOWED_BYTES);
-    // Who lags a little is not sent a snapshot: most of what is allowed is kept.
+    // Most of the allowed tail is kept, so a follower that lags a little needs no snapshot.
     for (const bytes of storedBytes(rig)) expect(bytes).toBeGreaterThan(LOG_BYTES_MAX / 2);
   });
 
-  it('has the store flushed when entries that fill no memtable fill the log', () => {
+  it('triggers a flush when it fills up before the memtable does', () => {
     const rig = new ServerRig(3, options(1024 * 1024, 10));
     const client = rig.connect(rig.leader());
     expect(client.ask('SET k first\r\n')).toBe('+OK\r\n');
@@ -58,7 +58,7 @@ describe('the log of a node', () => {
     expect(client.ask('GET k\r\n')).toBe('$5\r\nfirst\r\n');
   });
 
-  it('loses nothing with what it gives up, also when power fails', () => {
+  it('loses no data when it is truncated, even if power fails', () => {
     const rig = new ServerRig(3, options(4096, 1_000_000));
     const client = rig.connect(rig.leader());
     for (let n = 0; n < 120; n++) client.ask(`SET key:${n} ${String(n).repeat(400)}\r\n`, 30);
@@ -72,7 +72,7 @@ describe('the log of a node', () => {
     }
   });
 
-  it('is kept whole where that is asked for', () => {
+  it('is never truncated if the options say so', () => {
     const rig = new ServerRig(1, options(4096, null));
     const client = rig.connect(rig.leader());
     for (let n = 0; n < 40; n++) client.ask(`SET k ${'x'.repeat(1500)}\r\n`, 30);

@@ -1,4 +1,4 @@
-/** Nodes whose logs have rotted while they were down. */
+/** Nodes whose logs were damaged while they were down. */
 import { describe, expect, it } from 'vitest';
 import type { NodeOptions } from '../../src/server/node.ts';
 import { type LogRecord, recordsOf, rotHeader, rotPayload } from './log_records.ts';
@@ -39,7 +39,7 @@ function nodeOf(rig: ServerRig, id: number): NonNullable<TestMachine['node']> {
   return node;
 }
 
-/** The entries as they are in the log, to compare. */
+/** The log's entries, for comparison. */
 function entriesOf(rig: ServerRig, id: number): string[] {
   const { groupLog } = nodeOf(rig, id);
   const { firstIndex, lastIndex } = groupLog;
@@ -56,7 +56,7 @@ function expectAllWritten(rig: ServerRig, id: number): void {
 }
 
 describe('a follower with a damaged entry', () => {
-  it('starts, fetches it from the leader that is in office, and holds it durably', () => {
+  it('starts, refetches the entry from the current leader, and syncs it', () => {
     const { rig, leader, followers } = written();
     const [id] = followers;
     rig.crash(id);
@@ -72,7 +72,7 @@ describe('a follower with a damaged entry', () => {
     rig.crash(id);
     rig.crash(leader);
     rig.crash(followers[1]);
-    // Alone: nobody could give it anything.
+    // Start it alone, so that it cannot refetch anything.
     rig.boot(id);
     rig.run(50);
     expect(nodeOf(rig, id).status()).toMatchObject({ damaged_entries: 0 });
@@ -81,7 +81,7 @@ describe('a follower with a damaged entry', () => {
     expectAllWritten(rig, id);
   });
 
-  it('does so whatever byte of whatever record it is, also when nothing names the entry any more', () => {
+  it('refetches the entry whichever byte is damaged, including its header', () => {
     const { rig, leader, followers } = written();
     const [id] = followers;
     const machine = rig.machine(id);
@@ -105,14 +105,14 @@ describe('a follower with a damaged entry', () => {
   });
 });
 
-describe('damage that nobody can mend entry by entry', () => {
+describe('damaged entries that cannot be refetched', () => {
   const SHORT: Partial<NodeOptions> = {
     log: { segmentBytes: 4096, cacheBytes: 4096 },
     store: { memtableBytes: 4096, blockBytes: 256 },
     snapshots: { logTailEntries: 10, chunkBytes: 500, bytesPerSecondMax: 1_000_000 },
   };
 
-  it('is let go where tables cover it', () => {
+  it('are dropped if tables cover them', () => {
     const { rig, followers } = written({ ...SHORT, snapshots: { logTailEntries: 1000 } });
     const [id] = followers;
     const { flushedIndex } = nodeOf(rig, id).store;
@@ -127,10 +127,10 @@ describe('damage that nobody can mend entry by entry', () => {
     expectAllWritten(rig, id);
   });
 
-  it('is made up for by a snapshot where the others have compacted it', () => {
+  it('are replaced by a snapshot if the other nodes have compacted them', () => {
     const { rig, leader, followers } = written({ ...SHORT, store: { memtableBytes: 1 << 20 } });
     const [id] = followers;
-    // Tables of the leader cover what this node has in its log only.
+    // The leader has flushed entries that this node has only in its log.
     rig.kill(id);
     const machine = rig.machine(id);
     rotPayload(machine, entryAt(rig, machine, 5));
@@ -154,12 +154,12 @@ describe('damage that nobody can mend entry by entry', () => {
   });
 });
 
-describe('a node with a damaged entry that comes to lead', () => {
-  it('mends its log before it takes or answers anything', () => {
+describe('a new leader with a damaged entry', () => {
+  it('refetches the entry before it accepts or answers any request', () => {
     const { rig, leader, followers } = written();
     const [id, other] = followers;
     rig.crash(other);
-    // Only these two have the last of it.
+    // Only these two nodes have the last entries.
     const client = rig.connect(leader);
     expect(client.ask('SET last one\r\n')).toBe('+OK\r\n');
     rig.crash(leader);
@@ -173,7 +173,7 @@ describe('a node with a damaged entry that comes to lead', () => {
     expectAllWritten(rig, id);
   });
 
-  it('waits, and says for what, when nobody who answers can give it', () => {
+  it('waits and reports the reason when no reachable node has the entry', () => {
     const { rig, leader, followers } = written();
     const [id, other] = followers;
     rig.crash(other);
@@ -203,13 +203,13 @@ describe('a node with a damaged entry that comes to lead', () => {
     expect(client.ask('SET more two\r\n', 1000)).toBe('+OK\r\n');
   });
 
-  it('discards it when a majority never had it', () => {
+  it('discards the entry when a majority never had it', () => {
     const { rig, leader, followers } = written();
     const [a, b] = followers;
     const { lastIndex } = nodeOf(rig, leader).groupLog;
     rig.crash(a);
     rig.crash(b);
-    // Nobody is told that this is executed.
+    // This write is never acknowledged.
     expect(rig.connect(leader).ask('SET lost one\r\n', 100)).toBe('');
     rig.kill(leader);
     const machine = rig.machine(leader);
@@ -218,7 +218,7 @@ describe('a node with a damaged entry that comes to lead', () => {
     rig.boot(leader);
     rig.run(50);
     expect(nodeOf(rig, leader).groupLog.lastIndex).toBe(lastIndex + 1);
-    // With the first of them it leads, and cannot know; with both it can.
+    // With one peer it leads but cannot decide the entry. With both it can.
     rig.boot(a);
     rig.run(3000);
     expect(nodeOf(rig, leader).replica.isLeader).toBe(true);
@@ -233,8 +233,8 @@ describe('a node with a damaged entry that comes to lead', () => {
   });
 });
 
-describe('damage that is met while a node runs', () => {
-  /** A follower that lags: the leader has to read what it lacks from its segments. */
+describe('log damage that is found while a node runs', () => {
+  /** A lagging follower, whose missing entries the leader must read from its segments. */
   function lagging(options: Partial<NodeOptions> = {}): Written & { readonly seen: string[] } {
     const seen: string[] = [];
     const logger = { log: (_level: string, event: string) => seen.push(event) };
@@ -253,7 +253,7 @@ describe('damage that is met while a node runs', () => {
     ['payload', rotPayload],
     ['header', rotHeader],
   ] as const) {
-    it(`is mended when an entry is read for a follower (${what})`, () => {
+    it(`is repaired when an entry is read for a follower (${what})`, () => {
       const { rig, leader, followers, seen } = lagging();
       const { lastIndex } = nodeOf(rig, leader).groupLog;
       for (const index of [lastIndex - 30, lastIndex - 29, lastIndex - 20]) {
@@ -268,7 +268,7 @@ describe('damage that is met while a node runs', () => {
       expect(nodeOf(rig, leader).status()).toMatchObject({ damaged_entries: 0 });
       for (const id of followers) expect(entriesOf(rig, id)).toEqual(entriesOf(rig, leader));
       expectAllWritten(rig, followers[0]);
-      // What was mended is there after a crash.
+      // The refetched entry survives a crash.
       rig.crash(leader);
       rig.boot(leader);
       rig.run(3000);
@@ -276,7 +276,7 @@ describe('damage that is met while a node runs', () => {
     });
   }
 
-  it('is asked for at once, entry by entry, when there is much of it', () => {
+  it('is refetched entry by entry without delay when many entries are damaged', () => {
     const { rig, leader, followers } = lagging();
     const { lastIndex } = nodeOf(rig, leader).groupLog;
     for (let index = lastIndex - 35; index < lastIndex - 5; index++) {
@@ -288,13 +288,13 @@ describe('damage that is met while a node runs', () => {
       rig.run(1);
       if (nodeOf(rig, leader).groupLog.damagedCount > 0) refusingMs++;
     }
-    // Each takes a question, an answer and a sync.
+    // Each entry takes a request, a response and a sync.
     expect(refusingMs).toBeGreaterThan(0);
     expect(refusingMs).toBeLessThan(300);
     expect(entriesOf(rig, followers[0])).toEqual(entriesOf(rig, leader));
   });
 
-  it('is told when another node asks for the entry, which then comes from a third', () => {
+  it('is reported to a node that requests the entry, which then gets it from a third node', () => {
     const seen: unknown[] = [];
     const logger = { log: (_level: string, event: string) => seen.push(event) };
     const { rig, leader, followers } = written({ ...LONG_LOG, logger });
@@ -304,7 +304,7 @@ describe('damage that is met while a node runs', () => {
     rotPayload(rig.machine(leader), entryAt(rig, rig.machine(leader), 10));
     rig.boot(a);
     rig.run(3000);
-    // At its start, and by the one that was asked.
+    // Logged once at its start, and once by the node that it asked.
     expect(seen.filter((event) => event === 'log-damaged')).toHaveLength(2);
     for (const id of [a, leader]) {
       expect(rig.machine(id).failure).toBeNull();
@@ -313,7 +313,7 @@ describe('damage that is met while a node runs', () => {
     }
   });
 
-  it('holds up applying until the entry is mended', () => {
+  it('blocks applying until the entry is refetched', () => {
     const seen: unknown[] = [];
     const logger = { log: (_level: string, event: string) => seen.push(event) };
     const { rig, leader, followers } = written({ ...LONG_LOG, logger });
@@ -332,7 +332,7 @@ describe('damage that is met while a node runs', () => {
     expectAllWritten(rig, id);
   });
 
-  it('is flushed where it was applied and the others have compacted it', () => {
+  it('is covered by a flush if the entry was applied and the other nodes have compacted it', () => {
     const { rig, leader, followers } = lagging({
       store: { memtableBytes: 1 << 20 },
       snapshots: { logTailEntries: 10 },
@@ -350,13 +350,13 @@ describe('damage that is met while a node runs', () => {
     rotPayload(rig.machine(leader), damaged);
     rig.boot(id);
     rig.run(5000);
-    // Neither has an entry more been applied that a snapshot could be newer by, nor can one be: it takes no writes.
+    // No later entry is applied, so no newer snapshot exists. None can be applied either, since the node refuses writes.
     expect(nodeOf(rig, leader).status()).toMatchObject({ role: 'leader', damaged_entries: 0 });
     expect(rig.connect(leader).ask('SET more two\r\n')).toBe('+OK\r\n');
     expectAllWritten(rig, id);
   });
 
-  it('stops the node with segment, offset and entry when the disk refuses to read', () => {
+  it('stops the node with segment, offset and entry in the error when the disk refuses to read', () => {
     const { rig, leader, followers } = lagging();
     const { lastIndex } = nodeOf(rig, leader).groupLog;
     const { path, offset, index } = entryAt(rig, rig.machine(leader), lastIndex - 30);
@@ -370,8 +370,8 @@ describe('damage that is met while a node runs', () => {
   });
 });
 
-describe('a record whose name is lost', () => {
-  it('makes a group that is silent since then go through one election, and no more', () => {
+describe('a record with a damaged header', () => {
+  it('costs a group without later records exactly one election', () => {
     const { rig, followers } = written({ ...LONG_LOG, groups: [1, 2] });
     const [id] = followers;
     const machine = rig.machine(id);
@@ -384,7 +384,7 @@ describe('a record whose name is lost', () => {
     rig.run(50);
     const silent = nodeOf(rig, id).groups.get(2);
     const busy = nodeOf(rig, id).groups.get(1);
-    // What follows in its log names the entry for the busy group; of the silent one nothing follows.
+    // Later records identify the entry for the busy group. The idle group has no later records.
     expect([busy?.log.isFenced, silent?.log.isFenced]).toEqual([false, true]);
     expect(silent?.replica.raft.term).toBe((silent?.log.fenceTerm ?? 0) + 1);
     rig.run(3000);
@@ -400,7 +400,7 @@ describe('a record whose name is lost', () => {
 });
 
 describe('a sector that cannot be read', () => {
-  it('is mended in the middle of the log, and is no torn tail at its end', () => {
+  it('is repaired in the middle of the log, and is not mistaken for a torn tail at the end', () => {
     const { rig, followers } = written();
     const [id] = followers;
     const machine = rig.machine(id);
@@ -425,7 +425,7 @@ describe('a sector that cannot be read', () => {
 describe('a segment whose file is missing', () => {
   const SMALL_SEGMENTS: Partial<NodeOptions> = { log: { segmentBytes: 1024, cacheBytes: 1024 } };
 
-  it('is mended where its neighbours tell what it held', () => {
+  it('is refetched if the neighbouring segments show which entries it held', () => {
     const seen: string[] = [];
     const logger = { log: (_level: string, event: string) => seen.push(event) };
     const { rig, leader, followers } = written({ ...SMALL_SEGMENTS, logger });
@@ -451,12 +451,12 @@ describe('a segment whose file is missing', () => {
     expectAllWritten(rig, id);
   });
 
-  it('is named by the error where they do not', () => {
+  it('is named in the error if the neighbouring segments do not show its entries', () => {
     const { rig, followers } = written({ ...SMALL_SEGMENTS, groups: [1, 2] });
     const [id] = followers;
     const machine = rig.machine(id);
     rig.kill(id);
-    // The other group has nothing behind it.
+    // The other group has no later records.
     const { path } = entryAt(rig, machine, 20);
     machine.disk.loseName(path);
     rig.boot(id);
@@ -467,8 +467,8 @@ describe('a segment whose file is missing', () => {
   });
 });
 
-describe('reads that fail for once', () => {
-  it('are no damage of the log, whichever of those of a start they are', () => {
+describe('transient read errors', () => {
+  it('do not count as log damage, whichever read of the start fails', () => {
     const seen: string[] = [];
     const logger = { log: (_level: string, event: string) => seen.push(event) };
     const { rig, followers } = written();
@@ -484,7 +484,7 @@ describe('reads that fail for once', () => {
     }
     expect(seen.filter((event) => event.startsWith('log-'))).toEqual([]);
     expect(seen).toContain('node-started');
-    // However many there are, nothing is forgotten because of them: the start that meets too many ends with the error.
+    // Read errors never make the node drop entries: a start that hits too many fails with the error.
     for (let reads = 2; reads < 40; reads++) {
       rig.kill(id);
       for (let after = 1; after <= reads; after++) disk.failRead({ after, kind: 'log' });
@@ -494,7 +494,7 @@ describe('reads that fail for once', () => {
       if (failure !== null) expect(failure.message).toMatch(/EIO/);
     }
     expect(seen).not.toContain('log-entries-forgotten');
-    // Those that no start has met.
+    // The faults that no start has hit.
     rig.run(1000);
     rig.kill(id);
     rig.boot(id);

@@ -1,4 +1,4 @@
-/** The records of a machine's log, read by the format's description alone, to damage them. */
+/** Finds and damages the records of a machine's log, using only the documented format. */
 import { SimProcess } from '../../sim/env/process.ts';
 import type { ServerRig, TestMachine } from './rig.ts';
 
@@ -16,7 +16,7 @@ export interface LogRecord {
 
 const KINDS = ['entry', 'marker', 'reset', 'mend', 'fence'] as const;
 
-/** In the order of the log; of a log whose headers are intact. */
+/** Returns the records in log order. Their headers must be intact. */
 export function recordsOf(rig: ServerRig, { disk }: TestMachine): LogRecord[] {
   const seam = disk.attach(new SimProcess('looker', rig.scheduler));
   const records: LogRecord[] = [];
@@ -41,12 +41,12 @@ export function recordsOf(rig: ServerRig, { disk }: TestMachine): LogRecord[] {
   return records;
 }
 
-/** One byte of the payload changes. */
+/** Changes one byte of the payload. */
 export function rotPayload({ disk }: TestMachine, { path, offset }: LogRecord): void {
   disk.flipByte(path, offset + RECORD_HEADER_BYTES);
 }
 
-/** One byte of the header changes: nobody can say any more what it was. */
+/** Changes one byte of the header, so that the record can no longer be identified. */
 export function rotHeader({ disk }: TestMachine, { path, offset }: LogRecord): void {
   disk.flipByte(path, offset + 20);
 }

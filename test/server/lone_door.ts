@@ -1,4 +1,4 @@
-/** A front door without users, before a router and a store that a test plays itself. */
+/** A front door without users, over a router and a store that the test provides. */
 import { FrontDoor, type NodeView } from '../../src/server/front/front_door.ts';
 
 export function loneDoor(later: (task: () => void) => void, router: object, store: object = {}): FrontDoor {

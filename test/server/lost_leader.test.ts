@@ -3,12 +3,12 @@ import { expect, it } from 'vitest';
 import { DEFAULT_TIMING } from '../../src/raft/core.ts';
 import { ServerRig } from './rig.ts';
 
-it('follows a leader whose process ends right behind an election timeout, whichever connection is seen to end first', () => {
+it('elects a new leader within 1.3 election timeouts of a crash, whichever connection closes first', () => {
   const rig = new ServerRig(3);
   for (let n = 0; n < 30; n++) {
     const leader = rig.leader();
     rig.run(1500);
-    // Something is on its way whenever it ends.
+    // Keep a message in flight at the moment of the crash.
     const client = rig.connect(leader);
     for (let write = 0; write < 40; write++) {
       client.send(`SET a ${write}\r\n`);

@@ -1,4 +1,4 @@
-/** Groups that change, over simulated seams: what `MEMBER` answers, and what becomes of the nodes. */
+/** Membership changes on simulated nodes: the replies of `MEMBER`, and their effect on the nodes. */
 import { describe, expect, it } from 'vitest';
 import type { Logger } from '../../src/io/logger.ts';
 import { GRACE_MS } from '../../src/server/peers/ongoing_problems.ts';
@@ -30,11 +30,11 @@ describe('MEMBER', () => {
     for (const id of [1, 2, 3]) expect(rig.connect(id).ask('MEMBER LIST\r\n')).toBe(bulk(...lines));
   });
 
-  it('lists nobody by what a leader of before believes', () => {
+  it('does not list members from the view of a deposed leader', () => {
     const { rig, leader, other } = started(3);
     const client = rig.connect(leader);
     rig.run(100);
-    // It is cut off, and does not notice how time goes by.
+    // The node is partitioned, and does not notice time passing.
     const { clock } = rig.machine(leader);
     clock.freeze();
     for (const id of [1, 2, 3]) {
@@ -65,7 +65,7 @@ describe('MEMBER', () => {
     expect(rig.connect(4).ask('GET b\r\n')).toBe('$1\r\n2\r\n');
   });
 
-  it('adds a node whose log begins behind a snapshot', () => {
+  it('adds a node whose log starts after a snapshot', () => {
     const { rig, leader } = started(3);
     const client = rig.connect(leader);
     for (let n = 0; n < 40; n++) client.send(`SET k${n} ${n}\r\n`);
@@ -87,7 +87,7 @@ describe('MEMBER', () => {
     expect(rig.connect(4).ask('GET l39\r\n')).toBe('$2\r\n39\r\n');
   });
 
-  it('removes a node, also the leader itself, and goes on', () => {
+  it('removes a node, including the leader, and keeps serving', () => {
     const { rig, leader, other } = started(3);
     const client = rig.connect(other);
     expect(client.ask(`MEMBER REMOVE ${leader}\r\n`)).toBe(`:${leader}\r\n`);
@@ -99,7 +99,7 @@ describe('MEMBER', () => {
     expect(client.ask(`MEMBER REMOVE ${leader}\r\n`)).toBe(`:${leader}\r\n`);
   });
 
-  it('has left, and says so when it is started once more', () => {
+  it('makes a removed node report its removal when it is restarted', () => {
     const warnings: string[] = [];
     const logger: Logger = {
       log: (_level, event, fields) => {
@@ -134,14 +134,14 @@ describe('MEMBER', () => {
     for (const id of rest) expect(voters(rig, id)).toBe(rest.join(' '));
   });
 
-  it('refuses a node that has lost its disk under its old number', () => {
+  it('refuses a node that returns with an empty disk under its old id', () => {
     const { rig, leader } = started(3);
     const client = rig.connect(leader);
     expect(client.ask('MEMBER ADD node4:9000 77\r\n')).toBe(':4\r\n');
     rig.join(78);
     rig.run(2000);
     expect(client.ask('MEMBER LIST\r\n')).toContain('4 node4:9000 learner');
-    // Its own directory is let in.
+    // With its original directory the node is admitted.
     rig.crash(4);
     rig.boot(4, 77);
     rig.run(2000);
@@ -151,7 +151,7 @@ describe('MEMBER', () => {
     );
   });
 
-  it('hands leadership to the voter that is named', () => {
+  it('transfers leadership to the named voter', () => {
     const { rig, leader, other } = started(3);
     expect(rig.connect(leader).ask(`MEMBER TRANSFER ${other}\r\n`)).toBe('+OK\r\n');
     rig.run(1000);
@@ -161,7 +161,7 @@ describe('MEMBER', () => {
     );
   });
 
-  it('says what is wrong with what it is asked', () => {
+  it('explains invalid requests', () => {
     const { rig, leader } = started(3);
     const client = rig.connect(leader);
     const answers: readonly (readonly [string, string])[] = [
@@ -184,7 +184,7 @@ describe('MEMBER', () => {
     }
   });
 
-  it('refuses to remove a node whose absence would leave no majority that answers', () => {
+  it('refuses to remove a node if no reachable majority would remain', () => {
     const { rig, leader } = started(3);
     const [away = 0, here = 0] = [1, 2, 3].filter((id) => id !== leader);
     rig.crash(away);

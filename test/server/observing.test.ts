@@ -1,4 +1,4 @@
-/** What a node tells of itself: readiness, slow commands, and its tables for a backup. */
+/** Readiness, the slow log, and BACKUP. */
 import { describe, expect, it } from 'vitest';
 import { Histogram } from '../../src/base/histogram.ts';
 import { ServerRig } from './rig.ts';
@@ -53,7 +53,7 @@ describe('a node is not ready', () => {
 });
 
 describe('the slow log', () => {
-  it('keeps the command and key of what was slow, but no feed that waited', () => {
+  it('records the command and key of slow requests, but not waiting feeds', () => {
     const { rig, client } = started(1);
     expect(client.ask('SET quick v\nFEED $ WAIT 300\nSLOWLOG LEN\n')).toMatch(/:0\r\n$/);
     rig.machine(1).disk.setSlowness(1000);
@@ -64,7 +64,7 @@ describe('the slow log', () => {
     expect(client.ask('SLOWLOG RESET\nSLOWLOG LEN\n')).toBe('+OK\r\n:0\r\n');
   });
 
-  it('is set at run time, all or nothing, and keeps no password', () => {
+  it('is configured atomically at run time, and records no password', () => {
     const { client } = started(1);
     expect(client.ask('CONFIG SET slowlog-log-slower-than 0 slowlog-max-len x\n')).toMatch(/^-ERR/);
     expect(client.ask('SLOWLOG LEN\n')).toBe(':0\r\n');
@@ -83,7 +83,7 @@ describe('BACKUP', () => {
     expect(client.ask('BACKUP READ 2 0 1\nBACKUP OPEN\n')).toMatch(/^(-NOPERM a backup needs .*\r\n){2}$/);
   });
 
-  it('reads only within the tables that it holds, for four clients, and not for ever', () => {
+  it('reads only within its pinned tables, serves at most four clients, and times out', () => {
     const { rig, client } = started(1);
     expect(client.ask('BACKUP READ 2 0 1\n')).toContain('no backup is open');
     client.ask('SET k v\nBACKUP OPEN\n');
@@ -97,7 +97,7 @@ describe('BACKUP', () => {
   });
 });
 
-it('answers more long scans than it carries out at a time', () => {
+it('answers more long scans than it can run concurrently', () => {
   const { rig, client } = started(1);
   client.ask(`MSET ${Array.from({ length: 5000 }, (_none, n) => `k${n} v`).join(' ')}\n`);
   const scanners = Array.from({ length: 30 }, () => rig.connect(1));
@@ -106,7 +106,7 @@ it('answers more long scans than it carries out at a time', () => {
   expect(new Set(scanners.map((scanner) => scanner.take()))).toEqual(new Set(['*1\r\n$5\r\nk4999\r\n']));
 });
 
-it('refuses a family of commands without its subcommand and group 0, and takes a category without commands', () => {
+it('refuses a missing subcommand and group 0, and accepts an empty category', () => {
   expect(started(1).client.ask('SLOWLOG\nGROUP 0\nACL SETUSER ann -@pubsub\n')).toMatch(
     /^-ERR wrong number.*\r\n-ERR group '0' is not.*\r\n\+OK/,
   );

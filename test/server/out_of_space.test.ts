@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ServerRig, type TestClient } from './rig.ts';
 
-/** Nothing can be written behind a batch or two: a log grows into what was allocated before. */
+/** Writes fail after a batch or two, because the log first fills its preallocated space. */
 function lackSpace(rig: ServerRig, id: number): void {
   rig.machine(id).disk.lack('space-at-sync');
 }
@@ -30,7 +30,7 @@ it('a standalone node refuses writes with the reason, answers reads, and takes w
   expect([info(rig, 1, 'out_of_space'), rig.machine(1).failure]).toEqual(['no', null]);
 });
 
-it('a leader hands over, the cluster goes on, also for clients of that node, and it catches up', () => {
+it('a leader with a full disk transfers leadership, keeps serving its clients, and catches up later', () => {
   const rig = new ServerRig(3);
   const full = rig.leader();
   rig.run(2000);
@@ -62,7 +62,10 @@ it('a cluster in which no node has space takes writes again when a majority has 
   expect(rig.connect(2).ask('GET b\r\n', 3000)).toBe('$1\r\n2\r\n');
 });
 
-/** Until memtables are full, and what is committed can't be applied: tables can't be made, while the log's file is open. */
+/**
+ * Writes until the memtables are full and committed entries cannot be applied. Creating tables fails, but the log file is
+ * open.
+ */
 function fillMemory(rig: ServerRig, id: number, through: number): TestClient {
   rig.machine(id).disk.lack('descriptors');
   const writes = Array.from({ length: 32 }, (_, at) => `SET key${at} ${'x'.repeat(1000)}\r\n`);
@@ -76,7 +79,7 @@ function fillMemory(rig: ServerRig, id: number, through: number): TestClient {
 
 const SMALL = { store: { memtableBytes: 4096, blockBytes: 256 } };
 
-it('a standalone node that can apply nothing for want of space says so to those who read', () => {
+it('a standalone node that cannot apply for lack of space reports that to readers', () => {
   const rig = new ServerRig(1, SMALL);
   rig.leader();
   const writer = fillMemory(rig, 1, 1);
@@ -88,7 +91,7 @@ it('a standalone node that can apply nothing for want of space says so to those 
   expect(client.ask('GET key0\r\n')).toMatch(/^\$1000\r\n/);
 });
 
-it('a follower that can apply nothing for want of space has its reads answered by the leader', () => {
+it('a follower that cannot apply for lack of space forwards its reads to the leader', () => {
   const rig = new ServerRig(3, SMALL);
   const leader = rig.leader();
   rig.run(2000);
@@ -97,7 +100,7 @@ it('a follower that can apply nothing for want of space has its reads answered b
   expect(rig.connect(full).ask('GET key0\r\n', 1000)).toMatch(/^\$1000\r\n/);
 });
 
-it('a leader that can apply nothing for want of space hands over', () => {
+it('a leader that cannot apply for lack of space transfers leadership', () => {
   const rig = new ServerRig(3, SMALL);
   const full = rig.leader();
   rig.run(2000);
@@ -108,7 +111,7 @@ it('a leader that can apply nothing for want of space hands over', () => {
   expect(rig.connect(full).ask('GET a\r\n', 1000)).toBe('$1\r\n1\r\n');
 });
 
-it('a node that lacks descriptors when it first meets the others goes on, and knows them later', () => {
+it('a node that lacks file descriptors at first contact keeps running, and records its peers later', () => {
   const rig = new ServerRig(3);
   for (const id of [2, 3]) rig.network.block(`node${id}`, 'node1');
   rig.run(1000);

@@ -1,4 +1,4 @@
-/** A link and the acceptor at its other end, over a simulated network: what the one sends, and how far the other has read. */
+/** A link and the acceptor at its other end, over a simulated network. */
 import { encode } from '@msgpack/msgpack';
 import { describe, expect, it } from 'vitest';
 import { SimClock } from '../../sim/env/clock.ts';
@@ -44,31 +44,31 @@ function request(group: number, id: number): PeerFrame {
 class Pair {
   readonly scheduler = new Scheduler();
   readonly network: SimNetwork;
-  /** That of node 1. */
+  /** The process of node 1. */
   readonly process: SimProcess;
-  /** That of node 2. */
+  /** The process of node 2. */
   readonly peer: SimProcess;
   readonly #peerClock: SimClock;
   readonly link: PeerLink;
-  /** Ids that node 2 was handed. */
+  /** The request ids that node 2 received. */
   readonly read: number[] = [];
-  /** What node 1 was told each time its link went down. */
+  /** The argument of each `onDown` on node 1. */
   readonly downs: ([number, number][] | null)[] = [];
   readonly acceptors: PeerAcceptor[] = [];
-  /** As node 2 has them. */
+  /** Node 2's inbound connections. */
   readonly connections: Connection[] = [];
-  /** What node 1 was told of its way to node 2. */
+  /** The argument of each `onFailed` on node 1. */
   readonly failures: (string | null)[] = [];
-  /** Takes the answer to the last request that node 2 was handed. */
+  /** Responds to the last request that node 2 received. */
   answer: Answer = () => {};
-  /** Ids of the requests whose answers node 1 got by its link. */
+  /** The ids of the responses that node 1 received on its link. */
   readonly answers: number[] = [];
-  /** Of those that node 2 sent by its own link. */
+  /** The ids of the responses that node 2 sent on its own link. */
   readonly answeredByLink: number[] = [];
-  /** Whether the link took a request in the moment in which it went down. */
+  /** Whether the link accepted a request while it was going down. */
   tookWhenDown: boolean | null = null;
 
-  /** @param revision Of node 1. */
+  /** @param revision Node 1's protocol revision. */
   constructor(revision = 1) {
     const { scheduler } = this;
     const random = new SimRandom('pair');
@@ -154,7 +154,7 @@ class Pair {
 }
 
 describe('a link whose peer stops', () => {
-  it('is told, of each group, which request the peer has read last', () => {
+  it('learns the last request that the peer has read in each group', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.send(7, 3);
@@ -171,7 +171,7 @@ describe('a link whose peer stops', () => {
     ]);
   });
 
-  it('is told of nothing that was still on its way, which is never read', () => {
+  it('learns that requests still in transit were not read', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -187,7 +187,7 @@ describe('a link whose peer stops', () => {
     expect(pair.read).toEqual([10]);
   });
 
-  it('is told although its own process slept for longer than a peer may be silent', () => {
+  it('gets the goodbye even after its own process was paused beyond the ping timeout', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -201,7 +201,7 @@ describe('a link whose peer stops', () => {
     expect(pair.downs).toEqual([[[1, 10]]]);
   });
 
-  it('takes nothing more for a connection that has ended so, and dials anew', () => {
+  it('accepts no more frames after the goodbye, and redials', () => {
     const pair = new Pair();
     pair.acceptors[0].close();
     pair.run(20);
@@ -217,7 +217,7 @@ describe('a link whose peer stops', () => {
   it.each([
     ['waits to dial again', 10],
     ['dials somebody who does not answer', 5000],
-  ])('dials at once when the peer has spoken to it, while it %s', (_what, downMs) => {
+  ])('redials at once when the peer connects, while the link %s', (_what, downMs) => {
     const pair = new Pair();
     pair.network.block('node1', 'node2');
     pair.network.resetConnections('node1', 'node2');
@@ -227,7 +227,7 @@ describe('a link whose peer stops', () => {
     pair.link.hurry();
     pair.run(20);
     expect(pair.link.isUp).toBe(true);
-    // Once it is up there is nothing to do.
+    // Hurrying a link that is up has no effect.
     pair.link.hurry();
     pair.run(3000);
     expect(pair.acceptors.length).toBe(2);
@@ -237,7 +237,7 @@ describe('a link whose peer stops', () => {
     expect(pair.acceptors.length).toBe(2);
   });
 
-  it('is not hurried more than once a second', () => {
+  it('skips its back-off at most once a second', () => {
     const pair = new Pair();
     for (let n = 0; n < 100; n++) {
       pair.network.resetConnections('node1', 'node2');
@@ -245,11 +245,11 @@ describe('a link whose peer stops', () => {
       pair.link.hurry();
       pair.run(10);
     }
-    // Twice, and as often as it would have dialled without.
+    // Two extra dials, in addition to the regular ones.
     expect(pair.acceptors.length).toBeLessThan(30);
   });
 
-  it('is told nothing by a goodbye that does not arrive', () => {
+  it('reports no last request when the goodbye is lost', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -261,7 +261,7 @@ describe('a link whose peer stops', () => {
     expect(pair.downs).toEqual([null]);
   });
 
-  it('is told by each connection of that connection alone', () => {
+  it('gets a separate last request for each connection', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -274,7 +274,7 @@ describe('a link whose peer stops', () => {
 });
 
 describe('a link whose peer is silent', () => {
-  it('outlasts a sleep of its own process, in which nothing could be heard', () => {
+  it('survives a pause of its own process', () => {
     for (let atMs = 0; atMs < 1000; atMs += 100) {
       const pair = new Pair();
       pair.run(1000 + atMs);
@@ -286,7 +286,7 @@ describe('a link whose peer is silent', () => {
     }
   });
 
-  it('outlasts a sleep of the peer for two seconds, and not one of five', () => {
+  it('survives a two-second pause of the peer, but not a five-second one', () => {
     const pair = new Pair();
     pair.run(50);
     pair.peer.pause();
@@ -299,7 +299,7 @@ describe('a link whose peer is silent', () => {
     expect(pair.downs[0]).toBeNull();
   });
 
-  it('takes nothing for an answer that only fills up a frame whose length was damaged on its way', () => {
+  it('does not count bytes after a damaged frame length as pongs', () => {
     const pair = new Pair();
     pair.connections[0].write(new Uint8Array([0xe8, 0x03, 0, 0, 0, 0, 0, 0]));
     pair.run(5000);
@@ -311,7 +311,7 @@ describe('a link whose peer is silent', () => {
     expect(pair.answers).toEqual([1]);
   });
 
-  it('gives it up sooner when it is doubted, and not at all when it answers', () => {
+  it('drops a doubted peer sooner, unless the peer answers', () => {
     const pair = new Pair();
     pair.run(50);
     pair.link.doubt();
@@ -326,10 +326,10 @@ describe('a link whose peer is silent', () => {
   });
 });
 
-describe('an answer', () => {
+describe('a response', () => {
   const response = (id: number): PeerFrame => ({ kind: 'response', group: 1, id, result: ['ok'] });
 
-  it('comes by the connection of its request', () => {
+  it('returns on the connection of its request', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -339,7 +339,7 @@ describe('an answer', () => {
     expect(pair.answeredByLink).toEqual([]);
   });
 
-  it('comes before the goodbye of a node that stops', () => {
+  it('arrives before the goodbye of a node that stops', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -353,7 +353,7 @@ describe('an answer', () => {
   it.each([
     ['whose connection has ended', 1, true],
     ['of a node that expects no answers there', 0, false],
-  ])('to a request %s goes by the own link of who answers', (_what, revision, isReset) => {
+  ])('to a request %s takes the outbound link of the responder', (_what, revision, isReset) => {
     const pair = new Pair(revision);
     pair.send(1, 10);
     pair.run(50);
@@ -367,7 +367,7 @@ describe('an answer', () => {
 });
 
 describe('an acceptor', () => {
-  /** What it writes on a connection on which it gets these bytes; and whether it closes it in order or at once. */
+  /** Feeds these bytes to an acceptor. Returns what it writes, and how it closes the connection. */
   function told(...pieces: Uint8Array[]): { frames: PeerFrame[]; handed: number[]; end: string } {
     const reader = new FrameReader(1024);
     const handed: number[] = [];
@@ -406,7 +406,7 @@ describe('an acceptor', () => {
     });
     for (const piece of pieces) acceptor.onData(piece);
     acceptor.close();
-    // The system may still have had these for it.
+    // The kernel may still have had these bytes buffered.
     acceptor.onData(encodePeerFrame(request(1, 2 ** 40)));
     const frames: PeerFrame[] = [];
     for (let body = reader.next(); body !== null; body = reader.next()) frames.push(decodePeerFrame(body));
@@ -415,7 +415,7 @@ describe('an acceptor', () => {
 
   const OPENING = concatBytes([PREAMBLE, encodePeerFrame(HELLO)]);
 
-  it('says goodbye last, and reads nothing behind it', () => {
+  it('sends the goodbye last, and reads nothing after it', () => {
     const half = encodePeerFrame(request(1, 6));
     const { frames, handed, end } = told(
       OPENING,
@@ -431,16 +431,16 @@ describe('an acceptor', () => {
     expect(end).toBe('in order');
   });
 
-  it('says that it has read nothing where it was not even greeted', () => {
+  it('reports no requests read if it received no hello', () => {
     expect(told(PREAMBLE).frames).toEqual([{ kind: 'goodbye', lastRead: new Map() }]);
   });
 
-  it('says nothing to who may be no peer', () => {
+  it('sends no goodbye before the preamble is complete', () => {
     expect(told(PREAMBLE.subarray(0, 4)).frames).toEqual([]);
     expect(told(new Uint8Array([0, 1, 2, 3, 4, 5])).frames).toEqual([]);
   });
 
-  it('turns away a peer whose requests do not ascend, since it could not say what it has read of them', () => {
+  it('closes a connection whose request ids do not ascend', () => {
     for (const second of [4, 5]) {
       const { frames, handed, end } = told(
         OPENING,
@@ -455,8 +455,8 @@ describe('an acceptor', () => {
   });
 });
 
-describe('the frame goodbye', () => {
-  it('comes back as it was sent', () => {
+describe('the goodbye frame', () => {
+  it('survives encoding and decoding', () => {
     for (const lastRead of [
       new Map(),
       new Map([[1, 0]]),
@@ -480,12 +480,12 @@ describe('the frame goodbye', () => {
   });
 });
 
-describe('the frame hello', () => {
+describe('the hello frame', () => {
   function decoded(fields: unknown[]): PeerFrame {
     return decodePeerFrame(encode(fields));
   }
 
-  it('is that of a node that knows no revisions when it ends before that field', () => {
+  it('has revision 0 when it lacks the revision field', () => {
     expect(decoded([0, 1, 1, 2, 'node1:9000', 1])).toEqual({ ...HELLO, revision: 0 });
   });
 

@@ -1,4 +1,4 @@
-/** What an operator reads, in the log and in INFO, when nodes do not find together. */
+/** The log lines and INFO fields that an operator sees when nodes cannot reach each other. */
 import { describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import type { Logger } from '../../src/io/logger.ts';
@@ -17,7 +17,7 @@ const WATCHED = new Set([
   'node-is-a-member',
 ]);
 
-/** The lines of each node about who reaches whom, as `event about: why`. */
+/** Each node's log lines about reachability, as `event about: why`. */
 class Lines {
   readonly of = new Map<number, string[]>();
   readonly logger: Logger = {
@@ -55,7 +55,7 @@ const TEN_MINUTES_MS = 10 * 60 * 1000;
 const REFUSED = 'connection refused: no node listens there; start it, or correct its address';
 
 describe('a node', () => {
-  it('says nothing where all is well, nor of a peer that starts again', () => {
+  it('logs no problem in a healthy cluster, or when a peer restarts', () => {
     const { rig, lines } = started();
     rig.run(10_000);
     rig.kill(2);
@@ -66,7 +66,7 @@ describe('a node', () => {
     expect(info(rig, 1)).toEqual(['unreachable:none', 'problems:0']);
   });
 
-  it('says who is away and why, again at growing intervals, and when that is over', () => {
+  it('logs an unreachable peer with the cause, repeats that at growing intervals, and logs its return', () => {
     const { rig, lines } = started();
     rig.run(3000);
     rig.kill(2);
@@ -86,7 +86,7 @@ describe('a node', () => {
     expect(info(rig, 1)).toEqual(['unreachable:none', 'problems:0']);
   });
 
-  it('that reaches nobody says so in one line', () => {
+  it('that reaches no peer logs them all in one line', () => {
     const { rig, lines } = started();
     rig.run(3000);
     for (const id of [2, 3]) rig.kill(id);
@@ -94,7 +94,7 @@ describe('a node', () => {
     expect(lines.take(1)).toEqual([`peer-unreachable 2 at node2:9000, 3 at node3:9000: ${REFUSED}`]);
   });
 
-  it('tells a peer that hangs, or that nothing gets through to', () => {
+  it('reports a peer that hangs or is partitioned', () => {
     const { rig, lines } = started();
     rig.run(3000);
     rig.machine(2).process.pause();
@@ -112,7 +112,7 @@ describe('a node', () => {
     expect(lines.take(2)[0]).toMatch(/^peer-unreachable .*no answer.*firewall/);
   });
 
-  it('says which addresses differ when its --peers are not those of the others, as they do', () => {
+  it('and its peers log which addresses differ when their --peers do not match', () => {
     const lines = new Lines();
     const rig = new ServerRig(3, { logger: lines.logger });
     const members: Address[] = [1, 2, 4].map((id) => ({ host: `node${id}`, port: 9000 }));
@@ -129,7 +129,7 @@ describe('a node', () => {
     expect(rig.leader()).not.toBe(1);
   });
 
-  it('that was removed while it was away is told so by the others', () => {
+  it('that was removed while it was down learns that from its peers', () => {
     const { rig, lines } = started();
     const leader = rig.leader();
     const gone = (leader % 3) + 1;
@@ -149,7 +149,7 @@ describe('a node', () => {
     );
   });
 
-  it('that was removed while it ran knows it', () => {
+  it('that was removed while running reports that', () => {
     const { rig, lines } = started();
     const leader = rig.leader();
     const gone = (leader % 3) + 1;
@@ -162,7 +162,7 @@ describe('a node', () => {
     expect(lines.take(leader)).toEqual([]);
   });
 
-  it('that has moved, and is not found where it says, tells where the group looks for it', () => {
+  it('that has moved and is unreachable logs the address that the group has for it', () => {
     const { rig, lines } = started();
     rig.run(1000);
     expect(rig.connect(rig.leader()).ask('MEMBER ADD node4:9000 77\r\n')).toBe(':4\r\n');
@@ -177,7 +177,7 @@ describe('a node', () => {
     expect(lines.take(1).join('\n')).toContain(`peer-unreachable 4 at node4:9200: ${REFUSED}`);
   });
 
-  it('does not dial itself when the list of members still holds the one that it has replaced', () => {
+  it('does not dial itself when the member list still has the node that it replaced', () => {
     const dialled: string[] = [];
     const logger: Logger = {
       log: (_level, event, fields) => {
@@ -203,7 +203,7 @@ describe('a node', () => {
   });
 });
 
-describe('why a node is not reached', () => {
+describe('the cause of a failed connection', () => {
   it.each([
     ['ECONNREFUSED', 'no node listens there'],
     ['ENOTFOUND', 'the name of the host does not resolve'],
@@ -211,7 +211,7 @@ describe('why a node is not reached', () => {
     ['EHOSTUNREACH', 'no answer'],
     ['ETIMEDOUT', 'no answer'],
     ['EMFILE', 'the connection fails: what the system says'],
-  ])('is said of %s', (code, words) => {
+  ])('is explained for %s', (code, words) => {
     expect(explainFailure(new EnvelopeError(code, 'what the system says'))).toContain(words);
   });
 });

@@ -1,4 +1,4 @@
-/** Commands as people type, save and pipe them to the port, and what comes there that is none. */
+/** Commands as people type, save and pipe them, and input that is not commands at all. */
 import { describe, expect, it } from 'vitest';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
 import type { LogFields } from '../../src/io/logger.ts';
@@ -19,7 +19,7 @@ function standalone(): ServerRig {
   return rig;
 }
 
-/** What a client that sends this and then ends its side is answered; the connection must be closed behind it. */
+/** Sends the input, ends it, and returns the replies. The node must then close the connection. */
 function pipe(rig: ServerRig, bytes: string | Uint8Array): string {
   const client = rig.connect(1);
   client.send(bytes);
@@ -30,7 +30,7 @@ function pipe(rig: ServerRig, bytes: string | Uint8Array): string {
 }
 
 describe('piped text', () => {
-  it('may begin with a byte order mark, each file of several', () => {
+  it('may have a byte order mark at the start of each concatenated file', () => {
     const rig = standalone();
     const bytes = concatBytes([MARK, utf8('SET a 1\r\n'), MARK, utf8('SET b 2\r\nGET a\r\nGET b\r\n')]);
     expect(pipe(rig, bytes)).toBe('+OK\r\n+OK\r\n$1\r\n1\r\n$1\r\n2\r\n');
@@ -44,7 +44,7 @@ describe('piped text', () => {
     ['big', 'marked'],
     ['little', 'unmarked'],
   ] as const) {
-    it(`in UTF-16 is refused once, by its name: ${order} endian, ${mark}`, () => {
+    it(`in UTF-16 gets one error that names the encoding: ${order} endian, ${mark}`, () => {
       const rig = standalone();
       const name = order === 'little' ? 'UTF-16LE' : 'UTF-16BE';
       const refusal = `-ERR this is ${name} text, and commands are UTF-8: save the file as UTF-8, or convert it (iconv -f ${name} -t UTF-8)\r\n`;
@@ -60,7 +60,7 @@ describe('piped text', () => {
     expect(pipe(rig, lines)).toMatch(/^\+OK\r\n\$3\r\n v \r\n:\d+\r\n\+OK\r\n\$1\r\nw\r\n$/);
   });
 
-  it('with blanks that are no spaces is told so', () => {
+  it('with tabs or no-break spaces between words gets an error that says so', () => {
     const rig = standalone();
     const refusal = (shown: string): string =>
       `-ERR unknown command '${shown}': words are separated by spaces, not by tabs or other blanks\r\n`;
@@ -68,7 +68,7 @@ describe('piped text', () => {
     expect(pipe(rig, 'GET\u00a0k\nPING\n')).toBe(`${refusal('GET??k')}+PONG\r\n`);
   });
 
-  it('without an end of its last line is told that this one was not carried out', () => {
+  it('without a final line feed gets an error that the last line was not executed', () => {
     const rig = standalone();
     const refusal = '-ERR the last line has no end and was not carried out: end it with a line feed\r\n';
     expect(pipe(rig, 'SET x 1\nSET y 2')).toBe(`+OK\r\n${refusal}`);
@@ -82,7 +82,7 @@ describe('piped text', () => {
     );
   });
 
-  it('may go over to RESP and back, as redis-cli --pipe does at its end', () => {
+  it('may switch to RESP and back, as redis-cli --pipe does at its end', () => {
     const rig = standalone();
     const marker = '0123456789\r\n\0abcdefg';
     const bytes = `SET a 1\r\nSET b 2\nDEL a\r\n*2\r\n$4\r\nECHO\r\n$20\r\n${marker}\r\n*2\r\n$3\r\nDEL\r\n$1\r\nb\r\nPING\r\n`;
@@ -99,7 +99,7 @@ describe('HTTP', () => {
     ['a header of a host', 'host: 127.0.0.1\nFLUSHDB\r\n'],
   ];
   for (const [name, request] of requests) {
-    it(`ends the connection before anything behind its first line is carried out: ${name}`, () => {
+    it(`closes the connection without executing anything after the first line: ${name}`, () => {
       const rig = standalone();
       expect(pipe(rig, 'SET k v\n')).toBe('+OK\r\n');
       expect(pipe(rig, request)).toBe('-ERR this port does not speak HTTP\r\n');
@@ -114,7 +114,7 @@ describe('HTTP', () => {
     });
   }
 
-  it('is known by its headers, where its first line is too long to be kept', () => {
+  it('is recognised by its headers when the first line is too long to store', () => {
     const rig = new ServerRig(1, { limits: { keyBytes: 8, valueBytes: 16, lineBytes: 64 } });
     rig.leader();
     const request = `POST /${'x'.repeat(100)} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\nSET k v\r\n`;
@@ -124,13 +124,13 @@ describe('HTTP', () => {
     expect(pipe(rig, 'GET k\n')).toBe('$-1\r\n');
   });
 
-  it('is not what a key or a value may look like', () => {
+  it('is not detected in keys or values that resemble it', () => {
     const rig = standalone();
     const lines = 'SET /path HTTP/1.1\nGET /path\nSET POST 1\nGET POST\nSET Host: 1\nECHO HTTP/1.1\n';
     expect(pipe(rig, lines)).toBe('+OK\r\n$8\r\nHTTP/1.1\r\n+OK\r\n$1\r\n1\r\n+OK\r\n$8\r\nHTTP/1.1\r\n');
   });
 
-  it('is told to the log, once a minute', () => {
+  it('is logged once a minute', () => {
     const told: LogFields[] = [];
     const log = (_level: string, event: string, fields: LogFields = {}): void => {
       if (event === 'http-refused') told.push(fields);

@@ -1,4 +1,4 @@
-/** A group whose members were given other addresses than their log says: see `readdressed`. */
+/** A group whose members have moved from the addresses in their log; see `readdressed`. */
 import { expect, it } from 'vitest';
 import { ServerRig } from './rig.ts';
 
@@ -7,7 +7,7 @@ const NEW_PORT = 9100;
 const OLD_CLUSTER = 5;
 const CLUSTER = 6;
 
-/** A group of four, one of which has joined, so that its log has their addresses; all of them have moved, or some. */
+/** A group of four whose log holds their addresses, because one has joined. Some or all of them then move. */
 function moved(ids: readonly number[]): ServerRig {
   const rig = new ServerRig(3, { snapshots: { logTailEntries: 4, chunkBytes: 512, bytesPerSecondMax: 1e9 } });
   const leader = rig.leader();
@@ -32,7 +32,7 @@ it('elects a leader, and tells a node that joins where its members are', () => {
   const others = [1, 2, 3, 4].filter((id) => id !== leader);
   const client = rig.connect(leader, NEW_PORT);
   expect(client.ask('GET a\r\n')).toBe('$1\r\n1\r\n');
-  // The new node begins with a snapshot, which has the old addresses, and hears of the new ones from the leader alone.
+  // The new node starts from a snapshot with the old addresses, and learns the new ones only from the leader.
   for (let n = 0; n < 20; n++) client.send(`SET k${n} ${n}\r\n`);
   rig.run(500);
   client.ask('FLUSH\r\n');
@@ -47,14 +47,14 @@ it('elects a leader, and tells a node that joins where its members are', () => {
   expect(rig.connect(5).ask('MEMBER LIST\r\n')).toContain(`node1:${NEW_PORT} voter`);
   rig.network.healAll();
   rig.run(2000);
-  // Those that are left need the answers of the fifth.
+  // The remaining nodes need the fifth for a majority.
   rig.kill(leader);
   rig.kill(others[0] ?? 0);
   rig.run(3000);
   expect(rig.connect(5).ask('SET b 2\r\n', 3000)).toBe('+OK\r\n');
 });
 
-it('does not talk to a member that was not told', () => {
+it('does not connect to a member that lacks the new addresses', () => {
   const rig = moved([1, 2, 3]);
   const leader = rig.leader();
   const at = { host: 'node4', port: NEW_PORT };

@@ -22,7 +22,7 @@ export interface TestMachine {
   readonly id: number;
   readonly disk: SimDisk;
   readonly process: SimProcess;
-  /** Of the process that was started last. */
+  /** The clock of the latest process. */
   clock: SimClock;
   node: Node | null;
   failure: Error | null;
@@ -33,7 +33,7 @@ export class ServerRig {
   readonly machines: TestMachine[] = [];
   readonly network: SimNetwork;
   readonly #random: SimRandom;
-  /** Of the network and the disks. */
+  /** The events of the network and the disks. */
   readonly trace: Trace;
   readonly #members: Address[];
   readonly #options: Partial<NodeOptions>;
@@ -41,7 +41,7 @@ export class ServerRig {
   readonly #clockOffsetsMs: readonly number[];
   #boots = 0;
 
-  /** @param clockOffsetsMs By how much each node's clock is ahead; 0 where left out. */
+  /** @param clockOffsetsMs How far each node's clock is ahead. Default: 0. */
   constructor(nodes: number, options: Partial<NodeOptions> = {}, clockOffsetsMs: readonly number[] = []) {
     const { scheduler } = this;
     const trace = new Trace();
@@ -69,7 +69,7 @@ export class ServerRig {
     return new SimClock(this.scheduler, process, { offsetMs, driftPpm: 0 });
   }
 
-  /** Starts a new node with an empty disk, which the group has been told of as `node<id>` with this identity. */
+  /** Starts a new node with an empty disk. The group must already list it as `node<id>` with this identity. */
   join(identity: number): void {
     const id = this.machines.length + 1;
     this.#addMachine(id);
@@ -82,12 +82,12 @@ export class ServerRig {
     return machine;
   }
 
-  /** @param identity Of the data directory. */
+  /** @param identity The identity of the data directory. */
   boot(id: number, identity = id): void {
     this.bootWith(id, {}, identity);
   }
 
-  /** As `boot`, with options of its own. */
+  /** Like `boot`, with extra options. */
   bootWith(id: number, options: Partial<NodeOptions>, identity = id): void {
     const machine = this.machine(id);
     const { process, disk } = machine;
@@ -134,7 +134,7 @@ export class ServerRig {
     machine.process.restart();
   }
 
-  /** Its process ends; the machine goes on, and what was written is there. */
+  /** Ends the node's process. The machine keeps running, so unsynced writes survive. */
   kill(id: number): void {
     const machine = this.machine(id);
     machine.node = null;
@@ -164,7 +164,7 @@ export class TestClient {
   readonly #rig: ServerRig;
   readonly #connection: Connection;
   #received: Uint8Array[] = [];
-  /** It was let in. */
+  /** The connection was accepted. */
   isOpened = false;
   isClosed = false;
 
@@ -190,14 +190,14 @@ export class TestClient {
     this.#connection.write(typeof bytes === 'string' ? utf8(bytes) : bytes);
   }
 
-  /** Sends, lets time pass, and returns what has come back since. */
+  /** Sends, lets time pass, and returns the bytes received meanwhile. */
   ask(bytes: string | Uint8Array, ms = 500): string {
     this.send(bytes);
     this.#rig.run(ms);
     return this.take();
   }
 
-  /** As `ask`, and lets no more time pass than the answer takes. */
+  /** Like `ask`, but returns as soon as the reply arrives. */
   askUntilAnswered(bytes: string): string {
     this.send(bytes);
     const isWhole = (): boolean => {
@@ -219,7 +219,7 @@ export class TestClient {
     this.#connection.close();
   }
 
-  /** Sends no more, and goes on reading. */
+  /** Ends the client's output, and keeps reading. */
   endSending(): void {
     assert(this.#connection instanceof Endpoint, 'the connection is simulated');
     this.#connection.endSending();

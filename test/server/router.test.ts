@@ -1,4 +1,4 @@
-/** What a router does with requests on their way to a peer that goes. */
+/** How a router handles forwarded runs when its peer fails or is deposed. */
 import { describe, expect, it } from 'vitest';
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimProcess } from '../../sim/env/process.ts';
@@ -27,22 +27,22 @@ function write(n: number): Request {
   return { type: 'append', bucket: 'b', key: utf8('k'), value: utf8(`${n}`) };
 }
 
-/** Node 1's router; nodes 2 and 3 lead by turns. What is sent is collected, and answered by hand. */
+/** Node 1's router, with node 2 or 3 as leader. The test collects the frames sent and answers them itself. */
 class Bench {
   readonly scheduler = new Scheduler();
   readonly process = new SimProcess('node1', this.scheduler);
   readonly router: Router;
-  /** As they came: the answers to the runs that were asked, by the number of the run. */
+  /** The results received so far, by run number. */
   readonly answers: [number, string][] = [];
   leader: number | null = 2;
-  /** Runs that node 1 itself is to carry out; null: it does not read for itself. */
+  /** The runs that node 1 executes itself, or null if it serves no reads. */
   here: RunDone[] | null = null;
-  /** Nodes that know no runs. */
+  /** Nodes that are too old for runs. */
   readonly earlier = new Set<number>();
-  /** What was sent or carried out last. */
+  /** The last run that was sent or executed. */
   lastRun: Run = [];
   readonly unreachable = new Set<number>();
-  /** Peers that were. */
+  /** The peers that the router has doubted. */
   readonly doubted: number[] = [];
   #sent: { to: number; id: number }[] = [];
   #asked = 0;
@@ -81,7 +81,7 @@ class Bench {
     });
   }
 
-  /** Comes back for what is handed back, as a session does. */
+  /** Routes a run, and then its unexecuted rest, as a session does. */
   ask(...run: Request[]): void {
     const number = ++this.#asked;
     const texts: string[] = [];
@@ -95,14 +95,14 @@ class Bench {
     route(run);
   }
 
-  /** Ids of the requests that were sent there since this was last asked. */
+  /** The ids of the requests sent to the peer since the last call. */
   takeSent(to: number): number[] {
     const ids = this.#sent.filter((one) => one.to === to).map(({ id }) => id);
     this.#sent = this.#sent.filter((one) => one.to !== to);
     return ids;
   }
 
-  /** The connection to a node ends, and is not made anew. */
+  /** Ends the connection to a node without reconnecting. */
   lose(peer: number, lastRead: number | null): void {
     this.unreachable.add(peer);
     this.router.onPeerDown(peer, lastRead);
@@ -149,7 +149,7 @@ class Bench {
 }
 
 describe('a router whose peer says goodbye', () => {
-  it('hands what the peer has not read to the next leader, and waits for the answer to the rest', () => {
+  it('sends unread runs to the next leader, and waits for responses to the others', () => {
     const bench = new Bench();
     for (const n of [1, 2, 3, 4]) bench.ask(write(n));
     const ids = bench.takeSent(2);
@@ -164,7 +164,7 @@ describe('a router whose peer says goodbye', () => {
     ]);
   });
 
-  it('hands on everything when the peer has read nothing', () => {
+  it('resends every run when the peer has read none', () => {
     const bench = new Bench();
     for (const n of [1, 2]) bench.ask(write(n));
     bench.lose(2, NONE_READ);
@@ -176,7 +176,7 @@ describe('a router whose peer says goodbye', () => {
     ]);
   });
 
-  it('sends nothing anew that the peer has read, and waits longer for what it certainly answers', () => {
+  it('never resends a write that the peer has read, and waits longer for its response', () => {
     const bench = new Bench();
     for (const n of [1, 2]) bench.ask(write(n));
     const ids = bench.takeSent(2);
@@ -193,7 +193,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.takeSent(3)).toEqual([]);
   });
 
-  it('gives the next leader all the time that is left, whatever was waited for at the end of a connection', () => {
+  it('gives a resent run its full remaining timeout', () => {
     for (const isTold of [true, false]) {
       const bench = new Bench();
       bench.ask(write(1));
@@ -210,7 +210,7 @@ describe('a router whose peer says goodbye', () => {
     }
   });
 
-  it('takes no notice of an answer to what it has taken back', () => {
+  it('ignores a response to a run that it has taken back', () => {
     const bench = new Bench();
     bench.ask(write(1));
     const [id] = bench.takeSent(2);
@@ -221,7 +221,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.takeSent(3)).toHaveLength(1);
   });
 
-  it('asks reads anew, read or not', () => {
+  it('resends reads whether or not the peer has read them', () => {
     const bench = new Bench();
     for (let n = 0; n < 2; n++) bench.ask(READ);
     const [first] = bench.takeSent(2);
@@ -230,7 +230,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.takeSent(3)).toHaveLength(2);
   });
 
-  it('says that there is no leader when no other one comes, since nothing was executed', () => {
+  it('answers "no leader" for unread runs when no new leader appears', () => {
     const bench = new Bench();
     bench.ask(write(1));
     bench.lose(2, NONE_READ);
@@ -238,7 +238,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.answers).toEqual([[1, 'unavailable']]);
   });
 
-  it('leaves alone what was sent by an earlier connection, whatever is said on a later one', () => {
+  it('does not apply the goodbye to runs sent on an earlier connection', () => {
     const bench = new Bench();
     bench.ask(write(1));
     bench.lose(2, null);
@@ -250,7 +250,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.takeSent(3)).toEqual([]);
   });
 
-  it('leaves alone what is on its way to another peer', () => {
+  it('does not touch runs sent to another peer', () => {
     const bench = new Bench();
     bench.ask(write(1));
     bench.lose(3, NONE_READ);
@@ -262,7 +262,7 @@ describe('a router whose peer says goodbye', () => {
 describe('a run', () => {
   const RUN = [write(1), write(2), write(3)];
 
-  it('goes to the leader as one, and is answered as one', () => {
+  it('is forwarded in one frame and answered in one response', () => {
     const bench = new Bench();
     bench.ask(...RUN);
     const [id, ...others] = bench.takeSent(2);
@@ -274,7 +274,7 @@ describe('a run', () => {
   it.each([
     ['for want of a leader', STOPPING],
     ['since its answer is long enough', null],
-  ])('goes on with what was handed back %s', (_why, refusal) => {
+  ])('continues with its unexecuted rest %s', (_why, refusal) => {
     const bench = new Bench();
     bench.ask(...RUN);
     const to = refusal === null ? 2 : 3;
@@ -285,7 +285,7 @@ describe('a run', () => {
     expect(bench.answers).toEqual([[1, 'count count count']]);
   });
 
-  it('says of each write that was on its way that its outcome is unknown, and of the others what became of them', () => {
+  it('reports an unknown outcome only for the writes that were in flight', () => {
     const bench = new Bench();
     bench.ask(...RUN);
     const [id] = bench.takeSent(2);
@@ -295,7 +295,7 @@ describe('a run', () => {
     expect(bench.answers).toEqual([[1, 'count unknown unknown']]);
   });
 
-  it('is sent one by one to a node that knows no runs, and the rest to the next leader', () => {
+  it('is sent one request at a time to a node too old for runs, and the rest to the next leader', () => {
     const bench = new Bench();
     bench.earlier.add(2);
     bench.ask(...RUN);
@@ -312,7 +312,7 @@ describe('a run', () => {
     expect(bench.answers).toEqual([[1, 'count unknown count']]);
   });
 
-  it('is told why the leader refuses, when nobody takes it in time', () => {
+  it('fails with the reason of the last refusal when no node accepts it in time', () => {
     const bench = new Bench();
     const told: Result[] = [];
     bench.router.route(RUN, (results) => told.push(...results));
@@ -323,7 +323,7 @@ describe('a run', () => {
     expect(told).toEqual(RUN.map(() => LEADER_OUT_OF_SPACE));
   });
 
-  it('that comes from a node that knows no runs is answered as it expects it', () => {
+  it('from a node too old for runs is answered in the old format', () => {
     const bench = new Bench();
     bench.leader = 1;
     const answers: PeerFrame[] = [];
@@ -339,7 +339,7 @@ describe('a run', () => {
     ]);
   });
 
-  it('of long answers comes back in several frames', () => {
+  it('with long results is answered in several frames', () => {
     const bench = new Bench();
     bench.leader = 1;
     bench.here = [];
@@ -355,7 +355,7 @@ describe('a run', () => {
     ]);
   });
 
-  it('is refused when it answers more than was asked', () => {
+  it('rejects a response with more results than requests', () => {
     const bench = new Bench();
     bench.ask(write(1));
     const [id] = bench.takeSent(2);
@@ -368,7 +368,7 @@ describe('a run', () => {
 describe('reads', () => {
   const DAMAGED = errorResult('corruption', 'a table is damaged');
 
-  it('go to the leader at once when this node cannot answer them, with those behind them', () => {
+  it('go to the leader at once, with the reads after them, when this node cannot answer', () => {
     const bench = new Bench();
     bench.here = [];
     bench.ask(READ, READ);
@@ -376,12 +376,12 @@ describe('reads', () => {
     expect(bench.lastRun).toEqual([READ, READ]);
     bench.reply(2, bench.takeSent(2)[0], { results: [COUNT, COUNT], refusal: null });
     expect(bench.answers).toEqual([[1, 'count count']]);
-    // The next ones may well be answered here.
+    // The next reads may be answered locally.
     bench.ask(READ);
     expect(bench.here).toHaveLength(1);
   });
 
-  it('are not sent to and fro when the leader cannot answer either', () => {
+  it('do not bounce between nodes when the leader cannot answer either', () => {
     const bench = new Bench();
     bench.here = [];
     bench.ask(READ);
@@ -392,7 +392,7 @@ describe('reads', () => {
     expect(bench.here).toHaveLength(1);
   });
 
-  it('that meet damage everywhere say so when time is up, and only they', () => {
+  it('that hit damage on every node fail at the deadline, without failing other reads', () => {
     const bench = new Bench();
     bench.here = [];
     bench.leader = 1;
@@ -418,7 +418,7 @@ describe('reads', () => {
     expect(bench.answers).toEqual([[1, 'unavailable unavailable']]);
   });
 
-  it('are given up together when the leader does not answer in time', () => {
+  it('fail together when the leader does not answer in time', () => {
     const bench = new Bench();
     bench.ask(READ, READ);
     bench.run(10_100);
@@ -427,7 +427,7 @@ describe('reads', () => {
 });
 
 describe('a router that stops', () => {
-  it('says that the node stops, whatever becomes of what is under way here', () => {
+  it('answers "the node is stopping" for local runs that come back unexecuted', () => {
     const bench = new Bench();
     bench.here = [];
     bench.leader = 1;
@@ -441,8 +441,8 @@ describe('a router that stops', () => {
   });
 });
 
-describe('a router whose peer goes without a word', () => {
-  it('leaves open what it has sent there, a moment later', () => {
+describe('a router whose peer disconnects without a goodbye', () => {
+  it('reports an unknown outcome for forwarded writes after a short wait', () => {
     const bench = new Bench();
     for (const n of [1, 2]) bench.ask(write(n));
     const ids = bench.takeSent(2);
@@ -459,8 +459,8 @@ describe('a router whose peer goes without a word', () => {
   });
 });
 
-describe('a router whose process stands still', () => {
-  it('reads the answers that have come before it gives up what they are for', () => {
+describe('a router whose process was paused', () => {
+  it('reads pending responses before it times out their runs', () => {
     const bench = new Bench();
     bench.ask(write(1));
     const [id] = bench.takeSent(2);
@@ -474,8 +474,8 @@ describe('a router whose process stands still', () => {
   });
 });
 
-describe('a router that hears of another leader', () => {
-  it('asks its reads there at once', () => {
+describe('a router that learns of a new leader', () => {
+  it('resends its reads to the new leader at once', () => {
     const bench = new Bench();
     bench.ask(READ);
     const [id] = bench.takeSent(2);
@@ -487,7 +487,7 @@ describe('a router that hears of another leader', () => {
     expect(bench.answers).toEqual([[1, 'count']]);
   });
 
-  it('never asks a write again that the old one may carry out, and takes its answer as long as it may be alive', () => {
+  it('never retries a write that the old leader may commit, and accepts its response while it may be alive', () => {
     const bench = new Bench();
     for (const n of [1, 2, 3]) bench.ask(write(n));
     const ids = bench.takeSent(2);
@@ -496,7 +496,7 @@ describe('a router that hears of another leader', () => {
     bench.run(1900);
     expect(bench.takeSent(3)).toEqual([]);
     bench.answer(2, ids[0]);
-    // It was not carried out.
+    // The write did not execute.
     bench.answer(2, ids[1], STOPPING);
     bench.run(200);
     expect(bench.takeSent(3)).toHaveLength(1);
@@ -506,7 +506,7 @@ describe('a router that hears of another leader', () => {
     ]);
   });
 
-  it('gives up what the old one has in hand soon after that one is found to be gone', () => {
+  it('abandons the writes at the old leader soon after that node is found to be down', () => {
     const bench = new Bench();
     bench.ask(write(1));
     bench.move(3);
@@ -515,7 +515,7 @@ describe('a router that hears of another leader', () => {
     expect(bench.answers).toEqual([[1, 'unknown']]);
   });
 
-  it('still hands on what the old one says that it has not read', () => {
+  it('still resends the runs that the old leader reports as unread', () => {
     const bench = new Bench();
     for (const n of [1, 2]) bench.ask(write(n));
     const ids = bench.takeSent(2);
@@ -526,7 +526,7 @@ describe('a router that hears of another leader', () => {
     expect(bench.takeSent(3)).toHaveLength(1);
   });
 
-  it('leaves alone what the leader has that it already knew, and what nobody has taken over', () => {
+  it('keeps its forwarded runs when the leader is unchanged or no new one is known', () => {
     const bench = new Bench();
     for (const request of [write(1), READ]) bench.ask(request);
     const ids = bench.takeSent(2);
@@ -560,7 +560,7 @@ describe('while a member runs an earlier version', () => {
       expiry: { type: 'never' },
       answer: 'flag',
     },
-  ])('the leader carries out a run up to a $type that the member would not understand', (write) => {
+  ])('the leader executes a run only up to a $type that the member would not understand', (write) => {
     const bench = new Bench();
     bench.earlier.add(3);
     bench.here = [];
@@ -571,7 +571,7 @@ describe('while a member runs an earlier version', () => {
     expect(bench.answers).toEqual([[1, 'count invalid']]);
   });
 
-  it('it is sent no pattern, which it would ignore', () => {
+  it('that member is never sent a pattern, which it would ignore', () => {
     const bench = new Bench();
     bench.earlier.add(2);
     bench.ask({ type: 'keys', bucket: 'b', prefix: of.key, match: of.key });

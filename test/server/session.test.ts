@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { recordsOf, rotPayload } from './log_records.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
-/** What a client types, line by line, and what it is answered. */
+/** Each line that a client sends, with the expected reply. */
 function transcript(client: TestClient, lines: readonly (readonly [string, string])[]): void {
   for (const [line, reply] of lines) {
     expect([line, client.ask(`${line}\r\n`)]).toEqual([line, reply]);
@@ -84,7 +84,7 @@ describe('a session', () => {
     expect(client.isClosed).toBe(true);
   });
 
-  it('keeps the order of a pipeline: reads see the writes before them and none behind', () => {
+  it('keeps the order of a pipeline: a read sees earlier writes and no later ones', () => {
     const rig = new ServerRig(3);
     rig.leader();
     rig.run(200);
@@ -101,7 +101,7 @@ describe('a session', () => {
     }
   });
 
-  it('carries out what was sent before the client stopped sending', () => {
+  it('executes the commands that arrived before the client ended its input', () => {
     const rig = new ServerRig(3);
     rig.leader();
     rig.run(200);
@@ -142,14 +142,14 @@ describe('a session', () => {
     expect(client.ask('GET k\r\n')).toBe('$-1\r\n');
   });
 
-  it('says so when a write was under way as its leader was lost', () => {
+  it('reports an unknown outcome when the leader is lost during a write', () => {
     const rig = new ServerRig(3);
     const leader = rig.leader();
     rig.run(200);
     const follower = leader === 1 ? 2 : 1;
     const client = rig.connect(follower);
     rig.run(100);
-    // The leader gets the request and cannot reach anybody any more.
+    // The leader receives the request, and then cannot reach any node.
     for (const id of [1, 2, 3]) if (id !== leader) rig.network.block(`node${leader}`, `node${id}`);
     expect(client.ask('SET k v\r\n', 15_000)).toMatch(/^-ERR unknown outcome: /);
   });
@@ -168,7 +168,7 @@ describe('damage', () => {
     expect(client.ask('GET absent\n')).toMatch(/^(\$-1|-ERR corruption in )/);
   });
 
-  it('in the middle of the log lets the node start, which answers nothing that may miss what is lost', () => {
+  it('in the middle of the log lets the node start, but not give answers that may lack the lost entries', () => {
     const rig = new ServerRig(1);
     rig.leader();
     const client = rig.connect(1);
@@ -185,7 +185,7 @@ describe('damage', () => {
     expect(after.ask('SET k0 v\n', 12_000)).toMatch(/^-ERR the leader waits for damaged entries of its log/);
   });
 
-  it('of term and vote missing beside a log is not taken for a new node', () => {
+  it('is reported when a log exists but term and vote are missing', () => {
     const rig = new ServerRig(1);
     rig.leader();
     expect(rig.connect(1).ask('SET k v\n')).toBe('+OK\r\n');
@@ -201,7 +201,7 @@ describe('damage', () => {
     }
   });
 
-  it('of a log missing beside term and vote is not taken for a node that has nothing', () => {
+  it('is reported when term and vote exist but the log is missing', () => {
     const rig = new ServerRig(1);
     rig.leader();
     expect(rig.connect(1).ask('SET k v\n')).toBe('+OK\r\n');

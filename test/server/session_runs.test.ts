@@ -1,4 +1,4 @@
-/** What of a client's commands travels together, and how much one connection makes a node hold. */
+/** Which commands share a run, and how much memory one connection can use. */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
@@ -13,7 +13,7 @@ const MIB = 1024 * 1024;
 
 /** A session whose runs wait until the test answers them. */
 class Waiting {
-  /** What is under way: one run at a time. */
+  /** The run in flight. */
   run: Run = [];
   written = '';
   isPaused = false;
@@ -55,7 +55,7 @@ class Waiting {
     return this.run.map(({ type }) => type);
   }
 
-  /** Answers all that is under way; what goes on its way next. */
+  /** Answers the run in flight, and returns the request types of the next run. */
   answer(result: Result = { type: 'ok' }): string[] {
     const results = this.run.map(() => result);
     this.run = [];
@@ -66,7 +66,7 @@ class Waiting {
 }
 
 describe('the commands of a connection', () => {
-  it('travel together as long as they write, or read by the same terms', () => {
+  it('share a run while they all write, or all read at the same consistency level', () => {
     const rig = new Waiting();
     expect(rig.ask('SET a 1\nDEL b\nPING\nINCR c\nGET a\nGET b\nREAD STALE GET a\nDBSIZE\nGET d\n')).toEqual([
       'set',
@@ -80,7 +80,7 @@ describe('the commands of a connection', () => {
     expect(rig.answer()).toEqual([]);
   });
 
-  it('are answered in one write and in their order, those among them that need nobody', () => {
+  it('are answered in order and in one write, including local commands', () => {
     const rig = new Waiting();
     rig.ask('PING\nSET a 1\nECHO x\nNONSENSE\nSET b 1\n');
     expect(rig.written).toBe('');
@@ -88,7 +88,7 @@ describe('the commands of a connection', () => {
     expect(rig.written).toMatch(/^\+PONG\r\n\+OK\r\n\$1\r\nx\r\n-ERR .*\r\n\+OK\r\n$/);
   });
 
-  it('that come while others are under way go together next', () => {
+  it('that arrive while a run is in flight form the next run', () => {
     const rig = new Waiting();
     expect(rig.ask('SET a 1\n')).toEqual(['set']);
     for (let n = 0; n < 3; n++) rig.ask('SET b 1\n');
@@ -102,7 +102,7 @@ describe('the commands of a connection', () => {
     expect(rig.written).toBe(`+OK\r\n-ERR '${verb.toLowerCase()}' is not allowed in a transaction\r\n`);
   });
 
-  it('are carried out before a client that has ended is left', () => {
+  it('are executed before the connection of a finished client is closed', () => {
     const rig = new Waiting();
     let closed = 0;
     Object.assign(rig.connection, { close: () => closed++ });
@@ -113,8 +113,8 @@ describe('the commands of a connection', () => {
   });
 });
 
-describe('what a connection holds', () => {
-  it('is bounded in commands, and in their bytes', () => {
+describe('the memory of a connection', () => {
+  it('is bounded by the number and the bytes of the commands in a run', () => {
     const rig = new Waiting();
     expect(rig.ask('SET k v\n'.repeat(1500))).toHaveLength(1024);
     expect(rig.answer()).toHaveLength(476);
@@ -126,7 +126,7 @@ describe('what a connection holds', () => {
     expect(rig.ask(`SET k ${'v'.repeat(5 * MIB)}\n`.repeat(2))).toHaveLength(1);
   });
 
-  it('is bounded in long keys', () => {
+  it('is bounded when keys are long', () => {
     expect(new Waiting().ask(`GET ${'k'.repeat(MIB / 16)}\n`.repeat(40))).toHaveLength(16);
   });
 
@@ -143,11 +143,11 @@ describe('what a connection holds', () => {
     `MSETNX ${keys}`,
     `TXN THEN 11 DEL ${keys}`,
     `READ LEASE MGET ${keys}`,
-  ])('is counted wherever it stands (%#)', (line) => {
+  ])('counts the bytes of every argument (%#)', (line) => {
     expect(new Waiting().ask(`${line}\n`.repeat(8))).toHaveLength(1);
   });
 
-  it('is bounded for writes that answer with values by what those before answered', () => {
+  it('is bounded for writes that return values, by the size of earlier replies', () => {
     const rig = new Waiting();
     const answers: [bytes: number, next: number][] = [
       [1, 5],
@@ -162,7 +162,7 @@ describe('what a connection holds', () => {
     expect(rig.ask('GETDEL k\n'.repeat(1000))).toHaveLength(128);
   });
 
-  it('keeps no more than a little of what comes behind', () => {
+  it('includes only a little of the input that follows the run', () => {
     const rig = new Waiting();
     rig.ask('SET k v\n');
     rig.ask(`SET k ${'v'.repeat(10_000)}\n`);
@@ -173,7 +173,7 @@ describe('what a connection holds', () => {
     expect([rig.isPaused, rig.run.length]).toEqual([false, 2]);
   });
 
-  it('waits for a client that does not read its answers', () => {
+  it('stops growing while the client does not read its replies', () => {
     const rig = new Waiting();
     rig.connection.bufferedBytes = 16 * MIB;
     expect(rig.ask('GET k\n')).toEqual([]);
@@ -204,14 +204,14 @@ describe('a connection that asks for codes', () => {
   const LOST: Result = { type: 'error', code: 'unknown', message: 'the leader was lost' };
   const WRONG: Result = { type: 'error', code: 'invalid', message: 'not an integer' };
 
-  it('is told them for the commands between asking and taking that back, also within one run', () => {
+  it('gets them until it turns them off, even within one run', () => {
     const rig = new Waiting();
     rig.ask('SET k v\nERRORS CODES\nSET k v\nERRORS PLAIN\nSET k v\n');
     rig.answer(NO_LEADER);
     expect(rig.written.match(/-\w+/g)).toEqual(['-ERR', '-UNAVAILABLE', '-ERR']);
   });
 
-  it('is told them for what became of a command, wherever that stands, and else the words alone', () => {
+  it('gets them for failures at any depth of a reply, but not for invalid commands', () => {
     const rig = new Waiting();
     rig.ask('SET k v\n');
     rig.answer(NO_LEADER);

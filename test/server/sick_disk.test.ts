@@ -93,7 +93,7 @@ describe('one sick disk', () => {
     ]);
   });
 
-  it('is found on an idle leader', () => {
+  it('is detected on an idle leader', () => {
     const group = new Group();
     const [leader] = group.settle();
     group.sicken(leader, HANGS);
@@ -101,7 +101,7 @@ describe('one sick disk', () => {
     expect(group.status(leader)).toMatchObject({ role: 'follower', ready: 'disk slow' });
   });
 
-  it('is left behind as quickly right after another has recovered', () => {
+  it('loses leadership just as quickly right after another disk has recovered', () => {
     const group = new Group();
     let [leader] = group.settle();
     for (let round = 0; round < 4; round++) {
@@ -123,7 +123,7 @@ describe('one sick disk', () => {
     expect(group.status(healthy[0]).term).toBe(Number(term) + 1);
   });
 
-  it('is refused the leadership until the moment that its node is ready again', () => {
+  it('cannot receive leadership until its node is ready again', () => {
     const group = new Group();
     const [leader, sick] = group.settle();
     const client = group.rig.connect(leader);
@@ -146,7 +146,7 @@ describe('one sick disk', () => {
     expect(healthy).toContain(group.status(healthy[0]).leader);
   });
 
-  it('hands back a read that was waiting for it', () => {
+  it('does not block a read that was waiting on its node', () => {
     const group = new Group();
     const [leader, follower] = group.settle();
     group.sicken(follower, HANGS);
@@ -177,7 +177,7 @@ describe('one sick disk', () => {
     expect(group.status(leader)).toMatchObject({ role: 'leader', ready: 'yes' });
   });
 
-  it('leads after all when the others cannot elect one of their own', () => {
+  it('becomes leader anyway when no healthy node can be elected', () => {
     const group = new Group();
     const [leader, sick, other] = group.settle();
     group.sicken(sick, 400);

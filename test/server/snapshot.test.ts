@@ -10,7 +10,7 @@ const SMALL: Partial<NodeOptions> = {
   snapshots: { logTailEntries: 10, chunkBytes: 500, bytesPerSecondMax: 1_000_000 },
 };
 
-/** Writes that fill many memtables, through any node that runs. */
+/** Fills many memtables with writes, through any running node. */
 function fill(rig: ServerRig, through: number, name: string): void {
   const client = rig.connect(through);
   for (let n = 0; n < 20; n++) {
@@ -18,7 +18,7 @@ function fill(rig: ServerRig, through: number, name: string): void {
     for (let i = 0; i < 20; i++) lines += `SET ${name}:${n}:${i} ${'x'.repeat(80)}\r\n`;
     expect(client.ask(lines, 300)).toBe('+OK\r\n'.repeat(20));
   }
-  // What is deleted must not come back with the snapshot.
+  // Deleted keys must not return with the snapshot.
   expect(client.ask(`DEL ${name}:0:0\r\n`, 300)).toBe('+OK\r\n');
 }
 
@@ -32,7 +32,7 @@ function keys(rig: ServerRig, id: number): string[] {
   return found;
 }
 
-/** Waits until all that run have applied the same. */
+/** Waits until all running nodes have applied the same entries. */
 function catchUp(rig: ServerRig): void {
   for (let waited = 0; waited < 300; waited++) {
     const nodes = rig.machines.flatMap(({ node, process }) => (node !== null && process.alive ? [node] : []));
@@ -51,7 +51,7 @@ function others(rig: ServerRig, leader: number): [number, number] {
 }
 
 describe('a follower that lags behind the log', () => {
-  it('gets the state and goes on, and the log of the others stays short', () => {
+  it('installs a snapshot and catches up, while the logs of the others stay short', () => {
     const rig = new ServerRig(3, SMALL);
     const leader = rig.leader();
     const [away] = others(rig, leader);
@@ -65,14 +65,14 @@ describe('a follower that lags behind the log', () => {
     expect(rig.machine(away).node?.groupLog.firstIndex).toBeGreaterThan(200);
     expect(keys(rig, away)).toEqual(keys(rig, leader));
     expect(keys(rig, away).length).toBe(399);
-    // And it is a node like any other.
+    // Afterwards it works like any other node.
     rig.crash(leader);
     rig.run(3000);
     fill(rig, away, 'b');
     expect(keys(rig, away).length).toBe(798);
   });
 
-  it('gets it all the same when connections break again and again', () => {
+  it('gets the snapshot even when connections keep breaking', () => {
     const rig = new ServerRig(3, SMALL);
     const leader = rig.leader();
     const [away] = others(rig, leader);
@@ -87,7 +87,7 @@ describe('a follower that lags behind the log', () => {
     expect(keys(rig, away)).toEqual(keys(rig, leader));
   });
 
-  it('gets it while the others write more than the tail of their logs holds', () => {
+  it('gets the snapshot while the others write more than their log tails hold', () => {
     const rig = new ServerRig(3, { ...SMALL, flow: { ...DEFAULT_FLOW, appendBytesMax: 2000 } });
     const leader = rig.leader();
     const [away] = others(rig, leader);
@@ -105,7 +105,7 @@ describe('a follower that lags behind the log', () => {
     expect(behind).toBeLessThanOrEqual(20);
   });
 
-  it('survives a power loss at any moment of it', () => {
+  it('survives a power loss at any point of the transfer', () => {
     const rig = new ServerRig(3, SMALL);
     const leader = rig.leader();
     const [away] = others(rig, leader);

@@ -3,7 +3,7 @@ import { ServerRig, type TestClient } from './rig.ts';
 
 const HELD_BACK = /^-ERR too stale: /;
 
-/** A group of three, with the node that leads and one that follows. */
+/** A group of three, with its leader and one follower. */
 function settle(): { rig: ServerRig; leader: number; follower: number } {
   const rig = new ServerRig(3);
   const leader = rig.leader();
@@ -36,7 +36,7 @@ function isolate(rig: ServerRig, id: number): void {
   );
 }
 
-describe('reads by choice', () => {
+describe('read consistency levels', () => {
   it('answers each consistency on each node as the table says', () => {
     const { rig } = settle();
     for (const { id } of rig.machines) {
@@ -73,7 +73,7 @@ describe('reads by choice', () => {
     }
   });
 
-  it('tells the revision that a stale read was answered at, in the form of each command', () => {
+  it('returns the revision of a stale read together with the usual reply of each command', () => {
     const { rig, follower } = settle();
     const client = rig.connect(follower);
     const written = Number(/^:(\d+)/.exec(client.ask('SETX k REV VALUE v\r\n'))?.[1]);
@@ -87,7 +87,7 @@ describe('reads by choice', () => {
 });
 
 describe('a stale read', () => {
-  it('is answered at once on a node that is cut off, until its age is used up, and then refused', () => {
+  it('is answered at once on a partitioned node until MAXAGE is exceeded, and then refused', () => {
     const { rig, leader, follower } = settle();
     const client = rig.connect(follower);
     expect(client.ask('SET k 1\r\nREAD STALE MAXAGE 5000 GET k\r\n')).toBe('+OK\r\n$1\r\n1\r\n');
@@ -103,7 +103,7 @@ describe('a stale read', () => {
     expect(client.ask('READ STALE MAXAGE 5000 GET k\r\n')).toBe('$1\r\n2\r\n');
   });
 
-  it('is refused by a deposed leader behind a partition, which still hears its follower', () => {
+  it('is refused by a partitioned, deposed leader that still hears from one follower', () => {
     const rig = new ServerRig(5);
     const leader = rig.leader();
     rig.run(200);
@@ -121,7 +121,7 @@ describe('a stale read', () => {
     }
   });
 
-  it('waits for the revision that its client has seen elsewhere, and is refused when that does not come', () => {
+  it('waits for MINREV, and is refused if the node does not reach it', () => {
     const { rig, leader, follower } = settle();
     const far = rig.connect(follower);
     far.ask('READ STALE GET k\r\n');
@@ -140,7 +140,7 @@ describe('a stale read', () => {
     );
   });
 
-  it('needs a proof of the life that the node is in', () => {
+  it('needs a new proof of freshness after a restart', () => {
     const { rig, follower } = settle();
     rig.connect(follower).ask('SET k 1\r\nREAD STALE GET k\r\n');
     isolate(rig, follower);
@@ -152,7 +152,7 @@ describe('a stale read', () => {
     );
   });
 
-  it('never goes back on a connection, whatever the terms of the reads in a pipeline', () => {
+  it('never goes back in time on a connection, whatever levels a pipeline mixes', () => {
     const { rig, leader, follower } = settle();
     const writer = rig.connect(leader);
     const reader: TestClient = rig.connect(follower);
@@ -168,7 +168,7 @@ describe('a stale read', () => {
     expect(seen).toEqual([...seen].sort((a, b) => a - b));
   });
 
-  it('waits for no proof where reads are frequent', () => {
+  it('does not wait for a proof of freshness when reads are frequent', () => {
     const { rig, follower } = settle();
     const client = rig.connect(follower);
     client.ask('SET k 1\r\nREAD STALE MAXAGE 4000 GET k\r\n');

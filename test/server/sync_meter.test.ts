@@ -11,7 +11,7 @@ function sync(meter: SyncMeter, ticks: number, bytes = 0): void {
   meter.endSync(wait);
 }
 
-it('takes a disk for crawling after four slow syncs of five, and no sooner', () => {
+it('counts a disk as slow after four slow syncs out of five, and no sooner', () => {
   const meter = new SyncMeter(50);
   for (const ticks of [7, 7, 0, 7]) sync(meter, ticks);
   expect(meter.usualMs).toBe(0);
@@ -19,7 +19,7 @@ it('takes a disk for crawling after four slow syncs of five, and no sooner', () 
   expect(meter.usualMs).toBe(300);
 });
 
-it('allows a large sync its time, but shows all of it to other nodes', () => {
+it('allows extra time for a large sync, but reports its full duration to peers', () => {
   const meter = new SyncMeter(50);
   for (let n = 0; n < 5; n++) sync(meter, 21, 64 * MIB);
   expect([meter.usualMs, meter.peakMs]).toEqual([0, 1000]);

@@ -1,4 +1,4 @@
-/** Nodes with damaged tables, over simulated seams: what they answer meanwhile, and how they are mended. */
+/** Simulated nodes with damaged tables: how they are repaired, and what they answer meanwhile. */
 
 import { describe, expect, it } from 'vitest';
 import type { Logger } from '../../src/io/logger.ts';
@@ -21,7 +21,7 @@ interface Cluster {
   readonly follower: number;
 }
 
-/** Three nodes that hold the same, most of it in tables. */
+/** Three nodes with the same data, most of it in tables. */
 function filled(options: Partial<NodeOptions> = {}): Cluster {
   const rig = new ServerRig(3, { ...OPTIONS, ...options });
   const leader = rig.leader();
@@ -37,7 +37,7 @@ function filled(options: Partial<NodeOptions> = {}): Cluster {
   return { rig, leader, follower: (leader % 3) + 1 };
 }
 
-/** Breaks data of every table. */
+/** Damages data in every table. */
 function breakTables(rig: ServerRig, id: number): number {
   const { disk } = rig.machine(id);
   let broken = 0;
@@ -65,7 +65,7 @@ function info(rig: ServerRig, id: number, name: string): string {
 }
 
 describe('a node with damaged tables', () => {
-  it('answers all reads by way of others, and is mended', () => {
+  it('answers all reads through other nodes, and repairs its tables', () => {
     const { rig, follower } = filled();
     expect(breakTables(rig, follower)).toBeGreaterThan(3);
     expectAll(rig.connect(follower));
@@ -73,14 +73,14 @@ describe('a node with damaged tables', () => {
     expect(rig.machine(follower).failure).toBe(null);
     expect(info(rig, follower, 'damaged_tables')).toBe('0');
     expect(Number(info(rig, follower, 'mended_tables'))).toBeGreaterThan(0);
-    // By its own tables alone.
+    // Read from its own tables only.
     const client = rig.connect(follower);
     for (let n = 0; n < KEYS; n++) {
       expect(client.ask(`READ STALE MAXAGE 100000 GET ${nameOf(n)}\r\n`, 100)).toContain(value(n));
     }
   });
 
-  it('finds damage that nobody reads, when it scrubs', () => {
+  it('finds unread damage by scrubbing', () => {
     const { rig, follower } = filled({ store: { ...OPTIONS.store, scrubBytesPerSecond: 100_000 } });
     breakTables(rig, follower);
     rig.run(30_000);
@@ -89,7 +89,7 @@ describe('a node with damaged tables', () => {
     expect(rig.machine(follower).failure).toBe(null);
   });
 
-  it('hands over when it leads, and is mended', () => {
+  it('transfers leadership if it leads, and repairs its tables', () => {
     const { rig, leader } = filled();
     breakTables(rig, leader);
     expectAll(rig.connect(leader));
@@ -99,7 +99,7 @@ describe('a node with damaged tables', () => {
     expect(info(rig, leader, 'damaged_tables')).toBe('0');
   });
 
-  it('applies nothing that depends on damaged keys, and takes over a whole state instead', () => {
+  it('does not apply entries that depend on damaged keys, and installs a snapshot instead', () => {
     const { rig, leader, follower } = filled();
     breakTables(rig, follower);
     const client = rig.connect(leader);
@@ -118,7 +118,7 @@ describe('a node with damaged tables', () => {
     }
   });
 
-  it('fetches the whole state once more when what it has installed cannot be read', () => {
+  it('fetches the snapshot again when the installed one is unreadable', () => {
     let isArmed = true;
     let strike = (_id: number): void => {};
     const logger: Logger = {
@@ -131,7 +131,7 @@ describe('a node with damaged tables', () => {
     const { rig, leader, follower } = filled({ logger });
     strike = (id) => breakTables(rig, id);
     const client = rig.connect(leader);
-    // The state machine's time is one of its own keys.
+    // The state machine stores the cluster time under an internal key.
     expect(client.ask('SETEX temporary 1000 1\r\n')).toBe('+OK\r\n');
     breakTables(rig, follower);
     for (let n = 0; n < KEYS; n++) client.send(`APPEND ${nameOf(n)} !\r\n`);
@@ -146,7 +146,7 @@ describe('a node with damaged tables', () => {
     }
   });
 
-  it('is mended under writes, and nothing is lost by a restart', () => {
+  it('is repaired during writes, and loses nothing in a restart', () => {
     const { rig, leader, follower } = filled();
     breakTables(rig, follower);
     const client = rig.connect(leader);
@@ -167,9 +167,9 @@ describe('a node with damaged tables', () => {
     }
   });
 
-  it('starts although it cannot read who belongs to its group, and is rebuilt', () => {
+  it('starts even if its stored membership is unreadable, and is rebuilt', () => {
     const { rig, leader, follower } = filled();
-    // The configuration becomes a part of the data.
+    // The configuration is flushed into the tables.
     expect(rig.connect(leader).ask('MEMBER ADD node4:9000 77\r\n')).toBe(':4\r\n');
     rig.join(77);
     rig.run(3000);
@@ -189,13 +189,13 @@ describe('a node with damaged tables', () => {
     expect(info(rig, follower, 'rebuilt')).toBe('1');
     expect(info(rig, follower, 'voters')).toBe('1 2 3 4');
     expectAll(rig.connect(follower));
-    // It counts itself again: it can lead.
+    // It knows that it is a member again, so it can lead.
     expect(rig.connect(leader).ask(`MEMBER TRANSFER ${follower}\r\n`)).toBe('+OK\r\n');
     rig.run(1000);
     expect(rig.leader()).toBe(follower);
   });
 
-  it('installs once more what it has fetched when it cannot read there who belongs to its group', () => {
+  it('installs a snapshot again when the membership in the first one is unreadable', () => {
     let left = 0;
     let strike = (_id: number): void => {};
     const seen: string[] = [];
@@ -210,7 +210,7 @@ describe('a node with damaged tables', () => {
     const { rig, leader, follower } = filled({ logger, snapshots: { logTailEntries: 10 } });
     expect(rig.connect(leader).ask('MEMBER ADD node4:9000 77\r\n')).toBe(':4\r\n');
     rig.join(77);
-    // Until nothing is held for it any more.
+    // Wait until no tables are pinned for it.
     rig.run(35_000);
     rig.crash(follower);
     const client = rig.connect(rig.leader());
@@ -236,9 +236,9 @@ describe('a node with damaged tables', () => {
     expectAll(rig.connect(follower));
   });
 
-  it('takes no writes as a leader that cannot apply them, and a client is told that they were not carried out', () => {
+  it('refuses writes as unavailable when it leads and cannot apply them', () => {
     const { rig } = filled();
-    // The state machine's time is one of its own keys: without it a node starts and must be rebuilt.
+    // The cluster time is stored under an internal key. If that is unreadable, the node starts but must be rebuilt.
     expect(rig.connect(rig.leader()).ask('SETEX temporary 1000 1\r\n')).toBe('+OK\r\n');
     for (const id of [1, 2, 3]) expect(rig.connect(id).ask('FLUSH\r\n')).toContain('+OK');
     rig.run(500);
@@ -251,7 +251,7 @@ describe('a node with damaged tables', () => {
       }
       rig.boot(id);
     }
-    // These two elect one of them, and whom they could be rebuilt from is away.
+    // These two elect a leader, while the only node that they could rebuild from is down.
     rig.run(1000);
     const client = rig.connect(rig.leader());
     const follower = rig.connect(3 - rig.leader());
@@ -266,9 +266,9 @@ describe('a node with damaged tables', () => {
     replica?.propose({ type: 'tick' }, (result) => told.push(result));
     replica?.administer({ type: 'member-remove', id: 3 }, (result) => told.push(result));
     expect(told).toEqual([LEADER_REBUILDS, LEADER_REBUILDS]);
-    // Entries of new leaders, since they hand over to each other, and nothing else.
+    // The log gains only the entries of new leaders, as the two transfer leadership back and forth.
     expect(Number(info(rig, rig.leader(), 'last_index')) - Number(last)).toBeLessThan(4);
-    // Whom they could be rebuilt from must stay.
+    // The node that they could rebuild from must not be removed.
     expect(client.ask('MEMBER REMOVE 3\r\n', 3500)).toMatch(rebuilt);
     expect(client.ask('MEMBER LIST\r\n')).toContain('3 ');
     expect(client.ask('GET counter\r\n', 3500)).toMatch(
@@ -281,10 +281,10 @@ describe('a node with damaged tables', () => {
     expect(client.ask('SET counter 2\r\n')).toBe('+OK\r\n');
   });
 
-  it('treats what the disk refuses to read as damage, and one refusal as none', () => {
+  it('treats persistent read errors as damage, but not a single one', () => {
     const { rig, follower } = filled();
     const { disk } = rig.machine(follower);
-    // Reads that fail for once.
+    // Transient read errors.
     for (let after = 1; after <= 5; after++) disk.failRead({ after: 2 * after, kind: 'table' });
     const reader = rig.connect(follower);
     for (let n = 0; n < KEYS; n++) {
@@ -304,7 +304,7 @@ describe('a node with damaged tables', () => {
     }
   });
 
-  it('starts with tables that the disk refuses to read, and mends them', () => {
+  it('starts with unreadable tables, and repairs them', () => {
     const { rig, follower } = filled();
     const { disk } = rig.machine(follower);
     rig.crash(follower);
@@ -326,7 +326,7 @@ describe('a node with damaged tables', () => {
     expect(rig.machine(follower).failure?.message).toMatch(/EIO/);
   });
 
-  it('stops at what it cannot apply when its tables are not to be put aside', () => {
+  it('stops at an entry that it cannot apply when quarantine is turned off', () => {
     const { rig, leader, follower } = filled({ store: { ...OPTIONS.store, damagedTables: 'refuse' } });
     breakTables(rig, follower);
     const client = rig.connect(leader);
@@ -335,7 +335,7 @@ describe('a node with damaged tables', () => {
     expect(rig.machine(follower).failure?.message).toContain('the checksum of a data block does not match');
   });
 
-  it('stops when it is the last member before it could fetch what it cannot read', () => {
+  it('stops when it becomes the only member before it has fetched the damaged data', () => {
     const { rig, leader, follower } = filled({ snapshots: { bytesPerSecondMax: 100, chunkBytes: 64 } });
     const other = 6 - leader - follower;
     breakTables(rig, follower);
@@ -347,7 +347,7 @@ describe('a node with damaged tables', () => {
     expect(rig.machine(follower).failure).toBe(null);
     client.send(`MEMBER REMOVE ${leader}\r\n`);
     rig.run(1000);
-    // What it has begun to fetch goes on coming, from who is not a member any more.
+    // The fetch that it started continues, from a node that is no longer a member.
     expect(rig.machine(follower).failure).toBe(null);
     expect(info(rig, follower, 'voters')).toBe(`${follower}`);
     rig.crash(leader);
@@ -357,7 +357,7 @@ describe('a node with damaged tables', () => {
     );
   });
 
-  it('says what is damaged when nobody has another copy', () => {
+  it('reports the damage when no other node has a copy', () => {
     const { rig, leader } = filled();
     for (const id of [1, 2, 3]) breakTables(rig, id);
     const client = rig.connect(leader);
@@ -372,7 +372,7 @@ describe('a node with damaged tables', () => {
   });
 });
 
-it('gives nothing of a state that must be rebuilt to another node, or to a backup', () => {
+it('does not serve a state that must be rebuilt to a peer or a backup', () => {
   const { rig, leader, follower } = filled();
   const [one, other] = [follower, 6 - leader - follower].map(
     (id) => rig.machine(id).node?.replica.tableRepair,

@@ -1,3 +1,4 @@
+/** The node's ports. Accepts connections, and tells peers from clients, and the clients' protocols apart, by the first byte. */
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
 import type { GroupId } from '../../log/entry.ts';

@@ -1,3 +1,4 @@
+/** Delivers the frames that arrive from peers to the replica, the router or the disk monitor. */
 import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { decodeMessage } from '../../replica/message_codec.ts';

@@ -1,3 +1,9 @@
+/**
+ * The runs that this node has forwarded to a leader, until they are answered, returned or lost.
+ *
+ * A forwarded write is never sent again unless it certainly did not execute: the leader refused it, or shut down and reported
+ * that it had not read it. Otherwise its result is `unknown`. Reads may always be sent again.
+ */
 import { sometimes } from '../../base/rare.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run, RunOutcome } from '../../kv/run.ts';

@@ -1,3 +1,4 @@
+/** Executes runs on this node's replica, for its own clients and for peers that forward theirs. */
 import { isWrite } from '../../kv/request.ts';
 import type { Run, RunDone } from '../../kv/run.ts';
 import { PEER_REVISION } from '../peers/peer_protocol.ts';

@@ -1,3 +1,4 @@
+/** The options of a router, which its parts share. */
 import type { Clock } from '../../io/clock.ts';
 import type { Random } from '../../io/random.ts';
 import type { GroupId } from '../../log/entry.ts';

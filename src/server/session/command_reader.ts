@@ -1,3 +1,4 @@
+/** Reads commands from a connection's parser, and enforces the limits that apply before login and while memory is full. */
 import { bytesOfFields } from '../../kv/request.ts';
 import { fatal } from '../../protocol/arguments.ts';
 import type { ClientCommand } from '../../protocol/command.ts';

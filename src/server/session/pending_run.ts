@@ -1,3 +1,7 @@
+/**
+ * The run that a connection is collecting or executing, and the rules for which commands may share a run: consecutive writes,
+ * or consecutive reads at the same consistency level. Local commands join any run, to keep their place among the replies.
+ */
 import { size } from '../../base/sizes.ts';
 import { bytesOfFields, isLongRead, type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
 import type { Dialect } from '../../protocol/answer.ts';

@@ -1,3 +1,4 @@
+/** Turns the results of a run into the bytes of its replies, and records statistics and slow commands. */
 import type { Result } from '../../kv/result.ts';
 import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
 import type { ClientState } from '../front/client_state.ts';
