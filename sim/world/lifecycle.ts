@@ -1,7 +1,4 @@
-/**
- * How nodes come and go: the process of a machine is started, stopped in order, killed, or ends with the machine's power;
- * or a node gives up, which it may where its disk has given it reason to.
- */
+/** Starts, stops, kills and crashes nodes. A node may stop by itself only if a disk fault explains it. */
 
 import { isShortage } from '../../src/base/shortage.ts';
 import type { LogFields, Logger, LogLevel } from '../../src/io/logger.ts';
@@ -13,26 +10,26 @@ import type { Probe } from '../report/probe.ts';
 import type { Settings } from './checks/power_cut.ts';
 import type { PowerCutWatch } from './checks/power_cut_watch.ts';
 import type { Machine } from './machine.ts';
-import type { World } from './world.ts';
+import type { NodeControl, WorldState } from './state.ts';
 
 export const DATA = '/data';
-/** Of a window after which replicas compare what they have applied. */
+/** By default, replicas compare their digests after this many entries. */
 const DIGEST_WINDOW_ENTRIES = 8;
 
 export interface LifecycleParts {
   readonly powerCuts: PowerCutWatch;
   readonly founders: readonly Address[];
-  /** Null: nobody is told. */
+  /** Observes the run for a report, if there is one. */
   readonly probe: Probe | null;
   readonly onLine: ((line: string) => void) | null;
 }
 
-export class Lifecycle {
-  readonly #world: World;
+export class Lifecycle implements NodeControl {
+  readonly #world: WorldState;
   readonly #parts: LifecycleParts;
   #incarnations = 0;
 
-  constructor(world: World, parts: LifecycleParts) {
+  constructor(world: WorldState, parts: LifecycleParts) {
     this.#world = world;
     this.#parts = parts;
   }
@@ -50,7 +47,7 @@ export class Lifecycle {
     this.#world.onBoot(machine.id);
   }
 
-  /** Ends a machine's process at once; what its disk had not synced may be lost. */
+  /** Cuts a machine's power. Unsynced data may be lost. */
   crash(machine: Machine): void {
     this.#world.note('crash', machine.id);
     this.#world.crashes++;
@@ -60,7 +57,7 @@ export class Lifecycle {
     this.#world.atlas.onEnded(machine.id);
   }
 
-  /** Ends the process alone. */
+  /** Kills the process; the machine keeps its unsynced data. */
   kill(machine: Machine): void {
     this.#world.note('kill', machine.id);
     this.#world.crashes++;
@@ -69,14 +66,14 @@ export class Lifecycle {
     this.#world.atlas.onEnded(machine.id);
   }
 
-  /** As an operator does it; the process ends by itself, a little later. */
+  /** Stops a node gracefully. Its process exits a little later. */
   stopInOrder(machine: Machine): void {
     const { node, process } = machine;
     if (node === null || !process.alive || process.paused) return;
     process.run(() =>
       node.stop((error) => {
         if (error !== null) this.onNodeError(machine, 'stop', 'did not stop in order', error);
-        // Not from inside of its own callback.
+        // The process must not exit inside its own callback.
         this.#world.scheduler.soon(
           process.guard(() => this.#world.scheduler.soon(() => this.#exit(machine, node))),
         );
@@ -110,7 +107,7 @@ export class Lifecycle {
     );
   }
 
-  /** While it runs, a node waits for what a system may lack for a while; to start it may need some of it. */
+  /** A running node must wait out a lack of space or descriptors. Only a start may fail over one. */
   #onFailure(machine: Machine, error: Error): void {
     if (isShortage(error)) {
       this.#world.fail(
@@ -120,7 +117,7 @@ export class Lifecycle {
     } else this.onNodeError(machine, 'node failure', 'stopped', error);
   }
 
-  /** Other replicas mend what a disk has damaged: what a node itself has got wrong must not pass for that. */
+  /** Fails if a table is damaged without an injected fault. Otherwise repair would hide a node's own bugs. */
   checkTables({ id, node }: Machine): void {
     const [table] = node?.store.quarantined ?? [];
     if (table === undefined || this.#world.atlas.isInjured(id)) return;
@@ -138,7 +135,7 @@ export class Lifecycle {
       snapshots: tuning.snapshots,
       clockDriftPpmMax: tuning.clockDriftPpmMax,
       clockSettlingMs: tuning.clockSettlingMs,
-      digestWindowEntries: DIGEST_WINDOW_ENTRIES,
+      digestWindowEntries: tuning.digestWindowEntries ?? DIGEST_WINDOW_ENTRIES,
       timeouts: { noLeaderMs: tuning.noLeaderMs, answerMs: tuning.answerMs },
       log: { segmentBytes: tuning.segmentBytes, cacheBytes: tuning.cacheBytes },
       store: {
@@ -148,6 +145,7 @@ export class Lifecycle {
         tableBytes: tuning.memtableBytes,
         levelBytes: 2 * tuning.memtableBytes,
         levelGrowth: 3,
+        compaction: tuning.compaction ?? 'levelled',
         immutableMemtablesMax: tuning.immutableMemtablesMax,
         stepBytes: tuning.stepBytes,
         scrubBytesPerSecond: tuning.scrubBytesPerSecond,
@@ -157,8 +155,8 @@ export class Lifecycle {
     };
   }
 
-  /** What a start has not read yet it would take for what was always there: nobody could start this machine again. */
-  endUnknowing(machine: Machine): void {
+  /** Kills a starting node whose disk just lost data undetectably, because it would trust what it reads. */
+  abortUnsafeStart(machine: Machine): void {
     const { id, process } = machine;
     if (machine.node !== null || !process.alive || this.#world.atlas.mayStart(id)) return;
     const { generation } = process;
@@ -175,9 +173,9 @@ export class Lifecycle {
     this.#world.atlas.onEnded(machine.id);
   }
 
-  /** A node gives up. Where its disk gave it reason to, its process ends; else that is a failure of the run. */
+  /** Ends the process of a failed node if a disk fault explains the error, and fails the run otherwise. */
   onNodeError(machine: Machine, check: string, what: string, error: Error): void {
-    // The process has just crashed inside an operation; production code may well catch what unwinds it.
+    // Production code may catch the exception that simulates a crash inside an operation.
     if (error instanceof SimCrash) return;
     const { id, process } = machine;
     const verdict = this.#world.atlas.onStopped(id, error);
@@ -197,7 +195,7 @@ export class Lifecycle {
     const probe = this.#parts.probe;
     return {
       log: (level: LogLevel, event: string, fields: LogFields = {}) => {
-        // No disk that rots may bring that about.
+        // Disk damage must never make replicas diverge.
         if (event === 'state-diverged')
           this.#world.fail('divergence', `node ${id}: ${JSON.stringify(fields)}`);
         probe?.onLog(id, level, event, fields);

@@ -1,4 +1,4 @@
-/** One simulated machine, put together: its disk outlives its processes. */
+/** A simulated machine. Its disk outlives its processes. */
 import type { Node } from '../../src/server/node.ts';
 import { SimClock } from '../env/clock.ts';
 import { type Injury, SimDisk } from '../env/disk.ts';

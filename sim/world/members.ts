@@ -1,14 +1,12 @@
 /**
- * Who belongs to the group of a world, and how an operator changes that: a spare machine is added (it learns, and votes
- * once it has caught up), a member is removed, a node whose disk is lost gives its place to a spare.
+ * Tracks the world's membership and plays the operator who adds spares and removes members.
  *
- * Machines are numbered as nodes are: first the founders, then the spares, each of which is added once. A group gives the
- * next number to whoever is added, so a spare is asked for only when it is certain that the one before has its number.
+ * Machines have their node's id: founders first, then spares. The cluster assigns ids in order, so a spare is requested only
+ * after the previous one has its id.
  *
- * What comes of a request may be unknown for ever, and a request may take effect long after the operator has given it up.
- * So what is known here is only what can't be taken back: what the logs say is committed. A change is asked for when the
- * atlas allows it for whatever may have become of those before (`Atlas.allowsRemoval`). The stroke itself decides that,
- * so a part of a schedule is as sound as the whole.
+ * A request may take effect long after it timed out, so only committed configurations count as known. A removal is sent only
+ * if it is safe under every outcome of earlier requests (`Atlas.allowsRemoval`). That is decided when the action is applied,
+ * so any subset of a scenario is valid too.
  */
 import { sometimes } from '../../src/base/rare.ts';
 import type { Address } from '../../src/io/network.ts';
@@ -20,9 +18,26 @@ import {
 } from '../../src/raft/configuration.ts';
 import type { NodeOptions } from '../../src/server/node.ts';
 import type { SimRandom } from '../env/random.ts';
+import type { Invariants } from './checks/invariants.ts';
 import { isListOf, memberSteps } from './checks/member_rules.ts';
+import type { Atlas } from './faults/atlas.ts';
 import { type FaultAction, hostOf } from './faults/faults.ts';
-import type { World } from './world.ts';
+import type { Machine } from './machine.ts';
+import type { WorldOptions } from './options.ts';
+
+/** The part of the world that membership changes need. */
+export interface MembersWorld {
+  readonly options: WorldOptions;
+  readonly machines: readonly Machine[];
+  readonly invariants: Invariants;
+  readonly atlas: Atlas;
+  /** The self-declared leader with the highest term, or null. */
+  leader(): number | null;
+  /** Sends an operator's command to a node. By default the reply must be a status or an error. */
+  operate(node: number, text: string, onAnswer?: (answer: string) => void): void;
+  /** Fails the run. Only the first failure is kept. */
+  fail(check: string, message: string): void;
+}
 
 export type MemberChange = 'add' | 'remove';
 
@@ -31,24 +46,24 @@ export type MemberAction = FaultAction & { readonly kind: 'member' };
 type Place = Pick<NodeOptions, 'members' | 'listen' | 'cluster' | 'identity'>;
 
 export const PORT = 9000;
-/** Of a thousand, in how many steps the last spare is added although no disk has been lost. */
+/** The chance of adding the last spare although no disk was lost. */
 const KEPT_PERMILLE = 60;
-/** Which group it is, for those who join; without spares it is told by who founded it. */
+/** The cluster id given to joining nodes. Without spares, nodes derive it from the founders. */
 const CLUSTER = 77;
 
 export class Members {
-  readonly #world: World;
+  readonly #world: MembersWorld;
   readonly #founders: number;
   readonly #all: number;
   #committed: Configuration;
-  /** Spares that an operator has started, or asked for. */
+  /** Spares that an operator has started or tried to add. */
   readonly #wanted = new Set<number>();
-  /** How often each change was asked for, refusals aside. */
+  /** Counts the requests for each change that were not refused. */
   readonly #additions = new Map<number, number>();
   readonly #removals = new Map<number, number>();
   #isDiskReplaced = false;
 
-  constructor(world: World, founders: number, spares: number) {
+  constructor(world: MembersWorld, founders: number, spares: number) {
     this.#world = world;
     this.#founders = founders;
     this.#all = founders + spares;
@@ -65,7 +80,7 @@ export class Members {
     return this.#committed;
   }
 
-  /** A machine that should run: a founder, or a spare that has a part in it. */
+  /** True if the machine should run: it is a founder or a wanted spare. */
   isWanted(id: number): boolean {
     return id <= this.#founders || this.#wanted.has(id);
   }
@@ -74,19 +89,19 @@ export class Members {
     return memberOf(this.#committed, id) !== undefined;
   }
 
-  /** Has been a member, or was a spare that was given its number, and is none any more. */
+  /** True for a former member. */
   isRemoved(id: number): boolean {
     return id <= this.#committed.lastId && !this.isMember(id);
   }
 
-  /** The machines of these have a majority wherever one is needed, in whatever configuration may be in force. */
+  /** True if the selected nodes are a majority in every configuration that may be in force. */
   isMajority(has: (id: number) => boolean): boolean {
     return this.#inForce().every(({ voters, outgoing }) =>
       [voters, outgoing].every((half) => half.length === 0 || 2 * half.filter(has).length > half.length),
     );
   }
 
-  /** Nothing is under way, and everybody who was added votes, as far as their machines can run. */
+  /** True if no change is pending and every learner that can run has become a voter. */
   get isSettled(): boolean {
     const { atlas } = this.#world;
     const isOut = (id: number): boolean => atlas.isDownForGood(id);
@@ -94,13 +109,13 @@ export class Members {
     return !isJoint(this.#committed) && learners.every(isOut) && this.#pending().length === 0;
   }
 
-  /** What an operator might do next; null: nothing. */
+  /** Draws the operator's next change. */
   draw(random: SimRandom): { readonly change: MemberChange; readonly subject: number } | null {
     const { atlas } = this.#world;
     const lost = this.#committed.members.filter(({ id }) => !atlas.mayStart(id));
     if (lost.length > 0 && random.chance(700)) return { change: 'remove', subject: random.pick(lost).id };
     const next = this.nextSpare();
-    // The last one is for who loses its disk.
+    // Keep the last spare to replace a lost disk.
     const isKept = next === this.#all && lost.length === 0 && this.#world.options.faults.diskLostEveryMs > 0;
     if (next !== null && random.chance(isKept ? KEPT_PERMILLE : 600)) return { change: 'add', subject: next };
     const leader = this.#world.leader();
@@ -108,18 +123,18 @@ export class Members {
     return { change: 'remove', subject: random.pick(this.#committed.members).id };
   }
 
-  /** The spare whose turn it is; null: there is none left. */
+  /** The next spare to add, or null if none is left. */
   nextSpare(): number | null {
     const next = this.#committed.lastId + 1;
     return next <= this.#all ? next : null;
   }
 
-  /** An operator has started it. */
+  /** Records that an operator has started this machine. */
   want(id: number): void {
     if (id > this.#founders) this.#wanted.add(id);
   }
 
-  /** Asks for a change, if it may be: see the head of this file. */
+  /** Requests a change, unless it is unsafe. */
   ask({ node, change, subject }: MemberAction): void {
     if (!(change === 'add' ? this.#mayAdd(subject) : this.#mayRemove(subject))) return;
     const asked = change === 'add' ? this.#additions : this.#removals;
@@ -138,7 +153,7 @@ export class Members {
     });
   }
 
-  /** Asks who belongs to the group: as the logs say at some moment between the question and the answer. */
+  /** Sends MEMBER LIST. The reply must match a configuration that existed between request and reply. */
   list(node: number): void {
     const { invariants } = this.#world;
     const askedAtIndex = invariants.commitIndex;
@@ -151,15 +166,18 @@ export class Members {
     });
   }
 
-  /** What is said to be done is committed. A member that is about to leave still has a say. */
+  /** An acknowledged change must be committed. A leaving member of a joint configuration is not yet removed. */
   #checkAnswer(change: MemberChange, subject: number): void {
     const isDone = change === 'add' ? subject <= this.#committed.lastId : !this.isMember(subject);
     if (isDone) return;
     const what = `${change} node ${subject}`;
-    this.#world.fail('wrong answer', `an operator was told that '${what}' is done, and it is not committed`);
+    this.#world.fail(
+      'wrong answer',
+      `an operator was reported that '${what}' is done, and it is not committed`,
+    );
   }
 
-  /** @param leader Who committed it. */
+  /** @param leader The node that committed the configuration. */
   onCommitted(configuration: Configuration, leader: number): void {
     const before = this.#committed;
     this.#committed = configuration;
@@ -170,7 +188,7 @@ export class Members {
     }
   }
 
-  /** Learners come to vote by themselves; nobody comes or goes unless an operator has asked for it. */
+  /** Every addition and removal must have been requested. Promotions are automatic. */
   #checkAsked(before: Configuration, after: Configuration): void {
     for (const { id, from, to } of memberSteps(before, after)) {
       const asked = to === 'none' ? this.#removals : from === 'none' ? this.#additions : null;
@@ -182,14 +200,14 @@ export class Members {
     }
   }
 
-  /** The nemesis strikes: it does so in the middle of a change, now and then. */
+  /** Marks faults that hit during a membership change. */
   onFault({ kind }: FaultAction): void {
-    if (this.#all === this.#founders || !this.#isUnderWay) return;
+    if (this.#all === this.#founders || !this.#isChanging) return;
     if (kind === 'crash' || kind === 'kill') sometimes('a node crashes while the members of a world change');
     if (kind === 'cut') sometimes('nodes are cut off while the members of a world change');
   }
 
-  get #isUnderWay(): boolean {
+  get #isChanging(): boolean {
     return isJoint(this.#committed) || this.#committed.learners.length > 0 || this.#pending().length > 0;
   }
 
@@ -212,18 +230,18 @@ export class Members {
     );
   }
 
-  /** A spare that was asked for twice may yet be added a second time, when it has been removed: under another number. */
+  /** A spare requested twice is never removed, because the second request could add it again under a new id. */
   #mayRemove(subject: number): boolean {
     if (!this.isMember(subject) || (this.#additions.get(subject) ?? 0) > 1) return false;
     return this.#world.atlas.allowsRemoval(subject, this.#certainVoters(), this.#possibleMembers());
   }
 
-  /** They vote, and nobody has asked for their removal. */
+  /** The voters whose removal was not requested. */
   #certainVoters(): number[] {
     return this.#committed.voters.filter((id) => (this.#removals.get(id) ?? 0) === 0);
   }
 
-  /** Of some configuration that may be in force. */
+  /** The members of every configuration that may be in force. */
   #possibleMembers(): number[] {
     return [...new Set(this.#inForce().flatMap(({ members }) => members.map(({ id }) => id)))];
   }
@@ -232,14 +250,14 @@ export class Members {
     return [this.#committed, ...this.#pending()];
   }
 
-  /** In some member's log, and not committed. */
+  /** The uncommitted configurations in members' logs. */
   #pending(): Configuration[] {
     if (this.#all === this.#founders) return [];
     const { atlas, invariants } = this.#world;
     return invariants.pendingConfigurations((id) => !this.isRemoved(id) && !atlas.isDownForGood(id));
   }
 
-  /** For reports. */
+  /** Describes all nodes for a failure message. */
   describe(): string {
     const nodes = this.#world.machines.map(({ id, node }) => {
       if (node === null) return `${id} is down`;
@@ -249,7 +267,7 @@ export class Members {
     return `${describeConfiguration(this.#committed)} is committed; ${nodes.join('; ')}`;
   }
 
-  /** What the node of a machine is told of its place. */
+  /** The options that tell a node its cluster, identity and peers. */
   placeOf(id: number, founders: readonly Address[]): Place {
     if (this.#all === this.#founders) return { members: founders };
     const place = { cluster: CLUSTER, identity: identityOf(id) };

@@ -1,6 +1,8 @@
-/** What the options of a scenario must hold beside its counts of machines and clients: those that are missing are plain. */
+/** Validates the options of a saved scenario, except the counts of machines and clients. */
 import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING, PLAIN_WORKLOAD, type WorldOptions } from './options.ts';
+import { PROFILES } from './profiles/all.ts';
 
+const PROFILE_NAMES = PROFILES.map(({ name }) => name);
 const PLAIN = {
   tuning: PLAIN_TUNING,
   surroundings: PLAIN_SURROUNDINGS,
@@ -11,20 +13,28 @@ const PLAIN = {
 };
 const TEXTS: Readonly<Record<string, readonly string[]>> = {
   damage: ['recoverable', 'unrecoverable'],
+  compaction: ['levelled', 'size-tiered'],
   wallClocks: ['together', 'apart'],
   ownership: ['watched', 'trusted'],
 };
-/** Null stands for: none, no limit. */
+/** For these options, null means no limit or no bound. */
 const NULLABLE: ReadonlySet<string> = new Set(['clockDriftPpmMax', 'logTailEntries']);
-/** What is left out is the production code's. */
+/** These options may be absent, and then take the production default. */
 const OPTIONAL: ReadonlySet<string> = new Set(['logBytesMax', 'appendEntriesMax', 'appendsPerTurnMax']);
 
-/** Returns which field is wrong, and how, or null. */
+/** Describes the first invalid field, or returns null. */
 export function optionsProblem(options: WorldOptions): string | null {
+  if (options.profile !== undefined && !PROFILE_NAMES.includes(options.profile))
+    return `\`options.profile\` is not one of ${PROFILE_NAMES.join(', ')}`;
   for (const [name, permille] of Object.entries(options.maybes)) {
     if (!isCount(permille)) return `\`options.maybes.${name}\` is not a whole number`;
   }
-  return problemIn({ ...options }, PLAIN, 'options');
+  const { compaction = 'levelled', digestWindowEntries = 1 } = options.tuning;
+  const optional = { compaction, digestWindowEntries };
+  return (
+    problemIn({ ...options }, PLAIN, 'options') ??
+    problemIn(optional, { compaction: '', digestWindowEntries: 0 }, 'options.tuning')
+  );
 }
 
 function problemIn(value: Readonly<Record<string, unknown>>, plain: object, path: string): string | null {

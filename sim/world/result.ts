@@ -1,30 +1,30 @@
-/** What a run of a world is asked for, and what comes of it. */
+/** The options and the result of a simulated run. */
 
-/** What a run amounts to. `failure` is null when every check held. */
+/** `failure` is null when every check held. */
 export interface RunResult {
   readonly seed: string;
   readonly failure: Failure | null;
   readonly simulatedSeconds: number;
   readonly events: number;
   readonly operations: number;
-  /** Of which so many were held at most, for the check of linearizability. */
+  /** The most operations that the linearizability check held in memory at once. */
   readonly operationsHeldMax: number;
-  /** 1 when the history had to be checked as a whole, as its pieces were too hard; else 0. */
+  /** 1 if the incremental check gave up and the history was checked as a whole; else 0. */
   readonly wholeChecks: number;
-  /** 1 when the whole was too hard as well: whether the history is linearizable is not known; else 0. */
+  /** 1 if the whole history was also too hard to check; else 0. */
   readonly undecided: number;
-  /** Strokes that broke something. */
+  /** The number of injected faults. */
   readonly faults: number;
   readonly crashes: number;
   readonly elections: number;
   readonly entries: number;
   /** Names of the `sometimes` marks that the run reached, sorted. */
   readonly marks: readonly string[];
-  /** Times that a disk failed or was harmed. */
+  /** The number of disk errors and cases of disk damage. */
   readonly injuries: number;
-  /** Machines that are down for good. */
+  /** The number of machines that are down permanently. */
   readonly machinesLost: number;
-  /** 1 when too many machines were harmed for the cluster to serve again, and it did not; else 0. */
+  /** 1 if too many machines were damaged and the cluster did not recover; else 0. */
   readonly waited: number;
   readonly hash: string;
 }
@@ -34,14 +34,14 @@ export interface Failure {
   readonly message: string;
 }
 
-/** It was a trial that failed, not the cluster: there is no schedule of it. */
+/** True if a trial or a profile failed, so the general world's scenario does not show the failure. */
 export function isOfTrial(failure: Pick<Failure, 'check'>): boolean {
-  return failure.check.endsWith(' trial');
+  return failure.check.endsWith(' trial') || failure.check.endsWith(' profile');
 }
 
 export interface RunOptions {
   readonly stormMs: number;
-  /** What is put through its trials beside the cluster: all parts unless said. */
+  /** `none` skips the seed's profiles and trials. Default: `all`. */
   readonly trials?: 'all' | 'none';
   /** One line per traced event. */
   readonly onLine?: (line: string) => void;

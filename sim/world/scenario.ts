@@ -1,10 +1,9 @@
 /**
- * A run written down: everything that was drawn for it, as data. A seed alone decides a scenario; a scenario can also
- * be taken apart, which a seed cannot: the shrinker leaves out strokes, requests and faults, and what still fails is
- * saved in a file that goes on meaning the same after the code (and with it what a seed draws) has changed.
+ * A scenario is a run saved as data: its options, faults and requests. Unlike a seed, it can be shrunk, and it keeps its
+ * meaning when the code changes.
  *
- * What is not written down are the thousands of small draws: latencies, fates of sectors, fragmentation. They come from
- * streams of the seed and of `noise`: another noise is another run of the same schedule.
+ * Small draws, such as latencies and torn sectors, are not saved. They come from the seed and `noise`, so another noise
+ * gives another run of the same schedule.
  */
 import { assert } from '../../src/base/assert.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
@@ -16,10 +15,10 @@ import { completeOptions, type WorldOptions } from './options.ts';
 import { optionsProblem } from './options_shape.ts';
 
 export const SCENARIO_FORMAT = 1;
-/** Of nodes, spares, clients, watchers or explorers. */
+/** The limit on each of nodes, spares, clients, watchers and explorers. */
 const COUNT_MAX = 7;
 
-/** Explorers are numbered behind the other clients, and their requests are words. */
+/** Explorers are numbered after the other clients, and their requests are lists of words. */
 export type ClientRequest = WorkloadRequest | Sent;
 
 export interface Scenario {
@@ -29,23 +28,23 @@ export interface Scenario {
   readonly options: WorldOptions;
   /** Simulated milliseconds of faults and workload, before everything is healed. */
   readonly stormMs: number;
-  /** By time. */
+  /** The faults and operator actions, sorted by time. */
   readonly strokes: readonly TimedFault[];
-  /** By time; the requests of one client in the order in which it makes them. */
+  /** The clients' requests, sorted by time. */
   readonly batches: readonly Batch<ClientRequest>[];
 }
 
-/** Strokes and requests: the length of the schedule that a person has to read. */
+/** Counts faults and requests. */
 export function eventCount(scenario: Scenario): number {
   let requests = 0;
   for (const batch of scenario.batches) requests += batch.requests.length;
   return scenario.strokes.length + requests;
 }
 
-/** The schedule for a person: one line per stroke and request, in order of time. */
+/** Lists the faults and requests in time order, one per line. */
 export function describeScenario(scenario: Scenario): string {
   const lines: { readonly atUs: number; readonly text: string }[] = [];
-  for (const stroke of scenario.strokes) lines.push({ atUs: stroke.atUs, text: describeFault(stroke) });
+  for (const fault of scenario.strokes) lines.push({ atUs: fault.atUs, text: describeFault(fault) });
   for (const { atUs, client, node, requests } of scenario.batches) {
     for (const request of requests) {
       lines.push({ atUs, text: `client ${client} asks node ${node}: ${describe(request)}` });
@@ -60,7 +59,7 @@ export function encodeScenario(scenario: Scenario): string {
   const { strokes, batches, options, ...head } = scenario;
   const rows = (items: readonly unknown[]): string =>
     items.length === 0 ? '[]' : `[\n${items.map((item) => `    ${JSON.stringify(item)}`).join(',\n')}\n  ]`;
-  // One line an event, so that a file can be read, edited and compared.
+  // One event per line makes the file easy to read, edit and compare.
   return `{
   ${Object.entries(head)
     .map(([name, value]) => `"${name}": ${JSON.stringify(value)}`)
@@ -73,8 +72,8 @@ export function encodeScenario(scenario: Scenario): string {
 }
 
 /**
- * @param file Where the text stood, for the message.
- * @throws EnvelopeError `FORMAT` that names the field when the text is not a scenario of this format.
+ * @param file The file name for error messages.
+ * @throws EnvelopeError `FORMAT`, naming the invalid field.
  */
 export function parseScenario(text: string, file = 'the text'): Scenario {
   const invalid = (why: string): EnvelopeError =>
@@ -108,7 +107,7 @@ export function parseScenario(text: string, file = 'the text'): Scenario {
   return complete;
 }
 
-/** What a world would trip over; null: nothing. What it passes over, such as a crash of what is down, may stand there. */
+/** Describes a field that would break the world, or returns null. Faults without effect are allowed. */
 function problemOf({ options, strokes, batches }: Scenario): string | null {
   for (const name of ['nodes', 'spares', 'clients', 'watchers', 'explorers'] as const) {
     const min = name === 'nodes' ? 1 : 0;
@@ -119,12 +118,12 @@ function problemOf({ options, strokes, batches }: Scenario): string | null {
     if (!isWithin(options.timing?.[name], 1, Number.MAX_SAFE_INTEGER))
       return `\`options.timing.${name}\` is not a whole number from 1`;
   }
-  const oddOption = optionsProblem(options);
-  if (oddOption !== null) return oddOption;
+  const badOption = optionsProblem(options);
+  if (badOption !== null) return badOption;
   const machines = options.nodes + options.spares;
-  for (const [at, stroke] of strokes.entries()) {
-    const problem = faultProblem({ ...stroke }, machines);
-    if (problem !== null) return `\`strokes[${at}]\`: ${problem}, in ${JSON.stringify(stroke)}`;
+  for (const [at, fault] of strokes.entries()) {
+    const problem = faultProblem({ ...fault }, machines);
+    if (problem !== null) return `\`strokes[${at}]\`: ${problem}, in ${JSON.stringify(fault)}`;
   }
   for (const [at, { client, node, requests }] of batches.entries()) {
     if (!isWithin(client, 1, 2 * COUNT_MAX))
@@ -132,21 +131,21 @@ function problemOf({ options, strokes, batches }: Scenario): string | null {
     if (!isWithin(node, 1, machines)) return `\`batches[${at}].node\` is not a node from 1 to ${machines}`;
     if (!Array.isArray(requests)) return `\`batches[${at}].requests\` is not a list`;
     for (const [place, request] of requests.entries()) {
-      if (!canBeTold(() => describe(request)))
+      if (!canBeDescribed(() => describe(request)))
         return `\`batches[${at}].requests[${place}]\` is not a request that is known: ${JSON.stringify(request)}`;
     }
   }
   return null;
 }
 
-/** @throws whatever it meets in what is no request */
+/** @throws Error if the request is malformed. */
 function describe(request: ClientRequest): string {
   if ('words' in request) return request.words.join(' ');
   assert(isCount(request.bucket), 'a request names its bucket');
   return describeRequest(request);
 }
 
-function canBeTold(describe: () => string): boolean {
+function canBeDescribed(describe: () => string): boolean {
   try {
     return typeof describe() === 'string';
   } catch {

@@ -1,10 +1,9 @@
 /**
- * Makes a failing scenario small: leaves out strokes, requests, faults of the surroundings, rare paths, tunings and
- * nodes, as long as the same check still fails. Delta debugging (Zeller and Hildebrandt, TSE 2002) over lists, plain
- * attempts over the rest, again and again until nothing more can go or the budget is used up.
+ * Shrinks a failing scenario. It drops faults, requests, nodes and unusual options while the same check still fails, until
+ * nothing more can go or the budget ends. Lists use delta debugging (Zeller and Hildebrandt, TSE 2002).
  *
- * What is left out shifts the small draws (latencies, fates of sectors) that a race may hang on. So a candidate is run
- * under several noises, and counts as failing if one of them fails; the scenario then keeps that noise.
+ * Dropping an event shifts the latencies that a race may depend on. Each candidate therefore runs with several values of
+ * `noise`, and keeps the one that fails.
  */
 
 import type { OperatorCommand, TimedFault } from './faults/faults.ts';
@@ -21,16 +20,16 @@ import { eventCount, type Scenario } from './scenario.ts';
 import { runScenario } from './world.ts';
 
 export interface ShrinkOptions {
-  /** The check that must go on failing. */
+  /** The check that must keep failing. */
   readonly check: string;
-  /** Runs of a world, at most. */
+  /** The limit on candidate runs. */
   readonly runsMax: number;
-  /** Noises that a candidate is tried under. */
+  /** The number of noise values to try per candidate. */
   readonly noises: number;
-  /** Stops before the next run; called often. */
+  /** Polled before each run; true ends the shrinking. */
   readonly isOver: () => boolean;
   readonly onProgress: (scenario: Scenario, runs: number) => void;
-  /** Runs a candidate; `runScenario`, unless a test stands in for it. */
+  /** Runs a candidate. Default: `runScenario`. */
   readonly run?: (scenario: Scenario) => RunResult;
 }
 
@@ -40,9 +39,9 @@ export interface Shrunk {
   readonly runs: number;
 }
 
-/** Simulated time after the last event that is kept for its consequences to show, in milliseconds. */
+/** The candidate lengths of the storm after its last event. */
 const AFTERMATH_MS = [200, 1000, 3000] as const;
-/** At the start a run that fails is looked for under so many times the noises. */
+/** The first attempt to reproduce the failure tries this many times more noise values. */
 const FIRST_EFFORT = 10;
 const LONG_EVENTS = 300;
 
@@ -57,14 +56,14 @@ export class Shrinker {
     this.#options = options;
   }
 
-  /** Null when the scenario does not fail in the first place, under no noise that was tried. */
+  /** Returns null if the original scenario fails with none of the noise values tried. */
   run(): Shrunk | null {
     if (!this.#attempt(this.#best, FIRST_EFFORT * this.#options.noises)) return null;
     for (let before = Number.POSITIVE_INFINITY; this.#size() < before && !this.#isOver(); ) {
       before = this.#size();
       this.#shortenStorm();
       this.#dropClients();
-      this.#dropStrokes();
+      this.#dropFaults();
       this.#dropRequests();
       this.#dropNodes();
       this.#simplifyOptions();
@@ -78,7 +77,7 @@ export class Shrinker {
     return this.#runs >= this.#options.runsMax || this.#options.isOver();
   }
 
-  /** Events, and a little for every option that isn't plain. */
+  /** Counts events and nodes, plus a little for the options. */
   #size(): number {
     const { options } = this.#best;
     return eventCount(this.#best) + options.nodes + options.spares + JSON.stringify(options).length / 1000;
@@ -101,7 +100,7 @@ export class Shrinker {
     return false;
   }
 
-  /** Long schedules take long, and leave enough ways to fail: they are tried less often. */
+  /** Long schedules are slow and have many ways to fail, so they get fewer tries. */
   #noisesFor(candidate: Scenario): number {
     const { noises } = this.#options;
     return eventCount(candidate) > LONG_EVENTS ? Math.ceil(noises / 2) : noises;
@@ -124,7 +123,7 @@ export class Shrinker {
     }
   }
 
-  #dropStrokes(): void {
+  #dropFaults(): void {
     this.#minimize(
       () => this.#best.strokes,
       (strokes) => ({ ...this.#best, strokes }),
@@ -136,7 +135,7 @@ export class Shrinker {
       () => this.#best.batches,
       (batches) => ({ ...this.#best, batches }),
     );
-    // Single requests out of batches of several.
+    // Drop single requests from pipelines.
     for (let at = this.#best.batches.length - 1; at >= 0; at--) {
       for (let i = this.#best.batches[at].requests.length - 1; i >= 0; i--) {
         const batch = this.#best.batches[at];
@@ -161,7 +160,7 @@ export class Shrinker {
     }
   }
 
-  /** Things done and undone (a crash and the start after it) often can only go together. */
+  /** Drops pairs such as a crash and its restart, which often can only be removed together. */
   #pairUp(): void {
     for (let first = this.#best.strokes.length - 1; first >= 0; first--) {
       for (let second = this.#best.strokes.length - 1; second > first; second--) {
@@ -214,7 +213,7 @@ export class Shrinker {
   }
 }
 
-/** What would have come after the failure had no part in it. */
+/** Drops the events after the failure. */
 function untilFailure(scenario: Scenario, result: RunResult): Scenario {
   const endUs = Math.ceil(result.simulatedSeconds * 1e6);
   if (endUs >= scenario.stormMs * 1000) return scenario;
@@ -230,32 +229,31 @@ function isSamePlace(a: TimedFault, b: TimedFault): boolean {
   return 'routes' in a && 'routes' in b && JSON.stringify(a.routes) === JSON.stringify(b.routes);
 }
 
-/** The scenario in a cluster without that node: what was to happen to it or through it does not. */
+/** Removes a node and its faults from a scenario, and renumbers the other nodes. */
 export function withoutNode(scenario: Scenario, node: number): Scenario {
   const renumber = (other: number): number => (other > node ? other - 1 : other);
   const strokes: TimedFault[] = [];
-  for (const stroke of scenario.strokes) {
-    if ('routes' in stroke) {
-      const routes = stroke.routes
+  for (const fault of scenario.strokes) {
+    if ('routes' in fault) {
+      const routes = fault.routes
         .filter((route) => !route.includes(node))
         .map(([from, to]) => [renumber(from), renumber(to)] as const);
-      if (routes.length > 0) strokes.push({ ...stroke, routes });
-    } else if (stroke.kind === 'reset') {
-      if (stroke.node !== node && stroke.peer !== node) {
-        strokes.push({ ...stroke, node: renumber(stroke.node), peer: renumber(stroke.peer) });
+      if (routes.length > 0) strokes.push({ ...fault, routes });
+    } else if (fault.kind === 'reset') {
+      if (fault.node !== node && fault.peer !== node) {
+        strokes.push({ ...fault, node: renumber(fault.node), peer: renumber(fault.peer) });
       }
-    } else if (stroke.kind === 'member') {
-      if (stroke.node !== node && stroke.subject !== node) {
-        strokes.push({ ...stroke, node: renumber(stroke.node), subject: renumber(stroke.subject) });
+    } else if (fault.kind === 'member') {
+      if (fault.node !== node && fault.subject !== node) {
+        strokes.push({ ...fault, node: renumber(fault.node), subject: renumber(fault.subject) });
       }
-    } else if (stroke.kind === 'command') {
-      const text = withoutSuccessor(stroke.text, node, renumber);
-      if (stroke.node !== node && text !== null)
-        strokes.push({ ...stroke, node: renumber(stroke.node), text });
-    } else if (!('node' in stroke)) {
-      strokes.push(stroke);
-    } else if (stroke.node !== node) {
-      strokes.push({ ...stroke, node: renumber(stroke.node) });
+    } else if (fault.kind === 'command') {
+      const text = withoutSuccessor(fault.text, node, renumber);
+      if (fault.node !== node && text !== null) strokes.push({ ...fault, node: renumber(fault.node), text });
+    } else if (!('node' in fault)) {
+      strokes.push(fault);
+    } else if (fault.node !== node) {
+      strokes.push({ ...fault, node: renumber(fault.node) });
     }
   }
   const before = scenario.options;
@@ -265,7 +263,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario {
     ...scenario,
     options: { ...before, nodes, spares: before.spares - (isSpare ? 1 : 0) },
     strokes,
-    // Requests made to it are made to another one.
+    // Its requests go to another node.
     batches: scenario.batches.map((batch) => ({
       ...batch,
       node: batch.node === node ? (node % nodes) + 1 : renumber(batch.node),
@@ -273,13 +271,13 @@ export function withoutNode(scenario: Scenario, node: number): Scenario {
   };
 }
 
-/** A transfer goes to the same machine under its new number; null: to the one that is left out. */
+/** Renumbers the node that a command names. Returns null if it names the removed node. */
 function withoutSuccessor(
   text: OperatorCommand,
   node: number,
   renumber: (other: number) => number,
 ): OperatorCommand | null {
-  const successor = /^MEMBER TRANSFER (\d+)$/.exec(text)?.[1];
-  if (successor === undefined) return text;
-  return Number(successor) === node ? null : `MEMBER TRANSFER ${renumber(Number(successor))}`;
+  const [, verb, subject] = /^MEMBER (TRANSFER|PROMOTE) (\d+)$/.exec(text) ?? [];
+  if (verb !== 'TRANSFER' && verb !== 'PROMOTE') return text;
+  return Number(subject) === node ? null : `MEMBER ${verb} ${renumber(Number(subject))}`;
 }

@@ -1,15 +1,6 @@
 /**
- * A simulated world: nodes running the production code, clients, a nemesis that breaks things, and the checks.
- *
- * A run has four parts: the storm, in which the nemesis acts; the calm, in which everything is healed and restarted and
- * the cluster must elect and serve again within a bound; the blackout, in which all machines lose their power at once,
- * so that only what was really durable is left; and the reckoning, in which every key has been read once more and the
- * linearizability check sees what became of each acknowledged write, and replicas are compared.
- *
- * Beside that, the seed's trials put a log, a node's vote, a store and the consensus cores alone through what a
- * cluster seldom does to them (see `trials/`).
- *
- * A world is drawn from a seed, or plays a scenario: the strokes and requests of an earlier run, or a part of them.
+ * A simulated world: nodes that run the production code, clients, a nemesis that injects faults, and the checks.
+ * It is drawn from a seed or replays a scenario. A run starts with the storm; `phases.ts` has the later phases.
  */
 
 import { type RareProbe, setRareProbe } from '../../src/base/rare.ts';
@@ -25,52 +16,45 @@ import { Scheduler } from '../env/scheduler.ts';
 import { Trace } from '../env/trace.ts';
 import type { Probe } from '../report/probe.ts';
 import { runTrials } from '../trials/all.ts';
-import { expirySkewMsMax } from './checks/expiry.ts';
 import { FinalCheck } from './checks/final_check.ts';
 import { HistoryWatch } from './checks/history_watch.ts';
 import { Invariants } from './checks/invariants.ts';
-import { keepsTime } from './checks/kept_time.ts';
 import { PowerCutWatch } from './checks/power_cut_watch.ts';
 import { checkRest } from './checks/rest.ts';
-import { SimClient } from './clients/client.ts';
-import { Watcher } from './clients/watcher.ts';
-import type { Batch, WorkloadRequest } from './clients/workload.ts';
-import { Endings } from './endings.ts';
-import type { Sent } from './explorer/conversation.ts';
-import { EntryLog } from './explorer/entry_log.ts';
-import { Explorer } from './explorer/explorer.ts';
+import type { SimClient } from './clients/client.ts';
+import type { Watcher } from './clients/watcher.ts';
+import type { Batch } from './clients/workload.ts';
+import { drawOptions } from './draw_options.ts';
+import type { Explorer } from './explorer/explorer.ts';
 import { Atlas } from './faults/atlas.ts';
-import {
-  applyFault,
-  describeFault,
-  type FaultAction,
-  hostOf,
-  isFault,
-  type TimedFault,
-} from './faults/faults.ts';
+import { describeFault, type FaultAction, hostOf, isFault, type TimedFault } from './faults/faults.ts';
+import { applyFault } from './faults/inject.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { type Machine, makeMachine } from './machine.ts';
+import { makeClients } from './make_clients.ts';
 import { Members, PORT } from './members.ts';
-import { drawOptions, type WorldOptions } from './options.ts';
+import type { WorldOptions } from './options.ts';
+import { Phases } from './phases.ts';
+import { drawProfiles, PROFILES, profileOfSeed } from './profiles/all.ts';
 import type { Failure, RunOptions, RunResult } from './result.ts';
 import { type ClientRequest, SCENARIO_FORMAT, type Scenario } from './scenario.ts';
+import type { WorldState } from './state.ts';
 
 const US_PER_MS = 1000;
 const COMMAND_PATIENCE_MS = 2000;
-const EXPLORER_THINK_MS_MAX = 800;
-/** The history of a longer storm is forgotten as far as it has been checked. */
+/** Longer storms discard their history once it is checked. */
 const KEPT_STORM_MS = 60_000;
-/** After these what is on the disk is not what it was a moment ago. */
+/** These marks follow large changes on disk, so they may trigger a power-cut check. */
 const POWER_CUT_MARKS: ReadonlySet<string> = new Set([
   'a conflicting suffix is replaced',
   'a snapshot is installed',
 ]);
 
-/** Machines, spares among them, and clients. */
+/** The numbers of machines, including spares, and of clients. */
 export type WorldTopology = Pick<WorldOptions, 'nodes' | 'clients'>;
 
-export class World {
+export class World implements WorldState {
   readonly options: WorldOptions;
   readonly scheduler = new Scheduler();
   readonly trace = new Trace();
@@ -81,49 +65,41 @@ export class World {
   readonly historyWatch: HistoryWatch;
   readonly invariants: Invariants;
   readonly atlas: Atlas;
-  /** A node has become leader. */
   onElection: (node: number) => void = () => {};
-  /** A node has reached a `sometimes` mark. */
   onMark: (node: number, name: string) => void = () => {};
-  /** A node starts. */
   onBoot: (node: number) => void = () => {};
-  /** A node has given its vote. */
   onVote: (node: number) => void = () => {};
   readonly #seed: string;
   readonly #script: Scenario | null;
-  readonly clients: SimClient[] = [];
-  readonly watchers: Watcher[] = [];
-  readonly explorers: Explorer[] = [];
+  readonly clients: readonly SimClient[];
+  readonly watchers: readonly Watcher[];
+  readonly explorers: readonly Explorer[];
   readonly #operator: { readonly process: SimProcess; readonly network: Network; readonly clock: SimClock };
   readonly members: Members;
   readonly lifecycle: Lifecycle;
-  /** Of all machines. */
-  readonly #addresses: readonly Address[];
+  readonly addresses: readonly Address[];
   readonly #probe: Probe | null;
-  readonly #strokes: TimedFault[] = [];
+  readonly #faults: TimedFault[] = [];
   readonly #batches: Batch<ClientRequest>[] = [];
-  /** What clients ask is written down, for `scenario`. */
+  /** If true, client requests are recorded for `scenario`. */
   isRecorded = true;
-  readonly #values = new Map<string, string>();
   readonly #marks = new Set<string>();
   readonly #maybeRandom: SimRandom;
   readonly #powerCuts: PowerCutWatch;
-  readonly #endings = new Endings(this);
-  readonly #reckoning = new FinalCheck(this);
+  readonly #phases = new Phases(this);
+  readonly #finalCheck = new FinalCheck(this);
   readonly rareProbe: RareProbe = {
     sometimes: (name) => this.#reachMark(name),
     maybe: (name) => this.#isStorm && this.#maybeRandom.chance(this.options.maybes[name] ?? 0),
   };
   #isStorm = true;
   #stormMs = 0;
-  #acknowledgedIndex = 0;
   #failure: Failure | null = null;
-  /** Processes that ended at once, whatever ended them. */
   crashes = 0;
 
   /**
-   * @param script Plays this; null: draws everything from the seed.
-   * @param makeProbe Makes who is told what happens, once the options are known; null: nobody is told.
+   * @param script The scenario to replay, or null to draw everything from the seed.
+   * @param makeProbe Creates an observer for a report, once the options are known.
    */
   constructor(
     seed: string,
@@ -138,10 +114,10 @@ export class World {
     this.random = new SimRandom(noise === 0 ? seed : `${seed}#${noise}`);
     this.#maybeRandom = this.random.fork('maybe');
     this.#powerCuts = new PowerCutWatch(this, this.random.fork('power cut'));
-    this.options = script?.options ?? drawOptions(this.random.fork('options'));
-    const { nodes, spares, clients, watchers } = this.options;
+    this.options = script?.options ?? drawWorld(seed, this.random.fork('options'));
+    const { nodes, spares, clients } = this.options;
     this.#probe = makeProbe === null ? null : makeProbe({ nodes: nodes + spares, clients });
-    this.#tellProbe();
+    this.#connectProbe();
     this.members = new Members(this, nodes, spares);
     this.invariants = new Invariants(nodes + spares);
     this.invariants.onConfiguration = (...committed) => this.members.onCommitted(...committed);
@@ -172,18 +148,18 @@ export class World {
       this.onElection(node);
     };
     this.network = this.#makeNetwork();
-    this.#addresses = Array.from({ length: nodes + spares }, (_none, at) => ({
+    this.addresses = Array.from({ length: nodes + spares }, (_none, at) => ({
       host: hostOf(at + 1),
       port: PORT,
     }));
     this.lifecycle = new Lifecycle(this, {
       powerCuts: this.#powerCuts,
-      founders: this.#addresses.slice(0, nodes),
+      founders: this.addresses.slice(0, nodes),
       probe: this.#probe,
       onLine,
     });
     for (let id = 1; id <= nodes + spares; id++) this.machines.push(this.#makeMachine(id));
-    // A spare is switched off until somebody starts it.
+    // A spare stays off until the operator starts it.
     for (const { process } of this.machines.slice(nodes)) process.crash();
     const operator = new SimProcess('operator', this.scheduler);
     this.#operator = {
@@ -191,16 +167,25 @@ export class World {
       network: this.network.attach(operator, 'operator'),
       clock: new SimClock(this.scheduler, operator, { offsetMs: 0, driftPpm: 0 }),
     };
-    for (let id = 1; id <= clients; id++) this.clients.push(this.#makeClient(id));
-    for (let id = 1; id <= watchers; id++) this.watchers.push(this.#makeWatcher(id));
-    this.#makeExplorers();
+    ({
+      clients: this.clients,
+      watchers: this.watchers,
+      explorers: this.explorers,
+    } = makeClients(this, {
+      script,
+      historyWatch: this.historyWatch,
+      stormMs: () => this.#stormMs,
+      onBatch: (batch) => {
+        if (this.isRecorded) this.#batches.push(batch);
+      },
+      onMark: (name) => this.#marks.add(name),
+    }));
     this.scheduler.afterEach = () => {
       this.#checkInvariants();
-      this.#reckoning.look();
+      this.#finalCheck.look();
     };
   }
 
-  /** It plays a scenario. */
   get isScripted(): boolean {
     return this.#script !== null;
   }
@@ -213,7 +198,6 @@ export class World {
     return this.machines[id - 1];
   }
 
-  /** A node that believes that it leads, the one of the highest term; null: there is none. */
   leader(): number | null {
     let leader: number | null = null;
     let term = 0;
@@ -234,9 +218,8 @@ export class World {
     this.#failure ??= { check, message };
   }
 
-  /** Does to the world what the stroke says, now, and writes it down. */
-  strike(action: FaultAction): void {
-    this.#strokes.push({ atUs: this.scheduler.nowUs, ...action });
+  inject(action: FaultAction): void {
+    this.#faults.push({ atUs: this.scheduler.nowUs, ...action });
     this.#probe?.onFault(action);
     this.trace.setTime(this.scheduler.nowUs);
     this.trace.named('stroke', describeFault(action));
@@ -244,16 +227,14 @@ export class World {
     applyFault(this, action);
   }
 
-  /** The network as a process outside of the machines sees it. */
   attachOutside(name: string): Network {
     return this.network.attach(new SimProcess(name, this.scheduler), name);
   }
 
-  /** Sends a line to a node as an operator would; what comes of it is its own affair, but an answer must come in form. */
   operate(node: number, text: string, onAnswer = this.#expectSimple(text)): void {
     const { network, clock } = this.#operator;
     let answer = '';
-    const connection = network.connect(this.#addresses[node - 1], {
+    const connection = network.connect(this.addresses[node - 1], {
       onOpen: () => {
         connection.write(utf8(`${text}\r\n`));
       },
@@ -270,36 +251,34 @@ export class World {
 
   #expectSimple(text: string): (answer: string) => void {
     return (answer) => {
-      if (!/^[+-]/.test(answer)) this.fail('wrong answer', `${text} was answered ${JSON.stringify(answer)}`);
+      if (!(text.includes('PROMOTE') ? /^[:-]/ : /^[+-]/).test(answer))
+        this.fail('wrong answer', `${text} was answered ${JSON.stringify(answer)}`);
     };
   }
 
-  /** @param stormMs Of a world drawn from a seed; a scenario has its own. */
+  /** @param stormMs Ignored for profiles and scenarios, which have their own length. */
   run(stormMs: number, trials: RunOptions['trials'] = 'all'): RunResult {
-    this.#stormMs = this.#script?.stormMs ?? stormMs;
+    const profile = PROFILES.find(({ name }) => name === this.options.profile);
+    this.#stormMs = this.#script?.stormMs ?? profile?.stormMs ?? stormMs;
     this.history.isKept = this.#probe !== null || this.#stormMs <= KEPT_STORM_MS;
     setRareProbe(this.rareProbe);
     setTinySizes(this.options.tinySizes);
     try {
+      const actor = profile?.start?.(this);
       this.#storm(this.#stormMs);
-      if (!this.failed) this.#endings.calm();
-      if (!this.failed) this.#endings.blackout();
-      if (!this.failed) this.#endings.steady();
-      if (!this.failed) this.#reckoning.run(this.#endings.mustServe);
-      if (!this.failed && this.#endings.mustServe) checkRest(this);
-      if (!this.failed) this.#endings.shutDown();
+      actor?.onCalm();
+      if (!this.failed) this.#phases.calm();
+      if (!this.failed) actor?.finish();
+      if (!this.failed) this.#phases.blackout();
+      if (!this.failed && profile === undefined) this.#phases.steady();
+      if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
+      if (!this.failed && profile === undefined && this.#phases.mustServe) checkRest(this);
+      if (!this.failed) this.#phases.shutDown();
     } finally {
       setRareProbe(null);
       setTinySizes([]);
     }
-    const mark = (name: string): void => {
-      this.#marks.add(name);
-    };
-    // A schedule is of the world alone.
-    if (!this.failed && trials !== 'none' && this.#script === null) {
-      const failure = runTrials(this.random, mark);
-      if (failure !== null) this.fail(failure.name, failure.problem);
-    }
+    if (trials === 'all' && this.#script === null && profile === undefined) this.#runExtras();
     return {
       seed: this.#seed,
       failure: this.#failure,
@@ -307,31 +286,51 @@ export class World {
       events: this.trace.count,
       operations: this.history.count,
       operationsHeldMax: this.historyWatch.peak,
-      wholeChecks: this.#reckoning.wholeChecks,
-      undecided: !this.failed && this.#reckoning.isUndecided ? 1 : 0,
-      faults: this.#strokes.filter(isFault).length,
+      wholeChecks: this.#finalCheck.wholeChecks,
+      undecided: !this.failed && this.#finalCheck.isUndecided ? 1 : 0,
+      faults: this.#faults.filter(isFault).length,
       crashes: this.crashes,
       elections: this.invariants.elections,
       entries: this.invariants.commitIndex,
       marks: [...this.#marks].sort(),
       injuries: this.machines.reduce((sum, { id }) => sum + this.atlas.injuries(id).length, 0),
       machinesLost: this.machines.filter(({ id }) => this.atlas.isDownForGood(id)).length,
-      waited: this.#endings.waited ? 1 : 0,
+      waited: this.#phases.waited ? 1 : 0,
       hash: this.trace.hash(),
     };
   }
 
-  /** What was drawn, or played, up to now. */
+  /** The run so far, as a scenario. */
   scenario(stormMs: number): Scenario {
     return {
       format: SCENARIO_FORMAT,
       seed: this.#seed,
       noise: this.#script?.noise ?? 0,
       options: this.options,
-      stormMs: this.#script?.stormMs ?? stormMs,
-      strokes: this.#strokes,
+      stormMs: this.#stormMs || stormMs,
+      strokes: this.#faults,
       batches: this.#batches,
     };
+  }
+
+  /** Runs the seed's profiles and trials, until one fails. */
+  #runExtras(): void {
+    const mark = (name: string): void => {
+      this.#marks.add(name);
+    };
+    for (const { name, stormMs } of drawProfiles(this.random)) {
+      if (this.failed) return;
+      const seed = `${this.#seed}/${name}`;
+      const { failure, marks } = runSeed(seed, { stormMs });
+      marks.forEach(mark);
+      if (failure === null) continue;
+      this.fail(
+        `${name} profile`,
+        `${failure.check}: ${failure.message}\nto replay, draw or shrink it, use the seed ${seed}`,
+      );
+    }
+    const failure = this.failed ? null : runTrials(this.random, mark);
+    if (failure !== null) this.fail(failure.name, failure.problem);
   }
 
   #storm(stormMs: number): void {
@@ -343,11 +342,11 @@ export class World {
     nemesis?.start();
     for (const { atUs, ...action } of this.#script?.strokes ?? []) {
       // The storm of a shrunk scenario may be shorter than it was.
-      if (atUs < stormMs * US_PER_MS) this.scheduler.at(atUs, () => this.strike(action as FaultAction));
+      if (atUs < stormMs * US_PER_MS) this.scheduler.at(atUs, () => this.inject(action as FaultAction));
     }
     this.advance(stormMs);
     nemesis?.stop();
-    // Also on machines that the calm leaves alone: their nodes must be able to stop.
+    // This includes machines that the calm skips, because their nodes must be able to stop.
     for (const { disk } of this.machines) disk.setSickness(null);
     this.#isStorm = false;
   }
@@ -359,7 +358,7 @@ export class World {
     }
   }
 
-  #tellProbe(): void {
+  #connectProbe(): void {
     const probe = this.#probe;
     if (probe === null) return;
     probe.onStart(() => this.scheduler.nowUs);
@@ -369,7 +368,6 @@ export class World {
 
   readonly onOffending = (operations: readonly Operation[]): void => this.#probe?.onOffending(operations);
 
-  /** Machines of the group's members that are not down for good. */
   inService(): Machine[] {
     return this.machines.filter(({ id }) => this.members.isMember(id) && !this.atlas.isDownForGood(id));
   }
@@ -402,100 +400,13 @@ export class World {
       surroundings: options.surroundings,
       onInjury: (machine, injury) => {
         this.atlas.book(id, injury);
-        this.lifecycle.endUnknowing(machine);
-        // What was to become durable has not: the node must know it.
+        this.lifecycle.abortUnsafeStart(machine);
+        // After a failed sync, the node must not consider the data durable.
         if (injury.kind === 'failed-sync') this.#powerCuts.attempt(machine);
       },
       onPanic: (_machine, error) => this.fail('panic', `node ${id}: ${error.stack ?? error.message}`),
       onCrashInside: (machine) => this.lifecycle.crash(machine),
     });
-  }
-
-  #makeClient(id: number): SimClient {
-    const host = `client${id}`;
-    const process = new SimProcess(host, this.scheduler);
-    process.onPanic = (error) => this.fail('client panic', error.stack ?? error.message);
-    return new SimClient({
-      id,
-      addresses: this.#addresses,
-      turnsAway: this.options.spares > 0,
-      holdsBack: () => this.historyWatch.isHolding,
-      network: this.network.attach(process, host),
-      clock: new SimClock(this.scheduler, process, { offsetMs: 0, driftPpm: 0 }),
-      random: this.random.fork(host),
-      history: this.history,
-      values: this.#values,
-      nowUs: () => this.scheduler.nowUs,
-      workload: this.options.workload,
-      script: this.#scriptOf<WorkloadRequest>(id),
-      onBatch: (batch) => {
-        if (this.isRecorded) this.#batches.push(batch);
-      },
-      findCommitted: (...write) => this.invariants.committedIndexOf(...write),
-      onAcknowledged: (index) => {
-        this.#acknowledgedIndex = Math.max(this.#acknowledgedIndex, index);
-      },
-      expirySkewMsMax: () =>
-        this.invariants.hasOneTime || !keepsTime(this.options, this.#script)
-          ? expirySkewMsMax(this.options, this.#script, this.#stormMs)
-          : null,
-      mayBeDamaged: () => this.machines.some((machine) => this.atlas.isInjured(machine.id)),
-      onWrongAnswer: (what) => this.fail('wrong answer', `client ${id}: ${what}`),
-    });
-  }
-
-  #makeWatcher(id: number): Watcher {
-    const host = `watcher${id}`;
-    const process = new SimProcess(host, this.scheduler);
-    process.onPanic = (error) => this.fail('client panic', error.stack ?? error.message);
-    return new Watcher({
-      bucket: (id - 1) % this.options.workload.buckets,
-      turnsAway: this.options.spares > 0,
-      addresses: this.#addresses,
-      network: this.network.attach(process, host),
-      clock: new SimClock(this.scheduler, process, { offsetMs: 0, driftPpm: 0 }),
-      random: this.random.fork(host),
-      acknowledgedIndex: () => this.#acknowledgedIndex,
-      mayBeDamaged: () => this.machines.some((machine) => this.atlas.isInjured(machine.id)),
-      onWrongAnswer: (what) => this.fail('feed', `watcher ${id}: ${what}`),
-    });
-  }
-
-  #makeExplorers(): void {
-    const { clients, explorers } = this.options;
-    if (explorers === 0) return;
-    const entries = new EntryLog(this.invariants.committedTermAt);
-    this.invariants.onWrite = (...write) => entries.note(...write);
-    for (let id = 1; id <= explorers; id++) {
-      const host = `explorer${id}`;
-      const process = new SimProcess(host, this.scheduler);
-      process.onPanic = (error) => this.fail('client panic', error.stack ?? error.message);
-      const explorer = new Explorer({
-        id,
-        client: clients + id,
-        addresses: this.#addresses,
-        network: this.network.attach(process, host),
-        clock: new SimClock(this.scheduler, process, { offsetMs: 0, driftPpm: 0 }),
-        random: this.random.fork(host),
-        thinkMsMax: EXPLORER_THINK_MS_MAX,
-        entries,
-        nowUs: () => this.scheduler.nowUs,
-        script: this.#scriptOf<Sent>(clients + id),
-        onBatch: (batch) => {
-          if (this.isRecorded) this.#batches.push(batch);
-        },
-        mayBeDamaged: () => this.machines.some((machine) => this.atlas.isInjured(machine.id)),
-        onMark: (name) => this.#marks.add(name),
-        onWrongAnswer: (what) => this.fail('command', `explorer ${id}: ${what}`),
-      });
-      this.explorers.push(explorer);
-    }
-  }
-
-  /** What a client of this number is to ask; null: it draws that itself. */
-  #scriptOf<Request extends ClientRequest>(client: number): readonly Batch<Request>[] | null {
-    const batches = this.#script?.batches.filter((batch) => batch.client === client);
-    return (batches as readonly Batch<Request>[] | undefined) ?? null;
   }
 
   #reachMark(name: string): void {
@@ -527,7 +438,15 @@ export class World {
   }
 }
 
-/** A bulk string says how long it is, all else is a line. */
+function drawWorld(seed: string, random: SimRandom): WorldOptions {
+  const general = drawOptions(random);
+  const profile = profileOfSeed(seed);
+  return profile === undefined
+    ? general
+    : { ...profile.options(general, random.fork('profile')), profile: profile.name };
+}
+
+/** True if the reply is complete. A bulk string states its length; every other reply is one line. */
 function isWhole(answer: string): boolean {
   const [, length] = /^\$(\d+)\r\n/.exec(answer) ?? [];
   return length === undefined
@@ -546,7 +465,7 @@ export function runScenario(scenario: Scenario, onLine: ((line: string) => void)
   return new World(scenario.seed, scenario, onLine).run(scenario.stormMs);
 }
 
-/** As `runSeed`, with the schedule that the seed has drawn. */
+/** Like `runSeed`, but also returns the run as a scenario. */
 export function recordSeed(
   seed: string,
   stormMs: number,

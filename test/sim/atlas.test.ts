@@ -68,7 +68,7 @@ describe('the atlas', () => {
 });
 
 describe('a machine that can be mended', () => {
-  it('is one whose tables and log entries alone are harmed, in bytes that can be told to be wrong', () => {
+  it('is one whose tables and log entries alone are harmed, in bytes that can be reported to be wrong', () => {
     for (const [kind, path, is] of [
       ['rot', '/data/tables/table-1', true],
       ['lost-name', '/data/tables/table-1', true],
@@ -81,11 +81,11 @@ describe('a machine that can be mended', () => {
       const atlas = make();
       atlas.book(1, injury('rot', '/data/tables/table-7', 1, 2));
       atlas.book(1, injury(kind, path, 1, 2));
-      expect([kind, path, atlas.isMendable(1)]).toEqual([kind, path, is]);
+      expect([kind, path, atlas.isRepairable(1)]).toEqual([kind, path, is]);
     }
     const alone = make(1, 'unrecoverable');
     alone.book(1, injury('rot', '/data/tables/table-7', 1, 2));
-    expect(alone.isMendable(1)).toBe(false);
+    expect(alone.isRepairable(1)).toBe(false);
   });
 });
 
@@ -108,10 +108,10 @@ describe('corruption reported by a node', () => {
     atlas.book(1, injury('rot', '/data/log/000001.log', 1, 2));
     const error = new CorruptionError('/data/log/000001.log', 0, 'x');
     expect(atlas.onStopped(1, error).right).toBe(false);
-    expect([atlas.isMendable(1), atlas.mayStart(1)]).toEqual([true, true]);
+    expect([atlas.isRepairable(1), atlas.mayStart(1)]).toEqual([true, true]);
     // A start that does not know what stood there need not come about.
     atlas.book(1, injury('lost-name', '/data/log/000001.log', 0, 512));
-    expect(atlas.isMendable(1)).toBe(false);
+    expect(atlas.isRepairable(1)).toBe(false);
     expect(atlas.onStopped(1, error)).toMatchObject({ right: true, next: 'down for good' });
   });
 

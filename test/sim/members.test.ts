@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
+import { drawOptions } from '../../sim/world/draw_options.ts';
 import { Atlas } from '../../sim/world/faults/atlas.ts';
-import { drawOptions } from '../../sim/world/options.ts';
 import { encodeScenario, parseScenario, type Scenario } from '../../sim/world/scenario.ts';
 import { withoutNode } from '../../sim/world/shrink.ts';
 import { recordSeed, runScenario } from '../../sim/world/world.ts';
@@ -101,7 +101,7 @@ function seedOf(fits: (scenario: Scenario) => boolean): {
 
 describe('a schedule with changes of membership', () => {
   const { scenario } = seedOf(({ strokes }) =>
-    strokes.some((stroke) => stroke.kind === 'member' && stroke.change === 'remove'),
+    strokes.some((fault) => fault.kind === 'member' && fault.change === 'remove'),
   );
 
   it('is played as it was recorded, also when it was written and read', () => {
@@ -125,8 +125,8 @@ describe('a schedule with changes of membership', () => {
     for (let node = 1; node <= nodes + spares; node++) {
       const smaller = withoutNode(scenario, node);
       expect(smaller.options.nodes + smaller.options.spares).toBe(nodes + spares - 1);
-      for (const stroke of smaller.strokes) {
-        if (stroke.kind === 'member') expect(stroke.subject).toBeLessThan(nodes + spares);
+      for (const fault of smaller.strokes) {
+        if (fault.kind === 'member') expect(fault.subject).toBeLessThan(nodes + spares);
       }
     }
     expect(runScenario(withoutNode(scenario, nodes + spares)).failure).toBeNull();

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
+import { drawOptions } from '../../sim/world/draw_options.ts';
 import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
 import {
-  drawOptions,
   type FaultMix,
   NO_FAULTS,
   PLAIN_SURROUNDINGS,
@@ -112,14 +112,14 @@ describe('a class of faults', () => {
   it('crashes one node several times in a row in a restart storm, sometimes beside a slow leader', () => {
     const strokes = storm({ restartStormEveryMs: 2000 });
     const crashes = strokes.filter(({ kind }) => kind === 'crash' || kind === 'kill');
-    const inARow = crashes.filter((stroke, at) => {
+    const inARow = crashes.filter((fault, at) => {
       const before = crashes[at - 1];
       return (
         before !== undefined &&
-        'node' in stroke &&
+        'node' in fault &&
         'node' in before &&
-        stroke.node === before.node &&
-        stroke.atUs - before.atUs <= 300_000
+        fault.node === before.node &&
+        fault.atUs - before.atUs <= 300_000
       );
     });
     expect(inARow.length).toBeGreaterThan(2);
@@ -130,22 +130,22 @@ describe('a class of faults', () => {
     const strokes = storm({ blackoutEveryMs: 2000 });
     const crashes = strokes.filter(({ kind }) => kind === 'crash' || kind === 'kill');
     const first = crashes.filter(({ atUs }) => atUs === crashes[0].atUs);
-    expect(first.map((stroke) => 'node' in stroke && stroke.node).slice(0, 3)).toEqual([1, 2, 3]);
+    expect(first.map((fault) => 'node' in fault && fault.node).slice(0, 3)).toEqual([1, 2, 3]);
   });
 
   it('stops one after the other in order in an upgrade, and starts each again', () => {
     const strokes = storm({ upgradeEveryMs: 3000 });
-    const stopped = new Set(strokes.flatMap((stroke) => (stroke.kind === 'stop' ? [stroke.node] : [])));
+    const stopped = new Set(strokes.flatMap((fault) => (fault.kind === 'stop' ? [fault.node] : [])));
     expect([1, 2, 3].filter((node) => stopped.has(node))).toEqual([1, 2, 3]);
     expect(count(strokes, 'stop', 'boot')).toBe(strokes.length);
   });
 
   it('cuts both ways, one way, or single pairs', () => {
     const routes = (faults: Partial<FaultMix>): string[] =>
-      storm(faults).flatMap((stroke) =>
-        stroke.kind === 'cut'
+      storm(faults).flatMap((fault) =>
+        fault.kind === 'cut'
           ? [
-              stroke.routes.every(([a, b]) => stroke.routes.some(([c, d]) => a === d && b === c))
+              fault.routes.every(([a, b]) => fault.routes.some(([c, d]) => a === d && b === c))
                 ? 'both'
                 : 'one',
             ]
@@ -157,7 +157,7 @@ describe('a class of faults', () => {
   });
 
   it('cuts and joins one link again and again where it flaps', () => {
-    const cuts = storm({ flappingEveryMs: 2000 }).filter((stroke) => stroke.kind === 'cut');
+    const cuts = storm({ flappingEveryMs: 2000 }).filter((fault) => fault.kind === 'cut');
     const same = cuts.filter((cut, at) => at > 0 && String(cut.routes) === String(cuts[at - 1].routes));
     expect(same.length).toBeGreaterThan(5);
     for (const { routes } of cuts) expect(routes).toHaveLength(2);
@@ -165,10 +165,10 @@ describe('a class of faults', () => {
 
   it('stops the clock of a leader that it cuts off', () => {
     const strokes = storm({ frozenLeaderEveryMs: 1500 });
-    const frozen = strokes.filter((stroke) => stroke.kind === 'freeze');
+    const frozen = strokes.filter((fault) => fault.kind === 'freeze');
     expect(frozen.length).toBeGreaterThan(0);
     for (const { atUs, node } of frozen) {
-      const cut = strokes.find((stroke) => stroke.kind === 'cut' && stroke.atUs === atUs);
+      const cut = strokes.find((fault) => fault.kind === 'cut' && fault.atUs === atUs);
       expect(cut?.kind === 'cut' && cut.routes.every((route) => route.includes(node))).toBe(true);
     }
   });
@@ -207,9 +207,9 @@ describe('a class of faults', () => {
     ['strayWriteEveryMs', 'stray-write'],
     ['diskLostEveryMs', 'disk-lost'],
   ] as const)('%s harms one of three machines alone', (name, kind) => {
-    const harmed = storm({ [name]: EVERY_MS }).filter((stroke) => stroke.kind === kind);
+    const harmed = storm({ [name]: EVERY_MS }).filter((fault) => fault.kind === kind);
     expect(harmed.length).toBeGreaterThan(0);
-    expect(new Set(harmed.map((stroke) => 'node' in stroke && stroke.node)).size).toBe(1);
+    expect(new Set(harmed.map((fault) => 'node' in fault && fault.node)).size).toBe(1);
   });
 
   it('aims rot of tables at tables alone', () => {
@@ -222,9 +222,9 @@ describe('a class of faults', () => {
   it('adds spares and removes members where members change, and starts who was added', () => {
     const strokes = storm({ memberChangeEveryMs: 1000 }, SEED_WITH_SPARES);
     expect(new Set(strokes.map(({ kind }) => kind))).toEqual(new Set(['member', 'boot', 'command']));
-    const commands = strokes.flatMap((stroke) => (stroke.kind === 'command' ? [stroke.text] : []));
+    const commands = strokes.flatMap((fault) => (fault.kind === 'command' ? [fault.text] : []));
     expect(new Set(commands)).toEqual(new Set(['MEMBER LIST']));
-    const changes = strokes.flatMap((stroke) => (stroke.kind === 'member' ? [stroke.change] : []));
+    const changes = strokes.flatMap((fault) => (fault.kind === 'member' ? [fault.change] : []));
     expect(new Set(changes)).toEqual(new Set(['add', 'remove']));
   });
 });

@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { drawOptions, NO_FAULTS, type WorldOptions } from '../../sim/world/options.ts';
+import { drawOptions } from '../../sim/world/draw_options.ts';
+import { NO_FAULTS, type WorldOptions } from '../../sim/world/options.ts';
 import { optionsProblem } from '../../sim/world/options_shape.ts';
 
 /** As many as a short campaign runs. */

@@ -39,7 +39,7 @@ export class Rig {
   }
 }
 
-/** A handler that writes down what it is told. */
+/** A handler that writes down what it is reported. */
 export class Recorder implements ConnectionHandler {
   readonly events: string[] = [];
   readonly bytes: number[] = [];

@@ -10,7 +10,7 @@ import { EnvelopeError } from '../../src/base/errors.ts';
 import { runs } from '../long.ts';
 
 /** One of those that a short storm seldom has. */
-const ALL_STROKES: readonly TimedFault[] = (
+const ALL_FAULTS: readonly TimedFault[] = (
   [
     { kind: 'slow-cpu', node: 1, taskUs: 100 },
     { kind: 'cut', routes: [[1, 2]] },
@@ -104,15 +104,15 @@ describe('a scenario', () => {
       }
     };
     const kinds = new Map(recordSeed('5', 4000).scenario.strokes.map((one) => [one.kind, one]));
-    for (const stroke of scenario.strokes) kinds.set(stroke.kind, stroke);
-    for (const stroke of ALL_STROKES) kinds.set(stroke.kind, stroke);
+    for (const fault of scenario.strokes) kinds.set(fault.kind, fault);
+    for (const fault of ALL_FAULTS) kinds.set(fault.kind, fault);
     const { options } = scenario;
-    for (const stroke of kinds.values()) {
+    for (const fault of kinds.values()) {
       const machines = { options: { ...options, nodes: 7, spares: 0 } };
-      expect(isRefused({ ...machines, strokes: [stroke] }), JSON.stringify(stroke)).toBe(false);
-      for (const name of Object.keys(stroke)) {
+      expect(isRefused({ ...machines, strokes: [fault] }), JSON.stringify(fault)).toBe(false);
+      for (const name of Object.keys(fault)) {
         for (const junk of [undefined, null, 'x', -0.5, {}, [[0, 1]]])
-          expect(isRefused({ ...machines, strokes: [{ ...stroke, [name]: junk }] }), `${name} ${junk}`).toBe(
+          expect(isRefused({ ...machines, strokes: [{ ...fault, [name]: junk }] }), `${name} ${junk}`).toBe(
             true,
           );
       }

@@ -19,12 +19,12 @@ function shrink(run: (tried: Scenario) => RunResult, runsMax = 5000): Scenario |
 
 describe('the shrinker', () => {
   it('leaves of a schedule only what the failure needs', () => {
-    const stroke = scenario.strokes[scenario.strokes.length >> 1];
+    const fault = scenario.strokes[scenario.strokes.length >> 1];
     const request = scenario.batches[scenario.batches.length >> 1].requests[0];
     const small = shrink(
       failingWhen(
         ({ strokes, batches }) =>
-          strokes.some((one) => JSON.stringify(one) === JSON.stringify(stroke)) &&
+          strokes.some((one) => JSON.stringify(one) === JSON.stringify(fault)) &&
           batches.some(({ requests }) => requests.includes(request)),
       ),
     );

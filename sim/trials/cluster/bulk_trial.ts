@@ -182,8 +182,10 @@ class BulkTrial {
         const key = fromUtf8(items[item]);
         const value = fromUtf8(items[item + 1]);
         if (key === due[at] && value === this.#map.get(key)) continue;
-        const told = `${key} with ${value.length} bytes`;
-        throw new Error(`${when}, ${machine.host} tells ${told} as number ${at} ${order}, not ${due[at]}`);
+        const reported = `${key} with ${value.length} bytes`;
+        throw new Error(
+          `${when}, ${machine.host} tells ${reported} as number ${at} ${order}, not ${due[at]}`,
+        );
       }
       if (next?.type !== 'value' || next.value === null) break;
       if (order === 'ascending') from = next.value;

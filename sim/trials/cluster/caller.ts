@@ -36,12 +36,12 @@ export class Caller {
   }
 
   /** @param right A function is given the answer, where several are right. */
-  expect(words: readonly string[], right: Answer | ((told: Answer) => Answer)): void {
-    const told = this.ask(...words);
-    const meant = typeof right === 'function' ? right(told) : right;
-    if (!sameAnswer(told, meant))
+  expect(words: readonly string[], right: Answer | ((reported: Answer) => Answer)): void {
+    const reported = this.ask(...words);
+    const meant = typeof right === 'function' ? right(reported) : right;
+    if (!sameAnswer(reported, meant))
       throw new Error(
-        `${words.join(' ')} was answered ${describeAnswer(told)}, and not ${describeAnswer(meant)}`,
+        `${words.join(' ')} was answered ${describeAnswer(reported)}, and not ${describeAnswer(meant)}`,
       );
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The client library against nodes that do whatever a node may do to a connection: nobody listens, nobody answers, the
- * connection ends before or after the command was carried out, an answer makes no sense. Each command must be told its end,
+ * connection ends before or after the command was carried out, an answer makes no sense. Each command must be reported its end,
  * once, within its time and with the documented code. Those of the once writer take effect once, or never if they were
  * refused, and in their order.
  */
@@ -184,7 +184,8 @@ class DialTrial {
     let opened: ClientError | null | undefined;
     const seams = { network: this.#network.attach(this.#process, 'client'), clock: this.#clock };
     const connection = new CommandConnection(seams, address, OPENING_MS, (error) => {
-      if (opened !== undefined) this.#fail(new Error('a connection is told twice to be open, or not to be'));
+      if (opened !== undefined)
+        this.#fail(new Error('a connection is reported twice to be open, or not to be'));
       opened = error;
       if (error === null) return;
       checkError(error, 'CONNECTION');
@@ -210,7 +211,7 @@ class DialTrial {
     if (!isClosed && random.chance(500)) ask();
     // Some nodes never answer: who asked them closes.
     this.#pass(OPENING_MS + 1);
-    if (opened === undefined) throw new Error(`nobody is told whether ${address.host} can be reached`);
+    if (opened === undefined) throw new Error(`nobody is reported whether ${address.host} can be reached`);
     const isSilent =
       this.#moods.get(address.host) === 'says nothing' || opened !== null || this.#isCut(address);
     const waiting = isSilent ? undefined : asked.find(({ state }) => state === 'asked');
@@ -221,13 +222,14 @@ class DialTrial {
     ask();
     connection.close();
     const untold = asked.find(({ state }) => state === 'asked');
-    if (untold !== undefined) throw new Error(`${untold.word} is not told that its connection was closed`);
+    if (untold !== undefined)
+      throw new Error(`${untold.word} is not reported that its connection was closed`);
     this.#pass(1);
   }
 
   #onOutcome(asked: Asked, outcome: Outcome<ClientReply>): void {
     const { word } = asked;
-    if (asked.state !== 'asked') throw new Error(`${word} is told its end twice`);
+    if (asked.state !== 'asked') throw new Error(`${word} is reported its end twice`);
     if (outcome.ok) {
       const reply = outcome.value;
       if (reply.type === 'integer') {
@@ -257,7 +259,8 @@ class DialTrial {
       const one = this.#ask(`${isWrong ? 'wrong' : 'w'}${this.#asked.length}`);
       writer.write(['APPEND', 'k', one.word], (outcome) => {
         this.#onOutcome(one, outcome);
-        if (isWrong && one.state === 'done') throw new Error(`${one.word} is refused, and told to be done`);
+        if (isWrong && one.state === 'done')
+          throw new Error(`${one.word} is refused, and reported to be done`);
         if (isClosed !== (!outcome.ok && (outcome.error as ClientError).code === 'CLOSED'))
           throw new Error(
             `${one.word} is ${isClosed ? 'taken after' : 'refused before'} the client was closed`,
@@ -297,7 +300,7 @@ class DialTrial {
       throw new Error('a client that is closed leaves its session');
     const untold = this.#asked.find(({ state }) => state === 'asked');
     if (untold !== undefined) throw new Error(`${untold.word} is neither answered nor given up`);
-    if (closed !== 2) throw new Error(`of 2 who close the client ${closed} are told`);
+    if (closed !== 2) throw new Error(`of 2 who close the client ${closed} are reported`);
     this.#pass(1);
   }
 
@@ -321,8 +324,8 @@ class DialTrial {
     for (const { word, state } of this.#asked) {
       const at = words.indexOf(word);
       if (words.indexOf(word, at + 1) > at && at >= 0) throw new Error(`${word} took effect twice`);
-      if (state === 'done' && at < 0) throw new Error(`${word} is told to be done, and is not`);
-      if (state === 'none' && at >= 0) throw new Error(`${word} is told to have no effect, and has one`);
+      if (state === 'done' && at < 0) throw new Error(`${word} is reported to be done, and is not`);
+      if (state === 'none' && at >= 0) throw new Error(`${word} is reported to have no effect, and has one`);
       if (state !== 'done') continue;
       if (at < last) throw new Error(`${word} took effect before what was asked earlier`);
       last = at;

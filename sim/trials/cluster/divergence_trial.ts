@@ -111,7 +111,7 @@ class DivergenceTrial {
       this.#advance(STEP_MS);
       if (this.#isOfMajority) return;
       this.#ask();
-      this.#stroke();
+      this.#fault();
     }
     for (const sickness of this.#sickness.values()) sickness.isDue = false;
     for (let round = 0; !this.#isSettled(); round += this.#isWaiting ? 0 : 1) {
@@ -208,7 +208,7 @@ class DivergenceTrial {
       sickness.wasChanged = true;
       sickness.hidden ??= new Set(sickness.wrong);
       sickness.wrong.clear();
-      // What it is told by then may be on its disk or not.
+      // What it is reported by then may be on its disk or not.
       const crashesInMs = this.#random.below(this.#random.pick([8, 30, 100]));
       if (this.#random.chance(700)) {
         this.#group.scheduler.after(crashesInMs * US_PER_MS, () => this.#crash(machine));
@@ -220,7 +220,7 @@ class DivergenceTrial {
     } else if (event === 'state-rebuild-given-up') fail('it was found out once a life');
   }
 
-  #stroke(): void {
+  #fault(): void {
     const random = this.#random;
     for (const machine of this.#victims) {
       const sickness = this.#sicknessOf(machine);
@@ -321,7 +321,7 @@ class DivergenceTrial {
       found = result.type === 'integer' ? result.value : -1n;
     } else if (result.type === 'value') found = BigInt(result.value === null ? 0 : fromUtf8(result.value));
     if (found === key.value || isExcused) return;
-    this.#fail(`${request.type} of ${key.name} is ${key.value}; told: ${found}`);
+    this.#fail(`${request.type} of ${key.name} is ${key.value}; reported: ${found}`);
   }
 
   /** All nodes have applied the same. */

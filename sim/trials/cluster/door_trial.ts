@@ -1,6 +1,6 @@
 /**
  * Three nodes with a cluster secret and users, one of which misses a change of the users: it is down, or cut off. Nobody gets in through it
- * who should not, nor through a node that restarts alone; and a node without the secret is told nothing.
+ * who should not, nor through a node that restarts alone; and a node without the secret is reported nothing.
  */
 import type { SecurityOptions } from '../../../src/server/security.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -90,7 +90,7 @@ export function tryDoors(random: SimRandom, mark: Mark = () => {}): string | nul
             ['SETUSER', 'ann', 'off'],
           ]),
         ],
-        (told) => (told === 1 ? 1 : 'OK'),
+        (reported) => (reported === 1 ? 1 : 'OK'),
       );
       group.advance(CHANGE_MS);
       slipIn(anns);
@@ -106,6 +106,7 @@ export function tryDoors(random: SimRandom, mark: Mark = () => {}): string | nul
   });
 }
 
-function mustFail(told: Answer): void {
-  if (!isRefusal(told)) throw new Error(`a client without the right was answered ${describeAnswer(told)}`);
+function mustFail(reported: Answer): void {
+  if (!isRefusal(reported))
+    throw new Error(`a client without the right was answered ${describeAnswer(reported)}`);
 }

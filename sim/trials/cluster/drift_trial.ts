@@ -53,7 +53,7 @@ class DriftTrial {
   #hasDrifted = false;
   #isFoundOut = false;
   #writes = 0;
-  /** By bucket and key, as the last write of it that told it. */
+  /** By bucket and key, as the last write of it that reported it. */
   readonly #revisions = new Map<string, number>();
 
   constructor(random: SimRandom) {

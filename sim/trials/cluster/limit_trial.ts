@@ -1,7 +1,7 @@
 /**
  * Three whole nodes whose limits are so low that clients meet all of them: connections, bytes of writes that wait, the length
  * of a key, of a value and of a line. More clients than a node takes write in pipelines, now and then what is too long, to
- * disks that are slow. Each must be told what docs/commands.md and docs/troubleshooting.md say; what was acknowledged must be
+ * disks that are slow. Each must be reported what docs/commands.md and docs/troubleshooting.md say; what was acknowledged must be
  * there and what was refused must not; and when most clients have gone, all that the others ask is carried out again.
  */
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
@@ -100,7 +100,7 @@ class LimitTrial {
     }
   }
 
-  /** All clients but one have gone: nothing is refused any more, and all is as they were told. */
+  /** All clients but one have gone: nothing is refused any more, and all is as they were reported. */
   #checkRelief(host: string): void {
     const client = this.#connect(host);
     const wrong: string[] = [];
@@ -144,7 +144,7 @@ function describe(reply: ClientReply): string {
   return reply.type === 'bulk' && reply.value !== null ? `'${fromUtf8(reply.value)}'` : JSON.stringify(reply);
 }
 
-/** One connection. One that is refused is told why, and closed. */
+/** One connection. One that is refused is reported why, and closed. */
 class LimitClient {
   problem: string | null = null;
   readonly #connection: Connection;

@@ -1,14 +1,14 @@
 /**
  * Three whole nodes, one of which comes back with an empty disk under its old number, as an operator might start it by
- * mistake, while the others crash and are cut off. It must be turned away, told so, and count for nothing: what was
+ * mistake, while the others crash and are cut off. It must be turned away, reported so, and count for nothing: what was
  * acknowledged stays, and the two others go on. Or it has lost term and vote alone: then it must not start, however often
  * that is tried, and whenever power fails meanwhile.
  */
 import type { NodeOptions } from '../../../src/server/node.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { CountingClient } from '../../world/checks/counting_client.ts';
 import { Invariants } from '../../world/checks/invariants.ts';
 import { type Mark, runTrial } from '../trial.ts';
-import { MemberClient } from './member_client.ts';
 import { type GroupMachine, NodeGroup } from './node_group.ts';
 
 const NODES = 3;
@@ -32,7 +32,7 @@ class LostDiskTrial {
   readonly #random: SimRandom;
   readonly #group: NodeGroup;
   readonly #invariants = new Invariants(NODES);
-  readonly #client: MemberClient;
+  readonly #client: CountingClient;
   readonly #lostAtMs: number;
   readonly #losesVotesAlone: boolean;
   /** The one whose disk was lost; null: not yet. */
@@ -48,7 +48,7 @@ class LostDiskTrial {
       nodeOptions: (machine) => this.#nodeOptions(machine),
       onFailure: (machine, error) => this.#onFailure(machine, error),
     });
-    this.#client = new MemberClient('a', this.#group.attachOutside('client'), random.fork('client'));
+    this.#client = new CountingClient('a', this.#group.attachOutside('client'), random.fork('client'));
     this.#losesVotesAlone = random.fork('what is lost').chance(VOTES_ALONE_PERMILLE);
     this.#lostAtMs = random.between(ACQUAINTED_MS, STORM_MS - 300);
   }
@@ -58,7 +58,7 @@ class LostDiskTrial {
     for (const machine of group.machines) group.boot(machine);
     while (group.nowMs < STORM_MS) {
       this.#advance();
-      if (group.nowMs > ACQUAINTED_MS) this.#stroke();
+      if (group.nowMs > ACQUAINTED_MS) this.#fault();
       if (this.#lost === null && group.nowMs >= this.#lostAtMs) this.#lose(this.#random.pick(group.machines));
     }
     group.network.healAll();
@@ -112,7 +112,7 @@ class LostDiskTrial {
     if (!machine.isUp && !isRefused) this.#group.boot(machine);
   }
 
-  #stroke(): void {
+  #fault(): void {
     const random = this.#random;
     const group = this.#group;
     if (random.chance(30)) group.crash(random.pick(group.machines));

@@ -1,7 +1,7 @@
 /**
  * What nodes say of themselves, asked over the wire as an operator asks: INFO, the list of members, FLUSH and MERGE. Three nodes
  * write a little; then a machine fails, is cut off, or a node is started that nobody has added, or one holds something that the
- * others do not. What lasts must be told by those whom it concerns, and what is over must not.
+ * others do not. What lasts must be reported by those whom it concerns, and what is over must not.
  *
  * In the end all nodes stop in order while clients wait for changes, or have left in the midst of that: everybody is answered, and
  * nothing of a node is left.
@@ -18,7 +18,7 @@ import type { SimRandom } from '../../env/random.ts';
 import { type Mark, runTrial } from '../trial.ts';
 import { LineClient } from './line_client.ts';
 import { type GroupMachine, NODE_PORT, NodeGroup } from './node_group.ts';
-import { comeAstray, STRAY_KEY, STRAY_LIMITS } from './stray_clients.ts';
+import { connectStrays, STRAY_KEY, STRAY_LIMITS } from './stray_clients.ts';
 
 const NODES = 3;
 const STRANGER = NODES + 1;
@@ -27,10 +27,10 @@ const TIMING = { heartbeatMs: 200, electionTimeoutMs: 1000 };
 const WINDOW_ENTRIES = 4;
 const START_MS = 5000;
 const ANSWER_MS = 1000;
-/** What is wrong between nodes is told when it has lasted for so long. */
+/** What is wrong between nodes is reported when it has lasted for so long. */
 const GRACE_MS = 5000;
-/** By then it has been found, and told; or found to be over. */
-const TOLD_MS = 20_000;
+/** By then it has been found, and reported; or found to be over. */
+const REPORT_MS = 20_000;
 const STEP_MS = 500;
 const SQUATTED_PERMILLE = 300;
 /** A closing connection may linger for a second. */
@@ -51,7 +51,7 @@ class OperatorTrial {
   #cluster = 0;
   /** It has not noticed yet that somebody else listens at its address. */
   #squatted: GroupMachine | null = null;
-  /** What logs have told, by number of the node. */
+  /** What logs have reported, by number of the node. */
   readonly #events: string[] = [];
   /** Numbers of two that have found out that they differ. */
   #diverged: readonly number[] = [];
@@ -79,7 +79,7 @@ class OperatorTrial {
     for (const machine of this.#members) if (!machine.isUp) this.#group.boot(machine);
     this.#group.advance(START_MS);
     this.#write();
-    this.#expectPeace('at first');
+    this.#expectHealthy('at first');
     this.#maintain();
     this.#meetStrays();
     const harm = (): void => this.#harm();
@@ -132,7 +132,7 @@ class OperatorTrial {
   }
 
   /** Of each node, when nothing is wrong. */
-  #expectPeace(when: string): void {
+  #expectHealthy(when: string): void {
     const infos = this.#members.map((machine) => this.#infoOf(machine));
     const leader = infos.find((info) => info.get('role') === 'leader');
     const lastIndex = leader?.get('last_index');
@@ -177,11 +177,12 @@ class OperatorTrial {
       ({ id, host }) => `${id} ${host}:${NODE_PORT} voter${id === leader ? ' leader' : ''}`,
     );
     const { host } = this.#random.pick(this.#members);
-    const told = textOf(this.#ask(host, ['MEMBER LIST'])[0])
+    const reported = textOf(this.#ask(host, ['MEMBER LIST'])[0])
       .trim()
       .split('\r\n')
       .join('\n');
-    if (told !== lines.join('\n')) throw new Error(`the members are ${lines.join(', ')}; told: ${told}`);
+    if (reported !== lines.join('\n'))
+      throw new Error(`the members are ${lines.join(', ')}; reported: ${reported}`);
   }
 
   #maintain(): void {
@@ -196,15 +197,15 @@ class OperatorTrial {
   /** Of web pages that come the log tells once a minute at most. */
   #meetStrays(): void {
     const { id, host } = this.#random.pick(this.#members);
-    const strays = comeAstray(this.#network, host, this.#random);
+    const strays = connectStrays(this.#network, host, this.#random);
     this.#group.advance(STRAY_MS);
     for (const problemOf of strays) {
       const problem = problemOf();
       if (problem !== null) throw new Error(problem);
     }
     if (textOf(this.#ask(host, [`EXISTS ${STRAY_KEY}`])[0]) !== '0') throw new Error('a stray has written');
-    const told = this.#events.filter((event) => event === `${id} http-refused`).length;
-    if (told !== 1) throw new Error(`node ${id} has told ${told} times of HTTP`);
+    const reported = this.#events.filter((event) => event === `${id} http-refused`).length;
+    if (reported !== 1) throw new Error(`node ${id} has reported ${reported} times of HTTP`);
   }
 
   /** A machine is not reached for a while. */
@@ -244,7 +245,7 @@ class OperatorTrial {
       );
     }
     this.#write();
-    this.#expectPeace(`after node ${id} was away`);
+    this.#expectHealthy(`after node ${id} was away`);
   }
 
   /** What a follower holds is changed, and then built on. */
@@ -266,20 +267,20 @@ class OperatorTrial {
       this.#waitFor(machine, 'that nobody is odd', (info) => info.get('odd_one_out') === 'none');
     }
     this.#write();
-    this.#expectPeace(`after node ${victim.id} has gone wrong`);
+    this.#expectHealthy(`after node ${victim.id} has gone wrong`);
   }
 
   /** Nobody has added it; then somebody does, and removes it again. */
   #meetStranger(): void {
     const stranger = this.#group.machines[NODES];
     const { host } = this.#random.pick(this.#members);
-    const isTold =
+    const isExpected =
       (why: string) =>
       (info: Info): boolean =>
         /^node-not-a-member since /.test(info.get('problem_1') ?? '') &&
         info.get('problem_1')?.includes(why) === true;
     this.#group.boot(stranger);
-    this.#waitFor(stranger, 'that it is no member', isTold('no node of the group has come to it yet'));
+    this.#waitFor(stranger, 'that it is no member', isExpected('no node of the group has come to it yet'));
     const added = this.#ask(host, [`MEMBER ADD ${stranger.host}:${NODE_PORT} ${STRANGER}`])[0];
     if (textOf(added) !== `${STRANGER}`) throw new Error(`the stranger was added as ${textOf(added)}`);
     for (const machine of this.#group.machines) {
@@ -291,9 +292,9 @@ class OperatorTrial {
     }
     const removed = this.#ask(host, [`MEMBER REMOVE ${STRANGER}`])[0];
     if (textOf(removed) !== `${STRANGER}`) throw new Error(`the stranger was removed as ${textOf(removed)}`);
-    this.#waitFor(stranger, 'that it has left', isTold('it has left the group'));
+    this.#waitFor(stranger, 'that it has left', isExpected('it has left the group'));
     this.#write();
-    this.#expectPeace('after one has come and gone');
+    this.#expectHealthy('after one has come and gone');
   }
 
   /** Clients wait for changes while their nodes stop, or have left in the midst of that. */
@@ -327,9 +328,9 @@ class OperatorTrial {
           `node ${id} has stopped and holds ${timers} timers, ${files} files, ${connections} connections`,
         );
       const [, ...maintained] = staying[at].answers.map(textOf);
-      const isTold = (text: string): boolean =>
+      const isExpected = (text: string): boolean =>
         /^(OK|ERR the node is stopping|ERR unknown outcome: .*)$/.test(text);
-      if (maintained.length !== 2 || !maintained.every(isTold))
+      if (maintained.length !== 2 || !maintained.every(isExpected))
         throw new Error(`node ${id} has stopped, and answered FLUSH and MERGE with ${maintained.join(', ')}`);
     }
   }
@@ -357,12 +358,12 @@ class OperatorTrial {
     );
   }
 
-  #waitFor(machine: GroupMachine, what: string, isTold: (info: Info) => boolean): void {
+  #waitFor(machine: GroupMachine, what: string, isExpected: (info: Info) => boolean): void {
     let info = this.#infoOf(machine);
-    for (let waitedMs = 0; !isTold(info); waitedMs += STEP_MS) {
-      if (waitedMs >= TOLD_MS) {
-        const told = [...info].map(([name, value]) => `${name}:${value}`).join(' ');
-        throw new Error(`node ${machine.id} does not say ${what}: ${told}`);
+    for (let waitedMs = 0; !isExpected(info); waitedMs += STEP_MS) {
+      if (waitedMs >= REPORT_MS) {
+        const reported = [...info].map(([name, value]) => `${name}:${value}`).join(' ');
+        throw new Error(`node ${machine.id} does not say ${what}: ${reported}`);
       }
       this.#group.advance(STEP_MS);
       info = this.#infoOf(machine);

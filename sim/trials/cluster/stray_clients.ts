@@ -1,6 +1,6 @@
 /**
  * Clients that take a node for something else, whose text is saved in another way, or that are lost in the middle of a command:
- * what they are told by docs/commands.md, and whether they are hung up on. None of them may write anything. Others ask for as
+ * what they are reported by docs/commands.md, and whether they are hung up on. None of them may write anything. Others ask for as
  * much as a limit allows, and then for one more.
  */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
@@ -13,7 +13,7 @@ export const STRAY_KEY = 'stray';
 
 interface Stray {
   readonly sends: string;
-  readonly isTold: readonly RegExp[];
+  readonly isExpected: readonly RegExp[];
   /** Who finishes sending first. */
   readonly endedBy: 'nobody' | 'node' | 'client';
 }
@@ -23,23 +23,27 @@ const NO_HTTP = /^ERR this port does not speak HTTP$/;
 const BROKEN = /^ERR Protocol error: /;
 
 const STRAYS: readonly Stray[] = [
-  { sends: `GET /index.html HTTP/1.1\r\n${WRITE}`, isTold: [NO_HTTP], endedBy: 'node' },
-  { sends: `POST / HTTP/1.1\r\n\r\n${WRITE}`, isTold: [NO_HTTP], endedBy: 'node' },
-  { sends: `PING\r\nHost: node1:9000\r\n${WRITE}`, isTold: [/^PONG$/, NO_HTTP], endedBy: 'node' },
-  { sends: inUtf16(WRITE), isTold: [/^ERR this is UTF-16LE text/], endedBy: 'node' },
-  { sends: `*x\r\n${WRITE}`, isTold: [BROKEN], endedBy: 'node' },
-  { sends: `*1\r\n:4\r\n${WRITE}`, isTold: [BROKEN], endedBy: 'node' },
-  { sends: `*1\r\n$-1\r\n${WRITE}`, isTold: [BROKEN], endedBy: 'node' },
-  { sends: `*2\r\n$4\r\nECHO\r\n$1\r\nxyz\r\n${WRITE}`, isTold: [BROKEN], endedBy: 'node' },
-  { sends: `QUIT\r\n${WRITE}`, isTold: [/^OK$/], endedBy: 'node' },
-  { sends: `SET\t${STRAY_KEY}\tv\r\nPING\r\n`, isTold: [/not by tabs/, /^PONG$/], endedBy: 'nobody' },
-  { sends: `PING\n${WRITE.trim()}`, isTold: [/^PONG$/, /^ERR the last line has no end/], endedBy: 'client' },
+  { sends: `GET /index.html HTTP/1.1\r\n${WRITE}`, isExpected: [NO_HTTP], endedBy: 'node' },
+  { sends: `POST / HTTP/1.1\r\n\r\n${WRITE}`, isExpected: [NO_HTTP], endedBy: 'node' },
+  { sends: `PING\r\nHost: node1:9000\r\n${WRITE}`, isExpected: [/^PONG$/, NO_HTTP], endedBy: 'node' },
+  { sends: inUtf16(WRITE), isExpected: [/^ERR this is UTF-16LE text/], endedBy: 'node' },
+  { sends: `*x\r\n${WRITE}`, isExpected: [BROKEN], endedBy: 'node' },
+  { sends: `*1\r\n:4\r\n${WRITE}`, isExpected: [BROKEN], endedBy: 'node' },
+  { sends: `*1\r\n$-1\r\n${WRITE}`, isExpected: [BROKEN], endedBy: 'node' },
+  { sends: `*2\r\n$4\r\nECHO\r\n$1\r\nxyz\r\n${WRITE}`, isExpected: [BROKEN], endedBy: 'node' },
+  { sends: `QUIT\r\n${WRITE}`, isExpected: [/^OK$/], endedBy: 'node' },
+  { sends: `SET\t${STRAY_KEY}\tv\r\nPING\r\n`, isExpected: [/not by tabs/, /^PONG$/], endedBy: 'nobody' },
   {
-    sends: `*3\r\n$3\r\nSET\r\n$5\r\n${STRAY_KEY}\r\n$9\r\nv`,
-    isTold: [/^ERR the last command has no end/],
+    sends: `PING\n${WRITE.trim()}`,
+    isExpected: [/^PONG$/, /^ERR the last line has no end/],
     endedBy: 'client',
   },
-  { sends: 'PING\r\n\r\n  \r\n', isTold: [/^PONG$/], endedBy: 'client' },
+  {
+    sends: `*3\r\n$3\r\nSET\r\n$5\r\n${STRAY_KEY}\r\n$9\r\nv`,
+    isExpected: [/^ERR the last command has no end/],
+    endedBy: 'client',
+  },
+  { sends: 'PING\r\n\r\n  \r\n', isExpected: [/^PONG$/], endedBy: 'client' },
 ];
 
 const MUCH = { keyBytes: 100, valueBytes: 15_000, lineBytes: 30_000 };
@@ -60,43 +64,44 @@ function set(keyBytes: number, valueBytes: number): string {
 
 /** Nobody writes `x`. Queued commands are answered one by one: only the last answers are looked at. */
 const GREEDY: readonly Omit<Stray, 'endedBy'>[] = [
-  { sends: set(MUCH.keyBytes, MUCH.valueBytes), isTold: [OK] },
-  { sends: set(MUCH.keyBytes + 1, 1), isTold: [/^ERR key is 101 bytes, the limit is 100 /] },
-  { sends: set(1, MUCH.valueBytes + 1), isTold: [/^ERR value is 15001 bytes, the limit is 15000 /] },
-  { sends: `ECHO ${'e'.repeat(MUCH.lineBytes - 5)}\r\n`, isTold: [/^bulk$/] },
+  { sends: set(MUCH.keyBytes, MUCH.valueBytes), isExpected: [OK] },
+  { sends: set(MUCH.keyBytes + 1, 1), isExpected: [/^ERR key is 101 bytes, the limit is 100 /] },
+  { sends: set(1, MUCH.valueBytes + 1), isExpected: [/^ERR value is 15001 bytes, the limit is 15000 /] },
+  { sends: `ECHO ${'e'.repeat(MUCH.lineBytes - 5)}\r\n`, isExpected: [/^bulk$/] },
   {
     sends: `ECHO ${'e'.repeat(MUCH.lineBytes - 4)}\r\nPING\n`,
-    isTold: [/^ERR line is 30001 bytes/, /^PONG$/],
+    isExpected: [/^ERR line is 30001 bytes/, /^PONG$/],
   },
-  { sends: `WATCH${many('x', 2000)}\nMULTI\nEXEC\n`, isTold: [OK, OK, /^array$/] },
-  { sends: `WATCH${many('x', 8000)}\nMULTI\nEXEC\n`, isTold: [TOO_LONG, OK, ABORTED] },
-  { sends: `MULTI\n${'GET x\n'.repeat(1500)}EXEC\n`, isTold: [/^QUEUED$/, /^array$/] },
-  { sends: `MULTI\n${set(1, 8000).repeat(2)}EXEC\n`, isTold: [/^QUEUED$/, /^array$/] },
-  { sends: `MULTI\n${`MGET${many('x', 9000)}\n`.repeat(2)}EXEC\n`, isTold: [TOO_LONG, ABORTED] },
-  { sends: `TXN THEN${many('2 GET x', 1024)}\n`, isTold: [/^array$/] },
-  { sends: `TXN THEN${many('2 GET x', 1025)}\n`, isTold: [/^ERR the transaction has 1025 commands/] },
-  { sends: `MGET${many('x', 12_000)}\n`, isTold: [/^array$/] },
-  { sends: `USE ${'b'.repeat(255)}\n`, isTold: [OK] },
-  { sends: `USE ${'b'.repeat(256)}\n`, isTold: [/^ERR invalid bucket name/] },
-  { sends: 'USE a\x01b\n', isTold: [/^ERR invalid bucket name/] },
+  { sends: `WATCH${many('x', 2000)}\nMULTI\nEXEC\n`, isExpected: [OK, OK, /^array$/] },
+  { sends: `WATCH${many('x', 8000)}\nMULTI\nEXEC\n`, isExpected: [TOO_LONG, OK, ABORTED] },
+  { sends: `MULTI\n${'GET x\n'.repeat(1500)}EXEC\n`, isExpected: [/^QUEUED$/, /^array$/] },
+  { sends: `MULTI\n${set(1, 8000).repeat(2)}EXEC\n`, isExpected: [/^QUEUED$/, /^array$/] },
+  { sends: `MULTI\n${`MGET${many('x', 9000)}\n`.repeat(2)}EXEC\n`, isExpected: [TOO_LONG, ABORTED] },
+  { sends: `TXN THEN${many('2 GET x', 1024)}\n`, isExpected: [/^array$/] },
+  { sends: `TXN THEN${many('2 GET x', 1025)}\n`, isExpected: [/^ERR the transaction has 1025 commands/] },
+  { sends: `MGET${many('x', 12_000)}\n`, isExpected: [/^array$/] },
+  { sends: `USE ${'b'.repeat(255)}\n`, isExpected: [OK] },
+  { sends: `USE ${'b'.repeat(256)}\n`, isExpected: [/^ERR invalid bucket name/] },
+  { sends: 'USE a\x01b\n', isExpected: [/^ERR invalid bucket name/] },
 ];
 const GREEDY_PERMILLE = 200;
 
 /** One of each, and how to find out what is wrong with what has become of it; null: nothing. */
-export function comeAstray(network: Network, host: string, random: SimRandom): (() => string | null)[] {
+export function connectStrays(network: Network, host: string, random: SimRandom): (() => string | null)[] {
   const greedy = GREEDY.filter(() => random.chance(GREEDY_PERMILLE));
   const strays = [...STRAYS, ...greedy.map((stray): Stray => ({ ...stray, endedBy: 'nobody' }))];
-  return strays.map(({ sends, isTold, endedBy }) => {
+  return strays.map(({ sends, isExpected, endedBy }) => {
     const client = new LineClient(network, host, sends);
     if (endedBy === 'client') client.endSending();
     return () => {
       const isQueued = sends.startsWith('MULTI');
-      const told = client.answers.slice(isQueued ? -isTold.length : 0).map(wordsOf);
-      const isRight = told.length === isTold.length && isTold.every((right, at) => right.test(told[at]));
+      const reported = client.answers.slice(isQueued ? -isExpected.length : 0).map(wordsOf);
+      const isRight =
+        reported.length === isExpected.length && isExpected.every((right, at) => right.test(reported[at]));
       const { isClosed } = client;
       client.leave();
       if (isRight && isClosed === (endedBy !== 'nobody')) return null;
-      return `${JSON.stringify(sends.slice(0, 100))} is answered ${JSON.stringify(told)}, and the connection ${isClosed ? 'closed' : 'left open'}`;
+      return `${JSON.stringify(sends.slice(0, 100))} is answered ${JSON.stringify(reported)}, and the connection ${isClosed ? 'closed' : 'left open'}`;
     };
   });
 }

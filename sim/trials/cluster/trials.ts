@@ -2,7 +2,6 @@ import type { Trial } from '../trial.ts';
 import { tryBackups } from './backup_trial.ts';
 import { tryBulk } from './bulk_trial.ts';
 import { tryCatchingUp } from './catch_up_trial.ts';
-import { tryClients } from './client_trial.ts';
 import { tryDialling } from './dial_trial.ts';
 import { tryDivergence } from './divergence_trial.ts';
 import { tryDoors } from './door_trial.ts';
@@ -10,22 +9,15 @@ import { tryDrifts } from './drift_trial.ts';
 import { tryHanging } from './hang_trial.ts';
 import { tryLimits } from './limit_trial.ts';
 import { tryLostDisk } from './lost_disk_trial.ts';
-import { tryMembers } from './member_trial.ts';
-import { tryMending } from './mend_trial.ts';
 import { tryOperating } from './operator_trial.ts';
 import { tryRetries } from './retry_trial.ts';
 import { trySlowLink } from './slow_link_trial.ts';
-import { tryStaleReads } from './stale_trial.ts';
 import { tryLongWork } from './work_trial.ts';
 
 export const CLUSTER_TRIALS: readonly Trial[] = [
-  { name: 'member trial', run: tryMembers, permille: 200 },
-  { name: 'stale trial', run: tryStaleReads, permille: 100 },
   { name: 'lost disk trial', run: tryLostDisk, permille: 400 },
-  { name: 'mend trial', run: tryMending, permille: 700 },
   { name: 'divergence trial', run: tryDivergence, permille: 600 },
   { name: 'work trial', run: tryLongWork, permille: 250 },
-  { name: 'client trial', run: tryClients, permille: 500 },
   { name: 'dial trial', run: tryDialling, permille: 1000 },
   { name: 'hang trial', run: tryHanging, permille: 300 },
   { name: 'retry trial', run: tryRetries, permille: 300 },

@@ -1,23 +1,23 @@
 /**
- * What servers say of writes, held against what is committed: a write that is acknowledged is committed by then; those of
- * one connection are committed in the order in which they were asked; one that was refused never is. The linearizability
- * check sees as much only where somebody reads at the right moment.
+ * Compares replies to writes with the committed log. An acknowledged write is already committed, the writes of a connection
+ * commit in order, and a refused write never commits. The linearizability check finds violations of this only if a client
+ * reads at the right moment.
  */
 import type { Operation } from '../../check/history.ts';
 import { bucketName } from '../clients/workload.ts';
 
-/** Where a write is committed; null: nowhere, so far. */
+/** Returns the index at which a write is committed, or null if it is not. */
 export type FindCommitted = (bucket: string, key: string, value: string) => number | null;
 
-/** The value by which a write is known; null: an operation that none is known by. */
+/** The unique value that identifies a write, or null if the operation has none. */
 export function valueOfWrite({ kind, argument, parts }: Operation): string | null {
-  // The first thing that they write is to the operation's key.
+  // The first value of these operations belongs to the operation's key.
   if (kind === 'mset' || kind === 'txn' || kind === 'exec') return parts?.[0]?.value ?? null;
-  // Counters are counted on by the same numbers over and over.
+  // Increments repeat the same amounts, so they are not unique.
   return kind === 'increment' ? null : argument;
 }
 
-/** Calls `find` with what a write is known by; null: nothing that a log holds says that it took effect. */
+/** Looks up a write with `find`. Returns null if log entries cannot show whether the operation took effect. */
 export function findWrite<T>(
   operation: Operation,
   find: (bucket: string, key: string, value: string) => T,
@@ -25,7 +25,7 @@ export function findWrite<T>(
   return operation.mayBeVoid === true ? null : findEntry(operation, find);
 }
 
-/** As `findWrite`, of a write that is known to have taken effect. */
+/** Like `findWrite`, for a write that is known to have taken effect. */
 function findEntry<T>(
   operation: Operation,
   find: (bucket: string, key: string, value: string) => T,
@@ -36,7 +36,7 @@ function findEntry<T>(
   return find(bucketName(Number(bucket)), name, value);
 }
 
-/** Of one connection. */
+/** Checks the acknowledged writes of one connection. */
 export class AcknowledgedWrites {
   readonly #find: FindCommitted;
   #lastIndex = 0;
@@ -45,18 +45,18 @@ export class AcknowledgedWrites {
     this.#find = find;
   }
 
-  /** Of the writes that were acknowledged on this connection the last. */
+  /** The log index of the last write acknowledged on this connection. */
   get lastIndex(): number {
     return this.#lastIndex;
   }
 
-  /** Takes down that a write was acknowledged. Returns what is wrong with that; null: nothing. */
+  /** Records an acknowledged write. Returns the violation, or null. */
   add(operation: Operation): string | null {
     if (valueOfWrite(operation) === null) return null;
     const index = findEntry(operation, this.#find);
     const what = `${operation.kind} ${operation.key} ${valueOfWrite(operation)?.slice(0, 20)}`;
     if (index === null) return `${what} was acknowledged and is not committed`;
-    // An earlier connection may have brought it there.
+    // A retried write may have been committed through an earlier connection.
     if (operation.isRepeated === true) return null;
     if (index < this.#lastIndex)
       return `${what} is entry ${index}, and what its client asked before is entry ${this.#lastIndex}`;
@@ -65,7 +65,7 @@ export class AcknowledgedWrites {
   }
 }
 
-/** Returns which of the writes that were refused has taken effect; null: none. */
+/** Describes a refused write that took effect, or returns null. */
 export function refusedButCommitted(refused: readonly Operation[], find: FindCommitted): string | null {
   for (const operation of refused) {
     const index = findWrite(operation, find);

@@ -1,23 +1,20 @@
 /**
- * Raft's safety properties (thesis, figure 3.2), checked after every event against what all nodes have ever shown:
+ * Checks Raft's safety properties (thesis, figure 3.2) after every event, against the history of all nodes:
  *
  * - election safety: a term has at most one leader;
- * - log matching: two logs that hold the same term at an index hold the same entry there and before;
+ * - log matching: logs with the same term at an index are equal up to that index;
  * - leader completeness: a leader's log holds every entry committed before its term;
- * - state machine safety: no two nodes have different entries committed (or applied) at an index;
- * - what the first three rest on, in each half of a joint configuration: a leader has durable votes of a majority, an
- *   entry is committed by a leader and held durably by a majority, and a node applies only what its log or its
- *   tables hold durably;
- * - a node goes by the last configuration in its log, or by the last one before it;
- * - a configuration is appended only when the one before it is committed, changes one member, by a step that there is
- *   (`member_rules.ts`), and gives nobody a number that was given before;
- * - a leader that goes by its lease is alone: nobody leads a later term;
- * - a restart finds all that was durable before, or does not come about;
- * - no write is proposed again that may have taken effect (`write_ledger.ts`);
- * - and of each node: term, commit index and what is applied never fall, a vote is not changed within a term, while it
- *   lives; nothing is applied that isn't committed.
+ * - state machine safety: no two nodes commit or apply different entries at an index;
+ * - elections and commits need a durable majority in each half of a joint configuration, and only leaders commit;
+ * - a node applies only committed entries that are durable in its log or tables;
+ * - a node uses the last configuration in its log, or the last one before the log's start;
+ * - a configuration follows a committed one, changes one member (`member_rules.ts`), and reuses no id;
+ * - no later term has a leader while a lease holds;
+ * - a node that restarts has lost nothing durable;
+ * - a write that may have taken effect is not proposed again (`write_ledger.ts`);
+ * - a process never lowers its term, commit index or applied index, and votes once per term.
  *
- * The work is incremental: a node is looked at only where it has changed, so a step costs a few comparisons.
+ * Only the changes since the last event are examined, so a step costs a few comparisons.
  */
 import { CorruptionError, DiskError } from '../../../src/base/errors.ts';
 import { equalBytes } from '../../../src/codec/bytes.ts';
@@ -46,7 +43,7 @@ export class InvariantViolation extends Error {
   }
 }
 
-/** What is looked at of a node, or of what stands for one. */
+/** The parts of a node that the invariants read. */
 export interface FollowedNode {
   readonly replica: Pick<Replica, 'raft' | 'appliedIndex'> &
     Partial<Pick<Replica, 'isStopped' | 'isInstalling'>>;
@@ -55,24 +52,24 @@ export interface FollowedNode {
     'firstIndex' | 'lastIndex' | 'lastTerm' | 'durableIndex' | 'termAt' | 'entry' | 'damage'
   >;
   readonly hardState: Pick<HardStateFile, 'durable'>;
-  /** Left out: it has no tables. */
+  /** Absent for a node without tables. */
   readonly store?: Pick<Store, 'flushedIndex'>;
 }
 
-/** An entry as far as it must be the same everywhere. */
+/** The properties of an entry that must be equal in all logs. */
 interface EntryMark {
   readonly prevTerm: number;
   readonly checksum: number;
 }
 
-/** A configuration, and the entry that says so. */
+/** A configuration, with the position of its log entry. */
 interface KnownConfiguration {
   readonly index: number;
   readonly term: number;
   readonly configuration: Configuration;
 }
 
-/** What was last seen of one node. */
+/** A node's state at its last check. */
 class Shadow {
   subject: FollowedNode | null = null;
   term = 0;
@@ -82,13 +79,13 @@ class Shadow {
   isLeader = false;
   /** Terms of the node's log by index; position 0 is unused. */
   readonly terms: number[] = [0];
-  /** The log begins behind it. */
+  /** The index before the log's first entry. */
   base = 0;
   durableIndex = 0;
-  /** Durable, as the node itself says. */
+  /** The term and vote that the node considers durable. */
   durableTerm = 0;
   durableVote: number | null = null;
-  /** The one it goes by, and the one that it should. */
+  /** The configuration that the node uses; `expected` is the one it should use. */
   configuration: Configuration | null = null;
   expected: KnownConfiguration | null = null;
 }
@@ -96,34 +93,33 @@ class Shadow {
 export class Invariants {
   readonly #shadows: Shadow[];
   readonly #leaders = new Map<number, number>();
-  /** By index, then by term. */
+  /** Every entry seen, by index and then by term. */
   readonly #entries: Map<number, EntryMark>[] = [new Map()];
   /** Terms of the committed entries by index; position 0 is unused. */
   readonly #committed: number[] = [0];
-  /** The term in which each was first seen to be committed: not before its own. */
+  /** The term in which each entry was first seen committed, which may be later than the entry's own. */
   readonly #committedIn: number[] = [0];
-  /** Virtual time, in microseconds, at which each was first seen to be committed. */
+  /** The virtual time at which each entry was first seen committed. */
   readonly #committedAtUs: number[] = [0];
   readonly #writes = new WriteLedger();
-  /** All that any log has shown, by ascending index. */
+  /** Every configuration seen in any log, by ascending index. */
   readonly #configurations: KnownConfiguration[] = [];
-  /** Of a group that has not changed; null: no node has shown it yet. */
-  /** Leaderships before anything was committed. */
+  /** Counts the leaders elected before the first commit. */
   #foundingLeaders = 0;
   #founders: Configuration | null = null;
   /** The highest term that has had a leader. */
   #latestTerm = 0;
   elections = 0;
-  /** What a node's clock shows, in milliseconds; null: the node is not running. */
+  /** A node's monotonic clock, or null if the node is not running. */
   monotonicMsOf: (id: number) => number | null = () => null;
   nowUs: () => number = () => 0;
   /** A node has become leader. */
   onElection: (id: number) => void = () => {};
-  /** A node's disk may hold what it should not. */
+  /** True if a fault may have damaged the node's disk. */
   mayBeDamaged: (id: number) => boolean = () => false;
   /** A node has given its vote. */
   onVote: (id: number) => void = () => {};
-  /** A write stands in a log for the first time. The payload is a view, valid for now. */
+  /** Called when a write first appears in any log. The payload is valid only during the call. */
   onWrite: (index: number, term: number, payload: Uint8Array, write: TimedWrite) => void = () => {};
   /** A configuration is committed, by this leader. */
   onConfiguration: (configuration: Configuration, leader: number) => void = () => {};
@@ -136,7 +132,7 @@ export class Invariants {
     return this.#committed.length - 1;
   }
 
-  /** The first committed entry that holds the write of a value; null: none does, so far. */
+  /** The index of the first committed entry that writes this value, or null. */
   committedIndexOf(bucket: string, key: string, value: string): number | null {
     let first: number | null = null;
     for (const { index, term } of this.#writes.placesOf(bucket, key, value)) {
@@ -145,7 +141,7 @@ export class Invariants {
     return first;
   }
 
-  /** Behind what is committed, in the log of one of these nodes as it was last seen. */
+  /** The uncommitted configurations in the logs of the selected nodes. */
   pendingConfigurations(isHolder: (id: number) => boolean): Configuration[] {
     const pending = this.#configurations.filter(
       ({ index, term }) =>
@@ -155,40 +151,40 @@ export class Invariants {
     return pending.map(({ configuration }) => configuration);
   }
 
-  /** All that have stood in a log from the one on that was in force at this committed entry. */
+  /** The configuration in force at this committed index, and all later ones seen in any log. */
   configurationsSince(index: number): Configuration[] {
     const later = this.#configurations.filter((known) => known.index > index);
     const inForce = this.#configurationIn(this.#committed, index)?.configuration ?? this.#founders;
     return [...(inForce === null ? [] : [inForce]), ...later.map(({ configuration }) => configuration)];
   }
 
-  /** The first leader has told a majority the time. Had nobody heard it, the next would have begun with its own wall clock. */
+  /** True if the first leader spread its time to a majority. Otherwise a later leader started from its own wall clock. */
   get hasOneTime(): boolean {
     return this.commitIndex > 0 && this.#foundingLeaders === 1;
   }
 
-  /** The write of a value stands in an entry behind all that is committed. */
+  /** True if an entry after the commit index writes this value. */
   mayYetCommit(bucket: string, key: string, value: string): boolean {
     return this.#writes.placesOf(bucket, key, value).some(({ index }) => index > this.commitIndex);
   }
 
   /**
-   * When the write of a value was committed, in microseconds of virtual time; null: it has not been. For good, once no node can be
-   * holding it back any more.
+   * The virtual time at which the write of this value was committed, or null. Null is final only after the cluster has
+   * settled.
    */
   committedAtUs(bucket: string, key: string, value: string): number | null {
     const index = this.committedIndexOf(bucket, key, value);
     return index === null ? null : (this.#committedAtUs[index] ?? null);
   }
 
-  /** @param id From 1. */
+  /** @param id Starts at 1. */
   check(id: number, subject: FollowedNode): void {
     const shadow = this.#shadows[id - 1];
     const { raft } = subject.replica;
     const isNew = shadow.subject !== subject;
     if (isNew) this.#onRestart(id, shadow, subject);
     const { term, vote, role, commitIndex } = raft;
-    // It may have led when it did what is seen now, earlier in this event.
+    // The node may have stepped down later in this same event.
     const mayHaveLed = role === 'leader' || shadow.isLeader;
     const isOfTerm = term === shadow.term;
     if (term !== shadow.term || vote !== shadow.vote) {
@@ -201,7 +197,7 @@ export class Invariants {
       shadow.vote = vote;
       if (hasVoted) this.onVote(id);
     }
-    // Whoever leads may have appended the next one since, in the same event.
+    // A leader may have appended the next configuration in this same event.
     const inForce = [shadow.configuration ?? raft.configuration, raft.configuration];
     this.#checkLog(id, shadow, subject.groupLog);
     this.#checkConfiguration(id, shadow, subject);
@@ -217,8 +213,8 @@ export class Invariants {
     shadow.isLeader = role === 'leader';
     if (role === 'leader' && this.#leaders.get(term) !== id) this.#checkLeader(id, term, subject, inForce);
     const { appliedIndex: applied, isStopped = false, isInstalling = false } = subject.replica;
-    // A snapshot whose tables become durable while its node stops is installed, and nobody is told any more; nor is
-    // consensus told of one that is installed once more since the group cannot be read of it.
+    // Raft's commit index can trail an installed snapshot in two cases: the node stops during the installation, or it must
+    // install again because the snapshot's configuration is unreadable.
     if (applied > commitIndex && !isStopped && !isInstalling)
       fail('only committed entries are applied', { id, applied, commitIndex });
     if (applied < shadow.appliedIndex) {
@@ -240,7 +236,7 @@ export class Invariants {
     shadow.appliedIndex = 0;
     shadow.isLeader = false;
     shadow.vote = null;
-    // Terms below the last seen are possible after a crash: what was not durable yet was not shown to anybody.
+    // A crash may lower the term, because a term that was not durable was never sent.
     shadow.term = 0;
     shadow.terms.length = 1;
     shadow.base = 0;
@@ -252,11 +248,11 @@ export class Invariants {
     if (term < durableTerm || (term === durableTerm && durableVote !== null && vote !== durableVote)) {
       fail('term and vote are kept', { id, durableTerm, durableVote, term, vote });
     }
-    // It knows that it has forgotten what it held, and neither votes nor is counted as if it had not.
+    // A fenced node knows that it lost entries, and does not vote or count as if it still had them.
     if (groupLog.damage.isFenced && this.mayBeDamaged(id)) return;
     const { firstIndex, lastIndex } = groupLog;
-    // A start may go on with the installation of a snapshot, in place of an entry that never came to be committed: then
-    // nothing that followed that one did, either (log matching).
+    // A restart may finish installing a snapshot that replaces an uncommitted entry. By log matching, the entries after that
+    // one were not committed either.
     const base = firstIndex - 1;
     const replaced = this.#committed[base];
     if (base <= durableIndex && replaced !== undefined && replaced !== shadow.terms[base]) return;
@@ -271,7 +267,7 @@ export class Invariants {
     const { terms } = shadow;
     const last = log.lastIndex;
     const base = log.firstIndex - 1;
-    // What the log does not hold any more is committed, whatever stood there before a snapshot.
+    // Entries before the log's start are committed, even if a snapshot replaced different ones.
     for (let index = shadow.base + 1; index <= base; index++)
       terms[index] = this.#committed[index] ?? log.termAt(base);
     shadow.base = base;
@@ -289,7 +285,7 @@ export class Invariants {
     }
   }
 
-  /** Null when it is damaged, on a node where that may be. */
+  /** Returns null for an unreadable entry on a node whose disk may be damaged. */
   #read(id: number, log: FollowedNode['groupLog'], index: number): Entry | null {
     try {
       return log.entry(index);
@@ -320,14 +316,14 @@ export class Invariants {
     if (problem !== null) fail('each write is proposed once', { id, problem });
   }
 
-  /** It stands in a log for the first time. */
+  /** Checks a configuration entry when it first appears in any log. */
   #onConfigurationEntry(id: number, { index, term, payload }: Entry): void {
     const configuration = decodeConfiguration(payload);
     const { subject, terms } = this.#shadows[id - 1];
     const known = this.#configurationIn(terms, index - 1);
     if (known !== null && subject !== null) {
       const { role, term: current, commitIndex } = subject.replica.raft;
-      // Who has started anew since it appended this does not know any more what was committed then.
+      // A node that has restarted since the append no longer knows the commit index of that time.
       const isByLeader = role === 'leader' && current === term;
       if (isByLeader && known.index > commitIndex)
         fail('one configuration is changed at a time', { id, index, before: known.index, commitIndex });
@@ -361,11 +357,11 @@ export class Invariants {
     if (configuration === shadow.configuration && expected === shadow.expected) return;
     shadow.configuration = configuration;
     shadow.expected = expected;
-    // Before any change there are only the founders to know of, whatever a disk has lost.
+    // Before the first change, even a damaged node can only know the founding configuration.
     if (this.#configurations.length === 0 && configuration.members.length > 0)
       this.#founders ??= configuration;
     if (this.mayBeDamaged(id)) return;
-    // A node that joins knows nobody before it is told.
+    // A joining node starts with an empty configuration.
     if (expected === null && configuration.members.length > 0) this.#founders ??= configuration;
     const { index, configuration: said } = expected ?? { index: 0, configuration: this.#founders };
     if (said === null || sameConfiguration(configuration, said)) return;
@@ -373,7 +369,7 @@ export class Invariants {
     fail('a node goes by the last configuration of its log', { id, index, said, found: configuration });
   }
 
-  /** Null: the founders'. */
+  /** The last configuration entry up to `lastIndex`, or null if the founding one applies. */
   #configurationIn(terms: readonly number[], lastIndex: number): KnownConfiguration | null {
     for (let at = this.#configurations.length - 1; at >= 0; at--) {
       const known = this.#configurations[at];
@@ -382,7 +378,7 @@ export class Invariants {
     return null;
   }
 
-  /** Null: nothing is committed there yet. */
+  /** The term of the committed entry at `index`, or null if there is none yet. */
   readonly committedTermAt = (index: number): number | null => this.#committed[index] ?? null;
 
   #checkCommit(
@@ -403,7 +399,7 @@ export class Invariants {
         this.#committed.push(term);
         this.#committedIn.push(subject.replica.raft.term);
         this.#committedAtUs.push(this.nowUs());
-        this.#tellConfiguration(id, index, term);
+        this.#reportConfiguration(id, index, term);
       } else if (this.#committed[index] !== term) {
         fail('state machine safety', { id, index, term, committedTerm: this.#committed[index] });
       }
@@ -411,12 +407,12 @@ export class Invariants {
     shadow.commitIndex = commitIndex;
   }
 
-  #tellConfiguration(id: number, index: number, term: number): void {
+  #reportConfiguration(id: number, index: number, term: number): void {
     const known = this.#configurations.find((one) => one.index === index && one.term === term);
     if (known !== undefined) this.onConfiguration(known.configuration, id);
   }
 
-  /** An entry is committed for the first time: a majority must not be able to lose it any more. */
+  /** A newly committed entry must be durable on a majority. */
   #checkQuorum(id: number, index: number, term: number, inForce: readonly Configuration[]): void {
     const has = (voter: number): boolean => this.#holds(voter, index, term);
     if (inForce.some((configuration) => isMajority(configuration, has))) return;
@@ -451,7 +447,7 @@ export class Invariants {
 
   #mayHaveVoted(id: number, term: number, candidate: number): boolean {
     const { durableTerm, durableVote } = this.#shadows[id - 1];
-    // Who has gone on to a later term may have voted in this one.
+    // A node in a later term may have voted in this one.
     return (durableTerm === term && durableVote === candidate) || durableTerm > term || this.mayBeDamaged(id);
   }
 
@@ -478,7 +474,7 @@ export class Invariants {
     this.#checkVotes(id, term, inForce);
     for (let node = 1; node <= this.#shadows.length; node++) this.#checkLease(node);
     for (let index = Math.max(1, log.firstIndex - 1); index < this.#committed.length; index++) {
-      // Only what was committed in earlier terms: an election may end late, when a later leader has committed more.
+      // Skip entries committed in this or later terms: an election can finish after a later leader has committed more.
       if (this.#committedIn[index] >= term) continue;
       if (index > log.lastIndex || log.termAt(index) !== this.#committed[index]) {
         fail('leader completeness', { id, term, index, committedTerm: this.#committed[index] });
@@ -488,7 +484,7 @@ export class Invariants {
   }
 }
 
-/** Of each half. */
+/** A joint configuration needs a majority in each half. */
 function isMajority({ voters, outgoing }: Configuration, has: (voter: number) => boolean): boolean {
   return [voters, outgoing].every((half) => half.length === 0 || 2 * half.filter(has).length > half.length);
 }

@@ -1,6 +1,6 @@
 /**
- * Worlds in which a group must keep its time, whatever becomes of wall clocks: they have nothing to do with each other, and are set
- * back and ahead. A node that starts knows no time, so none ends there; nothing else is spared that moves leadership about.
+ * Selects the worlds in which the cluster's expiry time must stay exact, although wall clocks disagree and jump. A restarted
+ * node forgets that time, so these worlds stop no process. They keep the other faults that move leadership.
  */
 
 import type { FaultAction } from '../faults/faults.ts';
@@ -19,7 +19,7 @@ const FAULTS: ReadonlySet<string> = new Set<keyof FaultMix>([
   'commandEveryMs',
   'carouselPermille',
 ]);
-const STROKES: ReadonlySet<string> = new Set<FaultAction['kind']>([
+const FAULT_KINDS: ReadonlySet<string> = new Set<FaultAction['kind']>([
   'pause',
   'resume',
   'cut',
@@ -30,17 +30,17 @@ const STROKES: ReadonlySet<string> = new Set<FaultAction['kind']>([
   'command',
 ]);
 const DRIFT_PPM_MAX = 100;
-/** The time is told by messages, and late by as much as they are. */
+/** Messages carry the time, so their delay adds to its error. */
 const NETWORK_DELAY_MS_MAX = 5;
 
-/** Those of the faults that a group keeps its time beside. */
-export function spareProcesses(faults: FaultMix): FaultMix {
+/** Keeps only the faults under which expiry time must stay exact. */
+export function withoutRestarts(faults: FaultMix): FaultMix {
   return Object.fromEntries(
     Object.entries(faults).map(([name, value]) => [name, FAULTS.has(name) ? value : 0]),
   ) as unknown as FaultMix;
 }
 
-export function tellTimeInTime(surroundings: Surroundings): Surroundings {
+export function withPromptMessages(surroundings: Surroundings): Surroundings {
   return {
     ...surroundings,
     clockDriftPpm: Math.min(surroundings.clockDriftPpm, DRIFT_PPM_MAX),
@@ -49,7 +49,7 @@ export function tellTimeInTime(surroundings: Surroundings): Surroundings {
   };
 }
 
-/** Such a world, or a scenario that was shrunk from one. */
+/** True if expiry time must stay exact in this world or scenario. */
 export function keepsTime(
   { surroundings, faults, tuning, spares }: WorldOptions,
   script: Scenario | null,
@@ -57,6 +57,6 @@ export function keepsTime(
   const { clockDriftPpm, networkDelayMsMax, longTailPermille } = surroundings;
   if (tuning.clockSettlingMs > 0 || spares > 0 || longTailPermille > 0) return false;
   if (clockDriftPpm > DRIFT_PPM_MAX || networkDelayMsMax > NETWORK_DELAY_MS_MAX) return false;
-  if (script !== null) return script.strokes.every(({ kind }) => STROKES.has(kind));
+  if (script !== null) return script.strokes.every(({ kind }) => FAULT_KINDS.has(kind));
   return Object.entries(faults).every(([name, value]) => value === 0 || FAULTS.has(name));
 }

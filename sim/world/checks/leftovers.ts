@@ -1,4 +1,4 @@
-/** Files in the directories of a store at rest that it does not need: a removal that was forgotten, or was never made. */
+/** Finds files that a stopped store should have removed. */
 import { RecordKind } from '../../../src/log/record.ts';
 import { RecordReader } from '../../../src/log/record_reader.ts';
 import { SEGMENT_HEADER_BYTES } from '../../../src/log/segment_header.ts';
@@ -7,13 +7,12 @@ import { readCurrent } from '../../../src/lsm/store_files.ts';
 import type { SimDisk } from '../../env/disk.ts';
 
 const SPARE = 'spare.tmp';
-/** What the directory of a node at rest may hold beside its log and its tables (`docs/formats.md`). */
+/** The files that a stopped node may have besides its log and tables (`docs/formats.md`). */
 const OF_NODES = /^(vote-[ab]|identity-\d+|(identity|founder)\.json|odd)$/;
 
 /**
- * Paths in the directory of a node that has stopped in order, but for segments of its log: those are removed one by one, and a
- * stop comes in between.
- * @param interruptedJobs Flushes and compactions that the stop has cut short: the next start removes their tables.
+ * Lists the useless files of a gracefully stopped node. Log segments are exempt, because a stop may interrupt their removal.
+ * @param interruptedJobs Counts the flushes and compactions that the stop interrupted. The next start removes their tables.
  */
 export function uselessFiles(disk: SimDisk, directory: string, interruptedJobs: number): string[] {
   const others = filesIn(disk, directory).filter((path) => {
@@ -23,7 +22,7 @@ export function uselessFiles(disk: SimDisk, directory: string, interruptedJobs: 
   return interruptedJobs > 0 ? others : [...uselessTables(disk, `${directory}/tables`), ...others];
 }
 
-/** Paths of what the manifest in force does not know. */
+/** Lists the files that the current manifest does not name. */
 export function uselessTables(disk: SimDisk, directory: string): string[] {
   const there = filesIn(disk, directory);
   const current = `${directory}/CURRENT`;
@@ -36,8 +35,8 @@ export function uselessTables(disk: SimDisk, directory: string): string[] {
 }
 
 /**
- * Paths of segments before the first that holds something of the group from `needed` on, the last one left out, and of what is no segment.
- * @param isOpen Then the log may have a file ready for its next segment.
+ * Lists sealed segments before the first one that holds index `needed` or later, and files that are not segments.
+ * @param isOpen An open log may keep a spare file for its next segment.
  */
 export function uselessSegments(
   disk: SimDisk,
@@ -48,12 +47,12 @@ export function uselessSegments(
   const segments = there.filter((path) => /\/\d{6,}\.log$/.test(path));
   const others = there.filter((path) => !segments.includes(path) && !(isOpen && path.endsWith(SPARE)));
   const sealed = segments.slice(0, -1);
-  // One that holds nothing but markers may stand behind one that is needed.
+  // A segment with only markers may follow a needed one.
   const firstNeeded = sealed.findIndex((path) => lastIndexIn(disk, path) >= needed);
   return [...(firstNeeded < 0 ? sealed : sealed.slice(0, firstNeeded)), ...others];
 }
 
-/** The highest index of all that stands there; infinity when something there cannot be read. */
+/** The highest index in a segment, or infinity if part of it is unreadable. */
 function lastIndexIn(disk: SimDisk, path: string): number {
   const bytes = disk.readRaw(path);
   const reader = new RecordReader(bytes, Number.parseInt(path.slice(path.lastIndexOf('/') + 1), 10), 0);

@@ -1,19 +1,19 @@
 /**
- * How the members of a group may change, told from docs/consensus.md and not by the code that changes them: one of them at
- * a time, in small steps, and nothing about the others.
+ * The rules for membership changes, written from docs/consensus.md independently of the code: a configuration changes one
+ * member by one step.
  */
 import type { Configuration, Member } from '../../../src/raft/configuration.ts';
 
 type Role = 'voter' | 'learner' | 'none';
 
-/** What a configuration changes about one member. */
+/** The change of one member's role. */
 export interface MemberStep {
   readonly id: number;
   readonly from: Role;
   readonly to: Role;
 }
 
-/** What is wrong with a configuration that follows another; null: nothing. */
+/** Explains why `after` may not follow `before`, or returns null. */
 export function wrongConfiguration(before: Configuration, after: Configuration): string | null {
   return (
     wrongMember(before, after) ??
@@ -21,7 +21,7 @@ export function wrongConfiguration(before: Configuration, after: Configuration):
   );
 }
 
-/** Who has another role in the end than before, leaving members counted as gone. */
+/** Lists the members whose role differs. A leaving member counts as removed. */
 export function memberSteps(before: Configuration, after: Configuration): MemberStep[] {
   const ids = new Set([...before.members, ...after.members].map(({ id }) => id));
   return [...ids]
@@ -29,7 +29,7 @@ export function memberSteps(before: Configuration, after: Configuration): Member
     .filter(({ from, to }) => from !== to);
 }
 
-/** Whether MEMBER LIST may answer this, a bulk string, of the configuration; whoever leads. */
+/** True if the bulk string is a valid MEMBER LIST reply for the configuration, with any leader. */
 export function isListOf({ members, voters, outgoing, learners }: Configuration, answer: string): boolean {
   const [length, ...lines] = answer.split('\r\n');
   const text = answer.slice(length.length + 2, -2);
@@ -44,7 +44,7 @@ export function isListOf({ members, voters, outgoing, learners }: Configuration,
   return text.replace(' leader\r\n', '\r\n') === expected.map((line) => `${line}\r\n`).join('');
 }
 
-/** Where a member is reached, and by which data directory it is known, no change of the others touches. */
+/** A change must keep the address and identity of existing members. */
 function wrongMember(before: Configuration, after: Configuration): string | null {
   for (const member of after.members) {
     const known = before.members.find(({ id }) => id === member.id);
@@ -53,12 +53,12 @@ function wrongMember(before: Configuration, after: Configuration): string | null
   return null;
 }
 
-/** Until its data directory is known, a member may be given one. */
+/** A member whose identity is still unknown may be given one. */
 function isSame(before: Member, after: Member): boolean {
   return before.address === after.address && (before.identity === 0 || before.identity === after.identity);
 }
 
-/** A joint configuration leads to the one without those who leave. */
+/** A joint configuration must be followed by the same one without the leaving members. */
 function wrongEnd(before: Configuration, after: Configuration): string | null {
   if (after.outgoing.length > 0) return 'one joint configuration follows another';
   if (memberSteps(before, after).length > 0 || before.lastId !== after.lastId)

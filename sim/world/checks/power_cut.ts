@@ -1,10 +1,8 @@
 /**
- * What if the power failed now? A node makes promises (a vote, an acknowledged entry, a table in place of a part of the
- * log) on the strength of what it believes to be durable. Here that belief is tested without disturbing the run: what
- * the worst crash would leave on the machine's disk is copied, the production code recovers from the copy in a little
- * world of its own, and what it finds must not be less than the node believes.
+ * Checks what a power cut would leave, without disturbing the run. It copies the disk as the worst crash would leave it and
+ * recovers a node from the copy. That node must have every vote, entry and table that the running node considers durable.
  *
- * A crash in the run itself finds such a bug only when what was lost is missed later; this finds it at the spot.
+ * A real crash reveals such a bug only if the lost data is needed later.
  */
 import { Node, type NodeOptions } from '../../../src/server/node.ts';
 import { SimClock } from '../../env/clock.ts';
@@ -15,13 +13,13 @@ import { SimRandom } from '../../env/random.ts';
 import { Scheduler } from '../../env/scheduler.ts';
 import { Trace } from '../../env/trace.ts';
 
-/** Virtual time that recovery may take. */
+/** The limit on recovery, in virtual time. */
 const RECOVERY_US = 60_000_000;
 
-/** What of a node's options is not of the machine that it runs on. */
+/** The node options that do not depend on the machine. */
 export type Settings = Omit<NodeOptions, 'disk' | 'clock' | 'network' | 'random' | 'logger' | 'onFailure'>;
 
-/** What a node would have lost, had the power failed now; null: nothing that it believes to be durable. */
+/** Describes the supposedly durable data that a power cut would lose now, or returns null. */
 export function lossAtPowerCut(node: Node, disk: SimDisk, settings: Settings): string | null {
   const world = new AfterCut(disk, settings);
   try {
@@ -58,7 +56,7 @@ function lossBetween(node: Node, found: Node | Error): string | null {
   return null;
 }
 
-/** A world of one machine, with the disk that is left, in which nothing else happens. */
+/** An isolated machine that recovers from the copied disk. */
 class AfterCut {
   readonly #scheduler = new Scheduler();
   readonly #process: SimProcess;
@@ -98,7 +96,7 @@ class AfterCut {
       }),
     );
     while (found === null && this.#failure === null && this.#scheduler.stepUntil(RECOVERY_US)) {
-      // Until the node says that it is open.
+      // Run until the node has opened.
     }
     return this.#failure ?? found ?? new Error('it did not come to an end of its recovery');
   }

@@ -1,31 +1,28 @@
-/**
- * At moments of interest, sometimes: what would be left of a node if the power failed now? And is what it says to others
- * durable? See `power_cut.ts` and `promises.ts` for what is compared.
- */
+/** Chooses the moments for the checks in `power_cut.ts` and `promises.ts`. */
 import { setRareProbe } from '../../../src/base/rare.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { nodeOf } from '../faults/faults.ts';
 import type { Machine } from '../machine.ts';
-import type { World } from '../world.ts';
+import type { WorldState } from '../state.ts';
 import { lossAtPowerCut } from './power_cut.ts';
 import { prematurePromise, WatchedNetwork } from './promises.ts';
 import { compareWithEquals } from './replica_equality.ts';
 
 const US_PER_MS = 1000;
-/** How often it is considered, in the first moments of a node's life, what a power cut would leave. */
+/** The number of power-cut checks considered shortly after a node starts. */
 const YOUNG_CUTS = 2;
 
 export class PowerCutWatch {
-  readonly #world: World;
+  readonly #world: WorldState;
   readonly #random: SimRandom;
 
-  constructor(world: World, random: SimRandom) {
+  constructor(world: WorldState, random: SimRandom) {
     this.#world = world;
     this.#random = random;
   }
 
-  /** What a node has found at its start meets, in the next moments, what it writes behind it. */
+  /** Plans checks for just after a start, when new writes follow recovered data. */
   considerLater(machine: Machine): void {
     if (this.#world.options.powerCutPermille === 0) return;
     const { syncMsMax, networkDelayMsMax } = this.#world.options.surroundings;
@@ -36,7 +33,7 @@ export class PowerCutWatch {
     }
   }
 
-  /** In runs that look for power cuts, what a node says is held against what is on its disk. */
+  /** Wraps a node's network to compare its messages with its durable state, if the run checks power cuts. */
   watch(machine: Machine, network: Network): Network {
     if (this.#world.options.powerCutPermille === 0) return network;
     return new WatchedNetwork(network, (to, bytes) => {
@@ -51,10 +48,10 @@ export class PowerCutWatch {
     });
   }
 
-  /** At a moment of interest, sometimes: what would be left of the node if the power failed now? */
+  /** Runs a power-cut check with the world's probability. */
   consider(machine: Machine): void {
     const permille = this.#world.options.powerCutPermille;
-    // A scenario may be a part of a run: then no draw is what it was, and the moment must not be missed.
+    // A scenario always checks, because shrinking changes the draws and could skip the failing moment.
     if (permille === 0 || (!this.#world.isScripted && !this.#random.chance(permille))) return;
     this.attempt(machine);
   }

@@ -1,7 +1,6 @@
 /**
- * Term and vote are durable before anything is said on the strength of them (the Raft paper, figure 2: "updated on
- * stable storage before responding"). Here what a node writes to its peers is read at the moment at which it is written,
- * while its disk is not up to date: a crash that would show the difference is rare, the words themselves are not.
+ * Term and vote must be durable before a message depends on them (Raft paper, figure 2). This check reads each message as it
+ * is sent, because a crash at the revealing moment is rare.
  */
 import { FrameReader } from '../../../src/codec/frame.ts';
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../../../src/io/network.ts';
@@ -11,7 +10,7 @@ import { decodePeerFrame, PREAMBLE } from '../../../src/server/peer_protocol.ts'
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A network that shows what is written on connections that were dialled. The bytes are only lent. */
+/** Shows the bytes written on outgoing connections. They are valid only during the callback. */
 export class WatchedNetwork implements Network {
   readonly #network: Network;
   readonly #onWrite: (to: Address, bytes: Uint8Array) => void;
@@ -84,11 +83,11 @@ class WatchedConnection implements Connection {
 }
 
 /**
- * What these bytes say that is not durable; null: nothing.
+ * Describes a message that depends on a term or vote that is not durable, or returns null.
  *
- * @param bytes Whole frames, as peers write them; the first begin with the preamble.
- * @param durable Term and vote as they are on the disk.
- * @param logTerm Of the last entry that is durable: a node that starts is in no earlier term than its log.
+ * @param bytes Whole frames; a connection's first bytes begin with the preamble.
+ * @param durable The term and vote on disk.
+ * @param logTerm The term of the last durable entry. A node restarts in at least this term.
  */
 export function prematurePromise(
   bytes: Uint8Array,

@@ -3,7 +3,7 @@ import { compareBytes } from '../../../src/codec/bytes.ts';
 import type { Node } from '../../../src/server/node.ts';
 import type { Machine } from '../machine.ts';
 
-/** Compares each with the first of those that have applied as much; what differs, or null. */
+/** Compares the first running replica with each one at the same applied index. Returns a difference, or null. */
 export function compareReplicas(machines: readonly Pick<Machine, 'node'>[]): string | null {
   const [first, ...rest] = machines.map(({ node }) => node).filter((node) => node !== null);
   if (first === undefined) return null;
@@ -15,7 +15,7 @@ export function compareReplicas(machines: readonly Pick<Machine, 'node'>[]): str
   return null;
 }
 
-/** Also in the middle of a run, where a replica is just as far as another. Changes no disk. */
+/** Compares one replica with those at the same applied index. It is safe during a run, because it triggers no disk fault. */
 export function compareWithEquals(machine: Machine, others: readonly Machine[]): string | null {
   const { node } = machine;
   if (node === null || node.isStopped) return null;

@@ -1,20 +1,17 @@
-/**
- * A cluster that nobody asks for anything does next to nothing: leaders tell their followers that they are there, and nodes
- * ask each other now and then whether they still are. Whatever is done again and again without need shows here, be it right.
- */
-import type { World } from '../world.ts';
+/** An idle cluster sends little more than heartbeats and pings. This check finds needless repeated work. */
+import type { WorldState } from '../state.ts';
 
-/** By then everything that was under way has ended. */
+/** Pending work ends within this time. */
 const SETTLED_MS = 2000;
 const WATCHED_MS = 1000;
-/** What has expired is swept now and then, and tables are compacted: by then that has ended, too. */
+/** Expiry sweeps and compactions may fill some windows, so the check tries this many. */
 const TIMES = 20;
-/** Questions and answers, each way between any two nodes, in that time. */
+/** Pings and their replies, per ordered pair of nodes and window. */
 const LOOKS = 2;
 /** Packets may come in pieces. */
 const SLACK = 3;
 
-export function checkRest(world: World): void {
+export function checkRest(world: WorldState): void {
   for (const watcher of world.watchers) watcher.stop();
   world.advance(SETTLED_MS);
   const nodes = world.machines.filter(({ process }) => process.alive).length;

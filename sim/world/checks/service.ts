@@ -1,30 +1,29 @@
 /**
- * What an operator demands of a group whose faults are over: every member follows one leader, is not far behind it, and
- * serves whoever asks it, while writes go on; leaders do not change any more; and a follower that is started anew is soon
- * as good as before.
+ * Checks availability after the faults. While writes continue, every member must follow one stable leader, keep up with it
+ * and serve clients. A restarted follower must soon do so too.
  *
- * So a client at each member writes and reads, one after the other, at a pace that any follower can keep up with.
+ * Each member has one client. They take turns, slowly enough for any follower to keep up.
  */
 import { rarely, sometimes } from '../../../src/base/rare.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { MemberClient } from '../../trials/cluster/member_client.ts';
 import { SickDisks } from '../faults/sick_disks.ts';
 import type { Machine } from '../machine.ts';
-import type { World } from '../world.ts';
+import type { WorldState } from '../state.ts';
+import { CountingClient } from './counting_client.ts';
 
 const BUCKET = 'service';
 const STEP_MS = 10;
-/** A sync may take so long without any fault. */
+/** The longest sync in a world with slow syncs. */
 const SLOW_SYNC_MS = 500;
-/** All must be well for so long, in election timeouts, without a break. */
+/** The cluster must stay healthy for this many election timeouts in a row. */
 const STEADY_TIMEOUTS = 3;
-/** Leadership is handed over in so many of a thousand runs. */
+/** The share of runs that transfer leadership. */
 const TRANSFER_PERMILLE = 400;
-/** For that a follower needs no election timeout to run out. */
+/** A transfer does not wait for a follower's election timeout. */
 const TRANSFER_TIMEOUTS = 1;
 const TRANSFER_ATTEMPTS = 3;
-/** By then a follower that was started anew serves again. */
+/** A restarted follower must serve again within this many election timeouts. */
 const RESTART_TIMEOUTS = 20;
 
 interface Commit {
@@ -33,20 +32,20 @@ interface Commit {
 }
 
 export class Service {
-  readonly #world: World;
+  readonly #world: WorldState;
   readonly #random: SimRandom;
   readonly #network: Network;
-  readonly #clients = new Map<Machine, MemberClient>();
-  /** Between two requests, of different clients. */
+  readonly #clients = new Map<Machine, CountingClient>();
+  /** The time between two clients' turns. */
   readonly #paceMs: number;
-  /** What was committed so long ago is applied everywhere, and who asked so long ago has been answered. */
+  /** Within this time, every node must apply a committed entry and answer a request. */
   readonly #delayMs: number;
   readonly #tripMs: number;
   #nextAskMs = 0;
   #asked = 0;
   #commits: Commit[] = [];
 
-  constructor(world: World, network: Network) {
+  constructor(world: WorldState, network: Network) {
     const { surroundings, timing } = world.options;
     this.#world = world;
     this.#network = network;
@@ -58,14 +57,14 @@ export class Service {
     this.#delayMs = timing.electionTimeoutMs + 3 * (tripMs + slowMs);
   }
 
-  /** @param restart Brings back a node that gives up over what came before. */
+  /** @param restart Restarts nodes that stopped over a fault from the storm. */
   run(boundMs: number, restart: () => void): void {
     if (!this.#settle('after the faults', boundMs, restart)) return;
     if (this.#random.chance(TRANSFER_PERMILLE) && !this.#handOver()) return;
     const follower = this.#pickFollower();
     if (follower !== null) {
       sometimes('a follower is started anew in the calm');
-      // It may need a snapshot, whose chunks hold a single record in some worlds.
+      // The follower may need a snapshot, and some worlds send one record per chunk.
       const snapshotMs = (follower.node?.store.statistics().entries ?? 0) * this.#tripMs;
       this.#world.lifecycle.kill(follower);
       this.#world.lifecycle.boot(follower);
@@ -96,7 +95,7 @@ export class Service {
     return false;
   }
 
-  /** An operator names the next leader, as before work on a machine: that one must lead soon, and all must be well. */
+  /** Transfers leadership. The chosen follower must lead soon, and the cluster must be healthy again. */
   #handOver(): boolean {
     const before = this.#leader();
     const follower = this.#pickFollower();
@@ -105,7 +104,7 @@ export class Service {
     const { timing, surroundings } = this.#world.options;
     const boundMs = TRANSFER_TIMEOUTS * timing.electionTimeoutMs + this.#delayMs;
     const leads = (): boolean => follower.node?.replica.isLeader === true;
-    // A transfer is rightly given up when a sync outlasts the election timeout: the operator asks again.
+    // A transfer times out when a sync outlasts the election timeout, so the operator retries.
     for (
       let attempts = surroundings.slowSyncPermille > 0 ? TRANSFER_ATTEMPTS : 1;
       attempts > 0 && !leads();
@@ -125,8 +124,8 @@ export class Service {
   }
 
   /**
-   * Waits until all has been well for a while. Returns false when the run has failed.
-   * @param sick Its disk is: it must serve its client, but need not keep up.
+   * Waits until the cluster has been healthy for a while. Returns false if the run has failed.
+   * @param sick A machine with a sick disk. It must serve its client, but may lag.
    */
   #settle(when: string, boundMs: number, restart: () => void, sick?: Machine): boolean {
     const { scheduler, options } = this.#world;
@@ -154,7 +153,7 @@ export class Service {
     return false;
   }
 
-  /** What an operator would complain about; null: nothing. */
+  /** Describes why the cluster is unhealthy, or returns null. */
   #problem(leader: Machine | null, nowMs: number, sick?: Machine): string | null {
     if (leader === null) return 'nobody leads whom all members follow';
     const commitIndex = leader.node?.replica.raft.commitIndex ?? 0;
@@ -163,7 +162,7 @@ export class Service {
     while ((this.#commits[1]?.atMs ?? nowMs) < nowMs - this.#delayMs) this.#commits.shift();
     const [oldest] = this.#commits;
     const due = oldest !== undefined && oldest.atMs < nowMs - this.#delayMs ? oldest.index : 0;
-    // Some of what it asks are reads.
+    // Allow several turns, because some requests are reads.
     const servedSinceMs = nowMs - this.#delayMs - 4 * this.#clients.size * this.#paceMs;
     for (const machine of this.#world.inService()) {
       const { id, node } = machine;
@@ -179,7 +178,7 @@ export class Service {
     return null;
   }
 
-  /** Whom all members in service follow in its term. */
+  /** The leader that all members in service follow in its term, or null. */
   #leader(): Machine | null {
     const members = this.#world.inService();
     const leader = members.find(({ node }) => node?.replica.isLeader === true);
@@ -190,7 +189,7 @@ export class Service {
     return leader !== undefined && members.every(isFollower) ? leader : null;
   }
 
-  /** The next client in turn goes on. */
+  /** Gives the next client its turn. */
   #ask(nowMs: number): void {
     if (nowMs < this.#nextAskMs) return;
     this.#nextAskMs = nowMs + this.#paceMs;
@@ -200,7 +199,7 @@ export class Service {
     let client = this.#clients.get(machine);
     if (client === undefined) {
       const key = `${machine.id}`;
-      client = new MemberClient(key, this.#network, this.#random.fork(key), BUCKET);
+      client = new CountingClient(key, this.#network, this.#random.fork(key), BUCKET);
       this.#clients.set(machine, client);
     }
     client.step(nowMs, [machine.host]);
@@ -208,7 +207,7 @@ export class Service {
       this.#world.fail('service', `client at node ${machine.id}: ${client.problem}`);
   }
 
-  /** The others can do without it, and its disk has not been harmed. */
+  /** True if the machine's disk is undamaged and the others form a majority without it. */
   #isSpared({ id }: Machine): boolean {
     const { atlas, members } = this.#world;
     const isUp = new Set(this.#world.inService().map((machine) => machine.id));

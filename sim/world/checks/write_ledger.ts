@@ -1,8 +1,7 @@
 /**
- * Every write that clients have asked for, by the entries that hold it. Simulated clients never ask for the same write
- * twice without a number (each value has a word of its own), so a value in a second entry means that the store has proposed it again. It
- * may do so only when the first entry can never take effect: when another has been committed in its place, or one of a later
- * term in front of it. Otherwise both may, and a client that was told of one outcome may see two.
+ * Tracks the log entries of each client write. Clients write unique values, so a value in a second entry means that a node
+ * proposed it again. That is allowed only if the first entry can never commit, because another entry was committed at its
+ * index or an entry of a later term before it. Otherwise one request could take effect twice.
  */
 import type { Write } from '../../../src/kv/request.ts';
 import { isOfExplorer } from '../explorer/buckets.ts';
@@ -16,17 +15,15 @@ export interface Place {
 export class WriteLedger {
   readonly #places = new Map<string, Place[]>();
 
-  /** The entries that have held the write of this value (of several values the first), in the order in which they appeared. */
+  /** The entries that wrote this value, in order of appearance. A write of several values is listed under its first. */
   placesOf(bucket: string, key: string, value: string): readonly Place[] {
     return this.#places.get(nameOfWrite(bucket, key, value)) ?? [];
   }
 
   /**
-   * Takes down an entry that has appeared in some node's log for the first time.
+   * Records an entry when it first appears in any log. Returns the violation, or null.
    *
-   * @param committedTermAt The term of what is committed at an index; null: nothing yet.
-   * @param commitIndex The last entry that is committed.
-   * @returns what is wrong with it; null: nothing.
+   * @param committedTermAt The term of the committed entry at an index, or null.
    */
   onEntry(
     index: number,
@@ -54,9 +51,9 @@ export class WriteLedger {
   }
 }
 
-/** Of a write that is unique: of one that brings a value. */
+/** The name of a write with a unique value, or null for other writes. */
 function nameOf(write: Write): string | null {
-  // Explorers write the same again, and know each entry of theirs.
+  // Explorers repeat values, and check their own entries.
   if (bucketsOf(write).some(isOfExplorer)) return null;
   switch (write.type) {
     case 'set':
@@ -78,7 +75,7 @@ function nameOfWrite(bucket: string, key: string, value: string): string {
   return `${bucket}/${key} ${value.slice(0, VALUE_CHARACTERS_MAX)}`;
 }
 
-/** The unique word stands within them. */
+/** A value's unique word fits in this many leading characters. */
 const VALUE_CHARACTERS_MAX = 40;
 
 function latin1(bytes: Uint8Array): string {

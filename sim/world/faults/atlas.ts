@@ -1,36 +1,20 @@
 /**
- * The atlas: what is damaged on which machine, what may still be damaged, and which failures of nodes that excuses.
+ * The atlas records disk damage, limits where more may happen, and decides which node failures it excuses.
  *
- * A replicated store without repair survives damage on a minority of its machines and no more. So a run that is to
- * recover fixes that minority by its seed before anything happens, and damage goes there alone; how much of it, and
- * when, does not matter then. A run of the mode `unrecoverable` damages whatever it likes: then the cluster may have to
- * wait for ever (`isWaitingRight`), but must not answer wrongly meanwhile.
+ * A recoverable run picks a minority of machines in advance and damages only those. An unrecoverable run damages any
+ * machine. Its cluster may wait forever (`isWaitingRight`), but must never answer wrongly.
  *
- * Faults differ in what they cost the machine that they strike (`costOf`):
- * - `passing`: an operation fails and nothing durable is harmed. The node may stop, with that error; it may be started
- *   again when the cause is gone, and must then be as good as ever. Any machine can bear that, at any time.
- * - `damage`: what was durable is not any more, and whoever reads it can tell. The node works as long as it does not
- *   meet the place; it is right to stop, or not to start, when it does, and is then down for good.
- *   Of tables and of the log's entries that is otherwise (`isMendable`). Its node mends them from other replicas while it
- *   goes on, so it must not stop because of it. Both are in service until the end, and must be whole then.
- * - `amnesia`: what was durable may vanish so that nobody can tell (a lost write at the end of the log looks like one
- *   that was never made). The running process still knows it all. Another life of it would not, would vote and be counted
- *   as what it is not, and could undo with one more machine what a majority had: it must never be started. That is what an
- *   operator is told of a node that has lost its disk.
+ * Each injury has a cost (`costOf`):
+ * - `passing`: an operation fails, but durable data is intact. Any node may stop over it, and must recover fully.
+ * - `damage`: durable data is lost, and a read detects it. The node must repair tables and log entries from its peers while
+ *   running (`isRepairable`). Other damage may stop it permanently.
+ * - `amnesia`: durable data may vanish undetectably, like a lost write at the log's end. The running process is still
+ *   correct. After a restart the node could break its promises, so it is never restarted.
  *
- * Where the members of the group change, the minority goes by who they are. Copies that removed members hold do not
- * count; nor does a member whose removal was asked for, as nobody knows when that takes effect. A removal is only begun
- * (`allowsRemoval`) when those who vote for certain, and may not be harmed, are more than those members that may be:
- * so in each configuration that can come of it, the former alone are a majority. A machine that was added may be harmed
- * from when it votes, if there is room for one more then (`admit`).
- *
- * How the world uses it:
- * - the disk of each machine books what strikes: `onInjury: (injury) => atlas.book(id, injury)`;
- * - the nemesis asks `allows` before a stroke, and `mayStart` before a boot;
- * - a node that stops or does not start is handed to `onStopped`: a verdict that is not right is a failure of the run,
- *   and after one that is, the machine may be started again or is down for good;
- * - checks of liveness and of equal replicas are made over the machines that are not `isDownForGood`, and an answer
- *   `-ERR corruption` or `-ERR disk` is only right from one that `isInjured`.
+ * Under membership changes, the minority is counted among the members. A member whose removal was requested does not count
+ * as a voter, because the removal may take effect at any time. `allowsRemoval` requires the protected, certain voters to
+ * outnumber the members that may be damaged. They are then a majority in every possible configuration. A new voter may join
+ * the minority if that still holds (`admit`).
  */
 import { CorruptionError, DiskError } from '../../../src/base/errors.ts';
 import { fileKindOf } from '../../env/disk/file_kind.ts';
@@ -41,7 +25,7 @@ export type AtlasMode = 'recoverable' | 'unrecoverable';
 
 export type Cost = 'passing' | 'damage' | 'amnesia';
 
-/** Whether a node was right to stop, or not to start. */
+/** Says whether injected faults excuse a node's stop or failed start. */
 export type Verdict =
   | { readonly right: true; readonly next: 'start again' | 'down for good'; readonly why: string }
   | { readonly right: false; readonly why: string };
@@ -56,23 +40,23 @@ export interface AtlasOptions {
   readonly random: SimRandom;
   /** Paths of all files of a machine. */
   readonly filesOf: (machine: number) => readonly string[];
-  /** Machines that may be added to those with which a run begins; none unless said. */
+  /** The number of machines that may be added later. Default: 0. */
   readonly spares?: number;
 }
 
 const ADMITTED_PERMILLE = 500;
 
-/** Files that hold one thing together: damage of one can show in another. */
+/** A group of related files. Damage to one of them can surface in another. */
 type Part = 'log' | 'tables' | 'vote' | 'any';
 
 export class Atlas {
-  /** Of the machines with which a run begins, those that may be damaged, ascending: fewer than half. */
+  /** The founders that may be damaged, in ascending order. They are fewer than half. */
   readonly minority: readonly number[];
   readonly mode: AtlasMode;
   readonly #machines: number;
   readonly #spares: number;
   readonly #random: SimRandom;
-  /** The minority, and who was admitted to it. */
+  /** The minority, plus the machines admitted to it. */
   readonly #mayBeHarmed: Set<number>;
   readonly #filesOf: (machine: number) => readonly string[];
   readonly #injuries = new Map<number, BookedInjury[]>();
@@ -94,35 +78,35 @@ export class Atlas {
     this.#mayBeHarmed = new Set(minority);
   }
 
-  /** Whether a fault that can do this may strike the machine. What it will cost is not known before it strikes. */
+  /** True if this kind of injury may be injected on the machine. Its cost is known only afterwards. */
   allows(machine: number, kind: InjuryKind): boolean {
     return isPassing(kind) || this.mode === 'unrecoverable' || this.#mayBeHarmed.has(machine);
   }
 
   /**
-   * Whether an operator may ask for the removal of the machine. See the head of this file.
+   * True if an operator may request the machine's removal.
    *
-   * @param voters Those who vote for certain: their removal was not asked for.
-   * @param members All that may belong to the group.
+   * @param voters The voters whose removal was not requested.
+   * @param members Every node that may be a member.
    */
   allowsRemoval(machine: number, voters: readonly number[], members: readonly number[]): boolean {
     const harmed = members.filter((id) => this.#mayBeHarmed.has(id)).length;
     return this.#sound(machine, voters) > harmed;
   }
 
-  /** The machine votes from now on: sometimes, where there is room for it, it may be harmed like one of the minority. */
+  /** Sometimes allows damage to a new voter, if the protected voters remain a majority. */
   admit(machine: number, voters: readonly number[], members: readonly number[]): void {
     const harmed = members.filter((id) => id === machine || this.#mayBeHarmed.has(id)).length;
     if (this.#random.chance(ADMITTED_PERMILLE) && this.#sound(machine, voters) > harmed)
       this.#mayBeHarmed.add(machine);
   }
 
-  /** Of the voters, the machine aside, those that may not be harmed. */
+  /** Counts the voters that are protected from damage, except `machine`. */
   #sound(machine: number, voters: readonly number[]): number {
     return voters.filter((id) => id !== machine && !this.#mayBeHarmed.has(id)).length;
   }
 
-  /** Takes down what has struck. */
+  /** Records an injury. */
   book(machine: number, injury: Injury): void {
     const booked = { ...injury, cost: costOf(injury, this.#filesOf(machine)) };
     const known = this.#injuries.get(machine);
@@ -134,7 +118,7 @@ export class Atlas {
     return this.#injuries.get(machine) ?? [];
   }
 
-  /** Something has struck it, be it only in passing: its node may answer with errors of the disk. */
+  /** True after any injury, even a passing one. The node may then reply with disk errors. */
   isInjured(machine: number): boolean {
     return this.injuries(machine).length > 0;
   }
@@ -144,23 +128,24 @@ export class Atlas {
     return !this.#downForGood.has(machine) && !this.#has(machine, 'amnesia');
   }
 
-  /** Something durable is harmed: not for ever can it do without repair. */
+  /** True if durable data was damaged or lost. */
   isDamaged(machine: number): boolean {
     return this.injuries(machine).some(({ cost }) => cost !== 'passing');
   }
 
   /**
-   * All that is harmed its node itself mends, where there are other replicas: tables, and entries of the log. Not so a
-   * sector of the log that cannot be read: at the end of what was written, nobody knows whether something was durable there.
+   * True if the node can repair all its damage from peers, which covers tables and log entries. An unreadable log sector is
+   * excluded, because at the log's end it may or may not have held durable entries.
    */
-  isMendable(machine: number): boolean {
+  isRepairable(machine: number): boolean {
     if (this.#isAlone) return false;
     return this.injuries(machine).every(
-      ({ cost, kind, path }) => cost === 'passing' || isMended(kind, path) || isOfEntries(kind, path, cost),
+      ({ cost, kind, path }) =>
+        cost === 'passing' || isTableDamage(kind, path) || isOfEntries(kind, path, cost),
     );
   }
 
-  /** Entries of its log are harmed: a start finds that. */
+  /** True if log entries are damaged. The node finds that when it starts. */
   hasRottenLog(machine: number): boolean {
     return this.injuries(machine).some(({ cost, kind, path }) => isOfEntries(kind, path, cost));
   }
@@ -170,12 +155,12 @@ export class Atlas {
     this.#downForGood.add(machine);
   }
 
-  /** It has stopped rightly and will not come back. One with amnesia that still runs is not, yet. */
+  /** True if the node has stopped and will never restart. */
   isDownForGood(machine: number): boolean {
     return this.#downForGood.has(machine);
   }
 
-  /** The process of the machine has ended, for whatever reason: with amnesia that is for good. */
+  /** Records the end of a process, which is permanent for a machine with amnesia. */
   onEnded(machine: number): void {
     if (!this.mayStart(machine)) this.#downForGood.add(machine);
   }
@@ -185,19 +170,19 @@ export class Atlas {
     return this.#machines + this.#spares === 1;
   }
 
-  /** Not enough machines are left for a majority: a cluster that answers nothing does the right thing. */
+  /** True if no majority is left, so the cluster is right not to answer. */
   get isWaitingRight(): boolean {
     return this.#downForGood.size * 2 >= this.#machines;
   }
 
-  /** The node has stopped, or did not start, with this error. Keeps in mind that it is down for good, if so. */
+  /** Judges a node's stop or failed start, and records whether it is permanent. */
   onStopped(machine: number, error: Error): Verdict {
     const verdict = this.verdictFor(machine, error);
     if (verdict.right && verdict.next === 'down for good') this.#downForGood.add(machine);
     return verdict;
   }
 
-  /** Whether what has struck the machine explains the error. */
+  /** Decides whether the machine's injuries explain the error. */
   verdictFor(machine: number, error: Error): Verdict {
     if (error instanceof CorruptionError) return this.#verdictForCorruption(machine, error);
     if (error instanceof DiskError) return this.#verdictForDisk(machine, error);
@@ -221,8 +206,8 @@ export class Atlas {
     }
     const cause = this.#find(machine, error.path, ({ cost }) => cost !== 'passing');
     if (cause === null) return { right: false, why: `nothing has harmed ${error.path} of node ${machine}` };
-    // A start that cannot do without what is lost names no segment.
-    if (fileKindOf(error.path) === 'log' && this.isMendable(machine)) {
+    // When lost entries prevent a start, the error names no segment.
+    if (fileKindOf(error.path) === 'log' && this.isRepairable(machine)) {
       return { right: false, why: `entries in ${error.path} could have been had from other replicas` };
     }
     return { right: true, next: 'down for good', why: explain(cause) };
@@ -241,7 +226,7 @@ export class Atlas {
     return { right: true, next: mayGoOn ? 'start again' : 'down for good', why: explain(cause) };
   }
 
-  /** The dearest of the injuries that qualify and touch what the path is a part of. */
+  /** The most costly qualifying injury in the same group of files as `path`. */
   #find(machine: number, path: string, qualifies: (injury: BookedInjury) => boolean): BookedInjury | null {
     const part = partOf(path);
     let found: BookedInjury | null = null;
@@ -259,8 +244,8 @@ export class Atlas {
   }
 }
 
-/** Whoever reads it can tell, and goes on without. */
-function isMended(kind: InjuryKind, path: string): boolean {
+/** Readers detect table damage, and the node keeps running. */
+function isTableDamage(kind: InjuryKind, path: string): boolean {
   return kind !== 'wiped' && fileKindOf(path) === 'table';
 }
 
@@ -276,16 +261,16 @@ const KINDS_OF_ERRNO: ReadonlyMap<string, readonly InjuryKind[]> = new Map([
   ['ENOENT', ['lost-name', 'wiped']],
 ]);
 
-/** What a failed sync covered was not durable, and the next life does not take it for that before it has written it again. */
+/** A failed sync is passing: its data was never durable, and a restarted node rewrites it before relying on it. */
 function isPassing(kind: InjuryKind): kind is 'failed-read' | 'failed-write' | 'failed-sync' | 'full' {
   return kind === 'failed-read' || kind === 'failed-write' || kind === 'failed-sync' || kind === 'full';
 }
 
 /**
- * What the injury costs its machine; see the head of this file.
+ * Classifies an injury.
  *
- * @param files Paths of all files of the machine: only the end of the log can be lost unnoticed, as all before it is
- * attested by what follows.
+ * @param files All paths on the machine. Only the newest log segment can lose data undetectably, because later records
+ * attest to earlier ones.
  */
 export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
   if (isPassing(kind)) return 'passing';
@@ -295,8 +280,8 @@ export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
     case 'bad-sector':
       return 'damage';
     case 'lost-write':
-      // Who is told of it later, when the log has gone on, still finds the gap; but it may go on too little for that.
-      // The spare file receives the header of the newest segment.
+      // The gap is detectable only if the log grows far enough past it, which is not certain. The spare file receives the
+      // header of the newest segment.
       return file === 'log' || file === 'spare' || file === 'vote' ? 'amnesia' : 'damage';
     case 'rot':
     case 'overwritten':
@@ -305,12 +290,12 @@ export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
   }
 }
 
-/** @param lost Counts although its name may be gone. */
+/** @param lost This path counts even if its name has vanished. */
 function newestSegment(files: readonly string[], lost: string): string {
   let newest = lost;
   for (const path of files) {
     if (fileKindOf(path) !== 'log') continue;
-    // Longer numbers are higher ones.
+    // A longer number is a higher one.
     if (path.length > newest.length || (path.length === newest.length && path > newest)) newest = path;
   }
   return newest;

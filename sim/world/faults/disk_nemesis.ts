@@ -1,4 +1,4 @@
-/** Draws what happens to disks: errors that pass, damage that stays. */
+/** Draws disk faults: transient errors and permanent damage. */
 
 import type { FileKind } from '../../env/disk.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -8,7 +8,7 @@ import type { DiskFaultAction } from './disk_faults.ts';
 const DAMAGED: readonly FileKind[] = ['log', 'log', 'log', 'table', 'table', 'manifest', 'vote', 'current'];
 const WRITTEN: readonly (FileKind | 'any')[] = ['log', 'log', 'vote', 'table', 'manifest', 'any'];
 
-/** An error of a read or a write, on any node. */
+/** Draws a read or write error. Any node may get one. */
 export function drawDiskError(node: number, random: SimRandom): DiskFaultAction {
   return {
     kind: 'disk-error',
@@ -64,7 +64,7 @@ export function drawStrayWrite(node: number, random: SimRandom): DiskFaultAction
   };
 }
 
-/** One that may be damaged; null: none may. */
+/** Picks a node that may be damaged, or null. */
 export function pickDamageable(atlas: Atlas, nodes: readonly number[], random: SimRandom): number | null {
   const allowed = nodes.filter((node) => atlas.allows(node, 'rot'));
   return allowed.length === 0 ? null : random.pick(allowed);

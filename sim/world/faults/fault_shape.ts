@@ -1,4 +1,4 @@
-/** What a stroke that was written down must hold: a world that plays it trusts its fields. */
+/** Validates the faults of a saved scenario, because the world trusts their fields. */
 import type { FaultAction } from './faults.ts';
 
 type Field = 'node' | 'count' | 'positive' | 'integer' | 'drift' | 'routes' | 'command' | readonly string[];
@@ -47,18 +47,15 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
   'disk-lost': OF_A_NODE,
 };
 
-/** Slower than that a clock does not run. */
+/** Clocks must run faster than this drift. */
 const DRIFT_PPM_MIN = -500_000;
 
-/**
- * @param machines How many there are: nodes are numbered from 1.
- * @returns What is wrong, beginning with the field, or null.
- */
-export function faultProblem(stroke: Readonly<Record<string, unknown>>, machines: number): string | null {
-  const { kind } = stroke;
+/** Describes the first invalid field, or returns null. Nodes are numbered from 1 to `machines`. */
+export function faultProblem(fault: Readonly<Record<string, unknown>>, machines: number): string | null {
+  const { kind } = fault;
   if (typeof kind !== 'string' || !Object.hasOwn(FIELDS, kind)) return 'kind is not one that is known';
   for (const [name, field] of Object.entries(FIELDS[kind as FaultAction['kind']])) {
-    const problem = fieldProblem(stroke[name], field, machines);
+    const problem = fieldProblem(fault[name], field, machines);
     if (problem !== null) return `${name} is not ${problem}`;
   }
   return null;
@@ -79,7 +76,7 @@ function fieldProblem(value: unknown, field: Field, machines: number): string | 
     case 'drift':
       return isFrom(value, DRIFT_PPM_MIN + 1) ? null : `a whole number above ${DRIFT_PPM_MIN}`;
     case 'command':
-      return /^(MERGE|FLUSH|MEMBER LIST|MEMBER TRANSFER \d+)$/.test(String(value))
+      return /^(MERGE|FLUSH|MEMBER LIST|MEMBER (TRANSFER|PROMOTE) \d+)$/.test(String(value))
         ? null
         : "an operator's command";
     case 'routes':

@@ -1,13 +1,11 @@
 /**
- * Breaks things, at the mean intervals that the seed drew. It looks at the world when it draws a stroke (who leads, who
- * is up), but what it then does is plain data, written down by the world, so that it can be played again without it.
- * It leaves the repair of everything to its own later strokes and, at last, to the calm at the end of the run; it may
- * take down any number of nodes at a time.
+ * Injects faults at the mean intervals that the seed drew. It aims them by the world's state, but each fault is plain data
+ * that replays without the nemesis. It may take down any number of nodes at once.
  */
 import type { SyncKind } from '../../env/disk.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { FaultMix } from '../options.ts';
-import type { World } from '../world.ts';
+import type { WorldState } from '../state.ts';
 import {
   drawDamage,
   drawDiskError,
@@ -31,7 +29,7 @@ const SICK_SYNCS: readonly (SyncKind | 'any')[] = [
   'manifest',
   'directory',
 ];
-/** After these a crash finds more to break than after others. */
+/** A crash just after these marks is especially likely to expose a bug. */
 const HOT_MARKS: ReadonlySet<string> = new Set([
   'copies of an earlier term do not count',
   'a conflicting suffix is replaced',
@@ -40,15 +38,15 @@ const HOT_MARKS: ReadonlySet<string> = new Set([
 ]);
 
 export class Nemesis {
-  readonly #world: World;
+  readonly #world: WorldState;
   readonly #random: SimRandom;
   readonly #faults: FaultMix;
   readonly #nodes: readonly number[];
   #stopped = false;
-  /** The routes that the carousel has cut. */
+  /** The routes cut by the last call of `#turnCarousel`. */
   #exiled: readonly Route[] | null = null;
 
-  constructor(world: World) {
+  constructor(world: WorldState) {
     this.#world = world;
     this.#random = world.random.fork('nemesis');
     this.#faults = world.options.faults;
@@ -68,13 +66,13 @@ export class Nemesis {
     this.#repeat(faults.upgradeEveryMs, () => this.#upgrade());
     this.#repeat(faults.pauseEveryMs, () => {
       const node = this.#pick();
-      this.#strikeFor({ kind: 'pause', node }, { kind: 'resume', node }, this.#draw(10, 3000));
+      this.#injectFor({ kind: 'pause', node }, { kind: 'resume', node }, this.#draw(10, 3000));
     });
     this.#repeat(faults.slowCpuEveryMs, () => {
       const node = this.#pick();
       const taskUs = this.#random.pick([100, 1000, 10_000]);
       const normal = { kind: 'slow-cpu', node, taskUs: 0 } as const;
-      this.#strikeFor({ kind: 'slow-cpu', node, taskUs }, normal, this.#draw(100, 4000));
+      this.#injectFor({ kind: 'slow-cpu', node, taskUs }, normal, this.#draw(100, 4000));
     });
     this.#repeat(faults.partitionEveryMs, () => this.#partition('both ways'));
     this.#repeat(faults.oneWayEveryMs, () => this.#partition('one way'));
@@ -82,52 +80,54 @@ export class Nemesis {
     this.#repeat(faults.flappingEveryMs, () => this.#flap());
     this.#repeat(faults.resetEveryMs, () => {
       const [node, peer] = this.#pickPair();
-      if (node !== peer) this.#strike({ kind: 'reset', node, peer });
+      if (node !== peer) this.#inject({ kind: 'reset', node, peer });
     });
     this.#repeat(faults.slowNetworkEveryMs, () => {
       const { longTailPermille } = this.#world.options.surroundings;
       const normal = { kind: 'slow-network', longTailPermille } as const;
       const slow = { kind: 'slow-network', longTailPermille: this.#draw(100, 600) } as const;
-      this.#strikeFor(slow, normal, this.#draw(100, 3000));
+      this.#injectFor(slow, normal, this.#draw(100, 3000));
     });
     this.#repeat(faults.slowDiskEveryMs, () => {
       const node = this.#pick();
       const factor = this.#random.pick([10, 100]);
       const normal = { kind: 'slow-disk', node, factor: 1 } as const;
-      this.#strikeFor({ kind: 'slow-disk', node, factor }, normal, this.#draw(100, 4000));
+      this.#injectFor({ kind: 'slow-disk', node, factor }, normal, this.#draw(100, 4000));
     });
     this.#repeat(faults.sickDiskEveryMs, () => this.#sickenDisks());
     this.#repeat(faults.driftEveryMs, () => {
       const ppm = this.#random.pick([-300_000, -20_000, 0, 20_000, 300_000]);
-      this.#strike({ kind: 'drift', node: this.#pick(), ppm });
+      this.#inject({ kind: 'drift', node: this.#pick(), ppm });
     });
     this.#repeat(faults.wallJumpEveryMs, () => {
       const node = this.#pick();
       if (this.#random.chance(700)) {
-        this.#strike({ kind: 'wall-jump', node, ms: this.#draw(-3_600_000, 3_600_000) });
+        this.#inject({ kind: 'wall-jump', node, ms: this.#draw(-3_600_000, 3_600_000) });
         return;
       }
       const ms = this.#draw(1, 20) * YEAR_MS;
       const back = { kind: 'wall-jump', node, ms: -ms } as const;
-      this.#strikeFor({ kind: 'wall-jump', node, ms }, back, this.#draw(10, 5000));
+      this.#injectFor({ kind: 'wall-jump', node, ms }, back, this.#draw(10, 5000));
     });
     this.#repeat(faults.freezeEveryMs, () => {
       const node = this.#pick();
-      this.#strikeFor({ kind: 'freeze', node }, { kind: 'thaw', node }, this.#draw(10, 3000));
+      this.#injectFor({ kind: 'freeze', node }, { kind: 'thaw', node }, this.#draw(10, 3000));
     });
     this.#repeat(faults.frozenLeaderEveryMs, () => this.#frozenLeader());
     this.#repeat(faults.commandEveryMs, () => {
-      const transfer = `MEMBER TRANSFER ${this.#pick()}` as const;
+      const subject = this.#pick();
+      const isPromotion = this.#world.members.committed.learners.includes(subject);
+      const transfer = `MEMBER ${isPromotion ? 'PROMOTE' : 'TRANSFER'} ${subject}` as const;
       const text = this.#random.pick<OperatorCommand>(['MERGE', 'FLUSH', 'MEMBER LIST', transfer]);
-      this.#strike({ kind: 'command', node: this.#pick(), text });
+      this.#inject({ kind: 'command', node: this.#pick(), text });
     });
     this.#repeat(faults.memberChangeEveryMs, () => this.#changeMembers());
-    this.#repeat(faults.diskErrorEveryMs, () => this.#strike(drawDiskError(this.#pick(), this.#random)));
+    this.#repeat(faults.diskErrorEveryMs, () => this.#inject(drawDiskError(this.#pick(), this.#random)));
     this.#repeat(faults.diskFullEveryMs, () => {
       const node = this.#pick();
       const leftBytes = this.#random.pick([0, 100, 5000]);
       const lacking = this.#random.pick(['space', 'space-at-sync', 'descriptors'] as const);
-      this.#strikeFor(
+      this.#injectFor(
         lacking === 'space'
           ? { kind: 'disk-full', node, leftBytes }
           : { kind: 'disk-short', node, of: lacking },
@@ -135,12 +135,12 @@ export class Nemesis {
         this.#draw(50, 4000),
       );
     });
-    this.#repeat(faults.failedSyncEveryMs, () => this.#strike(drawFailedSync(this.#pick(), this.#random)));
+    this.#repeat(faults.failedSyncEveryMs, () => this.#inject(drawFailedSync(this.#pick(), this.#random)));
     this.#repeat(faults.damageEveryMs, () => this.#harm(drawDamage));
     this.#repeat(faults.tableRotEveryMs, () => this.#harm(drawTableRot));
     this.#repeat(faults.strayWriteEveryMs, () => this.#harm(drawStrayWrite));
     this.#repeat(faults.diskLostEveryMs, () => this.#harm((node) => ({ kind: 'disk-lost', node })));
-    // A crash inside a disk operation leaves a node down without a stroke of ours.
+    // A crash inside a disk operation has no planned restart.
     this.#repeat(BOOT_ALL_EVERY_MS, () => this.#bootAll());
   }
 
@@ -148,10 +148,10 @@ export class Nemesis {
     this.#stopped = true;
   }
 
-  #repeat(everyMs: number, stroke: () => void): void {
+  #repeat(everyMs: number, fault: () => void): void {
     if (everyMs === 0) return;
     const next = (): void => {
-      stroke();
+      fault();
       this.#after(this.#draw(1, 2 * everyMs), next);
     };
     this.#after(this.#draw(1, 2 * everyMs), next);
@@ -159,10 +159,10 @@ export class Nemesis {
 
   #changeMembers(): void {
     const drawn = this.#world.members.draw(this.#random);
-    // While what is asked for is under way, and when it is done.
+    // List the members both during the change and after it.
     for (const inMs of [10, 30, 100, 1000])
       this.#after(this.#draw(1, inMs), () =>
-        this.#strike({ kind: 'command', node: this.#pickAsked(), text: 'MEMBER LIST' }),
+        this.#inject({ kind: 'command', node: this.#pickAsked(), text: 'MEMBER LIST' }),
       );
     if (drawn === null) return;
     const { change, subject } = drawn;
@@ -170,8 +170,8 @@ export class Nemesis {
       this.#addMember(subject);
       return;
     }
-    this.#strike({ kind: 'member', node: this.#pickAsked(), change, subject });
-    // Who was lost is replaced.
+    this.#inject({ kind: 'member', node: this.#pickAsked(), change, subject });
+    // Replace a member that lost its disk.
     if (this.#world.atlas.mayStart(subject)) return;
     this.#after(this.#draw(100, 2000), () => {
       const spare = this.#world.members.nextSpare();
@@ -179,36 +179,36 @@ export class Nemesis {
     });
   }
 
-  /** Mostly one that can tell who leads. */
+  /** Usually picks a running member, which can find the leader. */
   #pickAsked(): number {
     const { members } = this.#world;
     const able = this.#nodes.filter((node) => this.#isUp(node) && members.isMember(node));
     return able.length > 0 && this.#random.chance(850) ? this.#random.pick(able) : this.#pick();
   }
 
-  /** Its node is started before or after the group is told of it. */
+  /** The spare starts either before or after MEMBER ADD. */
   #addMember(spare: number): void {
     const start = (): void => {
-      if (!this.#isUp(spare)) this.#strike({ kind: 'boot', node: spare });
+      if (!this.#isUp(spare)) this.#inject({ kind: 'boot', node: spare });
     };
     if (this.#random.chance(500)) start();
-    this.#strike({ kind: 'member', node: this.#pickAsked(), change: 'add', subject: spare });
+    this.#inject({ kind: 'member', node: this.#pickAsked(), change: 'add', subject: spare });
     this.#after(this.#draw(1, 1500), start);
   }
 
   #crash(node: number, downMs: number, killPermille = 200): void {
-    if (this.#isUp(node)) this.#strike({ kind: this.#random.chance(killPermille) ? 'kill' : 'crash', node });
+    if (this.#isUp(node)) this.#inject({ kind: this.#random.chance(killPermille) ? 'kill' : 'crash', node });
     this.#after(downMs, () => this.#boot(node));
   }
 
   #startRestartStorm(): void {
     const node = this.#pick();
     const leader = this.#world.leader();
-    // What one life asks for is then answered in the next.
+    // A slow leader answers the requests of one process after the next has started.
     if (leader !== null && leader !== node && this.#random.chance(500)) {
       const factor = this.#random.pick([10, 100]);
       const normal = { kind: 'slow-disk', node: leader, factor: 1 } as const;
-      this.#strikeFor({ kind: 'slow-disk', node: leader, factor }, normal, this.#draw(500, 2000));
+      this.#injectFor({ kind: 'slow-disk', node: leader, factor }, normal, this.#draw(500, 2000));
     }
     this.#restartStorm(node, this.#draw(2, 6));
   }
@@ -225,14 +225,14 @@ export class Nemesis {
 
   #crashInside(): void {
     const node = this.#pick();
-    this.#strike({ kind: 'crash-inside', node, operation: this.#draw(1, 40) });
+    this.#inject({ kind: 'crash-inside', node, operation: this.#draw(1, 40) });
   }
 
   #upgrade(): void {
     let atMs = 0;
     for (const node of this.#nodes) {
       this.#after(atMs, () => {
-        if (this.#isUp(node)) this.#strike({ kind: 'stop', node });
+        if (this.#isUp(node)) this.#inject({ kind: 'stop', node });
       });
       const backMs = atMs + this.#draw(100, 800);
       this.#after(backMs, () => this.#boot(node));
@@ -240,7 +240,7 @@ export class Nemesis {
     }
   }
 
-  /** Votes are fresh and leaders new: the moment at which what was not made durable in time shows. */
+  /** Faults just after an election expose votes and entries that were not durable in time. */
   #onElection(leader: number): void {
     if (this.#stopped) return;
     const { crashAtElectionPermille, crashNewLeaderPermille, carouselPermille } = this.#faults;
@@ -260,14 +260,14 @@ export class Nemesis {
   }
 
   /**
-   * The new leader is cut off before it has done much, alone or with a few, and who was cut off before comes back with
-   * what it did then: so logs grow apart in several terms, and win or lose against each other (the Raft paper, figure 8).
+   * Isolates each new leader early, alone or with a few nodes, and reconnects the previous group. Logs then diverge over
+   * several terms and compete (Raft paper, figure 8).
    */
   #turnCarousel(leader: number): void {
-    if (this.#exiled !== null) this.#strike({ kind: 'join', routes: this.#exiled });
+    if (this.#exiled !== null) this.#inject({ kind: 'join', routes: this.#exiled });
     const others = this.#nodes.filter((node) => node !== leader);
     const inside = [leader];
-    // Without a majority: else it would go on leading, and the carousel stand still.
+    // The isolated group must lack a majority, or no new leader would be elected.
     const insideMax = Math.max(1, this.#nodes.length >> 1);
     for (let room = this.#random.below(insideMax); room > 0; room--) {
       inside.push(...others.splice(this.#random.below(others.length), 1));
@@ -280,24 +280,24 @@ export class Nemesis {
     );
     this.#exiled = null;
     if (routes.length === 0) return;
-    this.#strike({ kind: 'cut', routes });
+    this.#inject({ kind: 'cut', routes });
     this.#exiled = routes;
     const { electionTimeoutMs } = this.#world.options.timing;
     this.#after(this.#draw(3 * electionTimeoutMs, 8 * electionTimeoutMs), () => {
       if (this.#exiled !== routes) return;
-      this.#strike({ kind: 'join', routes });
+      this.#inject({ kind: 'join', routes });
       this.#exiled = null;
     });
   }
 
-  /** The code is in one of its rare places: what it is about to make durable, or to tell others, may yet be lost. */
+  /** Sometimes crashes a node on a rare code path, before it can sync or send the result. */
   #onMark(node: number, name: string): void {
     if (this.#stopped) return;
     const { crashAtMarkPermille } = this.#faults;
     const isHot = HOT_MARKS.has(name);
     if (!this.#random.chance(isHot ? 10 * crashAtMarkPermille : crashAtMarkPermille)) return;
     const { electionTimeoutMs } = this.#world.options.timing;
-    // Often long enough for another node to lead meanwhile.
+    // The downtime is often long enough for another node to lead.
     const downMs = this.#random.chance(500)
       ? this.#draw(1, 50)
       : this.#draw(electionTimeoutMs, 4 * electionTimeoutMs);
@@ -313,12 +313,12 @@ export class Nemesis {
     return this.#world.options.surroundings.syncMsMax * US_PER_MS;
   }
 
-  /** A few messages and syncs. */
+  /** The time of a few messages and syncs. */
   #roundTripUs(): number {
     return 3 * (this.#world.options.surroundings.networkDelayMsMax * US_PER_MS + this.#syncUs());
   }
 
-  /** A crash before the vote can be durable, and a life after it in which the term is still open. */
+  /** Crashes a voter before its vote is durable, and restarts it during the same election. */
   #onVote(node: number): void {
     if (this.#stopped || !this.#random.chance(this.#faults.crashAtVotePermille)) return;
     this.#afterUs(this.#random.below(this.#syncUs()), () => this.#crash(node, this.#draw(1, 20), 500));
@@ -368,7 +368,7 @@ export class Nemesis {
     }
   }
 
-  /** Mostly one disk, and that often the leader's. */
+  /** Usually hits one disk, often the leader's. */
   #sickenDisks(): void {
     const random = this.#random;
     const isAll = random.chance(200);
@@ -377,9 +377,9 @@ export class Nemesis {
     const syncMs = !isAll && random.chance(600) ? null : random.pick([200, 600, 2000]);
     const forMs = this.#draw(500, 7000);
     for (const node of isAll ? this.#nodes : [one]) {
-      const stroke: FaultAction =
+      const fault: FaultAction =
         syncMs === null ? { kind: 'disk-hangs', node, of } : { kind: 'disk-crawls', node, of, syncMs };
-      this.#strikeFor(stroke, { kind: 'disk-recovers', node }, forMs);
+      this.#injectFor(fault, { kind: 'disk-recovers', node }, forMs);
     }
   }
 
@@ -395,18 +395,18 @@ export class Nemesis {
           ],
     );
     const forMs = this.#draw(500, 6000);
-    this.#strikeFor({ kind: 'freeze', node }, { kind: 'thaw', node }, forMs);
+    this.#injectFor({ kind: 'freeze', node }, { kind: 'thaw', node }, forMs);
     this.#cut(routes, forMs);
   }
 
-  /** On a node that the run may do without. */
+  /** Damages a node that the atlas allows. */
   #harm(draw: (node: number, random: SimRandom) => FaultAction): void {
     const node = pickDamageable(this.#world.atlas, this.#nodes, this.#random);
-    if (node !== null) this.#strike(draw(node, this.#random));
+    if (node !== null) this.#inject(draw(node, this.#random));
   }
 
   #cut(routes: readonly Route[], forMs: number): void {
-    if (routes.length > 0) this.#strikeFor({ kind: 'cut', routes }, { kind: 'join', routes }, forMs);
+    if (routes.length > 0) this.#injectFor({ kind: 'cut', routes }, { kind: 'join', routes }, forMs);
   }
 
   #bootAll(): void {
@@ -416,20 +416,20 @@ export class Nemesis {
   #boot(node: number): void {
     const { atlas, members } = this.#world;
     if (!this.#isUp(node) && members.isWanted(node) && atlas.mayStart(node))
-      this.#strike({ kind: 'boot', node });
+      this.#inject({ kind: 'boot', node });
   }
 
   #isUp(node: number): boolean {
     return this.#world.machine(node).process.alive;
   }
 
-  #strike(stroke: FaultAction): void {
-    if (!this.#stopped) this.#world.strike(stroke);
+  #inject(fault: FaultAction): void {
+    if (!this.#stopped) this.#world.inject(fault);
   }
 
-  #strikeFor(stroke: FaultAction, undo: FaultAction, forMs: number): void {
-    this.#strike(stroke);
-    this.#after(forMs, () => this.#strike(undo));
+  #injectFor(fault: FaultAction, undo: FaultAction, forMs: number): void {
+    this.#inject(fault);
+    this.#after(forMs, () => this.#inject(undo));
   }
 
   #pick(): number {

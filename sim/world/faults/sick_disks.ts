@@ -1,51 +1,50 @@
 /**
- * What an operator demands of a group whose only trouble is slow disks. These episodes follow the calm, where nothing else
- * excuses a delay.
+ * Checks time bounds when slow disks are the only fault. These episodes follow the calm, so nothing else excuses a delay.
  *
- * - One disk hangs or crawls: its node gives way and says so, everybody is served within a bound, and it does not lead again.
- * - All disks crawl: the leader stays, and when it is lost the others elect one and commit.
+ * - One disk hangs or crawls: its node reports that and stops leading, and all clients are served in time.
+ * - All disks crawl: the leader stays. If it is killed, the others elect a new one and commit.
  */
 import { sometimes } from '../../../src/base/rare.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Machine } from '../machine.ts';
-import type { World } from '../world.ts';
+import type { WorldState } from '../state.ts';
 import type { FaultAction } from './faults.ts';
 
 /** The clients and checks of `service.ts`. */
 export interface ServiceView {
   /** Every healthy node applies a committed entry within this time. */
   readonly delayMs: number;
-  /** Whom all members follow; null: nobody. */
+  /** The leader that all members follow, or null. */
   leader(): Machine | null;
-  /** The others are a majority without it, and its disk has not been harmed. */
+  /** True if the machine's disk is undamaged and the others form a majority without it. */
   isSpared(machine: Machine): boolean;
-  /** Lets clients work until `holds`. Returns false when that has not come in time, or the run has failed. */
+  /** Runs the clients until `holds` is true. Returns false on a timeout or a failed run. */
   serveUntil(boundMs: number, holds: () => boolean): boolean;
-  /** Waits until all has been well for a while, or fails the run. The sick node need not keep up. */
+  /** Waits until the cluster has been healthy for a while, or fails the run. The sick node may lag. */
   settle(when: string, boundMs: number, sick?: Machine): boolean;
 }
 
-/** The promise of the manual. */
+/** The documented time within which a node with a sick disk steps down. */
 const GIVE_WAY_MS = 3000;
 /** A node with a slow disk stays out of elections for longer than this. */
 const ABSTAIN_TIMEOUTS = 8;
-/** To restart a node, elect a leader and catch up. */
+/** Election timeouts allowed to restart a node, elect a leader and catch up. */
 const SETTLE_TIMEOUTS = 60;
 /** A node is ready again this long after its disk has recovered. */
 const RECOVERY_MS = 6000;
 const ALL_SLOW_WATCH_MS = 6000;
-/** Split votes are as likely as ever, and each costs this many syncs. */
+/** Split votes still happen, so an election may take this many rounds. */
 const ELECTION_ROUNDS_MAX = 12;
 const SYNCS_PER_ROUND = 8;
 
 export class SickDisks {
-  readonly #world: World;
+  readonly #world: WorldState;
   readonly #random: SimRandom;
   readonly #service: ServiceView;
   readonly #timeoutMs: number;
   readonly #settleMs: number;
 
-  constructor(world: World, service: ServiceView) {
+  constructor(world: WorldState, service: ServiceView) {
     this.#world = world;
     this.#random = world.random.fork('sick disks');
     this.#service = service;
@@ -64,25 +63,27 @@ export class SickDisks {
     if (sick === null || !service.isSpared(sick)) return;
     sometimes('one disk is sick in the calm');
     const node = sick.id;
-    const stroke = this.#random.pick<FaultAction>([
+    const fault = this.#random.pick<FaultAction>([
       { kind: 'disk-hangs', node, of: 'any' },
       { kind: 'disk-hangs', node, of: 'log' },
       { kind: 'disk-hangs', node, of: 'table' },
       { kind: 'disk-crawls', node, of: 'any', syncMs: this.#random.pick([300, 2000]) },
     ]);
-    world.strike(stroke);
-    if ('of' in stroke && stroke.of === 'table') this.#flush(sick);
+    world.inject(fault);
+    if ('of' in fault && fault.of === 'table') this.#flush(sick);
     if (
       !this.#givesWay(sick) ||
       !service.settle(`after the disk of node ${node} fell sick`, this.#settleMs, sick)
     )
       return;
     if (!this.#answersReads(sick) || !this.#staysOutOfElections(sick)) return;
-    world.strike({ kind: 'disk-recovers', node });
+    world.inject({ kind: 'disk-recovers', node });
     service.settle(`after the disk of node ${node} recovered`, this.#settleMs);
   }
 
-  /** After some writes, since an empty memtable is not flushed; unless a flush has come by itself and hangs. */
+  /**
+   * Flushes after a few writes, because an empty memtable is not flushed. Stops waiting if an automatic flush already hangs.
+   */
   #flush({ node, process }: Machine): void {
     if (node === null) return;
     const applied = node.replica.appliedIndex;
@@ -100,7 +101,7 @@ export class SickDisks {
     return this.#fail(`${Math.round(boundMs)} ms after the disk of node ${sick.id} fell sick, ${what}`);
   }
 
-  /** With a value or a refusal, while writes go on that it cannot apply. */
+  /** The sick node must answer or refuse a read, although it cannot apply new writes. */
   #answersReads({ id }: Machine): boolean {
     let isAnswered = false;
     this.#world.operate(id, 'GET nothing', () => {
@@ -112,7 +113,7 @@ export class SickDisks {
     );
   }
 
-  /** Its log may be as long as any: only its disk speaks against it. */
+  /** The sick node must not campaign, even if its log is up to date. */
   #staysOutOfElections(sick: Machine): boolean {
     const world = this.#world;
     const leader = world.machine(world.leader() ?? sick.id);
@@ -132,7 +133,7 @@ export class SickDisks {
     sometimes('all disks are slow in the calm');
     const syncMs = this.#random.pick([600, 2000]);
     const nodes = world.inService().map(({ id }) => id);
-    for (const node of nodes) world.strike({ kind: 'disk-crawls', node, of: 'any', syncMs });
+    for (const node of nodes) world.inject({ kind: 'disk-crawls', node, of: 'any', syncMs });
     const givesWay = (): boolean =>
       service.leader() !== leader || leader.node?.diskMonitor.status.state !== 'ok';
     if (service.serveUntil(ALL_SLOW_WATCH_MS, givesWay)) {
@@ -140,7 +141,7 @@ export class SickDisks {
       return;
     }
     if (service.isSpared(leader) && !this.#electWithout(leader, syncMs)) return;
-    for (const node of nodes) world.strike({ kind: 'disk-recovers', node });
+    for (const node of nodes) world.inject({ kind: 'disk-recovers', node });
     if (!leader.process.alive) world.lifecycle.boot(leader);
     service.settle('after all disks recovered', this.#settleMs);
   }

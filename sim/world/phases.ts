@@ -1,7 +1,9 @@
 /**
- * How a run ends: the calm, in which the cluster must come back; the blackout, after which only what was durable is
- * left; now and then a steady time with links cut for good; the shutdown. What clients saw is reckoned with in between.
- * `world.ts` says in what order.
+ * The phases after the storm, in the order of `world.ts`:
+ * - calm: faults heal, and the cluster must recover;
+ * - blackout: all machines lose power, so only durable data survives;
+ * - steady: in some runs, links are cut permanently and leadership must stay stable;
+ * - shutdown: nodes stop gracefully and must leak nothing.
  */
 import { assert } from '../../src/base/assert.ts';
 import { CorruptionError } from '../../src/base/errors.ts';
@@ -16,46 +18,45 @@ import { Service } from './checks/service.ts';
 import { hostOf } from './faults/faults.ts';
 import { DATA } from './lifecycle.ts';
 import type { Machine } from './machine.ts';
-import type { World } from './world.ts';
+import type { WorldState } from './state.ts';
 
 /** After healing, this many election timeouts may pass before every key can be read. */
 const CALM_ELECTION_TIMEOUTS_MAX = 60;
-/** By then an operation on a disk that had failed before the calm has told its node. */
+/** A disk error injected before the calm reaches its node within this time. */
 const LAST_ERRORS_MS = 2000;
-/** Of a thousand runs, how many end with links cut for good. */
+/** The share of runs that end with permanently cut links. */
 const STEADY_PERMILLE = 300;
-/** Election timeouts after which the cluster must have settled, and for which it is then watched. */
+/** The cluster gets this many election timeouts to settle, and must then stay stable for `STEADY_FOR_TIMEOUTS`. */
 const STEADY_AFTER_TIMEOUTS = 20;
 const STEADY_FOR_TIMEOUTS = 10;
-/** To leave one node and to find that another one answers. */
+/** The time a client needs to switch to another node. */
 const STRAY_MS = 500;
 const SHUT_DOWN_MS = 4000;
 /** A closing connection may linger for a second. */
 const LINGER_MS = 1500;
 
-export class Endings {
-  readonly #world: World;
+export class Phases {
+  readonly #world: WorldState;
   #waited = false;
-  /** Machines that are started again, once each, if they give up now: over what befell them before the calm. */
+  /** These machines are restarted once if their node stops over a fault from the storm. */
   readonly #toRestart = new Set<Machine>();
-  /** The cluster must come back: not more machines were harmed than it can do without. Known from the calm on. */
+  /** True if an undamaged majority remains, so the cluster must recover. The calm sets it. */
   #mustServe = true;
 
-  constructor(world: World) {
+  constructor(world: WorldState) {
     this.#world = world;
   }
 
-  /** Too many machines were harmed for the cluster to serve again, and it did not. */
+  /** True if too many machines were damaged and the cluster did not recover. */
   get waited(): boolean {
     return this.#waited;
   }
 
-  /** The cluster must come back. */
   get mustServe(): boolean {
     return this.#mustServe;
   }
 
-  /** Everything is healed; the cluster must serve each client again within the bound. */
+  /** Heals all faults. The cluster must serve every client again within the time bound. */
   calm(): void {
     this.#world.note('calm');
     const isHealthy = ({ id }: Machine): boolean =>
@@ -70,13 +71,13 @@ export class Endings {
       if (!this.#world.members.isWanted(id)) continue;
       disk.heal();
       const { atlas } = this.#world;
-      const isMendable = atlas.isMendable(id) && !atlas.isDownForGood(id);
-      if (this.#mustServe && isMendable && atlas.hasRottenLog(id)) {
-        // What is damaged is found, and mended, at the start.
+      const isRepairable = atlas.isRepairable(id) && !atlas.isDownForGood(id);
+      if (this.#mustServe && isRepairable && atlas.hasRottenLog(id)) {
+        // The node finds and refetches damaged log entries when it starts.
         rarely('a machine whose log has rotted is in the calm');
         if (process.alive) this.#world.lifecycle.crash(machine);
-      } else if (this.#mustServe && atlas.isDamaged(id) && !isMendable) {
-        // Nothing repairs that: an operator takes it out.
+      } else if (this.#mustServe && atlas.isDamaged(id) && !isRepairable) {
+        // The node cannot repair this damage, so an operator retires it.
         if (process.alive) this.#world.lifecycle.crash(machine);
         atlas.retire(id);
         continue;
@@ -94,7 +95,7 @@ export class Endings {
     this.#toRestart.clear();
   }
 
-  /** While writes go on. */
+  /** Runs the service check, which keeps writing. */
   #serve(): void {
     const endMs = this.#world.scheduler.nowUs / 1000 + LAST_ERRORS_MS;
     const service = new Service(this.#world, this.#world.attachOutside('service'));
@@ -103,7 +104,7 @@ export class Endings {
     });
   }
 
-  /** An error of the disk that came before the calm may reach the node only now, which then ends. */
+  /** Restarts nodes that a disk error from the storm has stopped only now. */
   #restart(): void {
     for (const machine of this.#toRestart) {
       if (machine.process.alive) continue;
@@ -113,10 +114,10 @@ export class Endings {
     }
   }
 
-  /** All machines lose their power at once: what was acknowledged must be on the disks. */
+  /** Cuts the power of all machines at once. Acknowledged writes must survive. */
   blackout(): void {
     const { options } = this.#world;
-    // Nodes that start know no time but that of their wall clocks: by then all that expires has done so.
+    // A restarted node has only its wall clock, so wait until every value with a TTL has expired.
     if (keepsTime(options, null)) this.#world.advance(2 * options.workload.ttlMsMax);
     this.#world.note('blackout');
     for (const machine of this.#world.machines)
@@ -128,9 +129,8 @@ export class Endings {
   }
 
   /**
-   * Some links are cut for good, but one node still reaches a majority: the cluster must settle on a leader within the
-   * bound, if the votes can be had at all, and then keep it. Pre-vote, CheckQuorum and stickiness together promise that,
-   * none of them alone.
+   * Cuts some links permanently, leaving one node connected to a majority. If any node can win an election, the cluster must
+   * elect a leader in time and keep it. That takes pre-vote, CheckQuorum and leader stickiness together.
    */
   steady(): void {
     const random = this.#world.random.fork('steady');
@@ -184,13 +184,13 @@ export class Endings {
     this.#readAll('the links were joined');
   }
 
-  /** Machines of those who vote, be they down for good. */
+  /** The voters' machines, including those that are down permanently. */
   #voters(): Machine[] {
     const { voters } = this.#world.members.committed;
     return this.#world.machines.filter(({ id }) => voters.includes(id));
   }
 
-  /** More than `half` of the voters follow one leader: who believes to lead may reach nobody. */
+  /** True if more than `half` of the voters follow one leader. A self-declared leader may be isolated. */
   #isMajorityLed(half: number): boolean {
     const voters = this.#voters();
     return voters.some(({ id, node }) => {
@@ -203,7 +203,7 @@ export class Endings {
     });
   }
 
-  /** One of the voters reaches more than `half` of them that may vote for it. */
+  /** True if some voter reaches more than `half` voters that could vote for it. */
   #canElect(half: number): boolean {
     return this.#voters().some(({ id, node }) => {
       if (node === null) return false;
@@ -211,7 +211,7 @@ export class Endings {
     });
   }
 
-  /** Voters that it can talk with, both ways, itself among them. */
+  /** The voters that `node` reaches in both directions, including itself. */
   #reached(node: number): Machine[] {
     const host = hostOf(node);
     const isFree = (other: string): boolean =>
@@ -227,10 +227,10 @@ export class Endings {
       .join(', ');
   }
 
-  /** All nodes stop in order: then nothing of them may be left, no timer, no open file, no connection. */
+  /** Stops all nodes gracefully. No timer, open file or connection may remain. */
   shutDown(): void {
     this.#world.note('shut-down');
-    // Nobody has waited for those who are no members.
+    // Earlier phases did not wait for non-members to start.
     for (
       let waitedMs = 0;
       this.#isStarting() && waitedMs < SHUT_DOWN_MS && !this.#world.failed;
@@ -247,14 +247,14 @@ export class Endings {
           running--;
           if (error !== null)
             this.#world.lifecycle.onNodeError(machine, 'stop', 'did not stop in order', error);
-          // A timer that is left would soon run out and not be seen any more.
+          // Check now, because a leaked timer would soon fire and disappear.
           const { timers } = process.holdings;
           if (timers > 0)
             this.#world.fail('leak', `node ${id} says that it has stopped and holds ${timers} timers`);
         }),
       );
     }
-    // Handing over takes two election timeouts at most, and a slow disk its own time.
+    // A leadership transfer takes at most two election timeouts; a slow disk adds to that.
     const boundMs = SHUT_DOWN_MS + 2 * this.#world.options.timing.electionTimeoutMs;
     for (let waitedMs = 0; running > 0 && waitedMs < boundMs && !this.#world.failed; waitedMs += 100)
       this.#world.advance(100);
@@ -270,7 +270,7 @@ export class Endings {
     this.#checkFiles();
   }
 
-  /** Of nodes that have stopped in order. */
+  /** Checks that gracefully stopped nodes left no useless files. */
   #checkFiles(): void {
     for (const { id, disk, node } of this.#world.machines) {
       const { atlas } = this.#world;
@@ -284,25 +284,25 @@ export class Endings {
     }
   }
 
-  /** A node has files open, and cannot be told to stop yet. */
+  /** True if some node is still opening and cannot be stopped yet. */
   #isStarting(): boolean {
     return this.#world.machines.some(({ node, process }) => node === null && process.holdings.files > 0);
   }
 
   #boundMs(): number {
     const { timing, tuning, workload, spares } = this.#world.options;
-    // A client that asks removed nodes first hears from each of them that it knows no leader.
+    // A client may try removed nodes first, and each makes it wait for a leader.
     const strayMs = spares > 0 ? this.#world.machines.length * (tuning.noLeaderMs + STRAY_MS) : 0;
     return CALM_ELECTION_TIMEOUTS_MAX * timing.electionTimeoutMs + 2 * workload.patienceMs + 2 * strayMs;
   }
 
-  /** Every key is read again, and the replicas catch up with each other, within the bound. */
+  /** Reads every key again and waits for the replicas to converge, within the time bound. */
   #readAll(after: string): void {
     const keys = this.#world.history.keys();
     let unfinished = 1;
     this.#world.clients[0].readAll(keys, () => {
       unfinished--;
-      // Nobody writes any more.
+      // Writes have ended, so the watchers can finish.
       for (const watcher of this.#world.watchers) {
         unfinished++;
         watcher.finish(() => unfinished--);
@@ -336,13 +336,13 @@ export class Endings {
     this.#world.fail('liveness', `${boundMs} ms after ${after} ${what}`);
   }
 
-  /** All nodes are up and have applied all that any of them has. */
+  /** True if all nodes are up and have the same applied index. */
   #replicasAgree(): boolean {
     const [first, ...rest] = this.#world.inService().map(({ node }) => node?.replica.appliedIndex ?? -1);
     return first !== -1 && rest.every((index) => index === first);
   }
 
-  /** All tables can be read. One that cannot is told its node, as a reader would, and must then be mended in time. */
+  /** True if all tables are readable. Reports any damage to its node, as a read would, to start the repair. */
   #areWhole(): boolean {
     let whole = true;
     for (const { node, process } of this.#world.inService()) {
@@ -361,7 +361,7 @@ export class Endings {
   }
 }
 
-/** Raft, section 5.4.1: for none whose log is behind its own, nor behind what it may have forgotten. */
+/** Raft, section 5.4.1: a node refuses a candidate whose log is older than its own, or than entries it may have lost. */
 function mayVote({ node }: Machine, candidate: Pick<GroupLog, 'lastIndex' | 'lastTerm'>): boolean {
   if (node === null) return false;
   const { lastIndex, lastTerm, damage } = node.groupLog;
@@ -370,7 +370,7 @@ function mayVote({ node }: Machine, candidate: Pick<GroupLog, 'lastIndex' | 'las
   return candidate.lastIndex >= lastIndex;
 }
 
-/** Of its tables, in whatever can be seen of them; null: there is none. */
+/** Reads all tables and returns the first damage found, or null. */
 function findDamage(store: Store): CorruptionError | null {
   try {
     const iterator = store.iterator();

@@ -1,6 +1,6 @@
 /**
- * A client that reads a counter which only grows, by stale reads of one node at a time, and turns to another now and
- * then. It knows when each number was acknowledged, by the one true time, and so what each answer must hold at least.
+ * A client that sends stale reads of a growing counter and sometimes switches nodes. It knows the true time at which each
+ * number was acknowledged, and so the lowest value that each reply may hold.
  */
 import { concatBytes, fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { Connection, Network } from '../../../src/io/network.ts';
@@ -10,9 +10,9 @@ const PATIENCE_MS = 1000;
 const PAUSE_MS_MAX = 25;
 const MAX_AGES_MS: readonly number[] = [1, 30, 100, 300, 1000, 3000];
 
-/** What is known of the counter. */
+/** The writer's record of the counter. */
 export interface Counter {
-  /** How often it was asked to count. */
+  /** The number of increments sent. */
   readonly asked: number;
   /** The highest number that had been acknowledged at that time. */
   acknowledgedAt(ms: number): number;
@@ -27,29 +27,28 @@ interface Question {
   readonly line: string;
   readonly askedAtMs: number;
   readonly maxAgeMs: number;
-  /** The answer must show at least this: of the same connection, or because its revision was asked for. */
+  /** The lower bound from earlier reads on this connection, or from MINREV. */
   readonly atLeast: Seen;
 }
 
 const NOTHING: Seen = { revision: 0, value: 0 };
 
 export class StaleReader {
-  /** Answers and refusals. */
   answered = 0;
   refused = 0;
-  /** What was wrong with an answer. */
+  /** Describes a wrong reply, if there was one. */
   problem: string | null = null;
   readonly #counter: Counter;
   readonly #network: Network;
   readonly #random: SimRandom;
-  /** By how much an age that a node has measured may be longer in truth: the drift of clocks. */
+  /** Clock drift can make the true age this many times the age that a node measures. */
   readonly #stretch: number;
   #connection: Connection | null = null;
   #received: Uint8Array[] = [];
   #question: Question | null = null;
-  /** The next question is not asked before. */
+  /** The earliest time of the next read. */
   #nextAtMs = 0;
-  /** On this connection, and on any. */
+  /** The newest value seen on this connection; `#seen` covers all connections. */
   #seenHere = NOTHING;
   #seen = NOTHING;
 
@@ -60,7 +59,7 @@ export class StaleReader {
     this.#stretch = stretch;
   }
 
-  /** Looks for an answer. @param hosts Where it may turn to. */
+  /** Handles a reply, if one has arrived, and sends the next read to one of `hosts`. */
   step(nowMs: number, hosts: readonly string[]): void {
     const question = this.#question;
     if (nowMs < this.#nextAtMs) return;

@@ -1,4 +1,4 @@
-/** What each stroke does to a world, at the moment at which it is struck. How that breaks things, the seams' tests say. */
+/** What each fault does to a world, at the moment at which it is struck. How that breaks things, the seams' tests say. */
 import { describe, expect, it, vi } from 'vitest';
 import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
 import type { FaultAction } from '../../sim/world/faults/faults.ts';
@@ -50,8 +50,8 @@ class Storm {
     return this;
   }
 
-  strike(ms: number, stroke: (node: number) => FaultAction): this {
-    return this.at(ms, ({ id }) => this.world.strike(stroke(id)));
+  inject(ms: number, fault: (node: number) => FaultAction): this {
+    return this.at(ms, ({ id }) => this.world.inject(fault(id)));
   }
 
   run(): void {
@@ -63,14 +63,14 @@ class Storm {
   }
 }
 
-describe('a stroke at a process', () => {
+describe('a fault at a process', () => {
   it.each(['crash', 'kill'] as const)('%s ends it at once, and boot starts it anew', (kind) => {
     const lives: (boolean | number)[] = [];
     const storm = new Storm()
       .at(1400, ({ process }) => lives.push(process.generation))
-      .strike(1500, (node) => ({ kind, node }))
+      .inject(1500, (node) => ({ kind, node }))
       .at(1501, ({ process }) => lives.push(process.alive))
-      .strike(1600, (node) => ({ kind: 'boot', node }))
+      .inject(1600, (node) => ({ kind: 'boot', node }))
       .at(1601, ({ process }) => lives.push(process.alive, process.generation))
       .at(2000, ({ node }) => lives.push(node !== null));
     storm.run();
@@ -84,8 +84,8 @@ describe('a stroke at a process', () => {
   it('crash-inside ends it in a later operation on its disk', () => {
     const lives: boolean[] = [];
     const storm: Storm = new Storm()
-      .strike(1500, (node) => ({ kind: 'crash-inside', node, operation: 1 }))
-      .strike(1501, () => ({ kind: 'command', node: storm.machine.id, text: 'FLUSH' }))
+      .inject(1500, (node) => ({ kind: 'crash-inside', node, operation: 1 }))
+      .inject(1501, () => ({ kind: 'command', node: storm.machine.id, text: 'FLUSH' }))
       .at(2500, ({ process }) => lives.push(process.alive));
     storm.run();
     expect(lives).toEqual([false]);
@@ -94,7 +94,7 @@ describe('a stroke at a process', () => {
   it('stop ends it in order', () => {
     const lives: boolean[] = [];
     const storm = new Storm()
-      .strike(1500, (node) => ({ kind: 'stop', node }))
+      .inject(1500, (node) => ({ kind: 'stop', node }))
       .at(2900, ({ process }) => lives.push(process.alive));
     storm.run();
     expect(lives).toEqual([false]);
@@ -105,9 +105,9 @@ describe('a stroke at a process', () => {
     const paused: boolean[] = [];
     const look = ({ process }: Machine): unknown => paused.push(process.paused);
     new Storm()
-      .strike(1500, (node) => ({ kind: 'pause', node }))
+      .inject(1500, (node) => ({ kind: 'pause', node }))
       .at(1600, look)
-      .strike(1700, (node) => ({ kind: 'resume', node }))
+      .inject(1700, (node) => ({ kind: 'resume', node }))
       .at(1800, look)
       .run();
     expect(paused).toEqual([true, false]);
@@ -123,9 +123,9 @@ describe('a stroke at a process', () => {
     };
     new Storm()
       .at(1400, runTwo)
-      .strike(1500, (node) => ({ kind: 'slow-cpu', node, taskUs: 1000 }))
+      .inject(1500, (node) => ({ kind: 'slow-cpu', node, taskUs: 1000 }))
       .at(1501, runTwo)
-      .strike(1600, (node) => ({ kind: 'slow-cpu', node, taskUs: 0 }))
+      .inject(1600, (node) => ({ kind: 'slow-cpu', node, taskUs: 0 }))
       .at(2500, runTwo)
       .run();
     expect(ran[0]).toBe(2);
@@ -134,12 +134,12 @@ describe('a stroke at a process', () => {
   });
 });
 
-describe('a stroke at a clock', () => {
-  /** By how much monotonic and wall time go on in 100 ms behind the stroke. */
-  function pace(stroke: (node: number) => FaultAction): [number, number] {
+describe('a fault at a clock', () => {
+  /** By how much monotonic and wall time go on in 100 ms behind the fault. */
+  function pace(fault: (node: number) => FaultAction): [number, number] {
     const shown: [number, number][] = [];
     const look = ({ clock }: Machine): unknown => shown.push([clock.monotonicMs(), clock.wallMs()]);
-    new Storm().at(1500, look).strike(1500, stroke).at(1600, look).run();
+    new Storm().at(1500, look).inject(1500, fault).at(1600, look).run();
     const round = (at: 0 | 1): number => Math.round(shown[1][at] - shown[0][at]);
     return [round(0), round(1)];
   }
@@ -155,8 +155,8 @@ describe('a stroke at a clock', () => {
     const shown: number[] = [];
     const look = ({ clock }: Machine): unknown => shown.push(clock.monotonicMs());
     new Storm()
-      .strike(1500, (node) => ({ kind: 'freeze', node }))
-      .strike(1600, (node) => ({ kind: 'thaw', node }))
+      .inject(1500, (node) => ({ kind: 'freeze', node }))
+      .inject(1600, (node) => ({ kind: 'thaw', node }))
       .at(1600, look)
       .at(1700, look)
       .run();
@@ -164,7 +164,7 @@ describe('a stroke at a clock', () => {
   });
 });
 
-describe('a stroke at the network', () => {
+describe('a fault at the network', () => {
   it('cuts and joins routes, each in its own direction', () => {
     const states: string[] = [];
     const storm = new Storm();
@@ -174,9 +174,9 @@ describe('a stroke at the network', () => {
         storm.world.network.isBlocked('node2', 'node1'),
       );
     storm
-      .strike(1500, () => ({ kind: 'cut', routes: [[1, 2]] }))
+      .inject(1500, () => ({ kind: 'cut', routes: [[1, 2]] }))
       .at(1501, look)
-      .strike(1600, () => ({ kind: 'join', routes: [[1, 2]] }))
+      .inject(1600, () => ({ kind: 'join', routes: [[1, 2]] }))
       .at(1601, look)
       .run();
     expect(states).toEqual(['blocked', 'free', 'free', 'free']);
@@ -184,8 +184,8 @@ describe('a stroke at the network', () => {
 
   it('breaks connections, and makes pieces late', () => {
     const storm = new Storm()
-      .strike(1500, () => ({ kind: 'reset', node: 1, peer: 2 }))
-      .strike(1600, () => ({ kind: 'slow-network', longTailPermille: 300 }));
+      .inject(1500, () => ({ kind: 'reset', node: 1, peer: 2 }))
+      .inject(1600, () => ({ kind: 'slow-network', longTailPermille: 300 }));
     const reset = vi.spyOn(storm.world.network, 'resetConnections');
     const setFaults = vi.spyOn(storm.world.network, 'setFaults');
     storm.run();
@@ -194,20 +194,20 @@ describe('a stroke at the network', () => {
   });
 });
 
-describe('a stroke of an operator', () => {
+describe('a fault of an operator', () => {
   it('has a node flush what it holds in memory', () => {
     const flushed: number[] = [];
     const look = ({ node }: Machine): unknown => flushed.push(node?.store.flushedIndex ?? -1);
     new Storm()
       .at(1500, look)
-      .strike(1500, (node) => ({ kind: 'command', node, text: 'FLUSH' }))
+      .inject(1500, (node) => ({ kind: 'command', node, text: 'FLUSH' }))
       .at(2500, look)
       .run();
     expect(flushed[1]).toBeGreaterThan(flushed[0]);
   });
 
   it('asks for a change of members', () => {
-    const storm = new Storm().strike(1500, (node) => ({
+    const storm = new Storm().inject(1500, (node) => ({
       kind: 'member',
       node,
       change: 'remove',
@@ -221,7 +221,7 @@ describe('a stroke of an operator', () => {
   });
 });
 
-describe('a stroke at a disk', () => {
+describe('a fault at a disk', () => {
   const arms = { node: 0, file: 'log', after: 2, seen: 'at-once' } as const;
   const harms = { node: 0, kind: 'damage', file: 'log', which: 0, where: 500 } as const;
   const path = expect.stringMatching(/\.log$/);
@@ -258,8 +258,8 @@ describe('a stroke at a disk', () => {
     [{ ...harms, how: 'lost-name' }, 'loseName', [path]],
     [{ kind: 'disk-lost', node: 0 }, 'wipe', []],
   ];
-  it.each(cases)('%j', (stroke, method, args) => {
-    const storm = new Storm().strike(1500, (node) => ({ ...stroke, node }));
+  it.each(cases)('%j', (fault, method, args) => {
+    const storm = new Storm().inject(1500, (node) => ({ ...fault, node }));
     const calls: unknown[][] = [];
     storm.at(1499, ({ disk }) => {
       const spy = vi.spyOn(disk, method as 'wipe').mockImplementation((...given: unknown[]) => {
@@ -272,7 +272,7 @@ describe('a stroke at a disk', () => {
   });
 
   it('makes its syncs slow', () => {
-    const storm = new Storm().strike(1500, (node) => ({ kind: 'slow-disk', node, factor: 10 }));
+    const storm = new Storm().inject(1500, (node) => ({ kind: 'slow-disk', node, factor: 10 }));
     const slow = vi.spyOn(storm.machine.disk, 'setSlowness');
     storm.run();
     expect(slow.mock.calls[0]).toEqual([10]);

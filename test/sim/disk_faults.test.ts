@@ -65,7 +65,7 @@ describe('strokes at disks', () => {
     expect(result.injuries).toBeGreaterThan(0);
   });
 
-  it('are told in words and read back as they were written', () => {
+  it('are reported in words and read back as they were written', () => {
     const all = strokes(
       rot(1),
       { kind: 'disk-full', node: 2, leftBytes: 100 },

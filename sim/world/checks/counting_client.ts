@@ -1,7 +1,6 @@
 /**
- * A client of a group whose nodes come and go: writes ascending numbers under a key of its own, one request at a time, and
- * sometimes reads it. Without a good answer it turns to another node; what it asked there may still take effect, at any
- * later time, and once.
+ * A client that writes ascending numbers to its own key, one request at a time, and sometimes reads the key. After an error
+ * or a timeout it switches nodes. The abandoned write may still take effect once, at any later time.
  */
 import { concatBytes, fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { Connection, Network } from '../../../src/io/network.ts';
@@ -12,29 +11,29 @@ const READ_PERMILLE = 300;
 const PORT = 9000;
 const USED = '+OK\r\n';
 
-export class MemberClient {
+export class CountingClient {
   readonly key: string;
   /** The highest number that was acknowledged. */
   acknowledged = 0;
-  /** What was wrong with an answer. */
+  /** Describes a wrong reply, if there was one. */
   problem: string | null = null;
-  /** When it was seen last that a write was acknowledged. */
+  /** The time of the last acknowledged write. */
   wroteAtMs = Number.NEGATIVE_INFINITY;
   readonly #network: Network;
   readonly #random: SimRandom;
   readonly #bucket: string | null;
-  /** The bucket has been asked for, and nothing answered yet. */
+  /** True until the reply to USE arrives. */
   #isChoosing = false;
   #connection: Connection | null = null;
   #received: Uint8Array[] = [];
   #asked = 0;
-  /** What the key holds, unless a write has taken effect that was not answered. */
+  /** The key's value, unless an unanswered write has taken effect. */
   #current = 0;
   readonly #open = new Set<number>();
   #isReading = false;
   #askedAtMs = 0;
 
-  /** @param bucket Null: the default one. */
+  /** @param bucket Null for the default bucket. */
   constructor(key: string, network: Network, random: SimRandom, bucket: string | null = null) {
     this.#bucket = bucket;
     this.key = key;
@@ -42,7 +41,7 @@ export class MemberClient {
     this.#random = random;
   }
 
-  /** Looks for an answer. @param hosts Where it may turn to. */
+  /** Handles a reply, if one has arrived, and sends the next request to one of `hosts`. */
   step(nowMs: number, hosts: readonly string[]): void {
     const received = fromUtf8(concatBytes(this.#received));
     const text = this.#isChoosing && received.startsWith(USED) ? received.slice(USED.length) : received;
@@ -63,13 +62,13 @@ export class MemberClient {
     this.#connection = null;
   }
 
-  /** A bulk string is two lines, all else one. */
+  /** A bulk string has two lines; every other reply has one. */
   #isWhole(text: string): boolean {
     if (!text.endsWith('\r\n')) return false;
     return !/^\$\d/.test(text) || text.split('\r\n').length === 3;
   }
 
-  /** Returns whether it was a good one. */
+  /** Returns false for an error reply. */
   #onAnswer(text: string): boolean {
     if (text.startsWith('-')) return false;
     if (!this.#isReading) {

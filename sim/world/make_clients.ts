@@ -1,0 +1,108 @@
+/** Creates the clients, watchers and explorers of a world, each in a process of its own. */
+import { SimClock } from '../env/clock.ts';
+import { SimProcess } from '../env/process.ts';
+import { expirySkewMsMax } from './checks/expiry.ts';
+import type { HistoryWatch } from './checks/history_watch.ts';
+import { keepsTime } from './checks/kept_time.ts';
+import { SimClient } from './clients/client.ts';
+import { Watcher } from './clients/watcher.ts';
+import type { Batch, WorkloadRequest } from './clients/workload.ts';
+import type { Sent } from './explorer/conversation.ts';
+import { EntryLog } from './explorer/entry_log.ts';
+import { Explorer } from './explorer/explorer.ts';
+import type { ClientRequest, Scenario } from './scenario.ts';
+import type { WorldState } from './state.ts';
+
+const EXPLORER_THINK_MS_MAX = 800;
+
+interface ClientHooks {
+  /** The scenario to replay, or null if clients draw their requests. */
+  readonly script: Scenario | null;
+  readonly historyWatch: HistoryWatch;
+  readonly stormMs: () => number;
+  readonly onBatch: (batch: Batch<ClientRequest>) => void;
+  readonly onMark: (name: string) => void;
+}
+
+export function makeClients(
+  world: WorldState,
+  { script, historyWatch, stormMs, onBatch, onMark }: ClientHooks,
+): { clients: SimClient[]; watchers: Watcher[]; explorers: Explorer[] } {
+  const { options, scheduler, invariants } = world;
+  const { workload } = options;
+  const turnsAway = options.spares > 0;
+  const values = new Map<string, string>();
+  const nowUs = (): number => scheduler.nowUs;
+  let acknowledgedIndex = 0;
+
+  const environmentOf = (host: string) => {
+    const process = new SimProcess(host, scheduler);
+    process.onPanic = (error) => world.fail('client panic', error.stack ?? error.message);
+    return {
+      addresses: world.addresses,
+      network: world.network.attach(process, host),
+      clock: new SimClock(scheduler, process, { offsetMs: 0, driftPpm: 0 }),
+      random: world.random.fork(host),
+      mayBeDamaged: () => world.machines.some(({ id }) => world.atlas.isInjured(id)),
+    };
+  };
+  const scriptOf = <Request extends ClientRequest>(client: number): Batch<Request>[] | null =>
+    (script?.batches.filter((batch) => batch.client === client) as Batch<Request>[] | undefined) ?? null;
+
+  const clients = idsUpTo(options.clients).map(
+    (id) =>
+      new SimClient({
+        ...environmentOf(`client${id}`),
+        id,
+        turnsAway,
+        values,
+        nowUs,
+        workload,
+        onBatch,
+        holdsBack: () => historyWatch.isHolding,
+        history: world.history,
+        script: scriptOf<WorkloadRequest>(id),
+        findCommitted: (...write) => invariants.committedIndexOf(...write),
+        onAcknowledged: (index) => {
+          acknowledgedIndex = Math.max(acknowledgedIndex, index);
+        },
+        expirySkewMsMax: () =>
+          invariants.hasOneTime || !keepsTime(options, script)
+            ? expirySkewMsMax(options, script, stormMs())
+            : null,
+        onWrongAnswer: (what) => world.fail('wrong answer', `client ${id}: ${what}`),
+      }),
+  );
+  const watchers = idsUpTo(options.watchers).map(
+    (id) =>
+      new Watcher({
+        ...environmentOf(`watcher${id}`),
+        turnsAway,
+        bucket: (id - 1) % workload.buckets,
+        acknowledgedIndex: () => acknowledgedIndex,
+        onWrongAnswer: (what) => world.fail('feed', `watcher ${id}: ${what}`),
+      }),
+  );
+  const entries = new EntryLog(invariants.committedTermAt);
+  if (options.explorers > 0) invariants.onWrite = (...write) => entries.note(...write);
+  const explorers = idsUpTo(options.explorers).map(
+    (id) =>
+      new Explorer({
+        ...environmentOf(`explorer${id}`),
+        id,
+        entries,
+        nowUs,
+        onBatch,
+        onMark,
+        client: options.clients + id,
+        thinkMsMax: EXPLORER_THINK_MS_MAX,
+        script: scriptOf<Sent>(options.clients + id),
+        onWrongAnswer: (what) => world.fail('command', `explorer ${id}: ${what}`),
+      }),
+  );
+  return { clients, watchers, explorers };
+}
+
+function idsUpTo(count: number): number[] {
+  return Array.from({ length: count }, (_none, at) => at + 1);
+}

@@ -1,0 +1,18 @@
+/** The list of profiles. */
+import type { SimRandom } from '../../env/random.ts';
+import { CLIENT_LIBRARY } from './client_library.ts';
+import { MEMBERSHIP } from './membership.ts';
+import type { Profile } from './profile.ts';
+import { STALE_READS } from './stale_reads.ts';
+import { TABLE_REPAIR } from './table_repair.ts';
+
+export const PROFILES: readonly Profile[] = [MEMBERSHIP, TABLE_REPAIR, STALE_READS, CLIENT_LIBRARY];
+
+/** The profiles that a seed runs after its general world. */
+export function drawProfiles(random: SimRandom): Profile[] {
+  return PROFILES.filter(({ name, permille }) => random.fork(name).chance(permille));
+}
+
+export function profileOfSeed(seed: string): Profile | undefined {
+  return PROFILES.find(({ name }) => seed.endsWith(`/${name}`));
+}

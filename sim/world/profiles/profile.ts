@@ -1,0 +1,54 @@
+/** A profile aims the world at one subject, through its options and perhaps an extra client. */
+import type { SimRandom } from '../../env/random.ts';
+import {
+  NO_FAULTS,
+  PLAIN_SURROUNDINGS,
+  PLAIN_TUNING,
+  PLAIN_WORKLOAD,
+  type WorldOptions,
+} from '../options.ts';
+import type { WorldState } from '../state.ts';
+
+export interface Profile {
+  /** The seed `7/name` runs this profile alone. */
+  readonly name: string;
+  /** The share of seeds that run it. */
+  readonly permille: number;
+  readonly stormMs: number;
+  /** @param general The options that the seed would give a general world. */
+  options(general: WorldOptions, random: SimRandom): WorldOptions;
+  /** Starts the profile's own clients before the storm. Scenarios do not list their requests, which follow from the seed. */
+  start?(world: WorldState): Actor;
+}
+
+export interface Actor {
+  /** Called when the storm ends. */
+  onCalm(): void;
+  /** Called once the cluster has recovered. Makes the last checks and closes the actor's connections. */
+  finish(): void;
+}
+
+/** Three fast nodes, one slow client and no faults. Keeps the drawn tuning, rare paths and tiny sizes. */
+export function quietWorld(general: WorldOptions): WorldOptions {
+  return {
+    ...general,
+    nodes: 3,
+    spares: 0,
+    clients: 1,
+    watchers: 0,
+    explorers: 0,
+    timing: { heartbeatMs: 30, electionTimeoutMs: 180 },
+    tuning: {
+      ...general.tuning,
+      noLeaderMs: 600,
+      answerMs: 1000,
+      clockDriftPpmMax: null,
+      clockSettlingMs: PLAIN_TUNING.clockSettlingMs,
+    },
+    surroundings: { ...PLAIN_SURROUNDINGS, fragmentPermille: 50 },
+    faults: NO_FAULTS,
+    workload: { ...PLAIN_WORKLOAD, thinkMsMax: 400, patienceMs: 1200 },
+    damage: 'recoverable',
+    powerCutPermille: 0,
+  };
+}

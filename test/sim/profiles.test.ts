@@ -1,0 +1,51 @@
+import { describe, expect, it } from 'vitest';
+import { PROFILES } from '../../sim/world/profiles/all.ts';
+import { encodeScenario, parseScenario } from '../../sim/world/scenario.ts';
+import { recordSeed, runScenario, runSeed } from '../../sim/world/world.ts';
+import { limitMs, runs } from '../long.ts';
+
+/** The coverage marks that each profile exists to reach. */
+const MARKS: Readonly<Record<string, readonly string[]>> = {
+  membership: ['a joint configuration is entered', 'a learner has caught up and is promoted'],
+  'table-repair': [
+    'a damaged table is put aside',
+    'a damaged table is mended',
+    'a whole state is fetched in place of a damaged one',
+    'an entry depends on what is damaged',
+    'a leader hands over because of damage',
+    'a read that meets damage is handed on',
+    'a replica cannot give out what another one lacks',
+  ],
+  'stale-reads': [
+    'a stale read waits for what it must see',
+    'a stale read is refused because nothing proves how old it is',
+    'a stale read is refused because its revision is not here',
+  ],
+};
+const SEEDS_MIN = runs(5);
+const SEEDS_MAX = 80;
+
+describe.each(PROFILES)('the profile $name', ({ name, stormMs }) => {
+  it('passes all checks and reaches its coverage marks', { timeout: limitMs(180_000) }, () => {
+    const missing = new Set(MARKS[name]);
+    for (let seed = 1; seed <= SEEDS_MIN || (missing.size > 0 && seed <= SEEDS_MAX); seed++) {
+      const { failure, marks } = runSeed(`${seed}/${name}`, { stormMs });
+      expect(failure, `seed ${seed}/${name}`).toBeNull();
+      for (const mark of marks) missing.delete(mark);
+    }
+    expect([...missing]).toEqual([]);
+  });
+
+  it('is saved as a scenario that names it and replays', () => {
+    const scenario = parseScenario(encodeScenario(recordSeed(`1/${name}`, 20_000).scenario));
+    expect(scenario).toMatchObject({ stormMs, options: { profile: name } });
+    expect(runScenario(scenario).failure).toBeNull();
+  });
+});
+
+it('a scenario with an unknown profile is refused', () => {
+  const text = encodeScenario(recordSeed('1/membership', 0).scenario);
+  expect(() => parseScenario(text.replace('"membership"', '"other"'))).toThrow(
+    '`options.profile` is not one of',
+  );
+});
