@@ -1,7 +1,8 @@
 /**
- * A cluster under load is backed up, in full and then against that backup, while the node that is asked lags or crashes, answers are
- * damaged, and the machine that takes the backup crashes. The last backup is restored on other machines. The new cluster must hold
- * exactly what the old log says up to the backup's index, and that must include what was acknowledged before the backup began.
+ * Takes a full and an incremental backup of a cluster under load. The source node lags or crashes, replies are corrupted,
+ * and the backup machine crashes. The last backup is then restored on other machines.
+ *
+ * The new cluster must hold exactly the state at the backup's index, including every write acknowledged before the backup.
  */
 
 import { assert } from '../../../src/base/assert.ts';
@@ -40,13 +41,13 @@ class BackupTrial {
   readonly #group: NodeGroup;
   readonly #outside: Network;
   readonly #old: readonly GroupMachine[];
-  /** The first takes the backups. */
+  /** The machines of the restored cluster. The first also takes the backups. */
   readonly #new: readonly GroupMachine[];
   #writer: Caller | null = null;
   #writes = 0;
-  /** Faults that may still be injected into the backup at hand. */
+  /** The number of faults that may still be injected into the current backup. */
   #faults = 0;
-  /** Each may leave a half-open connection. */
+  /** Counts interrupted copies. Each may leave a half-open connection. */
   #interruptions = 0;
 
   constructor(random: SimRandom) {
@@ -77,7 +78,7 @@ class BackupTrial {
     const group = this.#group;
     for (const machine of this.#old) group.boot(machine);
     const operator = this.#atLeader();
-    // From here on the tables name the members.
+    // After a membership change, the tables store the configuration.
     if (this.#random.chance(700)) operator.expect(['MEMBER', 'ADD', 'nowhere:1'], OLD + 1);
     this.#writer = operator;
     for (let n = this.#random.below(KEYS); n > 0; n--) this.#write();
@@ -119,7 +120,7 @@ class BackupTrial {
     const acknowledged = caller.ask('SET', 'last', path, 'REV');
     this.#writer = new Caller(group, this.#outside, this.#old[source.id % OLD].host);
     this.#faults = random.below(Math.min(3, 4 - this.#interruptions));
-    // So that entries are applied while it flushes.
+    // A slow disk lets the source apply entries during its flush.
     source.disk.setSlowness(random.pick([1, 8]));
     const fetch = (disk: Disk): Steps<unknown> =>
       fetchBackup(new Target(disk, path), {
@@ -157,7 +158,7 @@ class BackupTrial {
 
   #damaging(network: Network): Pick<Network, 'connect'> {
     let flips = 2;
-    // Far enough from the start of an answer to spare its lengths: a wrong one only costs a long wait.
+    // The flipped byte lies past the reply's length fields, because a wrong length only causes a long wait.
     const damaged = (bytes: Uint8Array): Uint8Array =>
       bytes.length > 200 && this.#random.chance(100) && flips-- > 0 ? bytes.with(150, bytes[150] ^ 1) : bytes;
     return {
@@ -201,7 +202,7 @@ class BackupTrial {
         const isNamed = disk.files().some((file) => file.startsWith(`${path}/`));
         if (!isNamed && this.#isFaultDue(20)) break;
       }
-      // A task that a crash unwinds reports that first.
+      // A crashed task reports its error first and the crash last.
       const end = ends.at(-1);
       if (typeof end === 'object' && !end.ok) throw end.error;
       if (typeof end !== 'object') this.#interruptions++;
@@ -265,7 +266,7 @@ class BackupTrial {
   }
 }
 
-/** As `envelopedb node` and `envelopedb server` start it. */
+/** The options with which `envelopedb node` or `envelopedb server` starts a restored directory. */
 function restoredPlace({ disk, host }: GroupMachine): Partial<NodeOptions> {
   const listen = { host, port: NODE_PORT };
   if (!disk.files().includes('/data/identity.json')) return { id: 1, members: [listen] };

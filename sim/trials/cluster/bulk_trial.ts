@@ -1,8 +1,7 @@
 /**
- * Three whole nodes and thousands of keys, at the sizes that real ones have: tables of hundreds of blocks, levels below
- * the first, logs of many segments, snapshots of many chunks, reads of many pages. One node is away for a while and
- * needs a snapshot; in the end all lose their power. What the group holds is what a map says, read forwards and backwards,
- * on each node.
+ * Runs three nodes with thousands of keys and realistic sizes: several levels, log segments, snapshot chunks and pages. One
+ * node is down for a while and needs a snapshot; finally all lose power. Each node must match a reference map, scanned in
+ * both directions.
  */
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { LongRead, Write } from '../../../src/kv/request.ts';
@@ -19,15 +18,13 @@ const KEYS = 6000;
 const BATCHES = 120;
 const BATCH_KEYS_MAX = 100;
 const VALUE_BYTES_MAX = 400;
-/** Of a thousand batches. */
 const DELETES_PERMILLE = 100;
 const RANGES_PERMILLE = 50;
 const START_MS = 1000;
 const STEP_MS = 5;
-/** For each answer, and for the node that was away. */
+/** The limit for each reply, and for catching up. */
 const PATIENCE_MS = 10_000;
 
-/** What went wrong, or null. */
 export function tryBulk(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new BulkTrial(random).run());
 }
@@ -113,7 +110,7 @@ class BulkTrial {
     return { write, apply };
   }
 
-  /** @param machine Default: the one that leads. */
+  /** @param machine Default: the leader. */
   #ask(request: Write | LongRead, machine = this.#leader()): Result {
     const answers: Result[] = [];
     const router = machine.node?.groups.get(FIRST_GROUP)?.router;
@@ -140,7 +137,7 @@ class BulkTrial {
     }
   }
 
-  /** Waits for all nodes, and reads each of them to the end. */
+  /** Waits for all nodes to catch up, then scans each of them. */
   #compare(when: string): void {
     const { machines } = this.#group;
     const isEqual = (): boolean => {

@@ -1,4 +1,4 @@
-/** A client of a `NodeGroup` that a trial drives step by step: asking lets time pass until the answer is there. */
+/** A blocking client for trials: each request advances simulated time until its reply arrives. */
 import type { Network } from '../../../src/io/network.ts';
 import { type Answer, answerOfReply, describeAnswer, sameAnswer } from '../../spec/answer.ts';
 import { format } from '../../world/clients/dialect.ts';
@@ -35,7 +35,7 @@ export class Caller {
     return this.next();
   }
 
-  /** @param right A function is given the answer, where several are right. */
+  /** @param right The expected answer, or a function that derives it from the actual one. */
   expect(words: readonly string[], right: Answer | ((reported: Answer) => Answer)): void {
     const reported = this.ask(...words);
     const meant = typeof right === 'function' ? right(reported) : right;
@@ -53,7 +53,7 @@ export function waitFor(group: NodeGroup, what: string, isThere: () => boolean):
   }
 }
 
-/** Until all nodes that are up follow one leader and have applied its whole log. */
+/** Waits until all running nodes follow one leader and have applied its whole log. */
 export function settle(group: NodeGroup): void {
   waitFor(group, 'nodes that agree', () => {
     const { leader } = group;

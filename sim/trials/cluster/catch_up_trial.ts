@@ -1,7 +1,6 @@
 /**
- * Three whole nodes, one of which was away for a while and comes back while writes go on without a pause. The others flush
- * all the time and keep little of their logs, so that it needs a snapshot, and that takes its time. It must catch up under
- * that load: a node that does so only when nobody writes any more never does in a group that is in use.
+ * A node returns from an outage while writes continue. The others keep little log, so it needs a slow snapshot. It must
+ * catch up under that load, because a real cluster may never be idle.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { FIRST_GROUP } from '../../../src/server/node_options.ts';
@@ -12,15 +11,14 @@ import { NodeGroup } from './node_group.ts';
 const NODES = 3;
 const KEYS = 30;
 const VALUE_BYTES = 200;
-/** Between two writes. */
+/** The time between two writes. */
 const PACE_MS = 5;
 const START_MS = 1000;
 const AWAY_MS = 800;
-/** By then it holds what was committed `LAG_ENTRIES_MAX` entries ago. */
+/** Within this time, the node must be at most `LAG_ENTRIES_MAX` entries behind. */
 const BACK_MS = 8000;
 const LAG_ENTRIES_MAX = 10;
 
-/** What went wrong, or null. */
 export function tryCatchingUp(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new CatchUpTrial(random).run());
 }
@@ -34,7 +32,7 @@ class CatchUpTrial {
     this.#random = random;
     const logTailEntries = random.pick([0, 4, 20]);
     const chunkBytes = random.pick([300, 1000]);
-    // Less than the one segment that is always kept.
+    // The smaller limit is below the one segment that is always kept.
     const logBytesMax = random.pick([500, 1_000_000]);
     this.#group = new NodeGroup({
       random,

@@ -1,8 +1,7 @@
 /**
- * The client library against nodes that do whatever a node may do to a connection: nobody listens, nobody answers, the
- * connection ends before or after the command was carried out, an answer makes no sense. Each command must be reported its end,
- * once, within its time and with the documented code. Those of the once writer take effect once, or never if they were
- * refused, and in their order.
+ * Runs the client library against fake nodes that refuse connections, stay silent, disconnect or send garbage. Each command
+ * must finish once, in time, with the documented code. Writes of the `OnceWriter` take effect once and in order, or never if
+ * they were refused.
  */
 import { type Address, parseAddresses } from '../../../src/base/address.ts';
 import type { Outcome } from '../../../src/base/errors.ts';
@@ -24,19 +23,18 @@ import { drawReply, writeReply } from './reply_draws.ts';
 const NODES = 'node1:7001, [2001:db8::2]:7001\nNode3:65535';
 const TIMEOUT_MS = 6000;
 const OPENING_MS = 1000;
-/** The client gives up a connection, or an answer, after this. */
+/** The client's timeout for a connection or a reply. */
 const ATTEMPT_MS = 5000;
 const ROUNDS_MAX = 12;
 const WRITES_MAX = 3;
 const CONNECTIONS = 4;
 const REPLIES = 12;
-/** All is answered or given up by then. */
+/** Every command must finish within this time. */
 const PATIENCE_MS = ROUNDS_MAX * WRITES_MAX * (TIMEOUT_MS + 2 * ATTEMPT_MS);
-/** What nodes do changes within this. */
+/** The nodes change their behaviour within this time. */
 const CHANGES_MS = 3000;
 const US_PER_MS = 1000;
 
-/** What went wrong, or null. */
 export function tryDialling(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => {
     tryReplies(random);
@@ -45,7 +43,7 @@ export function tryDialling(random: SimRandom, mark?: Mark): string | null {
   });
 }
 
-/** What is no reply ends a stream. */
+/** Bytes that are not a valid reply end the stream. */
 function tryNoReplies(): void {
   for (const text of BABBLE) {
     const reader = new ReplyReader();
@@ -60,7 +58,7 @@ function tryNoReplies(): void {
   }
 }
 
-/** Read as they were meant, wherever the bytes are cut. */
+/** Replies must parse correctly wherever the bytes are split. */
 function tryReplies(random: SimRandom): void {
   const replies = Array.from({ length: REPLIES }, () => drawReply(random, 0));
   const bytes = utf8(replies.map(writeReply).join(''));
@@ -134,7 +132,7 @@ class DialTrial {
   #pass(ms: number, isEnough: () => boolean = () => false): void {
     const end = this.#scheduler.nowUs + ms * US_PER_MS;
     while (!isEnough() && this.#failure === null && this.#scheduler.stepUntil(end)) {
-      // Until then.
+      // Run all events up to that time.
     }
     if (this.#failure !== null) throw this.#failure;
   }
@@ -174,7 +172,7 @@ class DialTrial {
     return asked;
   }
 
-  /** One connection, a few commands, and a `close` at any time. */
+  /** Sends a few commands on one connection and closes it at a random time. */
   #tryConnection(): void {
     const random = this.#random;
     const isCalm = random.chance(400);
@@ -209,7 +207,7 @@ class DialTrial {
     for (let count = random.between(0, WRITES_MAX); count > 0; count--) ask();
     this.#pass(random.pick([0, 1, 100, OPENING_MS]));
     if (!isClosed && random.chance(500)) ask();
-    // Some nodes never answer: who asked them closes.
+    // Some nodes never answer, so the client must close the connection.
     this.#pass(OPENING_MS + 1);
     if (opened === undefined) throw new Error(`nobody is reported whether ${address.host} can be reached`);
     const isSilent =
@@ -242,13 +240,13 @@ class DialTrial {
     }
     const { error } = outcome;
     const code = error instanceof ClientError ? error.code : 'none';
-    // The once writer gets no session.
+    // A node refused to open a session for the writer.
     const isDenied = code === 'REPLY' && error.message === 'ERR not allowed';
     if (!isDenied) checkError(error, code === 'CLOSED' ? 'CLOSED' : 'CONNECTION');
     asked.state = code === 'CLOSED' || isDenied ? 'none' : 'unknown';
   }
 
-  /** Its writes take effect once, whatever the nodes do. */
+  /** Checks that the `OnceWriter` applies each write once, whatever the nodes do. */
   #tryWriter(): void {
     const random = this.#random;
     const seams = { network: this.#network.attach(this.#process, 'client'), clock: this.#clock };
@@ -281,7 +279,7 @@ class DialTrial {
     this.#pass(CHANGES_MS);
     this.#calm();
     let opened = 0;
-    // The first may find a connection that has ended, and the second that its session was not used for long.
+    // The first write may hit a closed connection, and the second an expired session.
     for (let writes = 0; writes < 3; writes++) {
       opened = this.#cluster.opened;
       write(false);
@@ -304,14 +302,14 @@ class DialTrial {
     this.#pass(1);
   }
 
-  /** In the middle of what is asked next. */
+  /** Plans changes of behaviour that happen during the next requests. */
   #planChanges(): void {
     const random = this.#random;
     for (let count = random.below(4); count > 0; count--) {
       const change = random.pick([
         () => this.#drawMoods(),
         () => this.#calm(),
-        // They have expired.
+        // All sessions expire.
         () => this.#cluster.sessions.clear(),
       ]);
       this.#scheduler.after(random.below(random.pick([10, 300, CHANGES_MS])) * US_PER_MS, change);

@@ -1,12 +1,10 @@
 /**
- * Whole nodes, of which a minority goes wrong: while an entry is applied there, a value is another one than was asked for,
- * as a bug or a bit of memory may have it. Keys are written, counted and read by way of any node; machines crash, leaders
- * hand over. Who has gone wrong must find out, tell it, and be rebuilt; who has not must never take itself for the odd
- * one; and from the moment of the alarm on no answer comes from what is wrong. In the end all hold the same bytes.
+ * Corrupts a value on a minority of the nodes while they apply an entry, as a bug or a memory error might. Clients use any
+ * node, machines crash, and leadership moves. A corrupted node must detect and report its divergence, stop serving its
+ * state, and be rebuilt. A healthy node must never blame itself. Finally all replicas are equal.
  *
- * Before the alarm wrong answers are what they are: only those are excused which were asked for while a value of that
- * key was wrong somewhere and nobody knew. What is wrong and not known yet goes on to those who take a snapshot of it.
- * Where a majority may hold it no rule tells who is odd: the trial ends there.
+ * A wrong reply is excused only while that key is corrupted on some node that does not know it yet. Undetected corruption
+ * spreads through snapshots. If it may have reached a majority, no rule can find the diverged node, and the trial ends.
  */
 import { assert } from '../../../src/base/assert.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -26,24 +24,24 @@ const US_PER_MS = 1000;
 const STORM_MS = 1400;
 const ROUNDS_MAX = 30;
 const STEP_MS = 10;
-/** Requests of one step, at most: each costs as much as all that is found out by it. */
+/** The limit on requests per step, which keeps the trial cheap. */
 const ASKS_MAX = 4;
-/** Says that this node is the odd one. */
+/** The file in which a node records that it has diverged. */
 const NOTE = '/data/odd';
 const BUCKET = 'b';
-/** Added to a value that is changed; nothing else comes near, and only SET makes a value right again. */
+/** Added to a value to corrupt it. No correct value is this large, and only SET removes the error. */
 const WRONG = 1_000_000_000_000n;
 const MAYBES = ['short-append', 'needless-snapshot', 'slow-install'];
 
-/** What is wrong with a machine. */
+/** The corruption on one machine. */
 interface Sickness {
-  /** Keys whose values are wrong here, since they were changed and nobody knows it yet. */
+  /** Keys that are corrupted here and not yet detected. */
   readonly wrong: Set<string>;
-  /** Those of them that it knows not to show; they come back with a crash that makes it forget. */
+  /** Corrupted keys that the node no longer serves. They count as undetected again if a crash loses `NOTE`. */
   hidden: ReadonlySet<string> | null;
-  /** The next entry that is applied changes a value. */
+  /** If true, the next applied entry corrupts a value. */
   isDue: boolean;
-  /** In this life of its process it has been found out, or changed. */
+  /** True if this process has already been corrupted or found diverged. */
   wasChanged: boolean;
 }
 
@@ -53,7 +51,6 @@ interface Key {
   isAsked: boolean;
 }
 
-/** What went wrong, or null. */
 export function tryDivergence(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, MAYBES, () => new DivergenceTrial(random).run());
 }
@@ -64,7 +61,7 @@ class DivergenceTrial {
   readonly #invariants: Invariants;
   readonly #sickness = new Map<GroupMachine, Sickness>();
   readonly #victims: readonly GroupMachine[];
-  /** The victims, and who has taken what was wrong there from one of them. */
+  /** The victims, and the nodes that received corrupted state from them. */
   readonly #harmed: Set<GroupMachine>;
   readonly #windowEntries: number;
   readonly #memtableBytes: number;
@@ -73,10 +70,10 @@ class DivergenceTrial {
   readonly #bytesPerSecondMax: number;
   readonly #crashPermille: number;
   readonly #keys: Key[] = [];
-  /** Those of which it is not known what they are: what is wrong of them shows only when they are written as well. */
+  /** Keys with an unknown value. They are still written, because only a write reveals their corruption. */
   readonly #left: string[] = [];
   #names = 0;
-  /** So that no two write the same. */
+  /** Makes every written value unique. */
   #writes = 0;
 
   constructor(random: SimRandom) {
@@ -167,7 +164,7 @@ class DivergenceTrial {
     if (!this.#isOfMajority) this.#group.fail(new Error(why));
   }
 
-  /** What it holds may have come from another machine. */
+  /** Looks for corrupted values, which may have arrived in a snapshot. */
   #lookForHarm(machine: GroupMachine, store: Node['store'] | undefined): void {
     const { hidden, wrong } = this.#sicknessOf(machine);
     if (store === undefined || hidden !== null) return;
@@ -179,7 +176,7 @@ class DivergenceTrial {
     }
   }
 
-  /** A value is changed inside of an entry that is due, past whatever looks at what is written. */
+  /** Patches the store to corrupt a value inside an entry, bypassing the digest. */
   #plant(machine: GroupMachine, { store }: Node): void {
     const sickness = this.#sicknessOf(machine);
     this.#lookForHarm(machine, store);
@@ -208,7 +205,7 @@ class DivergenceTrial {
       sickness.wasChanged = true;
       sickness.hidden ??= new Set(sickness.wrong);
       sickness.wrong.clear();
-      // What it is reported by then may be on its disk or not.
+      // Crash soon, when the record of the divergence may or may not be durable.
       const crashesInMs = this.#random.below(this.#random.pick([8, 30, 100]));
       if (this.#random.chance(700)) {
         this.#group.scheduler.after(crashesInMs * US_PER_MS, () => this.#crash(machine));
@@ -252,7 +249,7 @@ class DivergenceTrial {
     for (const machine of this.#victims) if (this.#sicknessOf(machine).hidden !== null) this.#peek(machine);
   }
 
-  /** Who knows itself to be odd tells nobody anything of what it holds, however little is asked for. */
+  /** A node that knows it has diverged must refuse even the weakest read. */
   #peek(machine: GroupMachine): void {
     const { node, process, id } = machine;
     const [{ name }] = this.#keys;
@@ -284,7 +281,7 @@ class DivergenceTrial {
     );
     const patienceUs = 5_000_000;
     this.#group.scheduler.at(this.#group.scheduler.nowUs + patienceUs, () => {
-      // The node that was asked has crashed.
+      // The node that got the request has crashed.
       if (key.isAsked && machine.node !== node) this.#leave(key);
     });
   }
@@ -324,13 +321,13 @@ class DivergenceTrial {
     this.#fail(`${request.type} of ${key.name} is ${key.value}; reported: ${found}`);
   }
 
-  /** All nodes have applied the same. */
+  /** True if all nodes have the same applied index. */
   get #isLevel(): boolean {
     const applied = this.#group.machines.map(({ node }) => node?.replica.appliedIndex ?? -1);
     return applied.every((index) => index > 0 && index === applied[0]);
   }
 
-  /** Who was rebuilt from one that was wrong as well is found odd again, and then has to wait before it is rebuilt once more. */
+  /** A node rebuilt from another corrupted node diverges again, and waits before its next rebuild. */
   get #isWaiting(): boolean {
     return this.#group.machines.some(({ node }) => node?.replica.repair.phase === 'waiting');
   }

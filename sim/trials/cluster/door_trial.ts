@@ -1,6 +1,6 @@
 /**
- * Three nodes with a cluster secret and users, one of which misses a change of the users: it is down, or cut off. Nobody gets in through it
- * who should not, nor through a node that restarts alone; and a node without the secret is reported nothing.
+ * Tests authentication on three nodes with a cluster secret. One node misses a change of users while it is down or cut off.
+ * It must admit no unauthorized client, even after restarting alone. A node without the secret gets no data.
  */
 import type { SecurityOptions } from '../../../src/server/security.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -10,7 +10,7 @@ import { Caller, CLOSED, settle, waitFor } from './caller.ts';
 import { type GroupMachine, NodeGroup } from './node_group.ts';
 
 const SECRET: SecurityOptions = { clusterSecret: { secret: 'known to the nodes', stage: 'require' } };
-/** As docs/security.md promises. */
+/** The time within which a user change takes effect (docs/security.md). */
 const CHANGE_MS = 5000;
 const FAILURE_MS = 250;
 const FLUSH_MS = 500;
@@ -50,7 +50,7 @@ export function tryDoors(random: SimRandom, mark: Mark = () => {}): string | nul
       security = random.pick([{}, { clusterSecret: { secret: 'a guess', stage: 'send' } } as const]);
       start(late);
       group.advance(FLUSH_MS);
-      // The administrator stays, and the second node with its two links.
+      // Three connections remain: the administrator's and the second node's two links.
       waitFor(
         group,
         'the end of a peer without the secret',
@@ -60,7 +60,7 @@ export function tryDoors(random: SimRandom, mark: Mark = () => {}): string | nul
       security = SECRET;
     }
 
-    /** Sends them while the node knows no better, and lets it back into the group. */
+    /** Sends commands while the node's users are out of date, then reconnects the node. All must be refused. */
     const slipIn = (callers: readonly Caller[]): void => {
       const attempts = [
         ['SET', 'k', 'lost'],

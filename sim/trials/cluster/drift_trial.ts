@@ -1,10 +1,9 @@
 /**
- * Three whole nodes, one of which goes wrong once, in any way that a bug or a bit of memory may have it: it carries out an
- * entry as if that said something else (another key, another bucket, another expiry), or the right thing and another one is
- * stored (a write or a delete that is lost, another revision, another expiry). There is no other trouble.
+ * One of three nodes makes a single mistake, with no other faults. Either it misreads an entry (wrong key, bucket or
+ * expiry), or it stores the wrong result (lost write or delete, wrong revision or expiry).
  *
- * The first must always be found out, since that node does not do what the others do. The second must be as soon as
- * something depends on it; until then it may be written over. So writes of all kinds go on until all nodes hold the same.
+ * A misread entry must always be detected. A wrongly stored result must be detected once a write depends on it, unless it is
+ * overwritten first. Writes of all kinds continue until the replicas are equal.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isUserKey } from '../../../src/kv/key_space.ts';
@@ -23,13 +22,13 @@ const KEYS = 4;
 const BUCKETS = ['b', 'c'] as const;
 const STEP_MS = 20;
 const START_MS = 1200;
-/** Of writes, until all must hold the same. */
+/** The replicas must be equal after this many writes. */
 const ROUNDS_MAX = 600;
-/** Of writes that depend on nothing, until who has carried out an entry otherwise must know. */
+/** A misread entry must be detected within this many unrelated writes. */
 const QUIET_ROUNDS_MAX = 100;
 const HOUR_MS = 3_600_000;
 
-/** An entry is carried out otherwise. */
+/** The ways to misread an entry. */
 const MISREAD = ['another key', 'another bucket', 'another expiry', 'another key deleted'] as const;
 const MISSTORED = [
   'a lost write',
@@ -39,7 +38,6 @@ const MISSTORED = [
 ] as const;
 type Drift = (typeof MISREAD | typeof MISSTORED)[number];
 
-/** What went wrong, or null. */
 export function tryDrifts(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new DriftTrial(random).run());
 }
@@ -48,12 +46,12 @@ class DriftTrial {
   readonly #random: SimRandom;
   readonly #group: NodeGroup;
   readonly #drift: Drift;
-  /** Who goes wrong; null: nobody yet. */
+  /** The node that makes the mistake, once it is chosen. */
   #victim: GroupMachine | null = null;
   #hasDrifted = false;
   #isFoundOut = false;
   #writes = 0;
-  /** By bucket and key, as the last write of it that reported it. */
+  /** The last revision returned for each bucket and key. */
   readonly #revisions = new Map<string, number>();
 
   constructor(random: SimRandom) {
@@ -89,7 +87,7 @@ class DriftTrial {
     }
   }
 
-  /** All are whole, and hold the same. */
+  /** True if no node is marked as diverged and all replicas are equal. */
   get #isOver(): boolean {
     const nodes = this.#group.machines.map(({ node }) => node);
     const applied = nodes.map((node) => node?.replica.appliedIndex);
@@ -108,7 +106,7 @@ class DriftTrial {
     this.#ask(this.#drawWrite());
   }
 
-  /** By way of any node but the one that goes wrong: what it answers meanwhile may be wrong. */
+  /** Writes through any node but the victim, whose replies may be wrong. */
   #ask(request: Write): void {
     const able = this.#group.machines.filter((machine) => machine !== this.#victim);
     const { node, process } = this.#random.pick(able);
@@ -155,7 +153,7 @@ class DriftTrial {
     const entries = groupLog.entries.bind(groupLog);
     groupLog.entries = (from: Index, to: Index, bytesMax: number) => {
       const read = entries(from, to, bytesMax);
-      // What is read to be applied, not to be sent.
+      // Change only entries that are read to be applied, not those read to be sent.
       return from === store.appliedIndex + 1 ? read.map((entry) => this.#misread(entry)) : read;
     };
     store.delete = (key) => {

@@ -1,12 +1,12 @@
 /**
- * Nodes as a client may meet them, without what makes them so: they answer commands that append words to one value, in sessions,
- * and each has a mood that says what becomes of a command and of its answer.
+ * Fake nodes for testing the client library. They append words to one value, within sessions. Each node has a mood, which
+ * decides what happens to a command and its reply.
  */
 import { concatBytes, fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { Connection } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 
-/** `ends ...`: the connection does, before the command is carried out or when it has been. `denies`: it opens no session. */
+/** The `ends` moods close the connection before or after the command runs. `denies` refuses to open a session. */
 export const MOODS = [
   'serves',
   'serves',
@@ -22,7 +22,7 @@ export const MOODS = [
 ] as const;
 export type Mood = (typeof MOODS)[number];
 
-/** Nothing was carried out. */
+/** These errors mean that the command did not run. */
 const REFUSALS = [
   'ERR no leader',
   'ERR overloaded: later',
@@ -31,7 +31,7 @@ const REFUSALS = [
 ];
 const UNKNOWN = 'ERR unknown outcome: the leader has changed';
 const DENIAL = 'ERR not allowed';
-/** No answers, whatever follows. */
+/** These bytes cannot begin a valid reply. */
 export const BABBLE = [
   '?what\r\n',
   '$x\r\n',
@@ -46,18 +46,18 @@ export const BABBLE = [
 const NO_ANSWER = null;
 
 interface Session {
-  /** Of the last command carried out, and what it was answered. */
+  /** The number of the session's last command, followed by its reply. */
   number: number;
   answer: string;
 }
 
-/** What all nodes agree on. */
+/** The state that all fake nodes share. */
 export class FakeCluster {
   readonly words: string[] = [];
   readonly sessions = new Map<number, Session>();
-  /** By word: the session that it was carried out in. */
+  /** The session in which each word was appended. */
   readonly sessionOf = new Map<string, number>();
-  /** Opened so far; the last one has this number. */
+  /** The number of the last session opened. */
   opened = 0;
   readonly #random: SimRandom;
 
@@ -65,7 +65,7 @@ export class FakeCluster {
     this.#random = random;
   }
 
-  /** Serves a connection in the mood that the node is in at each command. */
+  /** Serves a connection, using the node's current mood for each command. */
   serve(connection: Connection, moodOf: () => Mood): void {
     let bytes: Uint8Array = new Uint8Array(0);
     connection.handler = {
@@ -143,7 +143,7 @@ export class FakeCluster {
   }
 }
 
-/** The first command, an array of texts; null: more bytes are needed. */
+/** Parses the first command, or returns null if more bytes are needed. */
 function readCommand(bytes: Uint8Array): { readonly words: readonly string[]; readonly end: number } | null {
   let at = 0;
   const readLength = (sign: string): number | null => {

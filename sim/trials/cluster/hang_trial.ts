@@ -1,8 +1,7 @@
 /**
- * Whole nodes whose leader stands still for a while, in the middle of writes and reads that the others have handed to it,
- * and no other trouble but a connection that breaks when it goes on. A cluster is not the place to look at that: there
- * are faults in plenty, and clients that have patience. Here everybody must be answered in a time that rests on the
- * election timeout alone, be it that the outcome of a write is unknown.
+ * Pauses the leader while it holds forwarded reads and writes; one connection may break when it resumes. The other nodes
+ * must reply within a few election timeouts, if only with "unknown outcome". The general world cannot check this bound,
+ * because its other faults excuse delays.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Request } from '../../../src/kv/request.ts';
@@ -13,23 +12,22 @@ import { type GroupMachine, NodeGroup } from './node_group.ts';
 
 const ELECTION_TIMEOUT_MS = 150;
 const TIMING = { heartbeatMs: 30, electionTimeoutMs: ELECTION_TIMEOUT_MS };
-/** Those of a node by default: far beyond what an answer may take here. */
+/** These timeouts are far longer than a reply may take here. */
 const TIMEOUTS = { noLeaderMs: 3000, answerMs: 10_000 };
 const CLIENTS = 6;
 const STEP_MS = 20;
-/** So long without trouble: nodes have met, a leader is known. */
+/** The time for the nodes to connect and elect a leader. */
 const CALM_MS = 1200;
-/** To elect another leader, with a vote or two split, and then to find that the old one is gone. */
+/** Allows an election with a split vote or two, plus the time to notice that the old leader is gone. */
 const ANSWER_MS = 6 * ELECTION_TIMEOUT_MS + 300;
 
 interface Client {
   readonly machine: GroupMachine;
   readonly request: Request;
-  /** Null: it has been answered. */
+  /** Null while no request is pending. */
   askedAtMs: number | null;
 }
 
-/** What went wrong, or null. */
 export function tryHanging(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new HangTrial(random).run());
 }
@@ -38,7 +36,7 @@ class HangTrial {
   readonly #random: SimRandom;
   readonly #group: NodeGroup;
   readonly #clients: readonly Client[];
-  /** The one that has stood still, and when it went on. */
+  /** The paused machine, set when it resumes. */
   #hung: GroupMachine | null = null;
   #resumedAtMs = 0;
 
@@ -64,7 +62,7 @@ class HangTrial {
     const random = this.#random;
     for (const machine of this.#group.machines) this.#group.boot(machine);
     this.#group.advance(CALM_MS);
-    // Anywhere between two pings.
+    // The pause starts at any point between two pings.
     this.#advance(random.between(20, 1000));
     const leader = this.#group.machines.find(({ node }) => node !== null && node === this.#group.leader);
     if (leader === undefined) throw new Error('nobody leads, although nothing has happened for a while');
@@ -93,7 +91,7 @@ class HangTrial {
     const { nowMs } = this.#group;
     if (node === null || process.paused) return;
     if (askedAtMs !== null) {
-      // Who was asked may have stood still itself.
+      // The paused node's own clients wait from the time it resumed.
       const waitedMs = nowMs - Math.max(askedAtMs, machine === this.#hung ? this.#resumedAtMs : 0);
       if (waitedMs <= ANSWER_MS) return;
       const what = `node ${machine.id} has not answered '${request.type}' after ${Math.round(waitedMs)} ms`;

@@ -1,8 +1,9 @@
 /**
- * Three whole nodes whose limits are so low that clients meet all of them: connections, bytes of writes that wait, the length
- * of a key, of a value and of a line. More clients than a node takes write in pipelines, now and then what is too long, to
- * disks that are slow. Each must be reported what docs/commands.md and docs/troubleshooting.md say; what was acknowledged must be
- * there and what was refused must not; and when most clients have gone, all that the others ask is carried out again.
+ * Runs three nodes with slow disks and low limits on connections, pending writes, and key, value and line length. Too many
+ * clients send pipelines, some with oversized writes.
+ *
+ * Errors must match docs/commands.md and docs/troubleshooting.md. Acknowledged writes must exist and refused ones must not.
+ * Once the load ends, nothing is refused.
  */
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -14,11 +15,11 @@ import { NODE_PORT, NodeGroup } from './node_group.ts';
 const NODES = 3;
 const START_MS = 1000;
 const PRESSURE_MS = 600;
-/** By then all that waited has been decided, and who has gone is forgotten. */
+/** Within this time, pending writes finish and the nodes drop closed connections. */
 const RELIEF_MS = 2000;
 const STEP_MS = 20;
 const PIPELINE_MAX = 12;
-/** Those of other nodes are counted. */
+/** Peer connections count towards this limit. */
 const CONNECTIONS_MAX = 6;
 const CLIENTS = 18;
 const KEY_BYTES_MAX = 20;
@@ -28,7 +29,6 @@ const LIMITS = { keyBytes: KEY_BYTES_MAX, valueBytes: VALUE_BYTES_MAX, lineBytes
 
 type Outcome = 'written' | 'refused' | 'unknown';
 
-/** What went wrong, or null. */
 export function tryLimits(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new LimitTrial(random).run());
 }
@@ -38,7 +38,7 @@ class LimitTrial {
   readonly #group: NodeGroup;
   readonly #network: Network;
   readonly #clients: LimitClient[] = [];
-  /** By key; each is written once. */
+  /** The outcome of each key's only write. */
   readonly #outcomes = new Map<string, Outcome>();
   #keys = 0;
 
@@ -63,7 +63,7 @@ class LimitTrial {
     for (let id = 0; id < CLIENTS; id++) this.#connect(hosts[id % NODES]);
     for (const endMs = this.#group.nowMs + PRESSURE_MS; this.#group.nowMs < endMs; ) {
       for (const client of this.#clients) if (client.isIdle) this.#write(client);
-      // Who is refused is followed by another.
+      // New clients keep arriving to replace the refused ones.
       if (this.#random.chance(700)) this.#write(this.#connect(this.#random.pick(hosts)));
       this.#advance(STEP_MS);
     }
@@ -84,7 +84,7 @@ class LimitTrial {
     for (const { problem } of this.#clients) if (problem !== null) throw new Error(problem);
   }
 
-  /** Some writes in one go, of which each may be too long in one way. */
+  /** Sends a pipeline of writes. Each may exceed one length limit. */
   #write(client: LimitClient): void {
     const random = this.#random;
     for (let writes = random.between(1, PIPELINE_MAX); writes > 0; writes--) {
@@ -100,7 +100,7 @@ class LimitTrial {
     }
   }
 
-  /** All clients but one have gone: nothing is refused any more, and all is as they were reported. */
+  /** Checks that a lone client is served, and that every write had its reported outcome. */
   #checkRelief(host: string): void {
     const client = this.#connect(host);
     const wrong: string[] = [];
@@ -114,7 +114,7 @@ class LimitTrial {
     };
     expectReply(`SET relief ${host}`, ({ type }) => type === 'simple');
     for (const [key, outcome] of this.#outcomes) {
-      // One in three at each node.
+      // Each node reads about a third of the keys.
       const isRead = this.#random.below(NODES) === 0 && key.length <= KEY_BYTES_MAX;
       if (outcome === 'unknown' || !isRead) continue;
       expectReply(
@@ -129,7 +129,7 @@ class LimitTrial {
   }
 }
 
-/** @throws Error when it is none that is documented. */
+/** @throws Error if the reply is not a documented one. */
 function outcomeOf(reply: ClientReply, isTooLong: boolean): Outcome {
   if (reply.type === 'simple' && reply.text === 'OK' && !isTooLong) return 'written';
   const text = reply.type === 'error' ? reply.text : '';
@@ -144,7 +144,7 @@ function describe(reply: ClientReply): string {
   return reply.type === 'bulk' && reply.value !== null ? `'${fromUtf8(reply.value)}'` : JSON.stringify(reply);
 }
 
-/** One connection. One that is refused is reported why, and closed. */
+/** One connection. A node over its limit sends an error and closes it. */
 class LimitClient {
   problem: string | null = null;
   readonly #connection: Connection;
@@ -163,7 +163,7 @@ class LimitClient {
     );
   }
 
-  /** All that it has asked is answered, and it may ask more. */
+  /** True if the connection is open and no request is pending. */
   get isIdle(): boolean {
     return !this.#isOver && this.#asked.length === 0;
   }

@@ -1,4 +1,4 @@
-/** A connection by which some text is sent at once; the answers are gathered. */
+/** A connection that sends some text at once and collects the replies. */
 import { assert } from '../../../src/base/assert.ts';
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
@@ -8,7 +8,7 @@ import { NODE_PORT } from './node_group.ts';
 
 export class LineClient {
   readonly answers: ClientReply[] = [];
-  /** By the node. */
+  /** True once the node has closed the connection. */
   isClosed = false;
   readonly #connection: Connection;
 
@@ -34,13 +34,13 @@ export class LineClient {
     this.#connection.write(utf8(text));
   }
 
-  /** It sends no more, and still reads. */
+  /** Closes the sending side and keeps reading. */
   endSending(): void {
     assert(this.#connection instanceof Endpoint, 'the connection is simulated');
     this.#connection.endSending();
   }
 
-  /** Whatever it waits for. */
+  /** Closes the connection, even if replies are pending. */
   leave(): void {
     this.#connection.destroy();
   }

@@ -1,8 +1,9 @@
 /**
- * Three whole nodes, one of which comes back with an empty disk under its old number, as an operator might start it by
- * mistake, while the others crash and are cut off. It must be turned away, reported so, and count for nothing: what was
- * acknowledged stays, and the two others go on. Or it has lost term and vote alone: then it must not start, however often
- * that is tried, and whenever power fails meanwhile.
+ * One of three nodes restarts with an empty disk under its old id, while the others crash and are cut off. The cluster must
+ * refuse it and tell it why, keep all acknowledged writes, and keep serving.
+ *
+ * In other runs the node loses only its term and vote. It must then refuse to start, on every attempt and through power
+ * cuts.
  */
 import type { NodeOptions } from '../../../src/server/node.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -12,18 +13,17 @@ import { type Mark, runTrial } from '../trial.ts';
 import { type GroupMachine, NodeGroup } from './node_group.ts';
 
 const NODES = 3;
-/** By then all have met each other. */
+/** By this time every node knows the others' identities. */
 const ACQUAINTED_MS = 900;
 const STORM_MS = 2000;
 const CALM_MS = 15_000;
 const STEP_MS = 10;
 const VOTES_ALONE_PERMILLE = 400;
-/** What a node says of itself when a leader knows entries of it that it has not. */
+/** Part of a node's error when the leader knows of entries that the node has lost. */
 const HEARD_OF_ENTRIES = 'but its log ends at';
-/** To be longer than a start takes. */
+/** Longer than a node takes to start. */
 const START_MS = 200;
 
-/** What went wrong, or null. */
 export function tryLostDisk(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new LostDiskTrial(random).run());
 }
@@ -35,9 +35,9 @@ class LostDiskTrial {
   readonly #client: CountingClient;
   readonly #lostAtMs: number;
   readonly #losesVotesAlone: boolean;
-  /** The one whose disk was lost; null: not yet. */
+  /** The machine whose disk was lost, once that has happened. */
   #lost: GroupMachine | null = null;
-  /** Why it has stopped. */
+  /** The error with which that machine's node stopped. */
   #refusal: string | null = null;
 
   constructor(random: SimRandom) {
@@ -75,7 +75,7 @@ class LostDiskTrial {
   }
 
   #nodeOptions(machine: GroupMachine): Partial<NodeOptions> {
-    // Drawn anew with each directory.
+    // A new data directory gets a new identity.
     return { identity: this.#lost === machine && !this.#losesVotesAlone ? 100 + machine.id : machine.id };
   }
 
@@ -84,7 +84,7 @@ class LostDiskTrial {
       this.#losesVotesAlone ? 'could vote twice' : 'the group refuses this node',
     );
     if (machine === this.#lost && error.message.includes(HEARD_OF_ENTRIES)) {
-      // The leader's words have come before its refusal: it is to be refused all the same.
+      // The leader's message arrived before the refusal. The node must still be refused after a restart.
       this.#group.markDown(machine);
     } else if (machine === this.#lost && isRefused) {
       this.#refusal = error.message;
@@ -93,7 +93,7 @@ class LostDiskTrial {
   }
 
   #advance(): void {
-    // What it had shown is gone with its disk: the others are held to that.
+    // The lost disk breaks that node's durability invariants, so only the others are checked.
     this.#group.advanceChecked(STEP_MS, this.#invariants, (machine) => machine !== this.#lost);
     if (this.#lost?.node?.replica.isLeader === true) {
       throw new Error(`node ${this.#lost.id} leads, although its disk was lost`);
@@ -106,7 +106,7 @@ class LostDiskTrial {
     if (this.#client.problem !== null) throw new Error(this.#client.problem);
   }
 
-  /** Unless it was turned away. */
+  /** Starts a stopped machine, unless the cluster has refused it. */
   #bootIfDown(machine: GroupMachine): void {
     const isRefused = machine === this.#lost && this.#refusal !== null && !this.#losesVotesAlone;
     if (!machine.isUp && !isRefused) this.#group.boot(machine);
@@ -123,7 +123,7 @@ class LostDiskTrial {
 
   #lose(machine: GroupMachine): void {
     const { machines } = this.#group;
-    // What the others know of it must not be in their memory only.
+    // Restarting the others checks that they stored the node's identity on disk.
     if (this.#random.chance(700)) for (const other of machines) this.#group.crash(other);
     this.#group.crash(machine);
     if (this.#losesVotesAlone)

@@ -1,7 +1,6 @@
 /**
- * What the trials of whole nodes stand on: a few machines with a node each on one simulated network, started, crashed and
- * cut off by the trial. A crash takes what no sync has covered. The first error that a node panics or fails with ends
- * the trial, unless the trial says otherwise (`onFailure`).
+ * A few nodes on a simulated network, which a trial starts, crashes and cuts off. By default, the first failure or panic of
+ * a node ends the trial.
  */
 
 import { silentLogger } from '../../../src/io/logger.ts';
@@ -20,10 +19,7 @@ import type { Invariants } from '../../world/checks/invariants.ts';
 export const NODE_PORT = 9000;
 const TIMING = { heartbeatMs: 30, electionTimeoutMs: 150 };
 const US_PER_MS = 1000;
-/**
- * Small: what is made, zeroed and copied at each start and each crash is most of what a group of nodes costs that does
- * little.
- */
+/** These sizes are small, because allocating and copying at starts and crashes dominates a short trial. */
 const LOG = { segmentBytes: 1 << 14, cacheBytes: 1 << 14 };
 const MEMTABLE_BYTES = 1 << 15;
 
@@ -33,24 +29,24 @@ export interface GroupMachine {
   readonly disk: SimDisk;
   readonly process: SimProcess;
   readonly clock: SimClock;
-  /** Null: it is down, or starts. */
+  /** Null while the node is down or starting. */
   node: Node | null;
-  /** It was started; it takes part once it has a node. */
+  /** True from the start of the process, before `node` is set. */
   isUp: boolean;
 }
 
 export interface NodeGroupOptions {
   readonly random: SimRandom;
-  /** Machines, numbered from 1. */
+  /** The number of machines. Their ids start at 1. */
   readonly machines: number;
-  /** Of the machines, how many found the group: the first ones. Default: all. */
+  /** The first `founders` machines found the cluster. Default: all. */
   readonly founders?: number;
   readonly networkFaults?: ConstructorParameters<typeof SimNetwork>[0]['faults'];
-  /** Clocks are off by up to so many millionths, either way. Default: none. */
+  /** The largest clock drift in either direction. Default: 0. */
   readonly driftPpmMax?: number;
-  /** What a node is opened with beyond its place and its seams; asked at each start. */
+  /** Extra node options, requested at each start. */
   readonly nodeOptions: (machine: GroupMachine) => Partial<NodeOptions>;
-  /** A node failed, panicked or did not open. Default: the trial ends with it. */
+  /** Called when a node fails, panics or cannot open. Default: the trial fails. */
   readonly onFailure?: (machine: GroupMachine, error: Error) => void;
   /** A node has opened. */
   readonly onOpen?: (machine: GroupMachine, node: Node) => void;
@@ -60,7 +56,7 @@ export class NodeGroup {
   readonly scheduler = new Scheduler();
   readonly network: SimNetwork;
   readonly machines: readonly GroupMachine[];
-  /** Of the founders. */
+  /** The founders' addresses. */
   readonly members: readonly Address[];
   readonly #options: NodeGroupOptions;
   #boots = 0;
@@ -85,7 +81,7 @@ export class NodeGroup {
     return this.scheduler.nowUs / US_PER_MS;
   }
 
-  /** The node that leads in the latest term. */
+  /** The leader with the highest term. */
   get leader(): Node | null {
     let leader: Node | null = null;
     for (const { node } of this.machines) {
@@ -95,30 +91,30 @@ export class NodeGroup {
     return leader;
   }
 
-  /** Of the nodes that are open. */
+  /** The hosts of the open nodes. */
   get hosts(): string[] {
     return this.machines.filter(({ node }) => node !== null).map(({ host }) => host);
   }
 
-  /** The network as a process outside of the machines sees it. */
+  /** Connects a new process, outside the machines, to the network. */
   attachOutside(name: string): Network {
     return this.network.attach(new SimProcess(name, this.scheduler), name);
   }
 
-  /** The trial ends with this, at the next `advance`. The first one counts. */
+  /** Makes the next `advance` throw this error. Only the first error is kept. */
   fail(error: Error): void {
     this.#failure ??= error;
   }
 
-  /** @throws Error what a node has failed with. */
+  /** @throws Error the first failure of a node or check. */
   advance(ms: number): void {
     this.scheduler.runUntil(this.scheduler.nowUs + ms * US_PER_MS);
     if (this.#failure !== null) throw this.#failure;
   }
 
   /**
-   * As `advance`; the nodes that have run are held to the invariants after each event.
-   * @param isChecked Which nodes. Default: all.
+   * Like `advance`, but checks the invariants after each event.
+   * @param isChecked Selects the nodes to check. Default: all.
    */
   advanceChecked(
     ms: number,
@@ -174,7 +170,7 @@ export class NodeGroup {
     });
   }
 
-  /** Its machine loses power. Nothing happens when it is down. */
+  /** Cuts the machine's power, unless it is already down. */
   crash(machine: GroupMachine): void {
     if (!machine.isUp) return;
     this.markDown(machine);
@@ -183,13 +179,13 @@ export class NodeGroup {
     machine.process.restart();
   }
 
-  /** It has ended by itself. */
+  /** Records that the node has stopped by itself. */
   markDown(machine: GroupMachine): void {
     machine.isUp = false;
     machine.node = null;
   }
 
-  /** No other machine reaches it, nor it them, until `network.healAll`. */
+  /** Blocks all routes between this machine and the others, until `network.healAll`. */
   cutOff({ host }: GroupMachine): void {
     for (const other of this.machines) {
       if (other.host === host) continue;

@@ -1,10 +1,8 @@
 /**
- * What nodes say of themselves, asked over the wire as an operator asks: INFO, the list of members, FLUSH and MERGE. Three nodes
- * write a little; then a machine fails, is cut off, or a node is started that nobody has added, or one holds something that the
- * others do not. What lasts must be reported by those whom it concerns, and what is over must not.
+ * Checks INFO, MEMBER LIST, FLUSH and MERGE over the wire. After a few writes, a machine crashes or is cut off, a replica
+ * diverges, or a non-member starts. The affected nodes must report a problem while it lasts, and no longer.
  *
- * In the end all nodes stop in order while clients wait for changes, or have left in the midst of that: everybody is answered, and
- * nothing of a node is left.
+ * Finally all nodes stop gracefully while clients wait on feeds. Every client must get a reply, and nothing may leak.
  */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -22,14 +20,14 @@ import { connectStrays, STRAY_KEY, STRAY_LIMITS } from './stray_clients.ts';
 
 const NODES = 3;
 const STRANGER = NODES + 1;
-/** Slow, so that the many seconds that an operator waits cost little. */
+/** Slow timing makes the long waits cheap to simulate. */
 const TIMING = { heartbeatMs: 200, electionTimeoutMs: 1000 };
 const WINDOW_ENTRIES = 4;
 const START_MS = 5000;
 const ANSWER_MS = 1000;
-/** What is wrong between nodes is reported when it has lasted for so long. */
+/** Nodes report a peer problem only after it has lasted this long. */
 const GRACE_MS = 5000;
-/** By then it has been found, and reported; or found to be over. */
+/** A problem must appear in INFO, or disappear from it, within this time. */
 const REPORT_MS = 20_000;
 const STEP_MS = 500;
 const SQUATTED_PERMILLE = 300;
@@ -39,7 +37,6 @@ const STOP_MS = 8000;
 
 type Info = ReadonlyMap<string, string>;
 
-/** What went wrong, or null. */
 export function tryOperating(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new OperatorTrial(random).run());
 }
@@ -49,11 +46,11 @@ class OperatorTrial {
   readonly #group: NodeGroup;
   readonly #network: Network;
   #cluster = 0;
-  /** It has not noticed yet that somebody else listens at its address. */
+  /** The machine whose address is taken, until its node fails over that. */
   #squatted: GroupMachine | null = null;
-  /** What logs have reported, by number of the node. */
+  /** The logged events, each prefixed with its node's id. */
   readonly #events: string[] = [];
-  /** Numbers of two that have found out that they differ. */
+  /** The ids of two nodes that found their digests different. */
   #diverged: readonly number[] = [];
 
   constructor(random: SimRandom) {
@@ -104,7 +101,7 @@ class OperatorTrial {
     return id > NODES ? { ...own, ...newcomer } : own;
   }
 
-  /** Somebody else has the address of a node, which is of no use then and must end. */
+  /** Another process listens at the node's address, so the node must stop. */
   #meetSquatter(machine: GroupMachine): void {
     const { network, scheduler } = this.#group;
     const squatter = network.attach(new SimProcess('squatter', scheduler), machine.host);
@@ -119,7 +116,7 @@ class OperatorTrial {
     this.#group.crash(machine);
   }
 
-  /** Enough for a window that all of them compare. */
+  /** Writes enough entries to complete a digest window. */
   #write(): void {
     for (const { host } of this.#members) {
       const lines = Array.from(
@@ -131,7 +128,7 @@ class OperatorTrial {
     this.#group.advance(ANSWER_MS);
   }
 
-  /** Of each node, when nothing is wrong. */
+  /** Checks each node's INFO in a healthy cluster. */
   #expectHealthy(when: string): void {
     const infos = this.#members.map((machine) => this.#infoOf(machine));
     const leader = infos.find((info) => info.get('role') === 'leader');
@@ -194,7 +191,7 @@ class OperatorTrial {
       throw new Error(`node ${machine.id} has flushed up to ${flushed}, and applied ${applied}`);
   }
 
-  /** Of web pages that come the log tells once a minute at most. */
+  /** Connects the stray clients. HTTP requests may be logged at most once a minute. */
   #meetStrays(): void {
     const { id, host } = this.#random.pick(this.#members);
     const strays = connectStrays(this.#network, host, this.#random);
@@ -208,7 +205,7 @@ class OperatorTrial {
     if (reported !== 1) throw new Error(`node ${id} has reported ${reported} times of HTTP`);
   }
 
-  /** A machine is not reached for a while. */
+  /** Makes a machine unreachable for a while. */
   #harm(): void {
     const victim = this.#random.pick(this.#members);
     const { id, host } = victim;
@@ -248,12 +245,12 @@ class OperatorTrial {
     this.#expectHealthy(`after node ${id} was away`);
   }
 
-  /** What a follower holds is changed, and then built on. */
+  /** Corrupts a value on a follower, then sends a write that depends on it. */
   #diverge(): void {
     const leader = this.#members.find(({ node }) => node === this.#group.leader);
     const victim = this.#random.pick(this.#members.filter((machine) => machine !== leader));
     const { node, process } = victim;
-    // It becomes part of the last entry.
+    // The corrupted value becomes part of the last entry.
     this.#write();
     process.run(() => {
       const index = node?.store.appliedIndex ?? 0;
@@ -270,7 +267,7 @@ class OperatorTrial {
     this.#expectHealthy(`after node ${victim.id} has gone wrong`);
   }
 
-  /** Nobody has added it; then somebody does, and removes it again. */
+  /** Starts a non-member, then adds and removes it. */
   #meetStranger(): void {
     const stranger = this.#group.machines[NODES];
     const { host } = this.#random.pick(this.#members);
@@ -297,7 +294,7 @@ class OperatorTrial {
     this.#expectHealthy('after one has come and gone');
   }
 
-  /** Clients wait for changes while their nodes stop, or have left in the midst of that. */
+  /** Stops the nodes while some clients wait on feeds and others have just disconnected. */
   #stop(): void {
     const up = this.#group.machines.filter(({ node }) => node !== null);
     const wait = 'FEED $ WAIT 60000\n';
@@ -310,7 +307,7 @@ class OperatorTrial {
       process.run(() =>
         node?.stop((error) => {
           running--;
-          // One that is left would soon run out and not be seen any more.
+          // Check now, because a leaked timer would soon fire and disappear.
           const { timers } = process.holdings;
           if (error !== null || timers > 0)
             this.#group.fail(
@@ -335,7 +332,7 @@ class OperatorTrial {
     }
   }
 
-  /** Fewer answers than lines: the node does not listen yet, or does not answer. */
+  /** Returns fewer replies than lines if the node is not listening or does not answer. */
   #ask(host: string, lines: readonly string[]): ClientReply[] {
     const client = new LineClient(this.#network, host, `${lines.join('\n')}\n`);
     for (let waitedMs = 0; client.answers.length < lines.length && waitedMs < ANSWER_MS; waitedMs += 10)

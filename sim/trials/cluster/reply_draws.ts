@@ -1,4 +1,4 @@
-/** Answers of a node, of every form that there is, and as they are sent. */
+/** Draws replies of every type, and encodes them. */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -9,7 +9,7 @@ const INTEGERS = [0, 1, -1, 64, Number.MAX_SAFE_INTEGER, -Number.MAX_SAFE_INTEGE
 const BIG_INTEGERS = [2n ** 53n, 2n ** 63n - 1n, -(2n ** 63n)];
 const DEPTH_MAX = 3;
 
-/** @param depth Of arrays around it. */
+/** @param depth The number of enclosing arrays. */
 export function drawReply(random: SimRandom, depth: number): ClientReply {
   const draws: readonly (() => ClientReply)[] = [
     () => ({ type: 'simple', text: random.pick(TEXTS) }),

@@ -1,6 +1,6 @@
 /**
- * Clients that time out and send their commands again. Without a leader, a pipeline is answered before they do, and nothing of a
- * client that is gone takes effect later. A long pipeline, sent as `nc -N` does, still survives an ordinary failover.
+ * Protects clients that time out and retry. Without a leader, a pipeline is answered before the client's timeout, and a
+ * disconnected client's writes never take effect later. A long pipeline, sent as by `nc -N`, survives a failover.
  */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { DEFAULT_TIMING } from '../../../src/raft/core.ts';
@@ -18,7 +18,6 @@ const LEADERLESS_MS = 1000;
 const COMMANDS = ['INCR n', 'INCR n', 'GET x', 'SET x 1', 'PING', 'DBSIZE', 'READ STALE GET x'];
 const LONG_PIPELINE_PAIRS = 60;
 
-/** What went wrong, or null. */
 export function tryRetries(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => {
     const trial = new RetryTrial(random);
@@ -53,7 +52,7 @@ class RetryTrial {
     const machine = random.pick(group.machines);
     this.#ask(machine, 'SET n 0');
     group.cutOff(machine);
-    // After the longest of these the node must ask a leader for the users first.
+    // After the longest delay, the node must first refresh its users from a leader.
     group.advance(random.pick([0, 0, random.between(0, LEADERLESS_MS), 6000]));
     const [first, second] = [this.#drawPipeline(), this.#drawPipeline()];
     const client = this.#connect(machine, lines(first));
@@ -92,7 +91,7 @@ class RetryTrial {
       throw new Error('a write took effect after its connection was reset');
   }
 
-  /** The pipeline has waited behind its own commands for longer than the wait for a leader when the leader dies. */
+  /** The leader dies after the pipeline has already run for longer than the no-leader timeout. */
   tryLongPipeline(): void {
     const group = this.#group;
     const leader = group.machines.find(({ node }) => node === group.leader);

@@ -1,7 +1,7 @@
 /**
- * Large values on a link so slow that one of them takes many election timeouts, and longer than a ping may go unanswered. They
- * are written at the leader and through a follower, read through it, and fetched by a node that was down, from the log or in a
- * snapshot. None of that may cost a term or a connection, or take much longer than the link needs.
+ * Sends large values over a link so slow that each takes longer than the election and ping timeouts. They are written,
+ * forwarded, read, and fetched by a lagging node from the log or a snapshot. No term or connection may be lost, and nothing
+ * may take much longer than the bandwidth requires.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Logger } from '../../../src/io/logger.ts';
@@ -18,12 +18,11 @@ import { type GroupMachine, NodeGroup } from './node_group.ts';
 const BYTES_PER_MS = 625;
 const VALUE_BYTES = 2100 * 1024;
 const VALUE_MS = VALUE_BYTES / BYTES_PER_MS;
-/** What one connection has in the link's queue, where every other connection waits behind it. */
+/** The bytes that one connection may queue on the link, ahead of other connections. */
 const WINDOW_BYTES = 16 * 1024;
 const SLACK_MS = 2000;
 const STEP_MS = 50;
 
-/** What went wrong, or null. */
 export function trySlowLink(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new SlowLinkTrial(random).run());
 }
@@ -31,7 +30,7 @@ export function trySlowLink(random: SimRandom, mark?: Mark): string | null {
 class SlowLinkTrial {
   readonly #group: NodeGroup;
   readonly #value = new Uint8Array(VALUE_BYTES).fill(7);
-  /** Null: the nodes are not watched yet. */
+  /** The term that must last, or null before the checks begin. */
   #term: number | null = null;
   #absent: GroupMachine | null = null;
 
@@ -69,7 +68,7 @@ class SlowLinkTrial {
     group.crash(absent);
     this.#term = leader.node?.replica.raft.term ?? 0;
     const set = (key: string): Request => ({ type: 'set', bucket: 'b', key: utf8(key), value: this.#value });
-    // The second travels to the leader while the first travels from it.
+    // The second value travels to the leader while the first is replicated from it.
     const writes = [this.#route(leader, set('a')), this.#route(follower, set('b'))];
     this.#await('two writes', 2, () => writes.every((results) => results.length > 0));
     const read = this.#route(follower, { type: 'get', bucket: 'b', key: utf8('a') });
@@ -82,7 +81,7 @@ class SlowLinkTrial {
     this.#await('catching up', 4, () => (absent.node?.replica.appliedIndex ?? 0) >= index);
   }
 
-  /** The results are added when they come. */
+  /** Returns an array that receives the results when they arrive. */
   #route({ node, process }: GroupMachine, request: Request): Result[] {
     const results: Result[] = [];
     const router = node?.groups.get(FIRST_GROUP)?.router;
@@ -90,7 +89,7 @@ class SlowLinkTrial {
     return results;
   }
 
-  /** @param values How many values the link may carry meanwhile, one after the other. */
+  /** @param values The time limit, in transfers of one value. */
   #await(what: string, values: number, isDone: () => boolean): void {
     const group = this.#group;
     const limitMs = Math.round(values * VALUE_MS + SLACK_MS);

@@ -1,20 +1,19 @@
 /**
- * Clients that take a node for something else, whose text is saved in another way, or that are lost in the middle of a command:
- * what they are reported by docs/commands.md, and whether they are hung up on. None of them may write anything. Others ask for as
- * much as a limit allows, and then for one more.
+ * Clients that speak HTTP, send UTF-16 or broken RESP, or stop in mid-command. Each must get the reply in docs/commands.md,
+ * be disconnected if documented, and write nothing. Other clients probe each limit at its value and one above.
  */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { LineClient } from './line_client.ts';
 
-/** What nobody may write. */
+/** Stray clients try to write this key, and must fail. */
 export const STRAY_KEY = 'stray';
 
 interface Stray {
   readonly sends: string;
   readonly isExpected: readonly RegExp[];
-  /** Who finishes sending first. */
+  /** The side that closes the connection. */
   readonly endedBy: 'nobody' | 'node' | 'client';
 }
 
@@ -47,13 +46,13 @@ const STRAYS: readonly Stray[] = [
 ];
 
 const MUCH = { keyBytes: 100, valueBytes: 15_000, lineBytes: 30_000 };
-/** What the nodes that they come to are to allow. */
+/** The limits that the nodes must be started with. */
 export const STRAY_LIMITS = MUCH;
 const ABORTED = /^EXECABORT /;
 const TOO_LONG = /^ERR the transaction is longer than 1063676 bytes/;
 const OK = /^OK$/;
 
-/** `times` of a word with a blank before it. */
+/** Repeats a word, each time after a space. */
 function many(word: string, times: number): string {
   return ` ${word}`.repeat(times);
 }
@@ -62,7 +61,7 @@ function set(keyBytes: number, valueBytes: number): string {
   return `SET ${'k'.repeat(keyBytes)} ${'v'.repeat(valueBytes)}\r\n`;
 }
 
-/** Nobody writes `x`. Queued commands are answered one by one: only the last answers are looked at. */
+/** Requests at and above the limits. The key `x` never exists. For MULTI, only the last replies are checked. */
 const GREEDY: readonly Omit<Stray, 'endedBy'>[] = [
   { sends: set(MUCH.keyBytes, MUCH.valueBytes), isExpected: [OK] },
   { sends: set(MUCH.keyBytes + 1, 1), isExpected: [/^ERR key is 101 bytes, the limit is 100 /] },
@@ -86,7 +85,7 @@ const GREEDY: readonly Omit<Stray, 'endedBy'>[] = [
 ];
 const GREEDY_PERMILLE = 200;
 
-/** One of each, and how to find out what is wrong with what has become of it; null: nothing. */
+/** Connects the clients. Returns one check per client, which describes a wrong outcome or returns null. */
 export function connectStrays(network: Network, host: string, random: SimRandom): (() => string | null)[] {
   const greedy = GREEDY.filter(() => random.chance(GREEDY_PERMILLE));
   const strays = [...STRAYS, ...greedy.map((stray): Stray => ({ ...stray, endedBy: 'nobody' }))];

@@ -1,7 +1,6 @@
 /**
- * Three healthy nodes on which reading or writing a record takes virtual time by its size. Clients send commands that take several
- * election timeouts. No term may end, short reads at every node must be answered meanwhile, and they see a long write whole or
- * not at all.
+ * Charges virtual time for each record by its size, and sends commands that take several election timeouts. The leader must
+ * keep its term, and every node must keep answering short reads. No read may see part of a long write.
  */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
@@ -54,7 +53,6 @@ const LONG_WORK: readonly LongWork[] = [
   { name: 'a pipeline that reads long values', lines: () => repeated('STRLEN long', READS) },
 ];
 
-/** What went wrong, or null. */
 export function tryLongWork(random: SimRandom, mark?: Mark): string | null {
   const trial = new WorkTrial(random);
   return runTrial(random, mark, [], () => trial.run(), [], trial.charge);
@@ -72,7 +70,7 @@ class WorkTrial {
       machines: 3,
       nodeOptions: () => ({
         timeouts: { noLeaderMs: 600, answerMs: ANSWER_MS },
-        // So every entry ends a window.
+        // Every entry ends a digest window.
         digestWindowEntries: 1,
         log: { segmentBytes: 1 << 19, cacheBytes: 1 << 19 },
         store: { memtableBytes: 1 << 20 },
