@@ -162,7 +162,7 @@ export class Core {
     this.log.append(entry);
     if (configuration !== null) this.#memberships.add(entry.index, configuration);
     // The replaced suffix may have contained damaged entries.
-    if (replaces) this.onMended();
+    if (replaces) this.onDamageRepaired();
   }
 
   send(to: NodeId, message: Message): void {
@@ -226,7 +226,7 @@ export class Core {
   }
 
   /** Called when damaged entries were restored or replaced, since one of them may hold a configuration. */
-  onMended(): void {
+  onDamageRepaired(): void {
     if (!this.#lacksConfigurations || this.#isConfigurationDamaged) return;
     this.#memberships.truncate(this.#memberships.firstIndex + 1);
     this.#readConfigurations();

@@ -14,10 +14,10 @@ import { type Configuration, encodeConfiguration, isJoint, isVoter } from './con
 import type { Core } from './core.ts';
 import {
   type ChangeOutcome,
-  changeOf,
   firstStepTo,
   lastStepOf,
   type MembershipChange,
+  planChange,
 } from './membership_change.ts';
 import type { Message, NodeId, ReadBasis } from './message.ts';
 import type { Progress } from './progress.ts';
@@ -122,7 +122,7 @@ export class Leader {
       rarely('a concurrent membership change is refused');
       return { type: 'refused', why: 'change-in-progress' };
     }
-    const outcome = changeOf(configuration, change);
+    const outcome = planChange(configuration, change);
     if (outcome.type !== 'change') return outcome;
     const { id, target } = outcome;
     // The group could neither write nor undo the change while these voters are unreachable.

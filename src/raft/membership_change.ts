@@ -21,7 +21,7 @@ export type ChangeOutcome =
   | { readonly type: 'invalid'; readonly why: string };
 
 /** @param before Must not be joint. */
-export function changeOf(before: Configuration, change: MembershipChange): ChangeOutcome {
+export function planChange(before: Configuration, change: MembershipChange): ChangeOutcome {
   switch (change.type) {
     case 'add':
       return added(before, change.address, change.identity);

@@ -233,7 +233,7 @@ export class Raft {
   /** The log has become durable up to `durableIndex`. */
   onDurable(durableIndex: Index, nowMs: number): void {
     this.#setTime(nowMs);
-    if (this.#core.log.damage.firstDamaged !== this.#firstDamaged) this.#onMended();
+    if (this.#core.log.damage.firstDamaged !== this.#firstDamaged) this.#onDamageRepaired();
     if (this.#role.role === 'follower') this.#role.onDurable(durableIndex);
     else if (this.#role.role === 'leader') this.#role.onDurable();
     this.#stepDownIfRemoved();
@@ -391,10 +391,10 @@ export class Raft {
     core.send(from, { type: 'vote-reply', term: core.term, granted });
   }
 
-  #onMended(): void {
+  #onDamageRepaired(): void {
     this.#firstDamaged = this.#core.log.damage.firstDamaged;
-    this.#refetch.onMended();
-    this.#core.onMended();
+    this.#refetch.onDamageRepaired();
+    this.#core.onDamageRepaired();
   }
 
   /**

@@ -160,7 +160,7 @@ export class Refetch {
   }
 
   /** An entry was restored: request the remaining ones at once. */
-  onMended(): void {
+  onDamageRepaired(): void {
     this.#asked = 0;
     this.#nextAskMs = Number.NEGATIVE_INFINITY;
   }

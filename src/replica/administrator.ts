@@ -1,9 +1,10 @@
-/** Answers questions about the group, and changes who belongs to it, on the node that leads. */
+/** Executes the MEMBER commands on the leader: lists members, changes the membership and transfers leadership. */
 import { describeStored } from '../base/address.ts';
 import { unreachable } from '../base/assert.ts';
+import { rarely } from '../base/rare.ts';
 import { utf8 } from '../codec/bytes.ts';
 import type { Clock } from '../io/clock.ts';
-import type { Administration } from '../kv/request.ts';
+import { type Administration, isMembershipChange } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import { decodeConfiguration, isJoint } from '../raft/configuration.ts';
@@ -11,23 +12,26 @@ import type { ChangeAnswer, Refusal } from '../raft/leader.ts';
 import type { MembershipChange } from '../raft/membership_change.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
+import type { Maintenance } from './maintenance.ts';
 import { SUPERSEDED } from './proposals.ts';
-import { HANDING_OVER, refusalResult } from './refusal.ts';
+import { HANDING_OVER, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
 import type { Done, ReplicaOptions } from './replica_options.ts';
+import type { ReplicaReads } from './replica_reads.ts';
 
 export interface AdministratorOptions
   extends Pick<ReplicaOptions, 'id' | 'answerTimeoutMs' | 'proposalBytesMax' | 'flow'> {
-  readonly raft: Pick<Raft, 'configuration' | 'leader' | 'term' | 'changeMembership' | 'diskAdvice'>;
+  readonly raft: Pick<Raft, 'configuration' | 'role' | 'leader' | 'term' | 'changeMembership' | 'diskAdvice'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** See `Raft.transferLeadership`. */
+  readonly maintenance: Pick<Maintenance, 'canApplyNothing' | 'lacksSpace'>;
+  readonly reads: Pick<ReplicaReads, 'confirm'>;
+  readonly isStopped: () => boolean;
   readonly transferLeadership: (to: NodeId) => NodeId | null;
-  /** Consensus has something to do. */
   readonly planTurn: () => void;
 }
 
-/** A change of membership that this node has begun as a leader. */
+/** A membership change that this node began as leader. */
 interface PendingChange {
-  /** Of the first entry that holds a part of it. */
+  /** Index of the change's first configuration entry. */
   readonly index: Index;
   readonly term: Term;
   readonly id: NodeId;
@@ -43,21 +47,28 @@ export class Administrator {
     this.#options = options;
   }
 
-  /** No change waits to be decided. */
   get isIdle(): boolean {
     return this.#pendingChange === null;
   }
 
-  /** When `expire` has something to do; infinity: never. */
+  /** When `expire` is next due; infinity if nothing is pending. */
   get deadlineMs(): number {
     return this.#pendingChange?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** For a node that leads. `done` is called once, maybe before this returns. */
+  /** `done` is called once, possibly before this returns. */
   run(request: Administration, done: Done): void {
+    const refusal = this.#refusal(request);
+    if (refusal !== null) {
+      done(refusal);
+      return;
+    }
     switch (request.type) {
       case 'member-list':
-        done({ type: 'value', value: utf8(this.#listMembers()) });
+        // Confirm leadership first: a newer leader may have changed the membership.
+        this.#options.reads.confirm((result) =>
+          done(result.type === 'ok' ? { type: 'value', value: utf8(this.#listMembers()) } : result),
+        );
         return;
       case 'member-transfer':
         done(this.#transferTo(request.id));
@@ -76,11 +87,11 @@ export class Administrator {
     }
   }
 
-  /** A configuration is applied. */
+  /** Called when a configuration entry is applied. */
   onConfiguration({ index, term, payload }: Entry): void {
     const change = this.#pendingChange;
     if (change === null || index < change.index || isJoint(decodeConfiguration(payload))) return;
-    // What another leader has done in its place may be something else.
+    // An entry of another term may hold a different change.
     this.#settle(term === change.term ? { type: 'count', count: change.id } : SUPERSEDED);
   }
 
@@ -95,6 +106,16 @@ export class Administrator {
     this.#settle(
       errorResult('unknown', 'the node stopped: the change of membership may or may not take effect'),
     );
+  }
+
+  #refusal(request: Administration): Result | null {
+    const { raft, maintenance, isStopped } = this.#options;
+    if (isStopped() || raft.role !== 'leader') return NOT_LEADER;
+    if (!isMembershipChange(request)) return null;
+    if (!maintenance.canApplyNothing) return maintenance.lacksSpace ? LEADER_OUT_OF_SPACE : null;
+    // The change might remove the only node with an intact copy.
+    rarely('a leader refuses a change of members that it could not apply');
+    return LEADER_REBUILDS;
   }
 
   #listMembers(): string {
@@ -140,7 +161,7 @@ export class Administrator {
   }
 }
 
-/** What a client is told of a change that was not begun. */
+/** The reply for a change that did not begin. */
 function changeResult(
   answer: Exclude<ChangeAnswer, { type: 'begun' }>,
   refusal: (why: Refusal) => Result,

@@ -1,12 +1,14 @@
 /**
- * Applies what is committed to the state machine, in order, a share in each turn. An entry is applied only when it is
- * committed and durable here, so tables never cover more than the log does.
+ * Applies committed entries to the state machine in order, a bounded amount per turn. An entry must also be durable on this
+ * node, so the tables never get ahead of the log.
  *
- * A long entry is applied in slices. Between them it is suspended: store and state machine show the state before it, so readers
- * need not wait and never see a part of it.
+ * A large entry is applied in slices and suspended between them. Meanwhile the store and the state machine show the state
+ * before the entry, so reads neither wait nor see a partial write.
  */
+
 import { CorruptionError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { Result } from '../kv/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import { cancel } from '../kv/work.ts';
@@ -25,19 +27,19 @@ export interface ApplierOptions extends Pick<ReplicaOptions, 'log' | 'store' | '
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
   readonly snapshots: Pick<Snapshots, 'isInstalling'>;
   readonly tableRepair: Pick<TableRepair, 'applyLimit' | 'block'>;
-  /** Nobody else holds what this node holds. */
+  /** This node is the only member of its group. */
   readonly isAlone: () => boolean;
-  /** The configuration of this entry is applied. */
+  /** Called when a configuration entry is applied. */
   readonly onConfiguration: (entry: Entry) => void;
   readonly planTurn: () => void;
 }
 
-/** Entries applied in one turn, so that other work gets its share of the loop. */
-const APPLY_ENTRIES_MAX = 1024;
-/** Of entries, and of the values that they change or look at: one may exceed it. */
-const APPLY_BYTES_MAX = 1024 * 1024;
-/** Entries read from the log at a time: what the store does not take any more has to be read again. */
-const APPLY_READ_MAX = 128;
+/** Entries applied per turn, so that other work is not starved. */
+const TURN_ENTRIES = size('apply-turn-entries', 1024, 3);
+/** Bytes of payloads and touched values per turn. One entry may exceed the limit. */
+const TURN_BYTES = size('apply-turn-bytes', 1024 * 1024, 128);
+/** Entries per log read. If the store stalls, the unapplied ones must be read again. */
+const READ_ENTRIES = size('apply-read-entries', 128, 2);
 
 interface Unfinished {
   readonly entry: Entry;
@@ -47,7 +49,7 @@ interface Unfinished {
 export class Applier {
   readonly #options: ApplierOptions;
   #suspended: Unfinished | null = null;
-  /** Spent in this turn. */
+  /** Work done in this turn. */
   #bytes = 0;
   #cost = 0;
 
@@ -55,23 +57,23 @@ export class Applier {
     this.#options = options;
   }
 
-  /** @throws CorruptionError when an entry depends on what is damaged and nobody has another copy. */
+  /** @throws CorruptionError when an entry depends on damaged data and no other node has a copy. */
   apply(): void {
     const { store, log, raft, tableRepair, outbox, snapshots, planTurn } = this.#options;
     const target = Math.min(raft.commitIndex, log.durableIndex, tableRepair.applyLimit);
     if (snapshots.isInstalling || store.appliedIndex >= target) this.abandon();
-    // In a group of one nobody else vouches for the hard state: nothing is decided before it is durable.
+    // In a single-node group no other node backs the term and vote, so apply nothing until they are durable.
     if (outbox.isHoldingBack || snapshots.isInstalling) return;
     this.#bytes = 0;
     this.#cost = 0;
     if (this.#suspended !== null && !this.#applyIfReadable(this.#suspended.entry)) return;
     let applied = 0;
-    // Asked before the entries are read: while the store holds writers up, turns must not read them over and over.
-    while (store.writable && store.appliedIndex < target && applied < APPLY_ENTRIES_MAX && this.#hasTime) {
+    // Check `writable` before reading entries, or every turn of a write stall would read them again.
+    while (store.writable && store.appliedIndex < target && applied < TURN_ENTRIES.value && this.#hasTime) {
       const from = store.appliedIndex + 1;
-      const until = Math.min(target, from + APPLY_READ_MAX - 1);
-      const entries = log.entries(from, until + 1, APPLY_BYTES_MAX);
-      // The next one has turned out to be damaged: it is mended first.
+      const until = Math.min(target, from + READ_ENTRIES.value - 1);
+      const entries = log.entries(from, until + 1, TURN_BYTES.value);
+      // The next entry is damaged and must be refetched first.
       if (entries.length === 0) return;
       for (const entry of entries) {
         if (!store.writable) {
@@ -83,11 +85,11 @@ export class Applier {
         if (!this.#hasTime) break;
       }
     }
-    // Otherwise `onWritable` plans the next turn.
+    // During a write stall, `onWritable` plans the next turn.
     if (this.#suspended !== null || (store.writable && store.appliedIndex < target)) planTurn();
   }
 
-  /** Takes back the suspended entry, if there is one. It is applied again later, unless a raft snapshot covers it. */
+  /** Rolls back the suspended entry, if any. It is applied again later, unless a raft snapshot covers it. */
   readonly abandon = (): void => {
     const unfinished = this.#resume();
     if (unfinished === null) return;
@@ -97,13 +99,13 @@ export class Applier {
   };
 
   get #hasTime(): boolean {
-    return this.#suspended === null && this.#bytes < APPLY_BYTES_MAX && this.#cost < SLICE_COST;
+    return this.#suspended === null && this.#bytes < TURN_BYTES.value && this.#cost < SLICE_COST;
   }
 
   /**
-   * False when the entry depends on what is damaged here. The others go on with what this replica cannot know, so nothing of
-   * it is left, and nothing behind it is applied before the damage is mended.
-   * @throws CorruptionError when nobody has another copy.
+   * Returns false if the entry depends on damaged data. Other replicas can apply it, so it must not be skipped: it is rolled
+   * back, and applying stops until the damage is repaired.
+   * @throws CorruptionError when no other node has a copy.
    */
   #applyIfReadable(entry: Entry): boolean {
     const { store, tableRepair, isAlone } = this.#options;

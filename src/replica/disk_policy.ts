@@ -1,12 +1,12 @@
 /**
- * What a replica does about slow disks, given the verdict of `server/disk/disk_monitor.ts`.
+ * How a replica reacts to slow disks, as reported by `server/disk/disk_monitor.ts`.
  *
- * - A leader whose disk is sick hands over, and a sick node does not campaign.
- * - A sick follower sends its clients' reads to the leader, and keeps no request waiting for its own disk.
- * - Elections wait for slow disks. A candidate and then its voters must each write both copies of the term file, and say nothing
- *   meanwhile. With a fixed timeout every election would be overtaken by the next.
+ * - A leader with a sick disk transfers leadership, and a sick node does not campaign.
+ * - A sick follower forwards reads to the leader, and lets no request wait for its own disk.
+ * - Elections wait for slow disks. The candidate and then its voters each sync both copies of the vote, and are silent
+ *   meanwhile. With a fixed timeout, a new election would interrupt every running one.
  *
- * All of this only decides when a node campaigns or hands over, so safety does not depend on it.
+ * This only decides when a node campaigns or transfers leadership, so safety does not depend on it.
  */
 import { rarely } from '../base/rare.ts';
 import { isWrite, type Request } from '../kv/request.ts';
@@ -20,7 +20,7 @@ import type { ReplicaOptions } from './replica_options.ts';
 export interface DiskPolicyParts {
   readonly raft: Raft;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
-  /** These refuse the reads that wait, and answer the writes that wait with an unknown outcome. */
+  /** These refuse all pending reads, and answer all pending writes with an unknown outcome. */
   readonly abandonReads: () => void;
   readonly abandonWrites: () => void;
 }
@@ -28,22 +28,22 @@ export interface DiskPolicyParts {
 /** A step of an election takes another node two syncs; the rest is margin. */
 const SYNCS_PER_STEP = 4;
 const STEP_MS_MAX = 15_000;
-/** Without a leader for this many election timeouts, a slow node campaigns after all: the others may be unable to win. */
+/** After this many election timeouts without a leader, a slow node campaigns anyway: the others may be unable to win. */
 const ABSTAIN_TIMEOUTS = 10;
-/** Between the beginnings of two attempts to hand over. One that fails holds writes up for an election timeout. */
+/** Election timeouts between transfer attempts. A failed attempt blocks writes for one election timeout. */
 const HAND_OVER_TIMEOUTS = 2;
 
 export class DiskPolicy {
   readonly #options: ReplicaOptions;
   readonly #parts: DiskPolicyParts;
-  /** When this node last did its part in an election, after which it is another node's turn. */
+  /** When this node last voted or saved its term. After that it waits for other nodes' disks. */
   #votedAtMs = Number.NEGATIVE_INFINITY;
-  /** The last term for which a pre-vote counted as such a part. A node that asks again and again must not hold this one back. */
+  /** The last term whose pre-vote updated `#votedAtMs`. Repeated pre-votes must not postpone our own campaign for ever. */
   #preVotedTerm: Term = 0;
   #wasSaving = false;
   #hadLeaderAtMs: number;
   #nextHandOverMs = Number.NEGATIVE_INFINITY;
-  /** See `leader`. */
+  /** Sender of the last heartbeat that arrived while the vote was being saved: see `leader`. */
   #lastHeard: NodeId | null = null;
 
   constructor(options: ReplicaOptions, parts: DiskPolicyParts) {
@@ -56,7 +56,7 @@ export class DiskPolicy {
     return this.#options.diskStatus().state !== 'ok';
   }
 
-  /** This node leads with a hung disk, no majority could do without it, and the request would have to wait for that disk. */
+  /** Whether the request would wait for this leader's hung disk, and no majority can take over. */
   blocks(request: Request): boolean {
     const { diskStatus, store } = this.#options;
     const { raft } = this.#parts;
@@ -68,8 +68,8 @@ export class DiskPolicy {
   }
 
   /**
-   * Where requests should go. A node whose disk hung as it began to campaign is in a term that nobody else learns of, and
-   * consensus ignores the leader, which goes on in the term before.
+   * The node to forward requests to. If this node's disk hung as it began to campaign, it is alone in a newer term and Raft
+   * ignores the real leader. Requests then go to the sender of the last heartbeat.
    */
   get leader(): NodeId | null {
     return this.#parts.raft.leader ?? (this.isSick ? this.#lastHeard : null);
@@ -79,7 +79,7 @@ export class DiskPolicy {
     if (type === 'heartbeat' && this.#parts.outbox.isHoldingBack) this.#lastHeard = from;
   }
 
-  /** At the beginning of a turn, before consensus looks at its timers. */
+  /** Call at the start of a turn, before Raft checks its timers. */
   review(nowMs: number): void {
     const { raft, outbox, abandonReads, abandonWrites } = this.#parts;
     const { diskStatus, timing } = this.#options;
@@ -100,11 +100,11 @@ export class DiskPolicy {
     if (isSaving || nowMs < this.#votedAtMs + stepWaitMs) raft.postponeElection(nowMs);
     if (state === 'ok') return;
     abandonReads();
-    // Proposals from its time as leader are applied, and so answered, only once they are durable here.
+    // Proposals left from its time as leader are answered only once they are durable here.
     if (isStalled) abandonWrites();
   }
 
-  /** After a vote, or a granted pre-vote, other nodes write their term files, and for that long they are silent. */
+  /** After a vote or a granted pre-vote, other nodes are silent while they sync their votes. */
   onOutput({ hardState, messages }: Output, nowMs: number): void {
     if (hardState !== null) this.#votedAtMs = nowMs;
     for (const { message } of messages) {

@@ -1,12 +1,12 @@
-/** What a node knows of its own disk and of the others'. `server/disk/disk_monitor.ts` finds it out. */
+/** The health of this node's disk and its peers' disks, as measured by `server/disk/disk_monitor.ts`. */
 import type { NodeId } from '../raft/message.ts';
 
 export interface DiskStatus {
-  /** This node's disk. It is sick unless it is `ok`. */
+  /** This node's disk. Any state but `ok` counts as sick. */
   readonly state: 'ok' | 'slow' | 'hung';
-  /** It is keeping this node waiting for long right now. */
+  /** An operation on this disk is overdue right now. */
   readonly isStalled: boolean;
-  /** A majority without this node is up, and far faster. */
+  /** The other nodes form a majority with much faster disks. */
   readonly isOutrun: boolean;
   /** How long a sync takes on the slowest disk of the fastest majority. */
   readonly majorityMs: number;

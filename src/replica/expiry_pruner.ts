@@ -1,7 +1,7 @@
 /**
- * Has the leader prune the expiry index (`kv/expiry_index.ts`), one tick at a time.
+ * Makes the leader prune the expiry index (`kv/expiry_index.ts`), one tick at a time.
  *
- * It looks only after a quiet interval and pauses under load, where pruning would compete with clients. The position is not
+ * Pruning starts after a quiet interval and pauses under load, so that it does not compete with clients. The position is not
  * stored: a new leader starts from the beginning.
  */
 import type { Write } from '../kv/request.ts';
@@ -17,7 +17,7 @@ export interface ExpiryPrunerOptions {
 }
 
 const INTERVAL_MS = 5000;
-/** An interval is quiet with at most so many entries, the pruning ticks aside. */
+/** An interval is quiet if it has at most this many entries, not counting pruning ticks. */
 const QUIET_ENTRIES_MAX = 500;
 const START = new Uint8Array(0);
 
@@ -27,7 +27,7 @@ export class ExpiryPruner {
   /** The current interval is quiet until the applied index passes this. */
   #quietUntil: Index = -1;
   #wasQuiet = false;
-  /** Where the current pass continues; null: there is none. */
+  /** The key at which the current pass continues, or null between passes. */
   #from: Uint8Array | null = null;
   #isProposing = false;
 
@@ -35,7 +35,7 @@ export class ExpiryPruner {
     this.#options = options;
   }
 
-  /** Once in each turn of a leader. */
+  /** Call once per turn on the leader. */
   review(nowMs: number): void {
     const { stateMachine, commonRevision, propose } = this.#options;
     const isQuiet = stateMachine.appliedIndex <= this.#quietUntil;

@@ -1,13 +1,15 @@
 /**
- * The state that the leader will have once its whole log is applied: a fork of the state machine, with the pending entries
- * applied to it. Scripts run on that. An entry commits only after the very entries that precede it in this log, so a script's
- * guards hold when its turn comes: scripts on one key neither wait for each other nor run twice.
+ * Predicts the leader's state after its whole log is applied, by applying the pending entries to a fork of the state
+ * machine. Scripts run on that fork. An entry can commit only after the same predecessors, so a script's guards still hold
+ * when it is applied. Scripts on one key therefore neither wait for each other nor run twice.
  *
- * The fork reads through to the store, which goes on applying entries while an evaluation pauses. That changes nothing that the
- * fork sees, as long as the store applies only entries that the fork has: `script_queue.ts` ends an evaluation otherwise.
+ * The fork reads through to the store, which keeps applying entries while an evaluation pauses. That is invisible as long as
+ * the store applies only entries that the fork has. Otherwise `script_queue.ts` aborts the evaluation.
  */
+
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import { type Effects, evaluate } from '../kv/evaluation.ts';
 import type { Evaluated } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
@@ -16,17 +18,17 @@ import type { StateMachine } from '../kv/state_machine.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import { decodeWrite } from '../kv/write_codec.ts';
 import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
-import { MENDING } from './proposals.ts';
+import { LEADER_REFETCHING } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
-/** Entries and the values that they meet: a fork holds about so much. Beyond it scripts wait for the store. */
-const FORK_BYTES_MAX = 32 * 1024 * 1024;
+/** Approximate limit on the entries and touched values in a fork. Beyond it, scripts wait for the store. */
+const FORK_BYTES = size('forecast-fork-bytes', 32 * 1024 * 1024, 1024);
 /** A fork applies an entry in one slice. For a larger or slower one, scripts wait until the store has applied it. */
 const ENTRY_BYTES_MAX = 256 * 1024;
-/** Read from the log at a time. */
-const READ_ENTRIES = 128;
+/** Limits of one log read. */
+const READ_ENTRIES = size('forecast-read-entries', 128, 2);
 const READ_BYTES = 256 * 1024;
-/** What applying an entry costs, in the steps of `Work`. */
+/** The cost of applying an entry, in `Work` steps. */
 const ENTRY_STEPS = 10;
 const BYTES_PER_STEP = 512;
 const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with its log');
@@ -36,7 +38,10 @@ type ForecastOptions = Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | '
 interface Fork {
   readonly machine: StateMachine;
   readonly term: Term;
-  /** The fork is dropped when the store has applied this: so it stays small, and forks see an entry at most twice. */
+  /**
+   * The fork is dropped once the store has applied this index. That keeps forks small, and forks apply an entry at most
+   * twice.
+   */
   readonly keptUntil: Index;
   index: Index;
   bytes: number;
@@ -51,8 +56,9 @@ export class Forecast {
   }
 
   /**
-   * The effects of a request as the next entry of the log, or why it cannot be evaluated. The log must not change meanwhile.
-   * @param deadlineMs It waits for the store until then.
+   * Evaluates a request as if it were the next log entry. Returns its effects, or an error. The log must not change
+   * meanwhile.
+   * @param deadlineMs Limits the wait for the store.
    */
   *evaluate(request: Evaluated, term: Term, timeMs: number, deadlineMs: number): Work<Effects | Result> {
     const { store, interpret, clock } = this.#options;
@@ -77,20 +83,20 @@ export class Forecast {
     if (fork.term !== term || appliedIndex > fork.index || appliedIndex >= fork.keptUntil) this.#fork = null;
   }
 
-  /** Returns a fork that holds the whole log. */
+  /** Returns a fork with the whole log applied. */
   *#catchUp(term: Term, deadlineMs: number): Work<Fork | Result> {
     const { log, store, clock } = this.#options;
     for (;;) {
       const fork = this.#currentFork(term);
       if (fork.index === log.lastIndex) return fork;
       sometimes('a script runs ahead of the applied entries');
-      const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES);
+      const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
       const entries = log.entries(fork.index + 1, until + 1, READ_BYTES);
-      if (entries.length === 0) return MENDING;
+      if (entries.length === 0) return LEADER_REFETCHING;
       const steps = applyShare(fork, entries);
       if (steps !== 'left-to-store') yield steps;
       else {
-        // It may hold a part of that entry.
+        // The fork may hold a partly applied entry.
         this.#fork = null;
         while (store.appliedIndex <= fork.index) {
           if (clock.monotonicMs() > deadlineMs) return CATCHING_UP;
@@ -114,11 +120,13 @@ export class Forecast {
   }
 }
 
-/** Applies the first few of the entries, and returns what that has cost. `left-to-store`: the entry after `fork.index` is. */
+/**
+ * Applies up to one slice of entries and returns the cost. `left-to-store`: the next entry is too expensive for the fork.
+ */
 function applyShare(fork: Fork, entries: readonly Entry[]): number | 'left-to-store' {
   let steps = 0;
   for (const { kind, index, payload } of entries) {
-    if (fork.bytes > FORK_BYTES_MAX || payload.length > ENTRY_BYTES_MAX) return 'left-to-store';
+    if (fork.bytes > FORK_BYTES.value || payload.length > ENTRY_BYTES_MAX) return 'left-to-store';
     const started =
       kind === EntryKind.Command ? fork.machine.begin(index, decodeWrite(payload), 'not-wanted') : null;
     if (isWork(started)) {

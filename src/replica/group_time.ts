@@ -1,10 +1,10 @@
 /**
- * The time of a group, on one of its nodes. The leader decides it by its own clocks (`steady_time.ts`), writes it into each
- * entry and tells it to the others with messages of consensus. Voters tell it as well, with their votes: so who comes
- * to lead goes on from the time of the group, whatever its own wall clock shows.
+ * A node's view of the group's time. The leader derives it from its own clocks (`steady_time.ts`), writes it into each entry
+ * and attaches it to Raft messages. Voters attach it to their votes, so a new leader continues from the group's time
+ * whatever its own wall clock says.
  *
- * An entry that does nothing but carry the time, a tick, is proposed where somebody waits for one or there is something to
- * sweep or to prune.
+ * A tick is an entry that only carries the time. The leader proposes one when a read waits for it, or to delete expired
+ * keys.
  */
 import { rarely, sometimes } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
@@ -30,24 +30,22 @@ export interface GroupTimeOptions {
     'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing' | 'appliedIndex' | 'isWorthPruning'
   >;
   readonly leads: () => boolean;
-  /** The log could be shortened if this group had an entry at its end. */
+  /** The shared log could be compacted if this group appended an entry. */
   readonly isInTheWay: () => boolean;
   readonly propose: (write: Write, done: Done) => void;
   readonly planTurn: () => void;
-  /** See `ReplicaOptions`. */
   readonly commonRevision?: (() => number) | undefined;
-  /** See `VectorTuning`. */
   readonly backfillPauseMs?: number | undefined;
 }
 
-/** Entries come with the time as well: whoever can elect a leader that has them knows it. */
-const TELLING: ReadonlySet<Message['type']> = new Set([
+/** The messages that carry the time. Appends do, so that every node with an entry knows that entry's time. */
+const CARRIES_TIME: ReadonlySet<Message['type']> = new Set([
   'append',
   'heartbeat',
   'read-index-reply',
   'vote-reply',
 ]);
-/** Between ticks that nobody waits for. */
+/** Pause between ticks that delete expired keys. */
 const SWEEP_PAUSE_MS = 50;
 
 export class GroupTime {
@@ -55,9 +53,9 @@ export class GroupTime {
   readonly #steady: SteadyTime;
   readonly #alarm: ClockAlarm;
   readonly #pruner: ExpiryPruner;
-  /** Not before this, on the monotonic clock, is a tick proposed for what has expired since the last. */
+  /** Earliest monotonic time of the next tick that deletes expired keys. */
   #nextSweepMs = Number.NEGATIVE_INFINITY;
-  /** Who waits for the tick under way; null: there is none. */
+  /** Callbacks that wait for the tick in flight; null if there is none. */
   #tickWaiters: Done[] | null = null;
 
   #isIndexingPaused = false;
@@ -78,29 +76,29 @@ export class GroupTime {
     return leads() ? this.#steady.nowMs(stateMachine.nowMs) : this.#steady.peekMs(stateMachine.nowMs);
   }
 
-  /** By how much this node's wall clock is ahead of the group's time; negative: behind. */
+  /** How far this node's wall clock is ahead of the group's time; negative if it is behind. */
   get clockAheadMs(): number {
     return this.#steady.wallAheadMs(this.#options.stateMachine.nowMs);
   }
 
-  /** Adds the time to messages by which others are to learn it. */
+  /** Attaches the group's time to the message types that carry it. */
   stamp(message: Message): TimedMessage {
-    if (!TELLING.has(message.type)) return message;
-    // A leader that has not been asked for the time yet decides it now.
+    if (!CARRIES_TIME.has(message.type)) return message;
+    // Reading the time makes a new leader establish it.
     if (this.#options.leads()) this.nowMs();
     const time = this.#steady.told;
     // With the spread first, V8 copies the object on its slow path.
     return time === null ? message : { time, ...message };
   }
 
-  /** Before consensus sees the message: it may make this node the leader. */
+  /** Call before Raft sees the message, which may make this node the leader. */
   hear({ time }: TimedMessage): void {
     if (time === undefined || this.#options.leads()) return;
-    sometimes('a node is told the time of its group');
+    sometimes('a node receives the time of its group');
     this.#steady.hear(time);
   }
 
-  /** Moves the state machine's time on, once at a time. */
+  /** Advances the state machine's time. Concurrent callers share one tick. */
   tick(done: Done): void {
     if (this.#tickWaiters !== null) {
       this.#tickWaiters.push(done);
@@ -114,7 +112,7 @@ export class GroupTime {
     });
   }
 
-  /** Once in each turn. The leader has what is gone removed, a bit at a time: what expires one by one is gathered for a while. */
+  /** Call once per turn. The leader proposes ticks that delete expired keys in batches. */
   review(nowMs: number): void {
     this.#alarm.review(nowMs, () => this.clockAheadMs);
     const { stateMachine, leads, isInTheWay } = this.#options;

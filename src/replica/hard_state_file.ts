@@ -1,12 +1,12 @@
 /**
- * Term and vote on disk. They are never restored from peers, so there are two checksummed copies, two append-only
- * files of fixed records, written one after the other: a crash can tear only one of them. The highest intact record
- * counts. A damaged last record in both cannot come from a crash: it is corruption, and the node refuses to guess.
+ * Stores term and vote. Peers can never restore them, so there are two copies: append-only files of checksummed records,
+ * written one after the other. A crash can tear only one of them, and the newest intact record counts. If the last record of
+ * both is damaged, that is corruption, and the node refuses to start.
  *
- * A start writes both copies anew: what it has read may be in the system's memory only, after a kill or a failed sync.
+ * Opening rewrites both copies, because after a kill or a failed sync the data read may exist only in the page cache.
  *
- * Record, 48 bytes, little-endian: u32 magic | u16 version | u16 0 | u32 group | u32 node | u64 generation | u64 term |
- * u64 vote (0: none) | u32 0 | u32 crc32 of the 44 bytes before.
+ * Record, 48 bytes, little-endian: u32 magic | u16 version | u16 0 | u32 group | u32 node | u64 generation | u64 term | u64
+ * vote (0: none) | u32 0 | u32 crc32 of the preceding 44 bytes.
  */
 
 import { assert } from '../base/assert.ts';
@@ -25,30 +25,27 @@ const RECORD_BYTES = 48;
 const MAGIC = 0x54534845; // "EHST"
 const VERSION = 1;
 const NAMES = ['vote-a', 'vote-b'] as const;
-/** After there was no space. */
+/** Retry interval while the disk is full. */
 const RETRY_MS = 1000;
 
 export interface HardStateOptions {
   readonly disk: Disk;
   readonly directory: string;
-  /** To wait for space with. Left out: that there is none is an error like any other. */
+  /** Used to retry while the disk is full. Without it, a full disk is a fatal error. */
   readonly clock?: Pick<Clock, 'after'>;
   readonly group: GroupId;
   readonly node: NodeId;
-  /**
-   * There is no copy at all, and nothing has been written yet: throws where this cannot be a new node. Once the first copies
-   * are made nobody can tell any more.
-   */
+  /** Called if neither copy exists, before they are created. Throws if other files show that this node is not new. */
   readonly assertMayBeNew?: () => void;
 }
 
 interface Copy {
   readonly path: string;
   readonly records: number;
-  readonly state: (HardState & { readonly generation: number }) | null;
-  /** Nothing in it is damaged. */
+  readonly state: Newest | null;
+  /** No record in the file is damaged. */
   readonly isWhole: boolean;
-  /** It ends with an intact record (or is empty): the newest that was ever synced to this copy. */
+  /** The file is empty or ends with an intact record, which is then the newest one ever synced to it. */
   readonly lastIsIntact: boolean;
 }
 
@@ -57,21 +54,21 @@ type Newest = HardState & { readonly generation: number };
 type SaveCallback = (error: Error | null) => void;
 
 export class HardStateFile {
-  /** As last known to be durable when opened. */
+  /** The state that was read at open. */
   readonly initial: HardState;
   #generation: number;
   readonly #options: HardStateOptions;
   readonly #files: AppendFile[];
-  /** Offset behind the last record that is durable, of each file. */
+  /** For each file, the end offset of the last durable record. */
   readonly #ends: number[];
   #isClosed = false;
-  /** The newest state that waits for the save under way to end, and who asked for it. */
+  /** The newest state queued after the running save, and its callbacks. */
   #next: { state: HardState; done: SaveCallback[] } | null = null;
   #saving: HardState | null = null;
   #durable: HardState;
   #failure: Error | null = null;
 
-  /** For `open`, once both copies are in order and their names durable. */
+  /** Use `open`, which first makes both copies intact and durable. */
   constructor(options: HardStateOptions, files: AppendFile[], opened: Newest) {
     this.#options = options;
     this.#files = files;
@@ -81,12 +78,12 @@ export class HardStateFile {
     this.#durable = opened;
   }
 
-  /** As last known to be durable. */
+  /** The last state known to be durable. */
   get durable(): HardState {
     return this.#durable;
   }
 
-  /** Hands over the file, or CorruptionError, DiskError, or an EnvelopeError `WRONG_NODE` for another node's data. */
+  /** Fails with CorruptionError, DiskError, or EnvelopeError `WRONG_NODE` for another node's data. */
   static open(options: HardStateOptions, done: (outcome: Outcome<HardStateFile>) => void): void {
     try {
       const { disk, directory } = options;
@@ -109,16 +106,16 @@ export class HardStateFile {
         );
       }
       if (newest === null) options.assertMayBeNew?.();
-      // Even "no vote yet" is written down, so that lost files are told from a new node.
+      // Write a record even before the first vote, so that lost files can be distinguished from a new node.
       renew(options, copies, newest ?? { term: 0, vote: null, generation: 1 }, done);
     } catch (error) {
-      fail(done, error);
+      done({ ok: false, error: toError(error) });
     }
   }
 
   /**
-   * Makes `state` durable in both copies. Saves that come while one is under way are joined: only the newest state is
-   * written, and all are told together. An error is final; while there is no space (`base/shortage.ts`) a save waits.
+   * Makes `state` durable in both copies. Saves that arrive during a running one are merged: only the newest state is
+   * written, and all their callbacks run together. Errors are permanent, except that a save waits while the disk is full.
    */
   save(state: HardState, done: SaveCallback): void {
     if (this.#next === null) this.#next = { state, done: [done] };
@@ -179,7 +176,7 @@ export class HardStateFile {
     this.#write(copy + 1, record, done);
   }
 
-  /** Through a file opened anew, to the same place: a failed sync may have dropped the record. */
+  /** Reopens the file at its last durable offset and rewrites the record, which a failed sync may have dropped. */
   #writeAgain(copy: number, record: Uint8Array, done: SaveCallback[]): void {
     if (this.#isClosed) return;
     try {
@@ -195,7 +192,7 @@ export class HardStateFile {
   }
 }
 
-/** Writes both copies anew, one record each, before anything else is written, then hands over. */
+/** Replaces each copy with a file of one record, then opens both for appending. */
 function renew(
   options: HardStateOptions,
   copies: readonly Copy[],
@@ -204,7 +201,7 @@ function renew(
 ): void {
   const { disk, directory } = options;
   const record = encodeRecord(options, state, state.generation);
-  /** One copy at a time: the other one is whole meanwhile. */
+  /** One copy at a time, so that the other stays intact. */
   const next = (at: number): void => {
     if (at === NAMES.length) {
       handOver();
@@ -222,7 +219,7 @@ function renew(
       const files = copies.map(({ path }) => disk.openAppend(path, RECORD_BYTES));
       file = new HardStateFile(options, files, state);
     } catch (error) {
-      fail(done, error);
+      done({ ok: false, error: toError(error) });
       return;
     }
     done({ ok: true, value: file });
@@ -230,21 +227,21 @@ function renew(
   next(0);
 }
 
-/** What a copy of term and vote holds, whoever it belongs to. Null: the record is not intact. */
+/** A decoded record, including the node and group that it belongs to. */
 export interface VoteRecord extends HardState {
   readonly generation: number;
   readonly group: GroupId;
   readonly node: NodeId;
 }
 
-/** The records of a file of term and vote, in order. @throws CorruptionError when a later version wrote one. */
+/** The records of a vote file, in order; null for a damaged one. @throws CorruptionError for an unknown format version. */
 export function* readVotes(
   bytes: Uint8Array,
   path: string,
 ): Generator<{ readonly offset: number; readonly record: VoteRecord | null }> {
   for (let offset = 0; offset < bytes.length; offset += RECORD_BYTES) {
     const record = bytes.subarray(offset, offset + RECORD_BYTES);
-    if (record.length < RECORD_BYTES || !isIntact(record)) {
+    if (!isIntact(record)) {
       yield { offset, record: null };
       continue;
     }
@@ -255,7 +252,7 @@ export function* readVotes(
   }
 }
 
-/** What is damaged in the files of term and vote, whoever they belong to. A torn last record in one of them is none. */
+/** Lists the damaged records in both vote files. A torn last record in only one file is not damage. */
 export function damageInVotes(
   disk: Disk,
   directory: string,
@@ -265,12 +262,10 @@ export function damageInVotes(
   for (const name of NAMES) {
     const path = `${directory}/${name}`;
     if (!disk.exists(path)) continue;
-    const file = disk.open(path);
-    const bytes = file.size === 0 ? new Uint8Array(0) : file.view(0, file.size).slice();
-    file.close();
+    const bytes = readAll(disk, path);
     for (let offset = 0; offset < bytes.length; offset += RECORD_BYTES) {
       const record = bytes.subarray(offset, offset + RECORD_BYTES);
-      if (record.length === RECORD_BYTES && isIntact(record)) continue;
+      if (isIntact(record)) continue;
       const damage = { path, offset, what: 'a record of term and vote is damaged' };
       const isLast = offset + RECORD_BYTES >= bytes.length;
       // A crash can tear the last record of one copy, not of both.
@@ -284,20 +279,24 @@ export function damageInVotes(
 
 function readCopy(options: HardStateOptions, path: string): Copy {
   if (!options.disk.exists(path)) return { path, records: 0, state: null, isWhole: true, lastIsIntact: true };
-  const file = options.disk.open(path);
+  const bytes = readAll(options.disk, path);
+  let state: Newest | null = null;
+  let damaged = 0;
+  let at = 0;
+  for (; at + RECORD_BYTES <= bytes.length; at += RECORD_BYTES) {
+    const found = decodeRecord(options, bytes.subarray(at, at + RECORD_BYTES), path, at);
+    if (found === null) damaged++;
+    else state = found;
+  }
+  // Records are synced one by one, so a crash can tear only the last. Bit rot can be anywhere.
+  const lastIsIntact = at === bytes.length && (at === 0 || isIntact(bytes.subarray(at - RECORD_BYTES)));
+  return { path, records: at / RECORD_BYTES, state, isWhole: lastIsIntact && damaged === 0, lastIsIntact };
+}
+
+function readAll(disk: Disk, path: string): Uint8Array {
+  const file = disk.open(path);
   try {
-    const bytes = file.size === 0 ? new Uint8Array(0) : file.view(0, file.size).slice();
-    let state: Copy['state'] = null;
-    let damaged = 0;
-    let at = 0;
-    for (; at + RECORD_BYTES <= bytes.length; at += RECORD_BYTES) {
-      const found = decodeRecord(options, bytes.subarray(at, at + RECORD_BYTES), path, at);
-      if (found === null) damaged++;
-      else state = found;
-    }
-    // Records are synced one by one, so a crash can tear only the last; but rot can be anywhere.
-    const lastIsIntact = at === bytes.length && (at === 0 || isIntact(bytes.subarray(at - RECORD_BYTES)));
-    return { path, records: at / RECORD_BYTES, state, isWhole: lastIsIntact && damaged === 0, lastIsIntact };
+    return file.size === 0 ? new Uint8Array(0) : file.view(0, file.size).slice();
   } finally {
     file.close();
   }
@@ -322,10 +321,9 @@ function decodeRecord(
   record: Uint8Array,
   path: string,
   offset: number,
-): Copy['state'] {
+): Newest | null {
+  if (!isIntact(record)) return null;
   const view = new DataView(record.buffer, record.byteOffset, record.length);
-  if (view.getUint32(44, true) !== crc32(record.subarray(0, 44)) || view.getUint32(0, true) !== MAGIC)
-    return null;
   const version = view.getUint16(4, true);
   if (version !== VERSION) throw new CorruptionError(path, offset, `format version ${version} is not known`);
   const node = view.getUint32(12, true);
@@ -345,9 +343,9 @@ function decodeRecord(
 
 function isIntact(record: Uint8Array): boolean {
   const view = new DataView(record.buffer, record.byteOffset, record.length);
-  return view.getUint32(44, true) === crc32(record.subarray(0, 44)) && view.getUint32(0, true) === MAGIC;
-}
-
-function fail(done: (outcome: Outcome<never>) => void, error: unknown): void {
-  done({ ok: false, error: toError(error) });
+  return (
+    record.length === RECORD_BYTES &&
+    view.getUint32(44, true) === crc32(record.subarray(0, 44)) &&
+    view.getUint32(0, true) === MAGIC
+  );
 }

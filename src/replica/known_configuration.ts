@@ -1,11 +1,11 @@
-/** Who belongs to the group, as a replica's store knows it: as of the entry applied last. */
+/** Reads the group's configuration from the state machine, as of the last applied entry. */
 import { CorruptionError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { Store } from '../lsm/store.ts';
 import { type Configuration, decodeConfiguration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 
-/** @throws CorruptionError when what the store holds of it is damaged. */
+/** @throws CorruptionError when the stored configuration is damaged. */
 export function configurationOf(
   { configuration }: Pick<StateMachine, 'configuration'>,
   founders: Configuration,
@@ -14,8 +14,8 @@ export function configurationOf(
 }
 
 /**
- * For the start: `UNKNOWN_CONFIGURATION` when it cannot be read.
- * @throws CorruptionError when there is nobody who could tell.
+ * For startup: returns `UNKNOWN_CONFIGURATION` if the stored one is damaged.
+ * @throws CorruptionError when no other node could supply it.
  */
 export function configurationIfReadable(
   stateMachine: Pick<StateMachine, 'configuration'>,

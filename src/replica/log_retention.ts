@@ -1,16 +1,13 @@
 /**
- * How much of the log is kept. What tables cover is needed only by followers that lag: a tail of so many entries stays
- * for them, and of so many bytes; who lags further gets a snapshot. While somebody fetches one, the entries behind it
- * stay, up to a multiple of these bytes: under load the tail would else have gone on by the time the snapshot is there,
- * and that node would fetch one after the other for ever.
+ * Decides how much of the log to keep. Only lagging followers need entries that tables cover, so a tail limited in entries
+ * and bytes stays for them. A follower that lags further gets a snapshot.
  *
- * When the store has shrunk to a fraction of the log, a snapshot is cheaper than the tail, which then goes too.
- *
- * A group that shares the log with a busier one holds it back with its last entry, which is always needed: its leader is
- * asked for a new one then.
- *
- * Entries that no table covers cannot be given up. Where they alone exceed the bound (few bytes in the memtable may
- * stand for many in the log: conditional writes of large values that are refused, for one), the store is flushed.
+ * - While a follower fetches a snapshot, the entries after it stay, up to a multiple of the byte limit. Otherwise, under
+ *   load, the follower would need one snapshot after another.
+ * - If the store has shrunk to a fraction of the log, a snapshot is cheaper than the tail, so the tail is dropped.
+ * - An idle group pins a shared log with its last entry, so its leader is asked to append a new one.
+ * - Entries that no table covers must stay. If they alone exceed the limit, the store is flushed. This happens when they
+ *   leave little in the memtable, as failed conditional writes of large values do.
  */
 import { rarely, sometimes } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
@@ -25,13 +22,13 @@ export interface LogRetentionOptions {
   >;
   readonly store: Pick<Store, 'flushedIndex' | 'appliedIndex' | 'flush' | 'reclaimed'>;
   readonly limits: SnapshotLimits;
-  /** Of a snapshot that somebody fetches; null: none. */
+  /** Index of the oldest snapshot that a peer is fetching, or null. */
   readonly heldIndex: () => Index | null;
 }
 
-/** By so many times the bound may be exceeded while a snapshot is fetched. */
+/** The log may exceed its byte limit by this factor while a snapshot is fetched. */
 const HELD_FACTOR = 8;
-/** A log of more than so many times the reclaimed tables is cut to their size. */
+/** A log that is this many times larger than the tables after space reclamation is cut to their size. */
 const RECLAIMED_FACTOR = 4;
 
 export class LogRetention {
@@ -42,15 +39,15 @@ export class LogRetention {
     this.#options = options;
   }
 
-  /** The log could be shortened if this group had an entry at its end. */
-  get isInTheWay(): boolean {
+  /** The shared log could be compacted if this group appended an entry. */
+  get pinsLog(): boolean {
     const { log, limits } = this.#options;
     const { logBytesMax, logTailEntries } = limits;
     if (logTailEntries === null || logBytesMax === undefined || log.storedBytes <= logBytesMax) return false;
     return log.lastIndex > 0 && log.isBehind(logBytesMax);
   }
 
-  /** Shortens the log by what is neither needed nor to be kept. */
+  /** Compacts the log as far as the limits allow. */
   review(): void {
     const { log, store, limits } = this.#options;
     if (limits.logTailEntries === null) return;
@@ -65,12 +62,12 @@ export class LogRetention {
     if (compacted >= log.firstIndex) log.compact(compacted);
   }
 
-  /** What is behind it stays for whoever fetches a snapshot; null: nobody does. */
+  /** Entries after this index must stay for a peer that fetches a snapshot. Null if no peer does. */
   get #neededIndex(): Index | null {
     const { log, limits, heldIndex } = this.#options;
     const index = heldIndex();
     if (index === null || limits.logBytesMax === undefined) return index;
-    // The segments before that of this entry can go when it is the first to stay.
+    // Keeping the entry at `indexWithin` still frees all earlier segments.
     return Math.max(index, log.indexWithin(HELD_FACTOR * limits.logBytesMax) - 1);
   }
 
@@ -78,7 +75,7 @@ export class LogRetention {
     const { log, limits } = this.#options;
     const tail = limits.logTailEntries ?? 0;
     const index = coveredIndex - tail;
-    // Not entry by entry.
+    // Compact in batches of at least an eighth of the tail.
     return index - log.firstIndex < tail >> 3 ? 0 : index;
   }
 
@@ -103,7 +100,7 @@ export class LogRetention {
     if (this.#isFlushing) return;
     sometimes('the log has the store flushed');
     this.#isFlushing = true;
-    // A store that cannot flush has said so; the next turn tries again.
+    // The store reports a failed flush itself, and the next turn retries.
     this.#options.store.flush(() => {
       this.#isFlushing = false;
     });

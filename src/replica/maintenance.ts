@@ -1,6 +1,6 @@
 /**
- * What keeps a replica's state whole and within bounds, beside applying: snapshots both ways, ranges for those who mend
- * their tables, the mending of its own, the comparing with others, and how much of the log is kept.
+ * A replica's background work: fetching and serving snapshots, repairing tables, detecting and repairing divergence, and
+ * compacting the log. This class creates those parts and connects them.
  */
 
 import { CorruptionError, toError } from '../base/errors.ts';
@@ -29,40 +29,38 @@ export interface MaintenanceOptions {
   readonly replica: ReplicaOptions;
   readonly raft: Raft;
   readonly proposals: Pick<Proposals, 'onSnapshot'>;
-  /** Nobody else holds what this node holds. */
+  /** This node is the only member of its group. */
   readonly isAlone: () => boolean;
   /** See `Raft.transferLeadership`. */
   readonly handOver: (to: NodeId | null) => NodeId | null;
   readonly planTurn: () => void;
 }
 
-/** What is held for a peer that fetches a range is let go when it has not asked for so long. */
+/** A snapshot held for a peer is released after this long without a request. */
 const RANGE_IDLE_MS = 30_000;
 const REINSTALLED_MAX = 3;
-/** Where no node has space, leadership does not go round faster than this. */
+/** Minimum pause between transfers for lack of space, in case every node's disk is full. */
 const HAND_OVER_EVERY_MS = 2000;
 
 export class Maintenance {
   readonly #options: MaintenanceOptions;
   readonly snapshots: Snapshots;
-  /** What repairs this replica's tables, and gives out ranges to those who repair theirs. */
   readonly tableRepair: TableRepair;
-  /** Compares what is applied here with what others apply; null: without a digest of it. */
+  /** Null if the state machine keeps no digests. */
   readonly comparison: StateComparison | null;
-  /** What is done when that finds this replica to be the odd one out. */
   readonly repair: DivergenceRepair;
   readonly retention: LogRetention;
   readonly vectors: VectorIndexes;
   readonly #ranges: RangeSource;
   readonly #damageReport: DamageReport;
-  /** The index of the snapshot that was offered last. */
+  /** Index of the last snapshot offered to this node. */
   #offeredIndex: Index = 0;
-  /** So often in a row the same state has been installed since it could not be read. */
+  /** Consecutive reinstalls of a snapshot whose configuration was unreadable. */
   #reinstalled = 0;
-  /** For damaged entries that tables do not cover yet. */
+  /** A flush that covers damaged log entries is running. */
   #isFlushing = false;
   #handOvers = 0;
-  /** For want of space. */
+  /** Earliest time of the next transfer for lack of space. */
   #nextHandOverMs = 0;
   #stopped = false;
 
@@ -88,26 +86,31 @@ export class Maintenance {
     this.vectors = this.#makeVectors();
   }
 
-  /** Takes in what a peer says. @throws EnvelopeError `FORMAT`; DiskError. */
+  /** Handles a snapshot or digest message from a peer. @throws EnvelopeError `FORMAT`; DiskError. */
   onMessage(from: NodeId, message: SnapshotMessage): void {
     const { sendSnapshot } = this.#options.replica;
     if (message.type === 'range-fetch') sendSnapshot(from, this.#ranges.answer(from, message));
     else if (message.type === 'fetch') sendSnapshot(from, this.#ranges.answerEarlier(from, message));
     else if (message.type === 'chunk') this.snapshots.onChunk(from, message);
     else if (message.type === 'range-chunk') {
-      // To which of the two it is an answer its number tells.
+      // Each receiver ignores chunks with another request id.
       this.tableRepair.onChunk(from, message);
       this.snapshots.onChunk(from, message);
     } else if (isAboutDigests(message)) this.comparison?.onMessage(from, message);
   }
 
-  /** Why nothing of the state may be shown; null: it may. */
+  /** The error for requests while the local state must not be read; otherwise null. */
   get refusal(): Result | null {
     if (!this.tableRepair.mustRebuild) return null;
     return this.repair.isOdd ? ODD_ONE_OUT : BEING_REBUILT;
   }
 
-  /** For want of space nothing more can be applied: the log can't be written, or memory is full and tables can't be made of it. */
+  /** Applying is blocked until damaged or diverged data is replaced. */
+  get canApplyNothing(): boolean {
+    return this.tableRepair.isBlocked || this.tableRepair.mustRebuild;
+  }
+
+  /** A full disk blocks applying: either the log cannot grow, or the memtables are full and cannot be flushed. */
   get lacksSpace(): boolean {
     const { log, store } = this.#options.replica;
     return log.outOfSpace !== null || (store.outOfSpace !== null && !store.writable);
@@ -118,37 +121,37 @@ export class Maintenance {
     this.tableRepair.onPeerReset(peer);
   }
 
-  /** What the core says of snapshots in this turn. */
+  /** Starts or cancels a snapshot fetch, according to this turn's Raft output. */
   takeOffer({ snapshot }: Output): void {
     const { raft, replica } = this.#options;
-    // The leader may be odd as well. And one that is no more would be waited for: the tableRepair asks all that may be asked.
+    // A diverged replica ignores offers: the leader may have diverged too, or be down. `TableRepair` picks a source instead.
     if (snapshot !== null && !this.repair.isOdd) {
       this.#offeredIndex = snapshot.index;
       this.snapshots.onOffer(snapshot.from, snapshot.index);
     }
     const { log, store } = replica;
     if (snapshot !== null && log.firstDamaged <= store.appliedIndex) this.#flushDamaged();
-    // What can't be read is of no use here, committed or not.
+    // With damaged entries, being committed is not enough: only applied entries make the snapshot unnecessary.
     const reached = log.damagedCount === 0 ? raft.commitIndex : store.appliedIndex;
     this.snapshots.onCommitted(reached, this.#offeredIndex);
   }
 
   /**
-   * Damaged entries have been applied here, and elsewhere they are gone already. No snapshot is needed then, nor may one ever
-   * come that is newer: once this replica's own tables cover them, they are let go.
+   * The damaged entries are applied here and compacted on the peers, so no newer snapshot may ever come. None is needed:
+   * after a flush our own tables cover the entries, and they can be dropped.
    */
   #flushDamaged(): void {
     if (this.#isFlushing) return;
     rarely('damaged entries that were applied are flushed');
     this.#isFlushing = true;
-    // A store that cannot flush has said so; the next answer tries again.
+    // The store reports a failed flush itself, and the next offer retries.
     this.#options.replica.store.flush(() => {
       this.#isFlushing = false;
       this.#options.planTurn();
     });
   }
 
-  /** Once in each turn, behind what was applied in it. */
+  /** Call once per turn, after applying entries. */
   review(nowMs: number): void {
     this.comparison?.review(nowMs);
     this.tableRepair.review(nowMs);
@@ -157,7 +160,7 @@ export class Maintenance {
     this.#handOverForSpace(nowMs);
   }
 
-  /** A leader that can apply nothing can answer nothing: another node may have space. */
+  /** A leader with a full disk cannot answer requests, and another node may have space. */
   #handOverForSpace(nowMs: number): void {
     const { raft, isAlone, handOver } = this.#options;
     if (!this.lacksSpace || raft.role !== 'leader' || isAlone()) return;
@@ -167,11 +170,10 @@ export class Maintenance {
     handOver(null);
   }
 
-  /** Tells the node's log how it is with the damage of the replica's. */
+  /** Drops damaged log entries that tables cover, and logs the state of the others. */
   reportDamage(nowMs: number): void {
     const { raft, replica } = this.#options;
     const { log, store } = replica;
-    // What was met in this turn may be of no use any more.
     if (log.firstDamaged <= store.flushedIndex) dropCovered(log, store);
     this.#damageReport.review(raft.refetchStatus, log, nowMs);
   }
@@ -186,7 +188,7 @@ export class Maintenance {
 
   #makeVectors(): VectorIndexes {
     const { store, log, stateMachine, disk, directory, clock, logger, vectors } = this.#options.replica;
-    // Until the log is replayed, a checkpoint may be ahead of the store, and would be taken for one of another history.
+    // Before the log is replayed, a checkpoint may be ahead of the store and would be mistaken for one of another history.
     let replayedIndex = log.lastIndex;
     const isReady = (): boolean => {
       replayedIndex = Math.min(replayedIndex, log.lastIndex);
@@ -210,41 +212,25 @@ export class Maintenance {
   }
 
   #makeSnapshots(): Snapshots {
-    const { raft, planTurn } = this.#options;
-    const { store, log, disk, clock, random, logger, directory, snapshots, sendSnapshot, onFailure } =
-      this.#options.replica;
+    const { raft, planTurn, replica } = this.#options;
     return new Snapshots({
-      store,
-      log,
-      disk,
-      clock,
-      logger,
-      directory,
-      limits: snapshots,
-      random,
-      send: sendSnapshot,
-      isEarlier: this.#options.replica.isEarlier,
+      ...replica,
+      limits: replica.snapshots,
+      send: replica.sendSnapshot,
       onInstall: () => this.tableRepair.onInstall(),
       onInstalled: (index, term) => this.#onInstalled(index, term),
       onKnown: (index, term) => {
-        raft.restore(index, term, clock.monotonicMs());
+        raft.restore(index, term, replica.clock.monotonicMs());
         planTurn();
       },
-      onFailure,
     });
   }
 
   #makeTableRepair(): TableRepair {
-    const { raft, planTurn } = this.#options;
-    const { store, disk, clock, random, logger, directory, snapshots, sendSnapshot, onFailure } =
-      this.#options.replica;
+    const { raft, planTurn, replica } = this.#options;
+    const { directory, snapshots, sendSnapshot } = replica;
     return new TableRepair({
-      store,
-      disk,
-      clock,
-      random,
-      logger,
-      directory,
+      ...replica,
       wholePath: snapshotPath(directory),
       bytesPerSecondMax: snapshots.bytesPerSecondMax,
       isAlone: this.#options.isAlone,
@@ -257,11 +243,12 @@ export class Maintenance {
       releaseHeld: () => this.#ranges.release(),
       install: (identity, atLeast) => this.snapshots.install(identity, atLeast),
       onProgress: planTurn,
-      onFailure,
     });
   }
 
-  /** From a replica that is odd to one of those that agree, in turn: another that is odd would only hand over again. */
+  /**
+   * A diverged leader prefers the replicas of the majority, in rotation. Another diverged replica would only transfer again.
+   */
   #handOver(): void {
     const { handOver } = this.#options;
     const { sources } = this.repair;
@@ -273,14 +260,9 @@ export class Maintenance {
   }
 
   #makeRepair(): DivergenceRepair {
-    const { raft } = this.#options;
-    const { id, disk, directory, clock, logger } = this.#options.replica;
+    const { raft, replica } = this.#options;
     return new DivergenceRepair({
-      id,
-      disk,
-      directory,
-      clock,
-      logger,
+      ...replica,
       leads: () => raft.role === 'leader',
       rebuild: (sources) => {
         this.snapshots.giveUp();
@@ -303,7 +285,7 @@ export class Maintenance {
       peers: () => this.#peers(),
       configurations: () => raft.configurations,
       send: sendSnapshot,
-      onOdd: (verdict) => this.repair.onOdd(verdict),
+      onDiverged: (verdict) => this.repair.onDiverged(verdict),
     });
   }
 
@@ -312,14 +294,14 @@ export class Maintenance {
     const { leader, configuration } = this.#options.raft;
     const { id: self } = this.#options.replica;
     const { members } = configuration;
-    // Who does not know its group still knows by the file `odd` whom it may ask.
+    // If the configuration is unknown, fall back to the sources recorded in the file `odd`.
     const known = members.length > 0 ? members.map(({ id }) => id) : this.repair.sources;
     const others = known.filter((id) => id !== self);
     if (leader !== null && leader !== self && !others.includes(leader)) others.push(leader);
     return others.sort((a, b) => Number(b === leader) - Number(a === leader) || a - b);
   }
 
-  /** The store holds what another node had applied up to `index`; the log goes on from there. */
+  /** A snapshot at `index` is in the store: resume Raft and the state machine from there. */
   #onInstalled(index: Index, term: Term): void {
     if (this.#stopped) return;
     const { raft, proposals, planTurn } = this.#options;
@@ -344,10 +326,9 @@ export class Maintenance {
   }
 
   /**
-   * Who belongs to the group has to be known before consensus goes on from what was installed. The file that it came from is
-   * there and whole: when the tables made of it cannot be read, it is installed once more.
-   * @returns null when it is.
-   * @throws CorruptionError when that has not helped.
+   * Reads the configuration of an installed snapshot, which Raft needs in order to resume. If the new tables are unreadable,
+   * reinstalls them from the snapshot file and returns null.
+   * @throws CorruptionError when reinstalling has not helped.
    */
   #configurationInstalled(index: Index, term: Term): Configuration | null {
     const { isAlone, replica } = this.#options;
@@ -359,9 +340,9 @@ export class Maintenance {
     } catch (error) {
       const isDamage = error instanceof CorruptionError && !isAlone() && store.noteDamage(error);
       if (!isDamage || this.#reinstalled === REINSTALLED_MAX) throw error;
-      rarely('who belongs to the group cannot be read of what was installed');
+      rarely('the configuration of an installed snapshot is unreadable');
       this.#reinstalled++;
-      // Until then nothing of it is shown, and nothing applied to it.
+      // Block reads and applying until the reinstall ends.
       this.tableRepair.rebuild();
       this.snapshots.reinstall({ index, term });
       return null;
@@ -369,9 +350,9 @@ export class Maintenance {
   }
 
   /**
-   * What was installed a moment ago may have rotted already: as at a start, nothing is shown and nothing applied before it
-   * has been fetched once more.
-   * @throws CorruptionError when nobody has another copy.
+   * Reloads the state machine. If the new tables are already damaged, blocks reads and applying until the state is fetched
+   * again.
+   * @throws CorruptionError when no other node has a copy.
    */
   #reloadIfReadable(): void {
     const { isAlone, replica } = this.#options;

@@ -1,7 +1,7 @@
 /**
- * Raft messages as plain arrays for MessagePack: `[type, term, ...fields]`, entries of an append packed into one byte
- * string so that their number costs nothing in the general encoder. The group's time, where a message tells it, comes last,
- * and versions that do not know it pass over it. See docs/formats.md, "Peer frames".
+ * Encodes Raft messages as arrays for MessagePack: `[type, term, ...fields]`. The entries of an append are packed into one
+ * byte string, which is faster than encoding each. The group's time comes last, so older versions ignore it. See
+ * docs/formats.md, "Peer frames".
  */
 
 import { unreachable } from '../base/assert.ts';
@@ -12,7 +12,7 @@ import type { ToldTime } from '../kv/steady_time.ts';
 import { type Entry, EntryKind, type Index } from '../log/entry.ts';
 import type { Message } from '../raft/message.ts';
 
-/** Consensus does not look at the time that comes with its messages: see `group_time.ts`. */
+/** A Raft message with the group's time attached (`group_time.ts`). Raft itself ignores the time. */
 export type TimedMessage = Message & { readonly time?: ToldTime };
 
 const Type = {
@@ -39,7 +39,7 @@ export class MessageFormatError extends EnvelopeError {
   }
 }
 
-/** Keeps the last packed entries: a leader sends the same array to all of its followers. */
+/** Caches the last packed entries, because a leader sends the same array to all followers. */
 export class MessageEncoder {
   #entries: readonly Entry[] | null = null;
   #packed: Uint8Array = new Uint8Array(0);
@@ -107,10 +107,7 @@ export class MessageEncoder {
   }
 }
 
-/**
- * Payloads of entries are views of the bytes that were decoded.
- * @throws MessageFormatError when the array is not a message.
- */
+/** The payloads of the entries are views of the input. @throws MessageFormatError when the array is not a message. */
 export function decodeMessage(fields: readonly unknown[]): TimedMessage {
   const term = integer(fields, 1);
   switch (fields[0]) {

@@ -1,8 +1,10 @@
 /**
- * What a turn leaves behind for the disk and for others, in the order that safety rests on: no message leaves before the
- * hard state it was made under, and those of earlier turns, are durable.
+ * Saves term and vote, and sends Raft's messages. No message is sent before the hard state of its turn, and of all earlier
+ * turns, is durable.
  */
+
 import { sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Term } from '../log/entry.ts';
 import type { Envelope, Output } from '../raft/output.ts';
@@ -13,16 +15,19 @@ export interface OutboxOptions extends Pick<ReplicaOptions, 'send' | 'onFailure'
   readonly raft: Pick<Raft, 'onHardStateDurable'>;
   readonly hardState: Pick<ReplicaOptions['hardState'], 'save'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** All that was held back has left. */
+  /** Called after the held-back messages were sent. */
   readonly onReleased: () => void;
 }
 
-/** A save may hang for good while heartbeats keep coming. Later messages are dropped, as the network might drop them. */
-const HELD_BACK_MAX = 1000;
+/**
+ * A save may hang for ever while heartbeats keep arriving. Messages beyond this limit are dropped, as a network may drop
+ * them.
+ */
+const HELD_BACK = size('held-back-messages', 1000, 16);
 
 export class Outbox {
   readonly #options: OutboxOptions;
-  /** Set while a hard state is being written: messages made under it wait. */
+  /** Messages that wait for a save; null if no save is running. */
   #heldBack: Envelope[] | null = null;
   #savesInFlight = 0;
   #stopped = false;
@@ -47,13 +52,12 @@ export class Outbox {
     if (this.#heldBack !== null) {
       if (this.#savesInFlight > 1) sometimes('messages wait for more than one save');
       for (const envelope of output.messages)
-        if (this.#heldBack.length < HELD_BACK_MAX) this.#heldBack.push(envelope);
+        if (this.#heldBack.length < HELD_BACK.value) this.#heldBack.push(envelope);
       return;
     }
     for (const { to, message } of output.messages) send(to, message);
   }
 
-  /** Nothing leaves any more. */
   stop(): void {
     this.#stopped = true;
   }

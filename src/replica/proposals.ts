@@ -1,25 +1,23 @@
 /**
- * Runs of writes that a leader has proposed and not answered yet. Each write has an entry of its own; those of a run are
- * consecutive, and are answered together.
+ * Tracks the runs of writes that a leader has proposed and not yet answered. Each write is one entry. The entries of a run
+ * are consecutive and are answered together.
  *
- * What an answer may say is decided here. `unavailable` means that the write was certainly not executed and never will
- * be: another entry must have been *applied* in its place. As long as that is not so, some node may hold the write in its
- * log, come to lead and commit it, however many leaders there were in between; then the answer is `unknown`.
+ * `unavailable` promises that a write never takes effect, so it is used only after another entry was *applied* at the
+ * write's index. Until then any node that has the write may become leader and commit it, and the answer is `unknown`.
  */
 
 import { assert } from '../base/assert.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely, sometimes } from '../base/rare.ts';
-import { errorResult, failure, type Result } from '../kv/result.ts';
+import { errorResult, type Result } from '../kv/result.ts';
 import type { RunDone } from '../kv/run.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
+import { NOT_LEADER } from './refusal.ts';
 
-/** The entry's place was given to a later proposal, or its fate lies hidden in a snapshot. */
+export { LEADER_REBUILDS, LEADER_REFETCHING as MENDING, NOT_LEADER } from './refusal.ts'; // FORWARD
+
+/** A later proposal reused the entry's index, or a snapshot hides whether the entry committed. */
 export const SUPERSEDED = errorResult('unknown', 'leadership changed: the write may or may not take effect');
-/** Another entry was applied in its place. */
-export const NOT_LEADER = errorResult('unavailable', 'this node does not lead');
-export const MENDING = failure('leader-refetching');
-export const LEADER_REBUILDS = failure('leader-rebuilding');
 
 const STOPPED = errorResult('unknown', 'the node stopped: the write may or may not take effect');
 const NOT_IN_TIME = errorResult(
@@ -28,27 +26,27 @@ const NOT_IN_TIME = errorResult(
 );
 
 export interface Proposal {
-  /** Of the first and the last entry. */
+  /** Indices of the run's first and last entry. */
   readonly first: Index;
   readonly last: Index;
   readonly term: Term;
   readonly bytes: number;
   readonly deadlineMs: number;
-  /** Why the rest of the run was not proposed; null: all of it was. */
+  /** Why the rest of the run was not proposed; null if all of it was. */
   readonly refusal: Result | null;
-  /** Of the entries decided so far; empty at first. */
+  /** Results of the entries decided so far. */
   readonly results: Result[];
   readonly done: RunDone;
 }
 
 export class Proposals {
-  /** Ascending by index, and so by deadline. */
+  /** Sorted by index, and therefore by deadline. */
   readonly #queue = new Queue<Proposal>();
   #bytes = 0;
-  /** All its entries are committed and applied. */
+  /** Called when all entries of a proposal are applied. */
   onCommitted: (proposal: Proposal) => void = () => {};
 
-  /** Payload bytes of all. */
+  /** Payload bytes of all pending proposals. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -57,16 +55,16 @@ export class Proposals {
     return this.#queue.size === 0;
   }
 
-  /** When `expire` has something to do; infinity: never. */
+  /** When `expire` is next due; infinity if nothing is pending. */
   get deadlineMs(): number {
     return this.#queue.first?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** @param proposal What this node has just appended to its log. */
+  /** Registers entries that this node has just appended to its log. */
   add(proposal: Proposal): void {
     const queue = this.#queue;
-    // Proposals of an earlier leadership from this index on are gone from our log, but another node may still hold them and,
-    // should it lead before these entries are committed, commit them.
+    // Our proposals of an earlier term at these indices were overwritten here. Another node may still have them and commit
+    // them, so their outcome is unknown.
     const superseded: Proposal[] = [];
     for (let old = queue.last; old !== null && old.last >= proposal.first; old = queue.last) {
       rarely('a proposal is superseded by a later leadership');
@@ -78,29 +76,29 @@ export class Proposals {
     for (const old of superseded) this.#giveUp(old, SUPERSEDED);
   }
 
-  /** Whether the entry, which is about to be applied, is the one that was proposed here. */
+  /** Whether the entry, which is about to be applied, was proposed by this node. */
   holds({ index, term }: Entry): boolean {
     const oldest = this.#queue.first;
     return oldest !== null && nextOf(oldest) === index && oldest.term === term;
   }
 
-  /** @param result Of the entry, when `holds` is true of it. */
+  /** @param result The entry's result. Required if `holds(entry)` is true. */
   onApplied(entry: Entry, result: Result | null): void {
     const oldest = this.#queue.first;
     if (oldest === null || nextOf(oldest) !== entry.index) return;
     if (this.holds(entry)) {
-      assert(result !== null, 'a wanted result is given');
+      assert(result !== null, 'the state machine returns a requested result');
       if (entry.index === oldest.last) this.onCommitted(oldest);
       this.#decide(oldest, result);
       return;
     }
-    // The rest of the run is lost with it: no log has those entries without this one.
+    // The rest of the run is lost too: no log has those entries without this one.
     sometimes('a proposal lost its place to another leader');
     this.#queue.shift();
     this.#answer(oldest, NOT_LEADER);
   }
 
-  /** They may be among what the snapshot up to `index` holds, or not: their entries are not seen here. */
+  /** Answers the proposals up to `index` with `unknown`: a snapshot does not show which entries it covers. */
   onSnapshot(index: Index): void {
     const queue = this.#queue;
     while (queue.first !== null && nextOf(queue.first) <= index) this.#decide(queue.first, SUPERSEDED);
@@ -114,7 +112,7 @@ export class Proposals {
     }
   }
 
-  /** Answers all of them. */
+  /** Answers all pending proposals with `unknown`. */
   stop(): void {
     while (this.#queue.first !== null) this.#decide(this.#queue.first, STOPPED);
   }

@@ -1,11 +1,12 @@
 /**
- * Carries out runs of reads whose moment has come, each in its order: a read that has to wait, for the group to learn that a
- * key has expired, say, holds up those behind it, so none sees less than one before it.
+ * Executes runs of confirmed reads, each run in order. A read that must wait, such as for a tick that expires a key, blocks
+ * the rest of its run. So no read sees an older state than the one before it.
  *
- * A run ends early when its answers are long or it has used up a slice of work: the caller comes back for the rest.
+ * A run ends early when its replies are large or its slice of work is used up. The caller then resubmits the rest.
  */
 
 import { Queue } from '../base/queue.ts';
+import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import { TurnShare } from '../io/turn_share.ts';
 import { itemsAsked } from '../kinds/vector_set/requests.ts';
@@ -16,53 +17,53 @@ import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { GroupTime } from './group_time.ts';
-import { NOT_LEADER } from './proposals.ts';
+import { NOT_LEADER } from './refusal.ts';
 
 export interface ReadRunsOptions {
   readonly stateMachine: Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'>;
   readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
   readonly time: Pick<GroupTime, 'tick' | 'nowMs'>;
-  /** Why nothing of the store may be shown to anybody; null: it may. */
+  /** The error for reads while the local state must not be read; otherwise null. */
   readonly refusal: () => Result | null;
 }
 
 interface ReadRun {
   readonly reads: readonly Read[];
   readonly results: Result[];
-  /** Of values in the results. */
+  /** Bytes of the values in `results`. */
   bytes: number;
-  /** Of its reads of named keys: see `slices.ts`. */
+  /** Cost of the run's point reads: see `slices.ts`. */
   cost: number;
-  /** What has expired by then is not seen. */
+  /** The group's time for this run. Keys that expired by then are invisible. */
   groupMs: number;
   readonly done: RunDone;
-  /** Ends the read of many keys that is half done. */
+  /** Cancels the multi-turn read in progress. */
   cancel: (() => void) | null;
 }
 
-/** Records that a read of many keys looks at in one turn. */
-const READ_RECORDS_PER_TURN = 2048;
-/** With the longest answer of one read it still fits into what nodes send each other. */
-const RUN_BYTES = 1024 * 1024;
+/** Records that a scan reads per turn. */
+const TURN_RECORDS = size('read-turn-records', 2048, 8);
+/** A run ends after this many reply bytes. With one more reply of maximum size, it still fits into a peer frame. */
+const RUN_BYTES = size('read-run-bytes', 1024 * 1024, 32);
 
-/** Scanning JSON costs about so many times as much as copying it. */
+/** Scanning JSON costs about this many times as much as copying it. */
 const JSON_WEIGHT = 16;
 
-/** Reads of keys that take several turns, at a time: each may gather a long answer. Further ones wait. */
-const GATHERING_MAX = 8;
+/** Concurrent multi-turn reads, each of which may build a large reply. Further ones queue. */
+const LONG_READS = size('concurrent-long-reads', 8, 1);
 const QUEUED_MAX = 1024;
 const TOO_MANY = errorResult('overloaded', `overloaded: ${QUEUED_MAX} long scans wait already`);
 
 export class ReadRuns {
-  /** Of all reads so far: see `slices.ts`. */
+  /** Total cost of all reads so far: see `slices.ts`. */
   cost = 0;
   #gathering = 0;
-  /** Runs whose next read waits for one of those to end. */
+  /** Runs that wait for a free slot for a multi-turn read. */
   readonly #queued = new Queue<ReadRun>();
   readonly #options: ReadRunsOptions;
-  /** For searches of vectors and long reads of named keys, of which many may arrive in one turn. */
+  /** Shares each turn among vector searches and large point reads, which may arrive in bulk. */
   readonly #share: TurnShare;
-  /** Those that wait for something. */
+  /** Runs that are paused for any reason. */
   readonly #waiting = new Set<ReadRun>();
 
   constructor(options: ReadRunsOptions) {
@@ -74,12 +75,12 @@ export class ReadRuns {
     return this.#waiting.size === 0;
   }
 
-  /** `done` is called once, maybe before this returns. */
+  /** `done` is called once, possibly before this returns. */
   run(reads: readonly Read[], groupMs: number, done: RunDone): void {
-    this.#goOn({ reads, results: [], bytes: 0, cost: 0, groupMs, done, cancel: null });
+    this.#continue({ reads, results: [], bytes: 0, cost: 0, groupMs, done, cancel: null });
   }
 
-  /** Answers all that wait. */
+  /** Refuses all paused runs. */
   stop(why: Result): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
@@ -89,11 +90,11 @@ export class ReadRuns {
     }
   }
 
-  /** @param admitted The place of a read that has been given its share of the turn. */
-  #goOn(run: ReadRun, admitted = -1): void {
+  /** @param admitted Position of a read that was already granted its share of the turn. */
+  #continue(run: ReadRun, admitted = -1): void {
     const { stateMachine, refusal } = this.#options;
     const { reads, results } = run;
-    while (results.length < reads.length && run.bytes < RUN_BYTES && run.cost < SLICE_COST) {
+    while (results.length < reads.length && run.bytes < RUN_BYTES.value && run.cost < SLICE_COST) {
       const refused = refusal();
       if (refused !== null) {
         run.done({ results, refusal: refused });
@@ -102,10 +103,10 @@ export class ReadRuns {
       const read = reads[results.length];
       if (isLongRead(read) && isVectorScan(read) && results.length !== admitted) {
         this.#waiting.add(run);
-        this.#share.run(() => this.#waiting.delete(run) && this.#goOn(run, results.length));
+        this.#share.run(() => this.#waiting.delete(run) && this.#continue(run, results.length));
         return;
       }
-      if (this.#gathering >= GATHERING_MAX && gathers(read)) {
+      if (this.#gathering >= LONG_READS.value && gathers(read)) {
         if (this.#queued.size >= QUEUED_MAX) {
           results.push(TOO_MANY);
           continue;
@@ -131,7 +132,10 @@ export class ReadRuns {
     run.done({ results, refusal: null });
   }
 
-  /** A read that goes in steps ends its run: later reads would see a later revision than the run reports. */
+  /**
+   * Adds a point read's cost. A multi-turn read ends its run, because later reads would see a newer revision than the run
+   * reports.
+   */
   #charge(run: ReadRun, read: PointRead, result: SteppedRead | Result | 'due'): void {
     const bytes = this.#options.stateMachine.touchedBytes;
     let cost = 'keys' in read ? read.keys.length * recordCost(0, 0) : 0;
@@ -149,10 +153,10 @@ export class ReadRuns {
     run.cancel = () => read.cancel();
     this.#waiting.add(run);
     const step = (): void => {
-      // Answered when the replica stopped.
+      // The run was answered by `stop`.
       if (!this.#waiting.has(run)) return;
       const refused = refusal();
-      const result = refused === null ? read.step(READ_RECORDS_PER_TURN) : null;
+      const result = refused === null ? read.step(TURN_RECORDS.value) : null;
       if (refused === null && result === null) {
         if (read.waits?.(resume) !== true) clock.after(0, resume);
         return;
@@ -162,7 +166,7 @@ export class ReadRuns {
       this.#gathering -= places;
       if (this.#queued.size > 0) clock.after(0, this.#startQueued);
       if (result !== null) {
-        if (this.#take(run, result)) this.#goOn(run);
+        if (this.#take(run, result)) this.#continue(run);
         return;
       }
       read.cancel();
@@ -173,7 +177,7 @@ export class ReadRuns {
     step();
   }
 
-  /** False: the run has ended, since what the read met is damaged. */
+  /** Adds a result. Returns false if the read hit damaged data, which ends the run. */
   #take(run: ReadRun, result: Result): boolean {
     if (isDamage(result)) {
       run.done({ results: run.results, refusal: result });
@@ -187,16 +191,16 @@ export class ReadRuns {
   }
 
   readonly #startQueued = (): void => {
-    while (this.#gathering < GATHERING_MAX) {
+    while (this.#gathering < LONG_READS.value) {
       const run = this.#queued.shift();
       if (run === null) return;
-      if (this.#waiting.delete(run)) this.#goOn(run);
+      if (this.#waiting.delete(run)) this.#continue(run);
     }
   };
 
   /**
-   * What the read met should have expired by now: the group must know that before a client does. The tick under way may
-   * have been proposed too early for it; the next one was not, unless the time that the read went by has been corrected.
+   * The read found a key that is due to expire. The expiry must be committed before a client sees it, so wait for a tick and
+   * retry. The tick in flight may be too early; the next is not, unless the group's time was corrected meanwhile.
    */
   #waitForTick(run: ReadRun): void {
     const { time } = this.#options;
@@ -208,13 +212,13 @@ export class ReadRuns {
         return;
       }
       run.groupMs = Math.min(run.groupMs, time.nowMs());
-      this.#goOn(run);
+      this.#continue(run);
     });
   }
 }
 
 function gathers(read: Read): boolean {
-  if (isVectorScan(read)) return itemsAsked(read) > READ_RECORDS_PER_TURN;
-  if (read.type === 'get-many') return read.keys.length > READ_RECORDS_PER_TURN;
-  return read.type === 'keys' || (read.type === 'range' && read.limit > READ_RECORDS_PER_TURN);
+  if (isVectorScan(read)) return itemsAsked(read) > TURN_RECORDS.value;
+  if (read.type === 'get-many') return read.keys.length > TURN_RECORDS.value;
+  return read.type === 'keys' || (read.type === 'range' && read.limit > TURN_RECORDS.value);
 }

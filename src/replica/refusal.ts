@@ -1,10 +1,13 @@
-/** What a client is told when consensus does not take what it asks for. */
+/** The errors with which a replica refuses a request without executing it. */
 import { unreachable } from '../base/assert.ts';
 import { errorResult, failure, type Result } from '../kv/result.ts';
 import type { Refusal } from '../raft/leader.ts';
-import { MENDING, NOT_LEADER } from './proposals.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
+export const NOT_LEADER = errorResult('unavailable', 'this node does not lead');
+export const CALLER_GONE = errorResult('unavailable', 'the client has gone');
+export const LEADER_REFETCHING = failure('leader-refetching');
+export const LEADER_REBUILDS = failure('leader-rebuilding');
 export const HANDING_OVER = errorResult('unavailable', 'leadership is being handed over');
 export const LEADER_OUT_OF_SPACE = failure('leader-out-of-space');
 export const LEADER_DISK_HUNG = errorResult(
@@ -24,7 +27,7 @@ export function refusalResult(
     case 'handing-over':
       return HANDING_OVER;
     case 'mending':
-      return MENDING;
+      return LEADER_REFETCHING;
     case 'overloaded': {
       const bytesMax = Math.min(proposalBytesMax, flow.uncommittedBytesMax);
       return errorResult('overloaded', `overloaded: more than ${bytesMax} bytes of writes wait`);
@@ -33,5 +36,3 @@ export function refusalResult(
       return unreachable(why);
   }
 }
-
-export const CALLER_GONE = errorResult('unavailable', 'the client has gone');

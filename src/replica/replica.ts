@@ -1,31 +1,33 @@
 /**
- * One Raft group on one node: joins the consensus core, the log and the state machine.
+ * One Raft group on one node: connects Raft, the log and the state machine.
  *
- * Everything that arrives in a turn of the event loop is only taken in; at the end of the turn `#turn` does the rest
- * in one go: one append per follower, one write to the log, one round for all reads, then what is committed is applied
- * and answered. What safety rests on has a place each: no message leaves before the hard state it was made under is
- * durable (`outbox.ts`); an entry is applied only when it is committed and durable here (`applier.ts`); a read is
- * answered when consensus has vouched for it and what it must see is applied (`replica_reads.ts`); what an answer to a
- * write may say (`proposals.ts`); the state is kept whole (`state_care.ts`).
+ * Requests and messages are only queued as they arrive. At the end of the event-loop turn, `#turn` processes them as a
+ * batch: one append per follower, one log write and one heartbeat round for all reads. Then it applies and answers the
+ * committed entries.
+ *
+ * Each safety rule has its own file:
+ * - `outbox.ts`: no message is sent before its term and vote are durable.
+ * - `applier.ts`: an entry is applied only when it is committed and locally durable.
+ * - `replica_reads.ts`: a read runs only when its read index is confirmed and applied.
+ * - `proposals.ts`: a write is reported as not executed only if it can never commit.
+ * - `maintenance.ts`: a damaged or diverged state is not served.
  */
 
 import { toError } from '../base/errors.ts';
 import { Histogram } from '../base/histogram.ts';
-import { maybe, rarely, sometimes } from '../base/rare.ts';
+import { maybe, rarely } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
 import {
   type Administration,
   type Evaluated,
   isAdministration,
   isEvaluated,
-  isMembershipChange,
   isWrite,
   type Read,
   type Write,
 } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
-import { type Caller, isUnavailable, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
-import { lendEncodedWrite } from '../kv/write_codec.ts';
+import { type Caller, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -38,18 +40,18 @@ import { configurationIfReadable } from './known_configuration.ts';
 import { Maintenance } from './maintenance.ts';
 import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
-import { LEADER_REBUILDS, MENDING, NOT_LEADER, Proposals } from './proposals.ts';
-import { CALLER_GONE, LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, refusalResult } from './refusal.ts';
+import { Proposals } from './proposals.ts';
+import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, LEADER_REFETCHING, NOT_LEADER } from './refusal.ts';
 import type { DivergenceRepair } from './repair/divergence_repair.ts';
 import { checkFit } from './repair/log_damage.ts';
 import type { StateComparison } from './repair/state_comparison.ts';
 import type { TableRepair } from './repair/table_repair.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
-import { ScriptQueue } from './script_queue.ts';
+import { ReplicaWrites } from './replica_writes.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 
-/** Entries that a follower may have to apply and still answers reads itself. */
+/** A follower serves reads itself only while at most this many committed entries are unapplied. */
 export const SERVING_LAG_MAX = 10_000;
 
 export class Replica {
@@ -62,45 +64,39 @@ export class Replica {
 
   readonly #outbox: Outbox;
   readonly #proposals = new Proposals();
-  readonly #scripts: ScriptQueue;
+  readonly #writes: ReplicaWrites;
   readonly #time: GroupTime;
   readonly #reads: ReplicaReads;
   readonly #applier: Applier;
   readonly #administrator: Administrator;
-  readonly #care: Maintenance;
+  readonly #maintenance: Maintenance;
   readonly #disks: DiskPolicy;
 
-  /** Writes proposed; from there to the turn that applies them; applying, by turn. */
+  /** Metrics: writes proposed, time from proposal to apply, and time spent applying per turn. */
   readonly counts = { proposals: 0, commits: new Histogram(), applies: new Histogram() };
   #turnAtMs = 0;
-  /** The highest commit index that a leader has told, which may lie past this log. */
+  /** The highest commit index received from a leader. It may lie beyond our log. */
   #heardCommitIndex: Index = 0;
 
   #lastConfigurations: readonly Configuration[];
-  /** Who belongs to the group, as this node knows it, has changed: see `raft.configurations`. */
+  /** Called when `raft.configurations` has changed. */
   onMembersChange: () => void = () => {};
 
   #lastLeader: NodeId | null = null;
   #lastTerm: Term = 0;
-  /** The leader of the group, as this node knows it, has changed. */
+  /** Called when the known leader or the term has changed. */
   onLeaderChange: (leader: NodeId | null) => void = () => {};
 
-  /** @throws CorruptionError when log and tables do not fit together, or what is needed to start cannot be read. */
+  /** @throws CorruptionError when the log and the tables do not fit together, or data needed to start is unreadable. */
   constructor(options: ReplicaOptions) {
     const { log, store, hardState, clock, stateMachine, timing } = options;
     this.#options = options;
     checkFit(log, store);
     const known = configurationIfReadable(stateMachine, options.founders, store);
     const raft = new Raft({
-      id: options.id,
+      ...options,
       voters: options.founders.voters,
       configuration: known,
-      addresses: options.addresses,
-      log,
-      random: options.random,
-      timing,
-      flow: options.flow,
-      clockDriftPpmMax: options.clockDriftPpmMax,
       snapshots: {
         get index() {
           return store.flushedIndex;
@@ -128,7 +124,7 @@ export class Replica {
       abandonReads: () => this.#reads.expire(Number.POSITIVE_INFINITY),
       abandonWrites: () => this.#proposals.expire(Number.POSITIVE_INFINITY),
     });
-    this.#care = new Maintenance({
+    this.#maintenance = new Maintenance({
       replica: options,
       raft,
       proposals: this.#proposals,
@@ -138,54 +134,38 @@ export class Replica {
     });
     if (stateMachine.isUnreadable || known === UNKNOWN_CONFIGURATION) this.tableRepair.rebuild();
     this.#time = new GroupTime({
-      id: options.id,
-      clock,
-      logger: options.logger,
+      ...options,
       settlingMs: options.clockSettlingMs,
-      stateMachine,
       leads: () => this.isLeader,
-      isInTheWay: () => this.#care.retention.isInTheWay,
+      isInTheWay: () => this.#maintenance.retention.pinsLog,
       propose: (write, done) => this.propose(write, done),
       planTurn,
-      commonRevision: options.commonRevision,
       backfillPauseMs: options.vectors?.backfillPauseMs,
     });
     this.#reads = new ReplicaReads({
-      raft,
-      store,
-      stateMachine,
-      clock,
-      time: this.#time,
-      answerTimeoutMs,
-      staleWaitMs: timing.electionTimeoutMs,
-      refusal: () => this.#care.refusal,
-      planTurn,
-    });
-    this.#scripts = new ScriptQueue({
       ...options,
-      refusal: () => this.#refusalToWrite() ?? this.#care.refusal,
-      term: () => raft.term,
-      timeMs: () => this.#time.nowMs(),
-      propose: (write, timeMs, done) => this.#proposeRun([write], done, timeMs),
-    });
-    this.#administrator = new Administrator({
-      id: options.id,
-      answerTimeoutMs,
-      proposalBytesMax: options.proposalBytesMax,
-      flow: options.flow,
       raft,
-      clock,
-      transferLeadership: (to) => this.transferLeadership(to),
+      time: this.#time,
+      staleWaitMs: timing.electionTimeoutMs,
+      refusal: () => this.#maintenance.refusal,
       planTurn,
     });
+    const parts = {
+      raft,
+      proposals: this.#proposals,
+      maintenance: this.#maintenance,
+      isStopped: () => this.#stopped,
+      transferLeadership: (to: NodeId | null) => this.transferLeadership(to),
+      planTurn,
+    };
+    this.#writes = new ReplicaWrites(options, { ...parts, time: this.#time, counts: this.counts });
+    this.#administrator = new Administrator({ ...options, ...parts, reads: this.#reads });
     this.#applier = new Applier({
-      log,
-      store,
-      stateMachine,
+      ...options,
       raft,
       proposals: this.#proposals,
       outbox: this.#outbox,
-      snapshots: this.#care.snapshots,
+      snapshots: this.#maintenance.snapshots,
       tableRepair: this.tableRepair,
       isAlone: () => this.isAlone,
       onConfiguration: (entry) => this.#administrator.onConfiguration(entry),
@@ -202,23 +182,21 @@ export class Replica {
     this.#planTurn();
   }
 
-  /** What repairs this replica's tables, and gives out ranges to those who repair theirs. */
   get tableRepair(): TableRepair {
-    return this.#care.tableRepair;
+    return this.#maintenance.tableRepair;
   }
 
-  /** Compares what is applied here with what others apply; null: without a digest of it. */
+  /** Null if the state machine keeps no digests. */
   get comparison(): StateComparison | null {
-    return this.#care.comparison;
+    return this.#maintenance.comparison;
   }
 
-  /** What is done when that finds this replica to be the odd one out. */
   get repair(): DivergenceRepair {
-    return this.#care.repair;
+    return this.#maintenance.repair;
   }
 
   get vectors(): Maintenance['vectors'] {
-    return this.#care.vectors;
+    return this.#maintenance.vectors;
   }
 
   get leader(): NodeId | null {
@@ -229,12 +207,11 @@ export class Replica {
     return this.#raft.role === 'leader';
   }
 
-  /** The consensus state, to look at. */
   get raft(): RaftView {
     return this.#raft;
   }
 
-  /** By how much this node's wall clock is ahead of the group's time; negative: behind. */
+  /** How far this node's wall clock is ahead of the group's time; negative if it is behind. */
   get clockAheadMs(): number {
     return this.#time.clockAheadMs;
   }
@@ -243,164 +220,79 @@ export class Replica {
     return this.#options.store.appliedIndex;
   }
 
-  /** Nothing is asked of it or told to it any more; its store may still finish what it was doing. */
+  /** The replica accepts no more requests or messages. Its store may still be finishing background work. */
   get isStopped(): boolean {
     return this.#stopped;
   }
 
-  /** Another state takes the place of what the store holds, or does once more: consensus may not be told of it yet. */
+  /** A snapshot is replacing the store's contents, and Raft may not know of it yet. */
   get isInstalling(): boolean {
-    return this.#care.snapshots.isInstalling;
+    return this.#maintenance.snapshots.isInstalling;
   }
 
   get isFetchingSnapshot(): boolean {
-    return this.#care.snapshots.isBusy;
+    return this.#maintenance.snapshots.isBusy;
   }
 
-  /** Entries that are known to be committed and are not applied here. */
+  /** The number of entries that are known to be committed but are not applied here. */
   get lag(): number {
     return Math.max(0, Math.max(this.#heardCommitIndex, this.#raft.commitIndex) - this.appliedIndex);
   }
 
-  /** Reads that this node is asked for are better answered here than passed on: it knows whom to ask and keeps up. */
+  /** Whether this node should serve reads itself instead of forwarding them: it knows the leader and keeps up. */
   get servesReads(): boolean {
-    if (this.#canApplyNothing || this.#options.log.damagedCount > 0) return false;
-    if ((this.#care.lacksSpace || this.#disks.isSick) && !this.isLeader) return false;
+    if (this.#maintenance.canApplyNothing || this.#options.log.damagedCount > 0) return false;
+    if ((this.#maintenance.lacksSpace || this.#disks.isSick) && !this.isLeader) return false;
     return this.#raft.leader !== null && this.#raft.commitIndex - this.appliedIndex <= SERVING_LAG_MAX;
   }
 
-  get #canApplyNothing(): boolean {
-    return this.tableRepair.isBlocked || this.tableRepair.mustRebuild;
-  }
-
-  /** Nobody else holds what this node holds. */
+  /** This node is the only member of its group. */
   get isAlone(): boolean {
     const { members } = this.#raft.configuration;
     return members.length === 1 && members[0].id === this.#options.id;
   }
 
-  /** Nothing that was asked of this node waits for an answer. */
+  /** No request is pending. */
   get isIdle(): boolean {
-    return this.#proposals.isIdle && this.#scripts.isIdle && this.#administrator.isIdle && this.#reads.isIdle;
+    return (
+      this.#proposals.isIdle &&
+      this.#writes.scripts.isIdle &&
+      this.#administrator.isIdle &&
+      this.#reads.isIdle
+    );
   }
 
   /**
-   * Orders a write. `done` is called once, later: with its result when it is applied; `unavailable` when it was
-   * certainly not executed; `unknown` when that cannot be told.
+   * Proposes a write. `done` is called once: with the result when the write is applied, with `unavailable` if it certainly
+   * was not executed, or with `unknown` if the outcome is uncertain.
    */
   propose(write: Write, done: Done): void {
-    this.#proposeOrHold([write], ({ results, refusal }) => done(refusal ?? results[0]), null);
+    this.#writes.propose([write], ({ results, refusal }) => done(refusal ?? results[0]), null);
   }
 
-  /** The effects of a running script must be the next entry. */
-  #proposeOrHold(writes: readonly Write[], done: RunDone, caller: Caller | null): void {
-    if (!this.#scripts.isRunning) {
-      this.#proposeRun(writes, done);
-      return;
-    }
-    this.#scripts.hold(() => {
-      if (caller?.hasGivenUp === true) done({ results: [], refusal: CALLER_GONE });
-      else this.#proposeRun(writes, done);
-    });
-  }
-
-  /** Appends an entry for each write, up to the first one that is refused. */
-  #proposeRun(writes: readonly Write[], done: RunDone, atMs?: number): void {
-    let refusal = this.#refusalToWrite();
-    if (refusal !== null) {
-      done({ results: [], refusal });
-      return;
-    }
-    if (maybe('unasked-transfer')) this.transferLeadership(null);
-    const { log, clock, answerTimeoutMs } = this.#options;
-    const first = log.lastIndex + 1;
-    const timeMs = atMs ?? this.#time.nowMs();
-    let bytes = 0;
-    for (const write of writes) {
-      // The log copies it.
-      const payload = lendEncodedWrite(write, timeMs, this.#time.commonRevision);
-      refusal = this.#append(payload, this.#proposals.bytes + bytes);
-      if (refusal !== null) break;
-      bytes += payload.length;
-    }
-    const last = log.lastIndex;
-    if (refusal !== null && last < first) {
-      // An overloaded leader says so of the whole run: handed back, the rest would come again at once.
-      if (isUnavailable(refusal)) done({ results: [], refusal });
-      else done({ results: Array<Result>(writes.length).fill(refusal), refusal: null });
-      return;
-    }
-    const deadlineMs = clock.monotonicMs() + answerTimeoutMs;
-    this.counts.proposals += last - first + 1;
-    this.#proposals.add({
-      first,
-      last,
-      term: this.#raft.term,
-      bytes,
-      deadlineMs,
-      refusal,
-      results: [],
-      done,
-    });
-    this.#planTurn();
-  }
-
-  #refusalToWrite(): Result | null {
-    if (this.#stopped || this.#raft.role !== 'leader') return NOT_LEADER;
-    if (this.#canApplyNothing) {
-      rarely('a leader refuses a write that it could not apply');
-      return LEADER_REBUILDS;
-    }
-    if (!this.#care.lacksSpace) return null;
-    rarely('a leader refuses a write for want of space');
-    return LEADER_OUT_OF_SPACE;
-  }
-
-  /** Returns why it was not appended, or null. */
-  #append(payload: Uint8Array, pendingBytes: number): Result | null {
-    if (maybe('spurious-refusal')) return NOT_LEADER;
-    const isFull = pendingBytes > 0 && pendingBytes + payload.length > this.#options.proposalBytesMax;
-    const index = isFull ? 'overloaded' : this.#raft.propose(payload);
-    if (typeof index === 'number') return null;
-    if (index === 'handing-over') sometimes('a write is refused while leadership is handed over');
-    return refusalResult(index, this.#options);
-  }
-
-  /** Answers a question about the group, or changes who belongs to it; `done` as in `propose`. */
+  /** Executes a MEMBER command. `done` is called as in `propose`. */
   administer(request: Administration, done: Done): void {
-    if (this.#stopped || this.#raft.role !== 'leader') done(NOT_LEADER);
-    else if (this.#canApplyNothing && isMembershipChange(request)) {
-      // It might even be the only one with another copy that is to go.
-      rarely('a leader refuses a change of members that it could not apply');
-      done(LEADER_REBUILDS);
-    } else if (this.#care.lacksSpace && isMembershipChange(request)) done(LEADER_OUT_OF_SPACE);
-    else if (request.type === 'member-list') {
-      // Another node may lead by now, and have changed the group.
-      this.#reads.confirm((result) => {
-        if (result.type === 'ok') this.#administrator.run(request, done);
-        else done(result);
-      });
-    } else this.#administrator.run(request, done);
+    this.#administrator.run(request, done);
   }
 
-  /** Carries out a run, as far as this node can; `done` is called once, maybe before this returns. */
+  /** Executes a run, or a prefix of it. `done` is called once, possibly before this returns. */
   execute(run: Run, done: RunDone, caller: Caller | null = null): void {
     const [first] = run;
     if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));
-    // As results, since the router would wait for another leader after a refusal.
+    // Report these as results, because after a refusal the router would wait for another leader.
     else if (this.#disks.blocks(first)) done({ results: run.map(() => LEADER_DISK_HUNG), refusal: null });
-    else if (isEvaluated(first)) this.#scripts.add(run as readonly Evaluated[], done, caller);
-    else if (isWrite(first)) this.#proposeOrHold(run as readonly Write[], done, caller);
+    else if (isEvaluated(first)) this.#writes.scripts.add(run as readonly Evaluated[], done, caller);
+    else if (isWrite(first)) this.#writes.propose(run as readonly Write[], done, caller);
     else this.read(run as readonly Read[], done);
   }
 
   /**
-   * Reads of equal terms. They are refused as `unavailable` when nobody could vouch for them in time: a leader vouches for
-   * itself, a follower asks it. `stale` ones are answered by any node, see `stale_reads.ts`.
+   * Executes reads that share their consistency options. They fail with `unavailable` if no leader confirms them in time.
+   * Any node serves `stale` reads: see `stale_reads.ts`.
    */
   read(reads: readonly Read[], done: RunDone): void {
     const { terms } = reads[0];
-    if (terms?.consistency === 'stale' && !this.#stopped && this.#care.refusal === null) {
+    if (terms?.consistency === 'stale' && !this.#stopped && this.#maintenance.refusal === null) {
       this.#reads.addStale(reads, terms, done);
       if (!this.#reads.isStaleIdle) this.#setTimer();
       return;
@@ -416,17 +308,17 @@ export class Replica {
   }
 
   #refusalToRead(): Result | null {
-    const { refusal, lacksSpace } = this.#care;
+    const { refusal, lacksSpace } = this.#maintenance;
     if (refusal !== null) return refusal;
     if (this.#stopped || this.#raft.leader === null) return NOT_LEADER;
     if (this.#raft.role !== 'leader') return null;
-    if (this.#options.log.damagedCount > 0) return MENDING;
+    if (this.#options.log.damagedCount > 0) return LEADER_REFETCHING;
     if (!lacksSpace || this.appliedIndex >= this.#raft.commitIndex) return null;
-    rarely('a leader refuses a read of what it cannot apply for want of space');
+    rarely('a leader with a full disk refuses a read');
     return LEADER_OUT_OF_SPACE;
   }
 
-  /** See `Raft.transferLeadership`. Writes are answered `unavailable` until it is settled who leads. */
+  /** See `Raft.transferLeadership`. Writes are answered `unavailable` until the transfer ends. */
   transferLeadership(to: NodeId | null): NodeId | null {
     if (this.#stopped) return null;
     const successor = this.#raft.transferLeadership(to);
@@ -434,7 +326,7 @@ export class Replica {
     return successor;
   }
 
-  /** Takes in a message of a peer. */
+  /** Handles a Raft message from a peer. */
   step(from: NodeId, message: TimedMessage): void {
     if (this.#stopped) return;
     if (message.term >= this.#raft.term) this.#time.hear(message);
@@ -445,35 +337,35 @@ export class Replica {
     this.#planTurn();
   }
 
-  /** What was sent to a peer and not answered may be lost. */
+  /** Unanswered messages to the peer may have been lost. */
   onPeerReset(peer: NodeId): void {
     if (this.#stopped) return;
     this.#raft.onPeerReset(peer);
-    this.#care.onPeerReset(peer);
+    this.#maintenance.onPeerReset(peer);
     this.#planTurn();
   }
 
-  /** A connection with a peer has ended, in either direction: its process may have. See `Raft.onPeerLost`. */
+  /** A connection to or from the peer has closed: see `Raft.onPeerLost`. */
   onPeerLost(peer: NodeId): void {
     if (this.#stopped) return;
     this.#raft.onPeerLost(peer);
     this.#planTurn();
   }
 
-  /** Takes in what a peer says about its state. @throws EnvelopeError `FORMAT`; DiskError. */
+  /** Handles a snapshot or digest message from a peer. @throws EnvelopeError `FORMAT`; DiskError. */
   stepSnapshot(from: NodeId, message: SnapshotMessage): void {
-    if (!this.#stopped) this.#care.onMessage(from, message);
+    if (!this.#stopped) this.#maintenance.onMessage(from, message);
   }
 
-  /** Answers everything that waits (`unknown` or `unavailable`) and does nothing from here on. */
+  /** Stops the replica, and answers every pending request with `unknown` or `unavailable`. */
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer?.cancel();
     this.#applier.abandon();
     this.#outbox.stop();
-    this.#care.stop();
-    this.#scripts.stop();
+    this.#maintenance.stop();
+    this.#writes.scripts.stop();
     this.#proposals.stop();
     this.#administrator.stop();
     this.#reads.stop();
@@ -505,17 +397,17 @@ export class Replica {
     this.#reads.expire(nowMs);
     this.#reads.ask(nowMs);
     const output = this.#raft.takeOutput();
-    this.#care.takeOffer(output);
+    this.#maintenance.takeOffer(output);
     this.#disks.onOutput(output, nowMs);
     this.#outbox.persistAndSend(output);
     if (output.isUnfinished) this.#planTurn();
     this.#options.flush();
     if (this.appliedIndex < this.#raft.commitIndex) this.#apply();
-    this.#scripts.onApplied();
-    this.#care.review(nowMs);
+    this.#writes.scripts.onApplied();
+    this.#maintenance.review(nowMs);
     this.#reads.review(output.reads, nowMs);
     this.#time.review(nowMs);
-    this.#care.reportDamage(nowMs);
+    this.#maintenance.reportDamage(nowMs);
     this.#noticeLeader();
     this.#noticeMembers();
     this.#setTimer();
@@ -531,7 +423,7 @@ export class Replica {
   #onDurable(index: Index): void {
     if (this.#stopped) return;
     try {
-      // Where damaged entries are mended, those behind them are read: the disk may refuse that.
+      // After a damaged entry is restored, Raft rereads the later entries, and that read may fail.
       this.#raft.onDurable(index, this.#options.clock.monotonicMs());
       this.#planTurn();
     } catch (error) {
@@ -561,7 +453,7 @@ export class Replica {
     this.onLeaderChange(leader);
   }
 
-  /** One timer for the core's deadline and the oldest requests; late ones are harmless, so it is only moved forward. */
+  /** One timer serves all deadlines. Firing too early is harmless, so it is rescheduled only for an earlier deadline. */
   #setTimer(): void {
     const atMs = Math.min(
       this.#raft.deadlineMs,
@@ -578,7 +470,8 @@ export class Replica {
 
   readonly #onTimer = (): void => {
     this.#timer = null;
-    // After a long turn timers fire before sockets are read, and the messages that prevent a timeout may be waiting there.
+    // Defer the check: after a long turn, timers fire before sockets are read, and a waiting message may prevent the
+    // timeout.
     this.#planTurn();
   };
 }

@@ -1,4 +1,4 @@
-/** What a replica is made of: its parts of the disk, its seams, and how it reaches others. */
+/** Everything that a replica needs: its storage, its seams, and callbacks to reach its peers. */
 
 import type { Clock } from '../io/clock.ts';
 import type { Disk } from '../io/disk.ts';
@@ -24,9 +24,9 @@ import type { SnapshotLimits } from './transfer/snapshots.ts';
 
 export interface ReplicaOptions {
   readonly id: NodeId;
-  /** Who belongs to the group as long as no entry says more; nobody: this node waits to be told. */
+  /** The initial configuration. Empty on a node that waits to join a group. */
   readonly founders: Configuration;
-  /** See `readdressed`. */
+  /** Address overrides: see `readdressed`. */
   readonly addresses: Addresses;
   readonly timing: RaftTiming;
   readonly flow: FlowLimits;
@@ -34,14 +34,14 @@ export interface ReplicaOptions {
   readonly clockDriftPpmMax: number | null;
   readonly disk: Disk;
   readonly diskStatus: () => DiskStatus;
-  /** Where a fetched snapshot goes. */
+  /** The directory for fetched snapshots. */
   readonly directory: string;
   readonly snapshots: SnapshotLimits;
   readonly log: GroupLog;
   readonly hardState: HardStateFile;
   readonly store: Store;
   readonly stateMachine: StateMachine;
-  /** Not null: a member runs a version that could not apply this. */
+  /** Returns an error if some member runs a version that cannot apply this write. */
   readonly upgradeRefusal?: (write: Write) => Result | null;
   readonly vectors?: VectorTuning | undefined;
   readonly interpret: Interpreter;
@@ -50,28 +50,28 @@ export interface ReplicaOptions {
   readonly clockSettlingMs?: number | undefined;
   readonly random: Random;
   readonly logger: Logger;
-  /** A proposal that is not decided after this long is answered `unknown`, a read `unavailable`. */
+  /** After this long, a pending write is answered `unknown` and a pending read `unavailable`. */
   readonly answerTimeoutMs: number;
-  /** Payload bytes proposed and not applied yet; more is refused. */
+  /** Limit on the payload bytes that are proposed and not yet applied. */
   readonly proposalBytesMax: number;
   /** Best effort; a message that cannot be sent is dropped and `onPeerReset` called. */
   readonly send: (to: NodeId, message: TimedMessage) => void;
-  /** As `send`, of what nodes say to each other to fetch a snapshot. */
+  /** Like `send`, for snapshot and digest messages. */
   readonly sendSnapshot: (to: NodeId, message: SnapshotMessage) => void;
   /** The peer is not known to speak revision 3 of the protocol. */
   readonly isEarlier: (peer: NodeId) => boolean;
   /** The revision of the protocol that every member is known to understand; absent: this node's own. */
   readonly commonRevision?: () => number;
-  /** Sends the gathered messages, writes the log's pending records and starts their sync. */
+  /** Sends the buffered messages, writes the log's pending records and starts their sync. */
   readonly flush: () => void;
-  /** The replica met damage or a failed disk and must not go on. */
+  /** Reports fatal damage or a failed disk. The replica must then be stopped. */
   readonly onFailure: (error: Error) => void;
 }
 
-/** How a request is answered: called once. */
+/** Receives the result of a request, exactly once. */
 export type Done = (result: Result) => void;
 
-/** The consensus core, to look at. */
+/** The read-only part of `Raft`. */
 export type RaftView = Omit<
   Raft,
   | 'tick'

@@ -1,7 +1,6 @@
 /**
- * Reads of one replica. Those that are asked for in one turn go together: consensus vouches for an index, by a round or by
- * the lease, and once that is applied they are answered from the state machine. Stale reads have a way of their own
- * (`stale_reads.ts`) and end in the same place.
+ * A replica's reads. The reads of one turn form a batch. Raft confirms a read index for the batch, by a heartbeat round or
+ * by the lease, and the reads run once that index is applied. Stale reads skip this confirmation (`stale_reads.ts`).
  */
 import { sometimes } from '../base/rare.ts';
 import type { Read, StaleTerms } from '../kv/request.ts';
@@ -14,8 +13,8 @@ import type { ReadBasis } from '../raft/message.ts';
 import type { ReadState } from '../raft/output.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { GroupTime } from './group_time.ts';
-import { NOT_LEADER } from './proposals.ts';
 import { ReadRuns, type ReadRunsOptions } from './read_runs.ts';
+import { NOT_LEADER } from './refusal.ts';
 import type { Done } from './replica_options.ts';
 import { StaleReads } from './stale_reads.ts';
 
@@ -24,7 +23,7 @@ export interface ReplicaReadsOptions extends ReadRunsOptions {
   readonly store: Pick<Store, 'appliedIndex'>;
   readonly time: GroupTime;
   readonly answerTimeoutMs: number;
-  /** How long a stale read waits for its proof. */
+  /** How long a stale read waits for a proof of freshness. */
   readonly staleWaitMs: number;
   readonly planTurn: () => void;
 }
@@ -34,17 +33,17 @@ interface PendingRun {
   readonly done: RunDone;
 }
 
-/** Runs that were asked for in one turn and go together. */
+/** The runs that arrived in one turn and share a read index. */
 interface ReadBatch {
   readonly runs: readonly PendingRun[];
-  /** Asked for by `confirm`: no read. */
+  /** Set by `confirm`, whose batch has no reads. */
   readonly onConfirmed?: Done;
   readonly basis: ReadBasis;
   readonly askedAtMs: number;
   readonly deadlineMs: number;
 }
 
-/** Of the reads of one turn: thousands of long ones would keep heartbeats waiting. */
+/** Limit on the cost of one turn's reads, so that thousands of large reads do not delay heartbeats. */
 const TURN_COST = 2 * SLICE_COST;
 
 const NOT_IN_TIME = errorResult('unavailable', 'no leader has vouched for the read in time');
@@ -52,10 +51,10 @@ const STOPPING = errorResult('unavailable', 'the node is stopping');
 
 export class ReplicaReads {
   readonly #options: ReplicaReadsOptions;
-  /** Of this turn, by what is to vouch for them. */
+  /** This turn's runs, by the kind of confirmation that they need. */
   readonly #arriving: Record<ReadBasis, PendingRun[]> = { round: [], lease: [] };
   #nextId = 1;
-  /** Handed to the core, not confirmed yet; oldest first. */
+  /** Batches that wait for a read index, oldest first. */
   readonly #unconfirmed = new Map<number, ReadBatch>();
   /** Confirmed, waiting for their index to be applied. */
   #confirmed: { index: Index; batch: ReadBatch }[] = [];
@@ -88,7 +87,7 @@ export class ReplicaReads {
     return this.#stale.isIdle;
   }
 
-  /** When `expire` has something to do; infinity: never. */
+  /** When `expire` is next due; infinity if nothing is pending. */
   get deadlineMs(): number {
     let atMs = this.#stale.deadlineMs;
     for (const { deadlineMs } of this.#unconfirmed.values()) {
@@ -105,7 +104,7 @@ export class ReplicaReads {
     this.#options.planTurn();
   }
 
-  /** `done` is told `ok` once it is certain that this node, which leads, still did when this was called. */
+  /** Calls `done` with `ok` once a quorum has confirmed that this node was still the leader at the time of the call. */
   confirm(done: Done): void {
     const { clock, raft, answerTimeoutMs, planTurn } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -122,18 +121,17 @@ export class ReplicaReads {
     planTurn();
   }
 
-  /** See `StaleReads.read`. */
   addStale(reads: readonly Read[], terms: StaleTerms, done: RunDone): void {
     this.#stale.read(reads, terms, this.#options.clock.monotonicMs(), done);
   }
 
-  /** Asks the core to vouch for what has arrived. */
+  /** Requests a read index for this turn's reads. */
   ask(nowMs: number): void {
     this.#ask('round', nowMs);
     this.#ask('lease', nowMs);
   }
 
-  /** What the core has vouched for, or not, in this turn; behind what was applied in it. */
+  /** Takes this turn's read indices and runs the reads that are ready. Call after applying entries. */
   review(answers: readonly ReadState[], nowMs: number): void {
     this.#take(answers, nowMs);
     this.#stale.onApplied(this.#options.store.appliedIndex, nowMs);
@@ -141,11 +139,11 @@ export class ReplicaReads {
     this.#run();
   }
 
-  /** Refuses what has waited for too long. */
+  /** Refuses the reads whose deadline has passed. */
   expire(nowMs: number): void {
     for (const [id, batch] of this.#unconfirmed) {
       if (batch.deadlineMs > nowMs) break;
-      sometimes('a read is not vouched for in time');
+      sometimes('a read is not confirmed in time');
       this.#unconfirmed.delete(id);
       refuse(batch, NOT_IN_TIME);
     }
@@ -156,7 +154,7 @@ export class ReplicaReads {
     for (const { batch } of waiting) if (batch.deadlineMs <= nowMs) refuse(batch, NOT_IN_TIME);
   }
 
-  /** Answers everything that waits. */
+  /** Refuses all pending reads. */
   stop(): void {
     const batches = [...this.#unconfirmed.values(), ...this.#confirmed.map(({ batch }) => batch)];
     const waiting = Object.values(this.#arriving).flat();
@@ -180,7 +178,7 @@ export class ReplicaReads {
     this.#options.raft.readIndex(id, basis, nowMs);
   }
 
-  /** For stale reads: the read index alone. Never by a lease, which another node's clock is part of. */
+  /** Requests a read index as proof for stale reads. It never uses the lease, which depends on other nodes' clocks. */
   #askForProof(nowMs: number): number {
     const { raft, planTurn } = this.#options;
     const id = this.#nextId++;
@@ -193,7 +191,7 @@ export class ReplicaReads {
     for (const { id, index } of answers) {
       if (this.#stale.onReadIndex(id, index, nowMs)) continue;
       const batch = this.#unconfirmed.get(id);
-      // Given up meanwhile.
+      // The batch has timed out.
       if (batch === undefined) continue;
       this.#unconfirmed.delete(id);
       if (batch.basis === 'round' && index !== null) this.#stale.onProof(batch.askedAtMs, index, nowMs);
@@ -230,7 +228,7 @@ export class ReplicaReads {
 
   #runStale(reads: readonly Read[], { answer }: StaleTerms, done: RunDone): void {
     const revision: Result = { type: 'count', count: this.#options.store.appliedIndex };
-    // By the time of the entries: nobody is asked for a tick.
+    // Time 0: stale reads use the time of the applied entries and never request a tick.
     this.#runs.run(reads, 0, ({ results, refusal }) => {
       const withRevision = (result: Result): Result =>
         result.type === 'error' ? result : { type: 'list', items: [revision, result] };

@@ -1,13 +1,15 @@
 /**
- * Runs of scripts at the leader, in order of arrival. Each is evaluated (`forecast.ts`) and its effects are proposed at once.
+ * Runs scripts on the leader in order of arrival. Each is evaluated (`forecast.ts`), and its effects are proposed at once.
  *
- * The queue works in slices, and an evaluation may span many. Heartbeats, commits and reads go on in between. Its effects must
- * be the next entry of the log, so other writes are held until it ends, and are proposed before the next script begins. Safety
- * does not rest on that: an evaluation is begun again, or refused, whenever the log or the term has changed during a pause.
+ * An evaluation may span many slices, with heartbeats, commits and reads in between. Its effects must be the next log entry,
+ * so other writes wait until it ends and are proposed before the next script starts. Safety does not depend on that: an
+ * evaluation restarts or fails if the log or the term changed during a pause.
  */
+
 import { toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { Timer } from '../io/clock.ts';
 import { type Effects, resultOfEffects } from '../kv/evaluation.ts';
 import type { Evaluated, Write } from '../kv/request.ts';
@@ -17,33 +19,32 @@ import { cancel, type Work } from '../kv/work.ts';
 import { entryTimeOf } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { Forecast } from './forecast.ts';
-import { NOT_LEADER } from './proposals.ts';
-import { CALLER_GONE } from './refusal.ts';
+import { CALLER_GONE, NOT_LEADER } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
 export interface ScriptQueueOptions extends ReplicaOptions {
-  /** Why this node runs no script now; null: it does. */
+  /** The error for scripts while this node cannot run them; otherwise null. */
   readonly refusal: () => Result | null;
   readonly term: () => Term;
   readonly timeMs: () => number;
   readonly propose: (write: Write, timeMs: number, done: RunDone) => void;
 }
 
-/** A run, and how far it has come. */
+/** A run of scripts and its progress. */
 interface Job {
   readonly run: readonly Evaluated[];
   readonly caller: Caller | null;
   readonly outcomes: OutcomesInOrder;
-  /** It must have begun by then. */
+  /** The run is refused unless it starts by this time. */
   readonly deadlineMs: number;
-  /** Requests in front that have been evaluated, and the bytes of their answers. */
+  /** The number of requests evaluated so far, and the bytes of their replies. */
   count: number;
   bytes: number;
-  /** The slice in which its first request was begun. */
+  /** The slice in which the run started. */
   firstSlice: number;
 }
 
-/** The evaluation of the first job's next request, and the log that it rests on. */
+/** The evaluation in progress, and the log position that it is based on. */
 interface Running {
   readonly work: Work<Effects | Result>;
   readonly term: Term;
@@ -51,19 +52,19 @@ interface Running {
   readonly timeMs: number;
 }
 
-/** A slice ends by the clock or by the steps of its work. Only steps count in the simulator. */
+/** A slice ends after a time or a number of steps, whichever comes first. Only steps count in the simulator. */
 const SLICE_MS = 10;
 const SLICE_STEPS = 20_000;
 const WAIT_MS = 1;
-/** A run ends early when its answers are longer. */
-const RUN_BYTES = 1024 * 1024;
+/** A run ends early after this many reply bytes. */
+const RUN_BYTES = size('script-run-bytes', 1024 * 1024, 16);
 const OVERLOADED = errorResult('overloaded', 'overloaded: too many scripts wait');
 
 export class ScriptQueue {
   readonly #options: ScriptQueueOptions;
   readonly #forecast: Forecast;
   readonly #jobs = new Queue<Job>();
-  /** Proposals of other writes. */
+  /** Callbacks that propose the writes held back by a running script. */
   readonly #held = new Queue<() => void>();
   #running: Running | null = null;
   #isPlanned = false;
@@ -81,7 +82,7 @@ export class ScriptQueue {
     return this.#jobs.size === 0 && this.#held.size === 0;
   }
 
-  /** An evaluation has begun and not ended: other writes must go through `hold`. */
+  /** An evaluation is in progress, so other writes must go through `hold`. */
   get isRunning(): boolean {
     return this.#running !== null;
   }
@@ -102,12 +103,12 @@ export class ScriptQueue {
     this.#held.push(propose);
   }
 
-  /** Entries have been applied: memory may be freed. */
+  /** Frees the fork if the store has caught up with it. */
   onApplied(): void {
     this.#forecast.dropIfStale(this.#options.term());
   }
 
-  /** The replica refuses writes by now, the held ones too. */
+  /** Refuses all scripts and held writes. The replica must already be stopped. */
   stop(): void {
     this.#pause?.cancel();
     this.#isPlanned = false;
@@ -147,7 +148,7 @@ export class ScriptQueue {
     const running = this.#running;
     if (running === null) return;
     if (refusal() === null && term() === running.term && log.lastIndex === running.lastIndex) return;
-    rarely('a long script loses the log that it rests on');
+    rarely('the log changes under a long script');
     this.#abandon();
   }
 
@@ -185,7 +186,8 @@ export class ScriptQueue {
         for (; job.count < job.run.length; job.count++)
           job.outcomes.set(job.count, { results: [OVERLOADED], refusal: null });
     }
-    // A run goes on only within its first slice. So its entries are of one term: when one is lost, so are those after it.
+    // A run continues only within its first slice, so its entries share one term. If one of them is lost, so are the later
+    // ones.
     if (job.count === job.run.length || job.firstSlice !== this.#slices) {
       this.#endJob(job, null);
       return;
@@ -214,18 +216,20 @@ export class ScriptQueue {
         }),
       );
     }
-    // A request that has its outcome already was not proposed.
-    if (job.count === run.length || outcomes.has(at) || job.bytes > RUN_BYTES) this.#endJob(job, null);
+    // A request that already has an outcome was refused, which ends the run.
+    if (job.count === run.length || outcomes.has(at) || job.bytes > RUN_BYTES.value) this.#endJob(job, null);
   }
 
-  /** The rest of the run is handed back. */
+  /** Ends the job. The caller resubmits the rest of the run. */
   #endJob(job: Job, refusal: Result | null): void {
     this.#jobs.shift();
     job.outcomes.set(job.count, { results: [], refusal });
   }
 }
 
-/** Joins the outcomes of single requests into that of their run, which ends at the first one without a result. */
+/**
+ * Collects the outcomes of single requests into the outcome of their run, which ends at the first request without a result.
+ */
 class OutcomesInOrder {
   readonly #outcomes: RunOutcome[] = [];
   readonly #results: Result[] = [];

@@ -1,32 +1,31 @@
 /**
- * Stale reads: answered from what this node has applied, if it can prove that this is not too old.
+ * Stale reads: served from the locally applied state, if this node can prove that the state is fresh enough.
  *
- * The proof is a read index (thesis, section 6.4): this node asks the group for one at a moment of its own clock, and the
- * leader of that time or a later one confirms by a round that it leads. Everything that was acknowledged to anybody
- * before the question was asked is at or below the index in the answer. So once that index is applied, the state is
- * complete as of the moment at which this node asked: no other clock is involved, no message can make it look younger
- * by being late, and a leader that was deposed behind a partition proves nothing. Having heard a heartbeat would not do:
- * it may have been on its way for long, and come from such a leader.
+ * The proof is a read index (thesis, section 6.4), confirmed by a heartbeat round. It covers every write acknowledged before
+ * this node requested it. Once it is applied, the state is complete as of the request time, measured on this node's clock
+ * alone. A heartbeat would not be proof: it may be delayed, or come from a deposed leader.
  *
- * Proofs come for free with the linearizable reads that this node answers. Where there are none, one is asked for when
- * stale reads have used up half of the age that they allow, so that the next ones need not wait. A read for which no
- * proof is young enough waits a little for the next one, and is refused when that does not come.
+ * Linearizable reads on this node supply proofs for free. Without them, a new proof is requested when half of the allowed
+ * age has passed, so later reads need not wait. A read without a fresh proof waits briefly for one, and is refused
+ * otherwise.
  *
- * What this node has applied only grows while it lives, and reads of equal terms are answered in the order in which they
- * were asked for: so one never sees less than another before it.
+ * The applied index never decreases within a process, and reads with equal options run in order. So no read sees an older
+ * state than the one before it.
  */
+
 import { rarely } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { Read, StaleTerms } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import type { RunDone, RunOutcome } from '../kv/run.ts';
 import type { Index } from '../log/entry.ts';
 
 export interface StaleReadsOptions {
-  /** Answers reads from what is applied. */
+  /** Executes reads on the applied state. */
   readonly run: (reads: readonly Read[], terms: StaleTerms, done: RunDone) => void;
-  /** Asks the group for a read index that a round confirms; returns the number under which `onReadIndex` comes. */
+  /** Requests a read index by heartbeat round. Returns the id that `onReadIndex` will receive. */
   readonly ask: (nowMs: number) => number;
-  /** How long a run waits for what it needs before it is refused. */
+  /** How long a run may wait before it is refused. */
   readonly waitMs: number;
 }
 
@@ -34,7 +33,7 @@ interface WaitingRun {
   readonly reads: readonly Read[];
   readonly terms: StaleTerms;
   readonly done: RunDone;
-  /** As of then the state must be complete, by this node's monotonic clock. */
+  /** The state must be complete as of this monotonic time. */
   readonly neededMs: number;
   readonly deadlineMs: number;
 }
@@ -45,17 +44,17 @@ interface Proof {
   readonly index: Index;
 }
 
-/** Proofs that wait for what they need to be applied; of more the latest counts alone. */
-const PROOFS_MAX = 64;
+/** Limit on proofs whose index is not applied yet. At the limit, a new proof replaces the newest one. */
+const PROOFS = size('stale-read-proofs', 64, 2);
 
 export class StaleReads {
   readonly #options: StaleReadsOptions;
   #appliedIndex: Index = 0;
-  /** Of the state that is applied. */
+  /** The applied state is complete as of this time. */
   #provenAtMs = Number.NEGATIVE_INFINITY;
-  /** What will be proven by applying more, ascending in both. */
+  /** Proofs whose index is not applied yet, sorted by time and index. */
   readonly #ahead: Proof[] = [];
-  /** The question that is not answered. */
+  /** The read-index request in flight. */
   #asked: { readonly id: number; readonly atMs: number } | null = null;
   #waiting: WaitingRun[] = [];
 
@@ -63,12 +62,12 @@ export class StaleReads {
     this.#options = options;
   }
 
-  /** `done` is called once, maybe before this returns. */
+  /** `done` is called once, possibly before this returns. */
   read(reads: readonly Read[], terms: StaleTerms, nowMs: number, done: RunDone): void {
     const { waitMs, run } = this.#options;
     const neededMs = nowMs - terms.maxAgeMs;
     if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {
-      // The next reads shall not have to wait.
+      // Refresh the proof early, so that later reads need not wait.
       if (nowMs - this.#latestMs > terms.maxAgeMs / 2) this.#ask(nowMs);
       run(reads, terms, done);
       return;
@@ -82,14 +81,14 @@ export class StaleReads {
     return this.#waiting.length === 0;
   }
 
-  /** When `expire` has something to do; infinite: nothing waits. */
+  /** When `expire` is next due; infinity if nothing is pending. */
   get deadlineMs(): number {
     return this.#waiting[0]?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
   /**
-   * @param index Null: nobody confirms anything at this time.
-   * @returns whether this was the answer to a question of stale reads.
+   * @param index Null if no leader confirmed the request.
+   * @returns whether the id belongs to this class's request.
    */
   onReadIndex(id: number, index: Index | null, nowMs: number): boolean {
     if (this.#asked === null || this.#asked.id !== id) return false;
@@ -100,10 +99,10 @@ export class StaleReads {
     return true;
   }
 
-  /** A round that this node asked for at `atMs` has confirmed `index`. */
+  /** Records that a round requested at `atMs` has confirmed `index`. */
   onProof(atMs: number, index: Index, nowMs: number): void {
     if (atMs > this.#latestMs) {
-      if (this.#ahead.length === PROOFS_MAX) this.#ahead.pop();
+      if (this.#ahead.length >= PROOFS.value) this.#ahead.pop();
       this.#ahead.push({ atMs, index });
     }
     this.onApplied(this.#appliedIndex, nowMs);
@@ -122,7 +121,7 @@ export class StaleReads {
     if (this.#waiting.length > 0) this.#serve(nowMs);
   }
 
-  /** Refuses what has waited for too long. */
+  /** Refuses the reads whose deadline has passed. */
   expire(nowMs: number): void {
     while (this.#waiting.length > 0 && this.#waiting[0].deadlineMs <= nowMs) {
       const read = this.#waiting.shift();
@@ -134,7 +133,7 @@ export class StaleReads {
     for (const { done } of this.#waiting.splice(0)) done({ results: [], refusal: result });
   }
 
-  /** As of when the state will be complete once everything that has been confirmed is applied. */
+  /** The time of the newest proof, applied or not. */
   get #latestMs(): number {
     return this.#ahead[this.#ahead.length - 1]?.atMs ?? this.#provenAtMs;
   }
@@ -161,7 +160,7 @@ export class StaleReads {
     return neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex;
   }
 
-  /** Those whose proof is on its way may still be answered. */
+  /** Refuses the waiting reads that no known proof will satisfy. */
   #refuseUnproven(nowMs: number): void {
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -8,7 +8,7 @@ import {
   foundingConfiguration,
   readdressed,
 } from '../../src/raft/configuration.ts';
-import { changeOf, firstStepTo, lastStepOf } from '../../src/raft/membership_change.ts';
+import { firstStepTo, lastStepOf, planChange } from '../../src/raft/membership_change.ts';
 
 const roles = fc.array(fc.constantFrom('voter', 'outgoing', 'both', 'learner', 'none'), { maxLength: 12 });
 
@@ -49,20 +49,22 @@ describe('a configuration', () => {
 
 describe('a change', () => {
   it('gives a new node a number that none ever had', () => {
-    const four = changeOf(three, { type: 'add', address: 'n4:1', identity: 7 });
+    const four = planChange(three, { type: 'add', address: 'n4:1', identity: 7 });
     if (four.type !== 'change') throw new Error(four.type);
-    const without = changeOf(four.target, { type: 'remove', id: 4 });
+    const without = planChange(four.target, { type: 'remove', id: 4 });
     if (without.type !== 'change') throw new Error(without.type);
     expect(without.target.members).toEqual(three.members);
-    expect(changeOf(without.target, { type: 'add', address: 'n4:1', identity: 8 })).toMatchObject({ id: 5 });
+    expect(planChange(without.target, { type: 'add', address: 'n4:1', identity: 8 })).toMatchObject({
+      id: 5,
+    });
   });
 
   it('takes the same node under the same identity once, and no other under its address', () => {
     const add = { type: 'add', address: 'n4:1', identity: 7 } as const;
-    const four = changeOf(three, add);
+    const four = planChange(three, add);
     if (four.type !== 'change') throw new Error(four.type);
-    expect(changeOf(four.target, add)).toEqual({ type: 'none', id: 4 });
-    expect(changeOf(four.target, { ...add, identity: 8 })).toEqual({
+    expect(planChange(four.target, add)).toEqual({ type: 'none', id: 4 });
+    expect(planChange(four.target, { ...add, identity: 8 })).toEqual({
       type: 'invalid',
       why: 'n4:1 is node 4 already, with another data directory: remove node 4 first',
     });
@@ -70,14 +72,14 @@ describe('a change', () => {
 
   it('keeps the last voter', () => {
     const one = foundingConfiguration([{ id: 1, address: 'n1:1', identity: 0 }]);
-    expect(changeOf(one, { type: 'remove', id: 1 })).toEqual({
+    expect(planChange(one, { type: 'remove', id: 1 })).toEqual({
       type: 'invalid',
       why: 'node 1 is the only voter',
     });
   });
 
   it('of the voters goes through both halves, and keeps the address of who leaves until it has left', () => {
-    const change = changeOf(three, { type: 'remove', id: 2 });
+    const change = planChange(three, { type: 'remove', id: 2 });
     if (change.type !== 'change') throw new Error(change.type);
     const joint = firstStepTo(change.target, three);
     expect(joint).toEqual({
@@ -98,7 +100,7 @@ describe('addresses that members were given later', () => {
   it('take the place of those in a configuration, and go into the next one', () => {
     const moved = readdressed(before, new Map([[2, 'm2:1']]));
     expect(moved).toEqual({ ...before, members: [one, { ...two, address: 'm2:1' }] });
-    const added = changeOf(moved, { type: 'add', address: 'n3:1', identity: 3 });
+    const added = planChange(moved, { type: 'add', address: 'n3:1', identity: 3 });
     expect(added.type === 'change' ? added.target.members.map(({ address }) => address) : []).toEqual([
       'n1:1',
       'm2:1',

@@ -34,7 +34,7 @@ describe('replicas that differ', () => {
       send: (_to, { type }) => {
         if (type === 'state-question') questions++;
       },
-      onOdd: () => events.push('odd'),
+      onDiverged: () => events.push('odd'),
     });
   });
 

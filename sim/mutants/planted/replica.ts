@@ -4,14 +4,14 @@ import type { Mutant } from '../mutant.ts';
 export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'votes-made-beside-a-log',
-    what: 'a node that has lost term and vote takes itself for a new one, although it has a log',
+    what: 'a node that lost its vote files starts as a new node, although it has a log',
     file: 'src/replica/hard_state_file.ts',
     find: '      if (newest === null) options.assertMayBeNew?.();\n',
     replace: '',
   },
   {
     name: 'unsynced-vote',
-    what: 'messages leave before the term and vote that they were made under are durable',
+    what: 'messages are sent before their term and vote are durable',
     file: 'src/replica/outbox.ts',
     find: '    if (this.#heldBack !== null) {\n      if (this.#savesInFlight > 1)',
     replace:
@@ -26,21 +26,21 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-before-applied',
-    what: 'a read is answered before the entries that it must see are applied',
+    what: 'a read is answered before its read index is applied',
     file: 'src/replica/replica_reads.ts',
     find: '      if (index > store.appliedIndex) {\n',
     replace: '      if (index > this.#options.raft.commitIndex) {\n',
   },
   {
     name: 'apply-before-durable',
-    what: 'entries are applied that are not durable on this node',
+    what: 'entries are applied before they are durable on this node',
     file: 'src/replica/applier.ts',
     find: 'Math.min(raft.commitIndex, log.durableIndex, tableRepair.applyLimit)',
     replace: 'Math.min(raft.commitIndex, tableRepair.applyLimit)',
   },
   {
     name: 'superseded-is-refused',
-    what: 'a write whose place another leader has taken is said not to have been executed',
+    what: 'an overwritten proposal is reported as not executed, although another node may commit it',
     file: 'src/replica/proposals.ts',
     find: 'this.#giveUp(old, SUPERSEDED);',
     replace: 'this.#answer(old, NOT_LEADER);',
@@ -54,14 +54,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compaction-beyond-tables',
-    what: 'the log is shortened by entries that tables do not cover',
+    what: 'the log is compacted past the entries that tables cover',
     file: 'src/replica/log_retention.ts',
     find: 'Math.min(store.flushedIndex, log.durableIndex)',
     replace: 'Math.min(store.appliedIndex, log.durableIndex)',
   },
   {
     name: 'chunk-border-twice',
-    what: 'a chunk of a snapshot begins behind the record that it should begin with',
+    what: 'a snapshot chunk skips its first record',
     file: 'src/replica/transfer/range_source.ts',
     find: 'if (number > 0 && records.isValid && equalBytes(records.key, after)) records.next();',
     replace:
@@ -76,21 +76,21 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-not-synced',
-    what: 'a fetched snapshot is installed before its file is durable, and the log cannot be mended',
+    what: 'a fetched snapshot is installed before its file is durable',
     file: 'src/replica/transfer/range_fetcher.ts',
     find: '    file.sync((error) => {\n      if',
     replace: '    ((use: (error: Error | null) => void) => use(null))((error) => {\n      if',
   },
   {
     name: 'snapshot-replaced-too-early',
-    what: 'the next snapshot is fetched into the file of one whose log does not durably begin behind it yet',
+    what: 'a new snapshot overwrites the file of the previous one before the log reset is durable',
     file: 'src/replica/transfer/snapshots.ts',
     find: '    return !log.isResetDurable || log.durableIndex < store.flushedIndex;\n',
     replace: '    return log.durableIndex < store.flushedIndex;\n',
   },
   {
     name: 'snapshot-replaced-before-its-entry',
-    what: 'the same where the log holds the entry that the snapshot ends with, and not durably yet',
+    what: 'a new snapshot overwrites the file of the previous one before the log has synced its last entry',
     file: 'src/replica/transfer/snapshots.ts',
     find: '    return !log.isResetDurable || log.durableIndex < store.flushedIndex;\n',
     replace: '    return !log.isResetDurable;\n',
@@ -111,7 +111,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'one-vote-copy-enough',
-    what: 'a start takes the last intact record of a damaged copy of the vote for the newest',
+    what: 'a node starts from an older vote when the last record of both copies is damaged',
     file: 'src/replica/hard_state_file.ts',
     find: '      if (!a.lastIsIntact && !b.lastIsIntact) {\n',
     replace: '      if (a.state === null && b.state === null && !a.isWhole && !b.isWhole) {\n',
@@ -125,28 +125,28 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leader-with-a-time-of-its-own',
-    what: 'a new leader goes by its own wall clock, not by the time of its group',
+    what: 'a new leader uses its own wall clock instead of the time of its group',
     file: 'src/replica/group_time.ts',
     find: '    this.#steady.hear(time);\n',
     replace: '',
   },
   {
     name: 'proof-dated-by-its-answer',
-    what: 'a node takes its state for complete as of when a read index came, not of when it asked',
+    what: 'a proof of freshness is dated by the reply instead of the request',
     file: 'src/replica/stale_reads.ts',
     find: 'if (index !== null) this.onProof(atMs, index, nowMs);',
     replace: 'if (index !== null) this.onProof(Math.max(atMs, nowMs), index, nowMs);',
   },
   {
     name: 'proof-not-applied',
-    what: 'a node takes its state for complete before it has applied what proves it',
+    what: 'a proof of freshness counts before its index is applied',
     file: 'src/replica/stale_reads.ts',
     find: '      if (proof.index > index) break;\n',
     replace: '',
   },
   {
     name: 'heartbeat-for-a-proof',
-    what: 'a node that knows a leader takes what it knows to be committed for all there is',
+    what: 'a node with a leader treats its own commit index as a proof of freshness',
     file: 'src/replica/replica_reads.ts',
     find: "    raft.readIndex(id, 'round', nowMs);\n    planTurn();\n    return id;\n",
     replace:
@@ -154,28 +154,28 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'minimum-revision-ignored',
-    what: 'a stale read is answered below the revision that it must show',
+    what: 'a stale read ignores its minimum revision',
     file: 'src/replica/stale_reads.ts',
     find: 'if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {',
     replace: 'if (neededMs <= this.#provenAtMs) {',
   },
   {
     name: 'mended-as-of-another-entry',
-    what: 'applying does not stop at the entry as of which a range is fetched',
+    what: 'a replica applies entries past the index of the range that it fetches',
     file: 'src/replica/repair/table_repair.ts',
     find: '    return attempt.index ?? attempt.askedAt;\n',
     replace: '    return UNLIMITED;\n',
   },
   {
     name: 'failed-entry-skipped',
-    what: 'an entry that depends on damaged keys is passed over',
+    what: 'an entry that depends on damaged keys is skipped',
     file: 'src/replica/applier.ts',
     find: '      this.#takeBack();\n      tableRepair.block();\n      return false;\n',
     replace: '      return true;\n',
   },
   {
     name: 'damaged-identity-forgotten',
-    what: 'a log that has lost the name of an entry ends before it, and says nothing',
+    what: 'a log that lost unidentified entries is not fenced',
     file: 'src/replica/repair/log_damage.ts',
     find: '  if (!log.isOpen) return;\n',
     replace: '  if (!log.isOpen || term >= 0) return;\n',
@@ -189,21 +189,21 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'odd-by-one-vote',
-    what: 'a replica takes itself for the odd one as soon as one other has done something else',
+    what: 'a replica considers itself diverged as soon as one peer has another digest',
     file: 'src/replica/repair/digest_poll.ts',
     find: 'isQuorum(configuration, (id) => this.#digestOf(id) === digest)',
     replace: 'configuration.voters.some((id) => this.#digestOf(id) === digest)',
   },
   {
     name: 'odd-state-shown',
-    what: 'a replica that knows itself to be the odd one goes on answering from its own state',
+    what: 'a diverged replica keeps answering from its own state',
     file: 'src/replica/maintenance.ts',
     find: 'if (!this.tableRepair.mustRebuild) return null;',
     replace: 'if (!this.tableRepair.mustRebuild || this.repair.isOdd) return null;',
   },
   {
     name: 'odd-one-forgotten',
-    what: 'a process that starts anew does not look whether the one before it was the odd one',
+    what: 'a restarted replica ignores its divergence marker',
     file: 'src/replica/repair/divergence_repair.ts',
     find: '    if (!disk.exists(this.#path)) return;\n    if (isAlone) {',
     replace: '    if (!disk.exists(this.#path) || !isAlone) return;\n    if (isAlone) {',
@@ -211,13 +211,13 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'writes-behind-a-refused-one',
     what: 'a write is proposed although one before it in its run was refused',
-    file: 'src/replica/replica.ts',
+    file: 'src/replica/replica_writes.ts',
     find: 'if (refusal !== null) break;',
     replace: 'if (refusal !== null) continue;',
   },
   {
     name: 'reads-of-a-run-without-those-before',
-    what: 'a read is answered although one before it in its run still waits for the time, and will see more',
+    what: 'a read overtakes an earlier read of its run that waits for a tick',
     file: 'src/replica/read_runs.ts',
     find: "      if (result === 'due') {\n",
     replace:
@@ -232,14 +232,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removal-told-while-joint',
-    what: 'an operator is told that a member is removed when that one still has a say',
+    what: 'a removal is reported as done while the configuration is still joint',
     file: 'src/replica/administrator.ts',
     find: 'index < change.index || isJoint(decodeConfiguration(payload))',
     replace: 'index < change.index || decodeConfiguration(payload).voters.length === 0',
   },
   {
     name: 'leaving-members-unlisted',
-    what: 'MEMBER LIST leaves out those who are about to leave and still vote',
+    what: 'MEMBER LIST omits the outgoing voters',
     file: 'src/replica/administrator.ts',
     find: '    const lines = members.map(({ id, address }) => {\n',
     replace:
@@ -248,7 +248,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'log-ahead-of-the-snapshot',
-    what: 'the log does not wait for who fetches a snapshot: under load it needs one after the other',
+    what: 'the log is compacted past a snapshot that is being fetched, so a follower never catches up',
     file: 'src/replica/log_retention.ts',
     find: 'Math.min(index, this.#neededIndex ?? index)',
     replace: 'index',
@@ -256,10 +256,9 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'leader-leaves-again-and-again',
     what: 'a leader hands over whenever it has applied fifty more entries',
-    file: 'src/replica/replica.ts',
-    find: "    if (maybe('unasked-transfer')) this.transferLeadership(null);\n",
-    replace:
-      "    if (maybe('unasked-transfer') || this.appliedIndex % 50 === 0) this.transferLeadership(null);\n",
+    file: 'src/replica/replica_writes.ts',
+    find: "    if (maybe('unasked-transfer')) ",
+    replace: "    if (maybe('unasked-transfer') || this.#options.store.appliedIndex % 50 === 0) ",
   },
   {
     name: 'hung-leader-stays',
@@ -270,14 +269,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'elections-outrun-slow-disks',
-    what: 'the election timeout does not wait for term files, so slow disks never elect a leader',
+    what: 'the election timeout does not wait for votes to sync, so slow disks never elect a leader',
     file: 'src/replica/disk_policy.ts',
     find: 'raft.postponeElection(nowMs);',
     replace: '{}',
   },
   {
     name: 'writes-starve-long-script',
-    what: 'writes do not wait for a long script, which has to begin again after each',
+    what: 'writes do not wait for a long script, which restarts after each of them',
     file: 'src/replica/script_queue.ts',
     find: '    return this.#running !== null;',
     replace: '    return false;',

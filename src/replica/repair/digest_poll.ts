@@ -1,10 +1,8 @@
 /**
- * One question to all members: what have you done in this window? By the answers a replica finds out about itself, and
- * about nobody else, on which side it is.
+ * Collects every member's digest of one window, so that a replica can tell whether it has diverged. It judges only itself.
  *
- * It is the odd one out when, in every configuration that may be in force, a majority of the voters has one digest and
- * this replica has another. Two that differ cannot tell who is right, and neither can three that all differ: then nothing
- * is concluded.
+ * It has diverged if, in every configuration that may be active, a majority of the voters shares a digest that differs from
+ * its own. Without such a majority, as with two nodes or three different digests, nothing is concluded.
  */
 import type { Index } from '../../log/entry.ts';
 import type { Configuration } from '../../raft/configuration.ts';
@@ -12,21 +10,21 @@ import type { NodeId } from '../../raft/message.ts';
 import { isQuorum } from '../../raft/quorum.ts';
 
 export type PollVerdict =
-  /** `digest`: of the majority; `agreeing`: who has it, ascending. */
-  | { readonly type: 'odd-one-out'; readonly digest: number; readonly agreeing: readonly NodeId[] }
+  /** `digest` is the majority's, and `agreeing` lists the nodes that have it, sorted. */
+  | { readonly type: 'diverged'; readonly digest: number; readonly agreeing: readonly NodeId[] }
   | { readonly type: 'with-the-majority' }
-  /** Everybody has answered, and no majority agrees. */
+  /** All voters have answered, and no majority agrees. */
   | { readonly type: 'undecided' }
   /** More answers are needed. */
   | { readonly type: 'open' };
 
 export class DigestPoll {
   readonly index: Index;
-  /** This replica's. */
+  /** This replica's own digest. */
   readonly digest: number;
   readonly #self: NodeId;
   readonly #answers = new Map<NodeId, number>();
-  /** When the next question is due, and how many there were. */
+  /** When the next request is due, and how many were sent. */
   nextAskMs = Number.NEGATIVE_INFINITY;
   asked = 0;
 
@@ -44,14 +42,14 @@ export class DigestPoll {
     return this.#answers.has(id);
   }
 
-  /** @param configurations All that may be in force. O(members squared), of which there are a handful. */
+  /** @param configurations All that may be active. The cost is quadratic in the few members. */
   verdict(configurations: readonly Configuration[]): PollVerdict {
     const agrees = (digest: number): boolean =>
       configurations.every((configuration) => isQuorum(configuration, (id) => this.#digestOf(id) === digest));
     for (const digest of this.#answers.values()) {
       if (digest === this.digest || !agrees(digest)) continue;
       const agreeing = [...this.#answers.keys()].filter((id) => this.#digestOf(id) === digest);
-      return { type: 'odd-one-out', digest, agreeing: agreeing.sort((a, b) => a - b) };
+      return { type: 'diverged', digest, agreeing: agreeing.sort((a, b) => a - b) };
     }
     if (agrees(this.digest)) return { type: 'with-the-majority' };
     const hasAll = configurations.every(({ voters, outgoing }) =>

@@ -1,15 +1,14 @@
 /**
- * What a replica does that has found itself to be the odd one out (`state_comparison.ts`): from that moment on nothing of
- * its state is shown and nothing applied to it, and it is replaced as a whole by that of a replica which has done what
- * the majority has. It goes on voting and storing entries; one that leads hands over first.
+ * Rebuilds a replica that has diverged from the majority (`state_comparison.ts`). The replica stops serving and applying at
+ * once, and fetches the whole state from a member of the majority. It keeps voting and storing entries. A leader transfers
+ * leadership first.
  *
- * That it is odd is written down, in the file `odd`, since a process that starts anew knows nothing of digests: a frame
- * (`codec/frame.ts`) of varints, the number of the agreeing replicas and each of them. Its being there is what counts;
- * where it cannot be read, any member is asked. It goes with the installation of another state.
+ * Digests do not survive a restart, so the marker file `odd` records the divergence until a new state is installed. It is
+ * one frame (`codec/frame.ts`) of varints: the number of agreeing replicas, then their ids. If the marker is unreadable, any
+ * member may be the source.
  *
- * Whoever is found odd over and over has a cause that another copy does not cure. So each rebuild but the first within an
- * hour waits, twice as long as the one before, and of more than three none is begun: the replica goes on without a
- * state to show until it is replaced, or started anew.
+ * Repeated divergence has a cause that a fresh copy does not cure. So further rebuilds within an hour back off
+ * exponentially, and stop after the third. The node then serves nothing until it is replaced or restarted.
  */
 import { DiskError } from '../../base/errors.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
@@ -21,27 +20,27 @@ import type { Logger } from '../../io/logger.ts';
 import { replaceFile } from '../../io/replace_file.ts';
 import type { Index } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { hex, type OddOneOut } from './state_comparison.ts';
+import { type DivergenceVerdict, hex } from './state_comparison.ts';
 
 export interface DivergenceRepairOptions {
   readonly id: NodeId;
   readonly disk: Disk;
-  /** Where the file `odd` is. */
+  /** The directory of the marker file. */
   readonly directory: string;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
   readonly leads: () => boolean;
-  /** Has the state replaced by that of one of these, or, null, of anybody; as soon as `mayBegin` says so. */
+  /** Requests a rebuild from one of `sources`, or from any member if null. It starts once `mayBegin` is true. */
   readonly rebuild: (sources: readonly NodeId[] | null) => void;
 }
 
-/** For people. */
+/** Shown to operators. */
 export type RepairPhase = 'none' | 'rebuilding' | 'waiting' | 'given-up';
 
 const NAME = 'odd';
 const REBUILDS_MAX = 3;
 const FIRST_PAUSE_MS = 60_000;
-/** What was longer ago does not count. */
+/** Divergences older than this do not count towards the backoff. */
 const REMEMBERED_MS = 3_600_000;
 const SOURCES_MAX = 64;
 const BODY_BYTES_MAX = (SOURCES_MAX + 1) * VARINT_BYTES_MAX;
@@ -49,10 +48,10 @@ const BODY_BYTES_MAX = (SOURCES_MAX + 1) * VARINT_BYTES_MAX;
 export class DivergenceRepair {
   readonly #options: DivergenceRepairOptions;
   readonly #path: string;
-  #isOdd = false;
-  /** Null: anybody. */
+  #isDiverged = false;
+  /** The replicas to rebuild from; null for any member. */
   #sources: readonly NodeId[] | null = null;
-  /** When this replica was found odd, within the last hour. */
+  /** The times at which this replica diverged within the last hour. */
   #foundAtMs: number[] = [];
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
@@ -61,35 +60,35 @@ export class DivergenceRepair {
     this.#path = `${options.directory}/${NAME}`;
   }
 
-  /** What the store holds differs from what a majority holds. */
+  /** This replica's state differs from the majority's. */
   get isOdd(): boolean {
-    return this.#isOdd;
+    return this.#isDiverged;
   }
 
-  /** Who has done what the majority has; none: nothing is odd, or it is not known. */
+  /** The replicas of the majority. Empty if they are unknown or this replica has not diverged. */
   get sources(): readonly NodeId[] {
     return this.#sources ?? [];
   }
 
   get phase(): RepairPhase {
-    if (!this.#isOdd) return 'none';
+    if (!this.#isDiverged) return 'none';
     if (this.#foundAtMs.length > REBUILDS_MAX) return 'given-up';
     return this.#options.clock.monotonicMs() < this.#notBeforeMs ? 'waiting' : 'rebuilding';
   }
 
-  /** Whether another state may be fetched now. */
+  /** Whether a rebuild may start now. */
   get mayBegin(): boolean {
-    if (!this.#isOdd) return true;
+    if (!this.#isDiverged) return true;
     return this.phase === 'rebuilding' && !this.#options.leads();
   }
 
-  /** For the start: an earlier process may have found it. `isAlone`: nobody else is left to tell. */
+  /** At startup, resumes a rebuild that the previous process left unfinished. `isAlone`: no other member remains. */
   resume(isAlone: boolean): void {
     const { disk, logger, id } = this.#options;
     if (!disk.exists(this.#path)) return;
     if (isAlone) {
       logger.log('error', 'state-rebuild-impossible', { node: id, why: 'no other member is left' });
-      this.#forget();
+      this.#removeMarker();
       return;
     }
     rarely('a node starts that was the odd one out');
@@ -97,12 +96,12 @@ export class DivergenceRepair {
     const from = this.#sources?.join(' ') ?? 'any';
     logger.log('warn', 'state-rebuild-resumed', { node: id, from });
     this.#begin();
-    // What this start has read may be in the system's memory alone.
-    this.#writeDown(this.#sources ?? []);
+    // Rewrite the marker, which may exist only in the page cache.
+    this.#writeMarker(this.#sources ?? []);
   }
 
-  onOdd({ index, digest, majorityDigest, agreeing }: OddOneOut): void {
-    if (this.#isOdd) return;
+  onDiverged({ index, digest, majorityDigest, agreeing }: DivergenceVerdict): void {
+    if (this.#isDiverged) return;
     const { logger, id } = this.#options;
     sometimes('a replica is the odd one out');
     if (this.#options.leads()) rarely('the leader is the odd one out');
@@ -115,7 +114,7 @@ export class DivergenceRepair {
       agreeing: agreeing.join(' '),
     });
     this.#begin();
-    this.#writeDown(agreeing);
+    this.#writeMarker(agreeing);
     if (this.phase === 'given-up') {
       const why = `found ${this.#foundAtMs.length} times within an hour: this node must be replaced`;
       logger.log('error', 'state-rebuild-given-up', { node: id, why });
@@ -125,20 +124,20 @@ export class DivergenceRepair {
     }
   }
 
-  /** Another state was installed, as of the entry at `index`. */
+  /** Called when a snapshot at `index` was installed. */
   onInstalled(index: Index): void {
-    if (!this.#isOdd) return;
+    if (!this.#isDiverged) return;
     sometimes('a replica that was the odd one out is rebuilt');
-    this.#isOdd = false;
+    this.#isDiverged = false;
     this.#sources = null;
     this.#options.logger.log('info', 'state-rebuilt', { node: this.#options.id, index });
-    this.#forget();
+    this.#removeMarker();
   }
 
   #begin(): void {
     const { clock, rebuild } = this.#options;
     const nowMs = clock.monotonicMs();
-    this.#isOdd = true;
+    this.#isDiverged = true;
     this.#foundAtMs = this.#foundAtMs.filter((atMs) => nowMs - atMs < REMEMBERED_MS);
     this.#foundAtMs.push(nowMs);
     const repeated = this.#foundAtMs.length - 1;
@@ -146,18 +145,21 @@ export class DivergenceRepair {
     rebuild(this.#sources);
   }
 
-  /** A crash before that is durable makes this node find it anew. What it must not do is to stop: it would forget. */
-  #writeDown(sources: readonly NodeId[]): void {
+  /**
+   * After a crash that loses the marker, the divergence is detected again. A write error must not stop the node, which would
+   * then forget it.
+   */
+  #writeMarker(sources: readonly NodeId[]): void {
     const { disk, directory } = this.#options;
     replaceFile(disk, directory, NAME, writeFrame(encodeSources(sources)), (error) => {
       if (error !== null) this.#warn(error);
-      // Another state may have been installed meanwhile.
-      else if (!this.#isOdd) this.#forget();
+      // A snapshot may have been installed during the write.
+      else if (!this.#isDiverged) this.#removeMarker();
     });
   }
 
-  /** Where that fails the next start rebuilds once more. */
-  #forget(): void {
+  /** Removes the marker. If that fails, the next start rebuilds once more. */
+  #removeMarker(): void {
     const { disk, directory } = this.#options;
     try {
       if (!disk.exists(this.#path)) return;
@@ -170,7 +172,7 @@ export class DivergenceRepair {
     }
   }
 
-  /** @throws what is no error of the disk. */
+  /** Logs a disk error and rethrows any other. */
   #warn(error: unknown): void {
     if (!(error instanceof DiskError)) throw error;
     this.#options.logger.log('warn', 'state-odd-not-noted', { path: this.#path, why: error.message });
@@ -185,7 +187,7 @@ function encodeSources(sources: readonly NodeId[]): Uint8Array {
   return body.subarray(0, at);
 }
 
-/** Null: the file is not whole, or cannot be read. */
+/** Returns null if the marker is damaged or unreadable. */
 function readSources(disk: Disk, path: string): readonly NodeId[] | null {
   try {
     const file = disk.open(path);

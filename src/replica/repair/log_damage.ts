@@ -1,6 +1,6 @@
 /**
- * What a replica does about damage of its log, beside what consensus does about it (`raft/mending.ts`): at the start it
- * fences off what the log has forgotten and lets go of what tables cover; while entries are damaged it says so.
+ * A replica's handling of log damage, apart from refetching (`raft/refetch.ts`): it fences a log that lost entries, drops
+ * damaged entries that tables cover, and reports the damage.
  */
 import { CorruptionError } from '../../base/errors.ts';
 import { rarely } from '../../base/rare.ts';
@@ -13,12 +13,12 @@ import type { NodeId } from '../../raft/message.ts';
 import type { HardState } from '../../raft/output.ts';
 import type { RefetchStatus } from '../../raft/refetch.ts';
 
-/** How often a line says what is waited for. */
+/** Interval between log lines about damaged entries. */
 const REPORT_MS = 10_000;
 
 /**
- * For the start, before anything else is done with the log. Ends in a record that is to be flushed, if the log may have
- * lost entries without a name; `term` is durable and so at least that of any entry that was ever acknowledged.
+ * Call first at startup. If the log may have lost unidentified entries, appends a fence record, which the caller must flush.
+ * The saved `term` is at least that of any entry that this node acknowledged.
  */
 export function fenceForgotten(log: GroupLog, { term }: HardState, logger: Logger): void {
   if (!log.isOpen) return;
@@ -28,18 +28,18 @@ export function fenceForgotten(log: GroupLog, { term }: HardState, logger: Logge
   log.fence(fenceTerm);
 }
 
-/** Damaged entries whose effects tables hold are of no use any more: who needs them is given a snapshot. */
+/** Compacts away damaged entries that tables cover. A follower that needs them gets a snapshot. */
 export function dropCovered(log: GroupLog, store: Pick<Store, 'flushedIndex'>): void {
   let highest: Index = 0;
   for (let index = log.firstDamaged; index <= store.flushedIndex; index = log.damagedFrom(index + 1)) {
     highest = index;
   }
   if (highest === 0) return;
-  rarely('damaged entries are let go that tables cover');
+  rarely('damaged entries that tables cover are dropped');
   log.compact(highest);
 }
 
-/** @throws CorruptionError when there are entries that neither the tables cover nor the log holds. */
+/** @throws CorruptionError when some entries are neither in the tables nor in the log. */
 export function checkFit(
   log: Pick<GroupLog, 'firstIndex' | 'lastIndex'>,
   { flushedIndex }: Pick<Store, 'flushedIndex'>,
@@ -55,12 +55,12 @@ export function checkFit(
     throw new CorruptionError(
       'log',
       0,
-      `the log begins behind index ${log.firstIndex - 1}, the tables cover ${flushedIndex}: log records are missing, its first segments maybe: put them back, or replace the node`,
+      `the log begins after index ${log.firstIndex - 1}, the tables cover ${flushedIndex}: log records are missing, its first segments maybe: put them back, or replace the node`,
     );
   }
 }
 
-/** Tells the node's log what is damaged, what is waited for, and when all is well again. */
+/** Logs which entries are damaged, which peers have not answered, and when the log is intact again. */
 export class DamageReport {
   readonly #node: NodeId;
   readonly #logger: Logger;
@@ -86,7 +86,7 @@ export class DamageReport {
   }
 }
 
-/** Flat, as INFO and the node's log show it. */
+/** The fields for INFO and for log lines. */
 export function describeRefetch(
   status: RefetchStatus | null,
   { isFenced, fenceTerm }: LogDamage,

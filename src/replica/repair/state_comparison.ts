@@ -1,15 +1,13 @@
 /**
- * Compares what this replica's state machine has done with what its leader's has (`StateDigest`), raises the alarm on
- * both sides when that is not the same, and finds out whether this replica is the odd one out.
+ * Detects diverged replicas by comparing digests of windows of applied entries (`StateDigest`).
  *
- * The leader tells all other members the digests of its latest windows whenever it has finished one. Whoever has a
- * digest of such a window too compares, at once or when it has applied so far. Digests that are lost on the way come
- * again with the next ones, as long as they are among the latest; a window that nobody compares does no harm. Terms
- * play no part: replicas that have applied the same entries have done the same, whoever leads.
+ * After each window the leader sends its latest digests to all members, so a lost message is made up by the next. A member
+ * compares a window as soon as it has applied it. Terms do not matter: replicas that applied the same entries must have the
+ * same digests.
  *
- * Which of two replicas is right they cannot tell. So each of the two asks all members what they have done in that window
- * (`digest_poll.ts`), again and again for a while, since some may not have got so far; and if a majority of the voters
- * has done another thing than this one, and all of them the same, says so (`onOdd`). It is one window at a time.
+ * On a mismatch both sides log an error, but neither knows which is right. So each polls all members for that window
+ * (`digest_poll.ts`), and retries for a while because some may lag. A replica that a majority contradicts calls
+ * `onDiverged`. One poll runs at a time.
  */
 import { rarely, sometimes } from '../../base/rare.ts';
 import type { Logger } from '../../io/logger.ts';
@@ -27,54 +25,54 @@ export interface StateComparisonOptions {
   readonly leads: () => boolean;
   /** The other members. */
   readonly peers: () => readonly NodeId[];
-  /** All that may be in force. */
+  /** All configurations that may be active. */
   readonly configurations: () => readonly Configuration[];
   /** Best effort. */
   readonly send: (to: NodeId, message: DigestMessage) => void;
-  /** This replica has done something else in a window than a majority. */
-  readonly onOdd: (verdict: OddOneOut) => void;
+  /** This replica's digest of a window differs from the majority's. */
+  readonly onDiverged: (verdict: DivergenceVerdict) => void;
 }
 
-export interface OddOneOut {
+export interface DivergenceVerdict {
   /** The last entry of the window. */
   readonly index: Index;
   readonly digest: number;
   readonly majorityDigest: number;
-  /** Who has done what the majority has, ascending. */
+  /** The replicas that have the majority's digest, sorted. */
   readonly agreeing: readonly NodeId[];
 }
 
 type Digests = DigestMessage & { readonly type: 'state-digests' };
 
-/** In how many windows this replica and another one differ, since the process started. */
+/** How many windows differed between this replica and one peer since the process started. */
 interface Divergence {
   windows: number;
-  /** The last of them. */
+  /** The last entry of the latest such window. */
   index: Index;
 }
 
-/** Windows that a leader tells of at a time. */
-const TOLD_MAX = 8;
+/** Windows per digest message. */
+const WINDOWS_PER_MESSAGE = 8;
 const ASK_PAUSE_MS = 200;
-/** Whoever has not answered in time to these has no digest of the window. */
+/** Requests per poll. A member that has not answered by then has no digest of the window. */
 const ASKS_MAX = 25;
-/** A later window that differs is the better question after so many: the others may have no digest of the first. */
-const ASKS_BEFORE_A_LATER = 5;
+/** After this many requests, a later mismatch replaces the poll: the peers may have no digest of the earlier window. */
+const ASKS_BEFORE_REPLACING = 5;
 
 export class StateComparison {
   readonly #options: StateComparisonOptions;
-  /** Of the last window that the others were told of, as their leader. */
-  #toldIndex: Index = 0;
-  /** What this replica was told last, and by whom. */
+  /** The last window that this node announced as leader. */
+  #announcedIndex: Index = 0;
+  /** The last digests received, and their sender. */
   #heard: { readonly from: NodeId; readonly digests: Digests } | null = null;
-  /** The last of this replica's windows that `#heard` was searched for. */
+  /** This replica's latest window at the last comparison with `#heard`. */
   #searchedIndex: Index = 0;
   readonly #divergences = new Map<NodeId, Divergence>();
   #poll: DigestPoll | null = null;
-  /** So often polls were asked that gave way to others, since one was decided. */
-  #askedInVain = 0;
+  /** Requests of polls that were replaced since the last verdict. */
+  #undecidedRequests = 0;
   #undecided = 0;
-  /** The last entry of the latest window that this replica has compared with its leader's; 0: none. */
+  /** The last entry of the latest window that was compared with the leader's, or 0. */
   comparedIndex: Index = 0;
 
   constructor(options: StateComparisonOptions) {
@@ -86,23 +84,23 @@ export class StateComparison {
     return [...this.#divergences.keys()].sort((a, b) => a - b);
   }
 
-  /** The last entry of the latest window in which this replica and another one differ; 0: none. */
+  /** The last entry of the latest window with a mismatch, or 0. */
   get divergedIndex(): Index {
     let latest = 0;
     for (const { index } of this.#divergences.values()) latest = Math.max(latest, index);
     return latest;
   }
 
-  /** Once in each turn, behind what was applied in it. */
+  /** Call once per turn, after applying entries. */
   review(nowMs: number): void {
     const { digest, leads, peers, send } = this.#options;
     digest.settle();
     const latest = digest.windows.at(-1)?.index ?? 0;
-    if (!leads()) this.#toldIndex = 0;
-    else if (latest > this.#toldIndex) {
-      this.#toldIndex = latest;
+    if (!leads()) this.#announcedIndex = 0;
+    else if (latest > this.#announcedIndex) {
+      this.#announcedIndex = latest;
       const { windowEntries } = digest;
-      const windows = digest.windows.slice(-TOLD_MAX);
+      const windows = digest.windows.slice(-WINDOWS_PER_MESSAGE);
       for (const peer of peers()) send(peer, { type: 'state-digests', windowEntries, windows });
     }
     if (latest > this.#searchedIndex) this.#compare();
@@ -114,7 +112,7 @@ export class StateComparison {
       this.#note(from, message.index, message.told, message.digest);
       return;
     }
-    // Windows of other sizes end at the same entry now and then.
+    // Ignore other window sizes, although such windows sometimes end at the same entry.
     const { digest, send } = this.#options;
     const { windowEntries } = digest;
     if (message.windowEntries !== windowEntries) return;
@@ -133,14 +131,14 @@ export class StateComparison {
     }
   }
 
-  /** The state is another one now. An alarm stays: people are to see it. */
+  /** Called when a snapshot replaced the state. Recorded mismatches stay visible to operators. */
   onReplaced(): void {
     this.#heard = null;
     this.#searchedIndex = 0;
-    this.#toldIndex = 0;
+    this.#announcedIndex = 0;
     this.comparedIndex = 0;
     this.#poll = null;
-    this.#askedInVain = 0;
+    this.#undecidedRequests = 0;
   }
 
   #ownDigest(index: Index): number | null {
@@ -170,7 +168,7 @@ export class StateComparison {
     this.#note(from, index, digest, other.digest);
   }
 
-  /** One that has drifted apart may differ in every window from then on: the log tells of the first, second, fourth, ... */
+  /** Records a mismatch. All later windows may differ too, so only the 1st, 2nd, 4th, 8th, ... is logged. */
   #note(peer: NodeId, index: Index, own: number, other: number): void {
     this.#openPoll(peer, index, own, other);
     const known = this.#divergences.get(peer) ?? { windows: 0, index: 0 };
@@ -192,19 +190,19 @@ export class StateComparison {
 
   #openPoll(peer: NodeId, index: Index, own: number, other: number): void {
     const poll = this.#poll;
-    const isNext = poll === null || (index > poll.index && poll.asked >= ASKS_BEFORE_A_LATER);
-    // What this replica had told may be of a state that it does not hold any more.
+    const isNext = poll === null || (index > poll.index && poll.asked >= ASKS_BEFORE_REPLACING);
+    // The peer may refer to our digest of a state that has since been replaced.
     if (isNext && this.#ownDigest(index) === own) {
-      if (poll !== null) this.#giveWay(poll);
+      if (poll !== null) this.#replacePoll(poll);
       this.#poll = new DigestPoll(this.#options.id, index, own);
     }
     if (this.#poll?.index === index) this.#poll.note(peer, other);
   }
 
-  /** The next question may well be decided. Where one after the other gives way, nobody can tell. */
-  #giveWay(poll: DigestPoll): void {
-    this.#askedInVain += poll.asked;
-    if (this.#askedInVain >= ASKS_MAX) this.#end('undecided', poll);
+  /** Replaces an undecided poll. If that keeps happening, reports that no verdict is possible. */
+  #replacePoll(poll: DigestPoll): void {
+    this.#undecidedRequests += poll.asked;
+    if (this.#undecidedRequests >= ASKS_MAX) this.#end('undecided', poll);
   }
 
   #ask(poll: DigestPoll, nowMs: number): void {
@@ -224,18 +222,18 @@ export class StateComparison {
   }
 
   #settle(poll: DigestPoll): void {
-    const { configurations, onOdd } = this.#options;
+    const { configurations, onDiverged } = this.#options;
     const verdict = poll.verdict(configurations());
     if (verdict.type === 'open') return;
     this.#end(verdict.type, poll);
-    if (verdict.type !== 'odd-one-out') return;
+    if (verdict.type !== 'diverged') return;
     const { index, digest } = poll;
-    onOdd({ index, digest, majorityDigest: verdict.digest, agreeing: verdict.agreeing });
+    onDiverged({ index, digest, majorityDigest: verdict.digest, agreeing: verdict.agreeing });
   }
 
   #end(verdict: PollVerdict['type'], { index, digest }: DigestPoll): void {
     this.#poll = null;
-    this.#askedInVain = 0;
+    this.#undecidedRequests = 0;
     if (verdict !== 'undecided') return;
     rarely('replicas differ and no majority agrees');
     this.#undecided++;

@@ -1,20 +1,18 @@
 /**
- * Repairs this replica's tables from another replica while it goes on: which of two ways, and step by step.
+ * Repairs damaged tables from another replica while this one keeps running.
  *
- * A damaged table is mended alone. Every replica's state after log entry S is the same, so what another one holds of the
- * table's keys as of S can stand in the place of everything that this one's tables say of them up to S:
+ * All replicas have the same state after log entry S. So a peer's copy of a key range at S can replace everything that our
+ * tables hold for that range up to S:
  *
- * 1. `asking`: another replica is asked for the keys, as of an entry that is not behind what is applied here. Until it names
- *    its S nothing is applied, for a round trip at most.
- * 2. `catching-up`: everything up to S is applied, and no more. Then the store closes its tables at S (`Store.beginRepair`)
- *    and applying goes on.
- * 3. `fetching`: meanwhile the keys come in chunks and are written to a file.
- * 4. `building`: they become a run of tables at S, and with one durable edit of the manifest that takes the damaged
- *    table's place. A crash at any time before leaves the damage as it was.
+ * - `asking`: request the damaged table's key range, at or after our applied index. Applying pauses until the peer names its
+ *   S, for at most one round trip.
+ * - `catching-up`: apply exactly up to S, seal the tables there (`Store.beginRepair`), and resume applying.
+ * - `fetching`: write the peer's chunks to a file.
+ * - `building`: turn the file into tables at S, which replace the damaged table in one manifest edit. A crash before that
+ *   edit changes nothing.
  *
- * Where an entry is to be applied that depends on damaged keys, others have applied it already: a state of before it is
- * not to be had. Then the replica is `blocked`, and the whole state is fetched from one that is beyond it, and installed as
- * a raft snapshot is (`snapshots.ts`).
+ * If the next entry depends on damaged keys, the peers have already applied it and no longer have the earlier state. The
+ * replica is then blocked. It fetches a whole later state and installs it like a raft snapshot (`snapshots.ts`).
  */
 import { assert } from '../../base/assert.ts';
 import { CorruptionError, DiskError, EnvelopeError } from '../../base/errors.ts';
@@ -38,44 +36,44 @@ export interface TableRepairOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Where what is fetched goes, and where a whole state goes. */
+  /** The directory for a fetched range, and the file for a whole state. */
   readonly directory: string;
   readonly wholePath: string;
   readonly bytesPerSecondMax: number;
-  /** There is no other member, nor will one come without this one. */
+  /** This node is the only member of its group. */
   readonly isAlone: () => boolean;
-  /** Who can be asked, the likeliest first. */
+  /** The other members, most promising first. */
   readonly peers: () => readonly NodeId[];
   readonly send: (to: NodeId, message: RangeFetch) => void;
   /** A raft snapshot is being fetched or installed. */
   readonly isBusy: () => boolean;
   readonly leads: () => boolean;
-  /** A whole state may be fetched now. */
+  /** Whether a whole state may be fetched now. */
   readonly mayRebuild: () => boolean;
-  /** Who cannot read all of its keys is not the one to lead. */
+  /** Transfers leadership, because a node with unreadable keys should not lead. */
   readonly handOver: () => void;
-  /** Tables are about to be replaced: nothing may be held for others of what is older. */
+  /** Releases the snapshots held for peers, before tables are replaced. */
   readonly releaseHeld: () => void;
-  /** A whole state has been fetched. */
+  /** Installs a whole state that was fetched. */
   readonly install: (identity: SnapshotIdentity, atLeast: Index) => void;
-  /** What may be applied has changed. */
+  /** Called when `applyLimit` may have changed. */
   readonly onProgress: () => void;
   readonly onFailure: (error: Error) => void;
 }
 
-/** What the tableRepair does; for people. */
+/** Shown to operators. */
 export type TableRepairPhase = 'idle' | 'asking' | 'catching-up' | 'fetching' | 'building';
 
-/** One attempt: at one range, from one peer. */
+/** One attempt to fetch one range from one peer. */
 interface Attempt {
-  /** Null: everything. */
+  /** Null for the whole state. */
   readonly range: Borders | null;
   readonly peer: NodeId;
   readonly request: number;
-  /** What comes must reach so far. */
+  /** The fetched state must cover at least this index. */
   readonly askedAt: Index;
   readonly fetch: RangeFetcher;
-  /** Of the state that comes; null: not known yet. */
+  /** Index of the peer's state; null until its first chunk arrives. */
   index: Index | null;
   place: RepairPlace | null;
   isClosing: boolean;
@@ -84,9 +82,9 @@ interface Attempt {
   bytes: number;
 }
 
-/** Nothing is applied while a peer is asked: who does not answer soon is left. */
+/** Timeout for the peer's first answer. It is short because applying pauses meanwhile. */
 const ASK_MS = 300;
-/** Without a chunk for so long a fetch is given up. */
+/** A fetch is abandoned after this long without a chunk. */
 const STALL_MS = 5000;
 const PAUSE_MS = 500;
 const HAND_OVER_PAUSE_MS = 2000;
@@ -98,17 +96,17 @@ export class TableRepair {
   readonly #path: string;
   #attempt: Attempt | null = null;
   #timer: Timer | null = null;
-  /** Not before the timer has run out. */
+  /** The next attempt waits for the timer. */
   #isPausing = false;
   #hasDamage: boolean;
   #isBlocked = false;
   #mustRebuild = false;
-  /** Whose state may take the place of this one's; null: anybody's. */
+  /** The replicas that may supply a whole state; null for any member. */
   #sources: readonly NodeId[] | null = null;
   #attempts = 0;
   #nextHandOverMs = Number.NEGATIVE_INFINITY;
   #stopped = false;
-  /** Tables mended, and whole states fetched, since the start. */
+  /** Tables repaired and whole states fetched since the process started. */
   mended = 0;
   rebuilt = 0;
 
@@ -118,7 +116,7 @@ export class TableRepair {
     this.#hasDamage = options.store.quarantined.length > 0;
   }
 
-  /** What may be applied. */
+  /** The highest index that may be applied now. */
   get applyLimit(): Index {
     if (this.#isBlocked || this.#mustRebuild) return this.#options.store.appliedIndex;
     const attempt = this.#attempt;
@@ -126,12 +124,12 @@ export class TableRepair {
     return attempt.index ?? attempt.askedAt;
   }
 
-  /** The next entry can't be applied: it depends on what is damaged. */
+  /** The next entry cannot be applied, because it depends on damaged keys. */
   get isBlocked(): boolean {
     return this.#isBlocked;
   }
 
-  /** What the store holds is not to be shown to anybody. */
+  /** The local state must not be read until it is replaced. */
   get mustRebuild(): boolean {
     return this.#mustRebuild;
   }
@@ -144,7 +142,7 @@ export class TableRepair {
     return attempt.range !== null && !attempt.isClosing ? 'catching-up' : 'fetching';
   }
 
-  /** Bytes of records fetched by the attempt under way. */
+  /** Bytes of records that the current attempt has fetched. */
   get fetchedBytes(): number {
     return this.#attempt?.bytes ?? 0;
   }
@@ -154,20 +152,20 @@ export class TableRepair {
     this.#options.onProgress();
   }
 
-  /** The next entry depends on damaged keys. */
+  /** Called when the next entry depends on damaged keys. */
   block(): void {
     if (this.#isBlocked) return;
     rarely('an entry depends on what is damaged');
     this.#isBlocked = true;
     this.#hasDamage = true;
-    // A range that is closed already will be there before a whole state could.
+    // Keep an attempt whose tables are already sealed: it finishes sooner than a full fetch.
     if (this.#attempt !== null && !this.#attempt.isClosing) this.#abandon();
     this.#options.onProgress();
   }
 
   /**
-   * What the store holds is not to be used: nothing is applied until it has been replaced as a whole.
-   * @param sources By the state of one of these; null: of anybody. Left out: of whom it was to be so far.
+   * Marks the local state as unusable. Nothing is applied until a peer's state replaces it.
+   * @param sources The replicas that may supply the state; null for any member.
    */
   rebuild(sources: readonly NodeId[] | null = this.#sources): void {
     this.#mustRebuild = true;
@@ -176,7 +174,7 @@ export class TableRepair {
     this.#options.onProgress();
   }
 
-  /** Once in each turn, behind what was applied in it. */
+  /** Call once per turn, after applying entries. */
   review(nowMs: number): void {
     if (this.#stopped) return;
     const { leads, handOver, isBusy } = this.#options;
@@ -186,11 +184,11 @@ export class TableRepair {
       handOver();
     }
     if (isBusy()) {
-      // It brings all of the state, or makes room for another attempt.
+      // A raft snapshot replaces all tables. If it fails, a new attempt follows.
       if (this.#attempt !== null) this.#giveUp();
       return;
     }
-    if (this.#attempt !== null) this.#closeTables(this.#attempt);
+    if (this.#attempt !== null) this.#sealTables(this.#attempt);
     else if (!this.#isPausing && this.#mayBegin) this.#begin();
   }
 
@@ -215,7 +213,7 @@ export class TableRepair {
     if (this.#attempt?.peer === peer) this.#attempt.fetch.ask();
   }
 
-  /** All tables are about to be replaced by a raft snapshot. */
+  /** Called before a raft snapshot replaces all tables. */
   onInstall(): void {
     this.#abandon();
     this.#options.releaseHeld();
@@ -242,7 +240,7 @@ export class TableRepair {
     const { store, disk, clock, directory, wholePath, bytesPerSecondMax, random, isAlone } = this.#options;
     const [damaged] = store.quarantined;
     if (damaged === undefined && !this.#mustRebuild) {
-      // It is gone by other ways.
+      // The damaged table no longer exists.
       this.#hasDamage = false;
       if (this.#isBlocked) this.#unblock();
       return;
@@ -251,7 +249,7 @@ export class TableRepair {
     const candidates = this.#candidates();
     const peer = candidates[this.#attempts++ % candidates.length];
     if (peer === undefined) {
-      if (isWhole && isAlone()) this.#giveUpForGood(damaged?.damage ?? null);
+      if (isWhole && isAlone()) this.#failPermanently(damaged?.damage ?? null);
       else this.#pause();
       return;
     }
@@ -295,19 +293,19 @@ export class TableRepair {
     fetch.ask();
   }
 
-  /** Where none of the sources is a member any more, anybody. */
+  /** The peers to ask: the required sources, or all peers if none of those is still a member. */
   #candidates(): readonly NodeId[] {
     const peers = this.#options.peers();
     const sources = peers.filter((peer) => this.#sources?.includes(peer) === true);
     return sources.length > 0 ? sources : peers;
   }
 
-  /** What is asked for is applied: from here on tables are for what comes behind it. */
-  #closeTables(attempt: Attempt): void {
+  /** Seals the tables once the peer's index is applied. Later entries go into new tables. */
+  #sealTables(attempt: Attempt): void {
     const { store, releaseHeld, onProgress } = this.#options;
     const { index, range } = attempt;
     if (range === null || index === null || attempt.isClosing || store.appliedIndex < index) return;
-    assert(store.appliedIndex === index, 'nothing is applied behind what is fetched', { index });
+    assert(store.appliedIndex === index, 'nothing is applied past the index of the fetched range', { index });
     attempt.isClosing = true;
     releaseHeld();
     store.beginRepair((outcome) => {
@@ -324,7 +322,7 @@ export class TableRepair {
 
   #onFetched(identity: SnapshotIdentity): void {
     const attempt = this.#attempt;
-    assert(attempt !== null, 'what is fetched was asked for');
+    assert(attempt !== null, 'a finished fetch belongs to an attempt');
     attempt.isFetched = true;
     if (attempt.range !== null) {
       this.#build(attempt);
@@ -363,8 +361,8 @@ export class TableRepair {
     this.#options.onProgress();
   }
 
-  /** As with an entry that a group of one cannot apply: to wait would be to wait for ever. */
-  #giveUpForGood(damage: CorruptionError | null): void {
+  /** Fails the node: no peer exists to repair from, so waiting would never end. */
+  #failPermanently(damage: CorruptionError | null): void {
     rarely('the last member cannot be rebuilt');
     const why = damage?.message ?? 'the state of this node is not to be used';
     this.#options.onFailure(
@@ -372,7 +370,7 @@ export class TableRepair {
     );
   }
 
-  /** No space, or what was written is not what is read back: that may be otherwise the next time. */
+  /** Retries after a full disk or a corrupt file. Any other error is fatal. */
   #onError(error: Error): void {
     if (error instanceof CorruptionError || isShortage(error)) this.#giveUp();
     else {
@@ -403,7 +401,7 @@ export class TableRepair {
     try {
       if (disk.exists(this.#path)) disk.remove(this.#path);
     } catch (error) {
-      // The next attempt writes it anew.
+      // The next attempt overwrites the file.
       if (!(error instanceof DiskError)) throw error;
     }
   }
@@ -418,12 +416,12 @@ export class TableRepair {
     });
   }
 
-  /** Gives the attempt up unless this is called again in time. */
+  /** Abandons the attempt unless this is called again within `ms`. */
   #watch(ms: number): void {
     this.#timer?.cancel();
     if (ms === UNLIMITED) return;
     this.#timer = this.#options.clock.after(ms, () => {
-      rarely('an attempt to mend a table stalls');
+      rarely('a table repair stalls');
       this.#giveUp();
     });
   }

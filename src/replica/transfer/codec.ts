@@ -1,6 +1,7 @@
 /**
- * What nodes say to each other when one fetches the state of another, or compares its own with it
- * (`state_comparison.ts`), as plain arrays for MessagePack, and the records inside a chunk: varint key length, key, varint sequence number, varint value length, value; ascending by key.
+ * Encodes the messages for state transfer and digest comparison (`state_comparison.ts`) as arrays for MessagePack.
+ *
+ * A chunk holds records sorted by key: varint key length, key, varint sequence number, varint value length, value.
  */
 import { EnvelopeError } from '../../base/errors.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
@@ -10,7 +11,7 @@ import { type Cursor, RecordKind } from '../../lsm/record.ts';
 
 export type SnapshotMessage = RangeFetch | RangeChunk | EarlierFetch | EarlierChunk | DigestMessage;
 
-/** As nodes of before revision 3 fetch a whole state. `index`: of the state, once it is known; 0: of any. */
+/** The snapshot request of protocol revisions before 3. `index` identifies the snapshot, and is 0 in the first request. */
 export interface EarlierFetch {
   readonly type: 'fetch';
   readonly index: Index;
@@ -18,7 +19,7 @@ export interface EarlierFetch {
   readonly after: Uint8Array;
 }
 
-/** `number` -1: that state is not held any more, begin anew. */
+/** The reply to `EarlierFetch`. `number` -1: the snapshot is no longer held, so start again. */
 export interface EarlierChunk {
   readonly type: 'chunk';
   readonly index: Index;
@@ -28,15 +29,15 @@ export interface EarlierChunk {
   readonly isLast: boolean;
 }
 
-/** "Send me chunk `number` of the live keys `[low, end)`, as you hold them now; the records behind `after`." */
+/** Requests chunk `number` of the live keys in `[low, end)`, starting after the key `after`. */
 export interface RangeFetch {
   readonly type: 'range-fetch';
-  /** Drawn for each attempt: an answer to an earlier one is not taken for one to this. */
+  /** A random id for each attempt, so that late replies to earlier attempts are ignored. */
   readonly request: number;
   readonly low: Uint8Array;
-  /** Null: up to the last key. */
+  /** Null for no upper bound. */
   readonly end: Uint8Array | null;
-  /** Entries up to here must be in it. */
+  /** The state must cover at least this index. */
   readonly atLeast: Index;
   readonly number: number;
   readonly after: Uint8Array;
@@ -45,43 +46,43 @@ export interface RangeFetch {
 export interface RangeChunk {
   readonly type: 'range-chunk';
   readonly request: number;
-  /** The last log entry that is in it, and its term. */
+  /** Index and term of the last entry that the state covers. */
   readonly index: Index;
   readonly term: Term;
-  /** -1: it can't be had here, or not any more; begin anew. */
+  /** The chunk's number, or -1 if the sender cannot serve this request. */
   readonly number: number;
   readonly records: Uint8Array;
   readonly isLast: boolean;
 }
 
 export type DigestMessage =
-  /** "This is what my state machine has done in these windows." See `StateDigest`. */
+  /** The sender's digests of its latest windows: see `StateDigest`. */
   | {
       readonly type: 'state-digests';
       readonly windowEntries: number;
-      /** Ascending. */
+      /** Sorted by index. */
       readonly windows: readonly WindowDigest[];
     }
-  /** "In the window that ends at `index` mine has done something else." */
+  /** Reports a mismatch in the window that ends at `index`. */
   | {
       readonly type: 'state-differs';
       readonly index: Index;
-      /** The sender's. */
+      /** The sender's digest. */
       readonly digest: number;
-      /** As the receiver has told it. */
+      /** The digest that the receiver had announced. */
       readonly told: number;
     }
-  /** "What has your state machine done in the window that ends at `index`?" */
+  /** Requests the receiver's digest of the window that ends at `index`. */
   | { readonly type: 'state-question'; readonly windowEntries: number; readonly index: Index }
   | {
       readonly type: 'state-answer';
       readonly windowEntries: number;
       readonly index: Index;
-      /** The sender's. */
+      /** The sender's digest. */
       readonly digest: number;
     };
 
-/** Whether it is for `StateComparison`. */
+/** Whether the message is for `StateComparison`. */
 export function isAboutDigests(message: SnapshotMessage): message is DigestMessage {
   const { type } = message;
   return (
@@ -100,7 +101,7 @@ const STATE_DIGESTS = 14;
 const STATE_DIFFERS = 15;
 const STATE_QUESTION = 16;
 const STATE_ANSWER = 17;
-/** More are not sent, and not taken. */
+/** Limit on the windows in one message. */
 const WINDOWS_MAX = 64;
 
 export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
@@ -134,8 +135,7 @@ export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
 }
 
 /**
- * @returns null for what only a later version says: none of it is needed for consensus, and a connection that was broken off
- * because of it would be.
+ * @returns null for a message type of a later version. Raft needs none of those, so they must not break the connection.
  * @throws EnvelopeError `FORMAT`
  */
 export function decodeSnapshotMessage(fields: readonly unknown[]): SnapshotMessage | null {
@@ -208,10 +208,10 @@ export function decodeSnapshotMessage(fields: readonly unknown[]): SnapshotMessa
   };
 }
 
-/** Room for what the last record of a chunk may take beyond it, most often. */
+/** Extra room, so that a chunk's last record usually fits without reallocating. */
 const OVERSHOOT_BYTES = 4096;
 
-/** Packs live records from where the cursor stands until they take `bytesMax` or more; the cursor stands behind them. */
+/** Packs live records from the cursor until they reach `bytesMax`, and leaves the cursor after them. */
 export function packRecords(records: Cursor, bytesMax: number): Uint8Array {
   let target: Uint8Array = new Uint8Array(bytesMax + OVERSHOOT_BYTES);
   let at = 0;
@@ -236,7 +236,7 @@ function grown(bytes: Uint8Array, used: number, size: number): Uint8Array {
   return larger;
 }
 
-/** A copy; null when the chunk is empty. @throws EnvelopeError `FORMAT` when a record in it is malformed. */
+/** A copy of the chunk's last key, or null if it is empty. @throws EnvelopeError `FORMAT` when a record is malformed. */
 export function lastKeyIn(packed: Uint8Array): Uint8Array | null {
   const reader = new VarintReader(packed);
   let start = 0;
@@ -255,7 +255,7 @@ export function lastKeyIn(packed: Uint8Array): Uint8Array | null {
   return end < 0 ? null : packed.slice(start, end);
 }
 
-/** Goes through the records of a chunk. @throws EnvelopeError `FORMAT` */
+/** Iterates over the records of a chunk. @throws EnvelopeError `FORMAT` */
 export class RecordUnpacker {
   key: Uint8Array = new Uint8Array(0);
   sequence: Index = 0;

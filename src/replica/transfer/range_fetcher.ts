@@ -1,6 +1,6 @@
 /**
- * Fetches what another node holds, all of it or a range of keys, chunk by chunk into a file. It asks for one chunk at a time and
- * says where the last one ended, so a broken connection costs one chunk. What is fetched in a second is bounded.
+ * Fetches a peer's whole state, or one key range, into a file at a limited rate. It requests one chunk at a time and names
+ * the last key received, so a broken connection costs only one chunk.
  */
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
@@ -20,25 +20,25 @@ import { SnapshotFileWriter, type SnapshotIdentity } from './snapshot_file.ts';
 export interface RangeFetcherOptions {
   readonly disk: Disk;
   readonly clock: Clock;
-  /** The file, and the directory that it is in. */
+  /** The target file and its directory. */
   readonly path: string;
   readonly directory: string;
   readonly from: NodeId;
-  /** Null: everything. */
+  /** Null for the whole state. */
   readonly range: Borders | null;
-  /** Drawn anew: see `RangeFetch`. */
+  /** A fresh request id: see `RangeFetch`. */
   readonly request: number;
-  /** Entries up to here must be in it. */
+  /** The state must cover at least this index. */
   readonly atLeast: Index;
   readonly send: (to: NodeId, message: RangeFetch) => void;
-  /** In place of `send`, to fetch everything from a node of before revision 3. */
+  /** Replaces `send` when fetching a whole state from a node older than protocol revision 3. */
   readonly sendEarlier?: (to: NodeId, message: EarlierFetch) => void;
   readonly bytesPerSecondMax: number;
-  /** An answer that has not come after this long is asked for again. */
+  /** An unanswered request is repeated after this long. */
   readonly retryMs: number;
   /** The file is complete and durable. */
   readonly done: (identity: SnapshotIdentity) => void;
-  /** It can't be had there, or not any more. */
+  /** The peer cannot serve the request. */
   readonly onRefused: () => void;
   readonly onFailure: (error: Error) => void;
 }
@@ -49,7 +49,7 @@ export class RangeFetcher {
   readonly #options: RangeFetcherOptions;
   #identity: SnapshotIdentity | null = null;
   #file: SnapshotFileWriter | null = null;
-  /** The chunk that is asked for. */
+  /** Number of the next expected chunk. */
   #number = 0;
   #lastKey: Uint8Array = EMPTY;
   #askedAtMs = 0;
@@ -106,7 +106,7 @@ export class RangeFetcher {
 
   #take({ index, term, records, isLast }: RangeChunk | EarlierChunk): void {
     const { disk, path, bytesPerSecondMax } = this.#options;
-    // Also looks at every record: what is malformed is not taken.
+    // This also validates every record before any is written.
     const lastKey = lastKeyIn(records) ?? this.#lastKey;
     if (this.#number === 0) {
       this.#identity = { index, term };
@@ -115,7 +115,7 @@ export class RangeFetcher {
     assert(this.#file !== null, 'the first chunk makes the file');
     this.#lastKey = lastKey;
     this.#number++;
-    // Whoever is asked packs the next chunk while this one is written.
+    // Request the next chunk first, so that the peer packs it while we write this one.
     if (!isLast) this.#askAt(this.#askedAtMs + (records.length / bytesPerSecondMax) * 1000);
     this.#file.append(records);
     if (isLast) this.#finish(this.#file);
@@ -148,7 +148,7 @@ export class RangeFetcher {
     this.#options.onFailure(error);
   }
 
-  /** The way of the last chunk counts as a part of the pause behind it. */
+  /** Sends the next request at monotonic time `ms`, which enforces the rate limit. */
   #askAt(ms: number): void {
     const delayMs = ms - this.#options.clock.monotonicMs();
     if (delayMs > 0) this.#askIn(delayMs);

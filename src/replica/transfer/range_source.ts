@@ -1,10 +1,9 @@
 /**
- * Gives out what this replica holds, all of it or a range of keys, as of one log entry: for another one that lags too far, has
- * to be rebuilt, or has a damaged table there. It is of the moment at which it is asked for, what is in memtables included, so
- * that it can be asked to reach at least so far.
+ * Serves this replica's state, or a key range of it, to a peer that lags, rebuilds or repairs a table. The data comes from a
+ * store snapshot taken at the first request. It includes the memtables, so a peer can demand a minimum index.
  *
- * For each peer one state is held, until it has not asked for a while. Every request says which records it has, so it does
- * not matter how often it comes.
+ * One snapshot is held per peer, until the peer has been idle for a while. Each request names the last key received, so
+ * requests can safely be repeated.
  */
 import { CorruptionError } from '../../base/errors.ts';
 import { rarely } from '../../base/rare.ts';
@@ -26,20 +25,19 @@ import {
 export interface RangeSourceOptions {
   readonly store: Store;
   readonly clock: Clock;
-  /** The term of an entry that the log still knows. */
   readonly termAt: (index: Index) => Term;
-  /** The first index that the log still holds. */
+  /** The first index in the log. */
   readonly firstIndex: () => Index;
-  /** Whether this replica may be asked at all. */
+  /** Whether this replica's state may be served. */
   readonly isSound: () => boolean;
   readonly chunkBytes: number;
-  /** How long a peer may not ask before what is held for it is let go. */
+  /** A peer's snapshot is released after this long without a request. */
   readonly idleMs: number;
 }
 
 interface Held {
   readonly request: number;
-  /** All keys, not a range of them. */
+  /** The peer fetches all keys. */
   readonly isWhole: boolean;
   readonly snapshot: ReadSnapshot;
   readonly term: Term;
@@ -47,7 +45,7 @@ interface Held {
 }
 
 const NOTHING = new Uint8Array(0);
-/** Of nodes that fetch by the earlier messages: those have no number. */
+/** Stands in for the request id, which `EarlierFetch` lacks. */
 const EARLIER_REQUEST = -1;
 
 export class RangeSource {
@@ -59,7 +57,7 @@ export class RangeSource {
     this.#options = options;
   }
 
-  /** Who fetches a whole state needs the entries behind this index; null: nobody does. */
+  /** Peers that fetch a whole state need the entries after this index. Null if there is no such peer. */
   get heldIndex(): Index | null {
     let index: Index | null = null;
     for (const { isWhole, snapshot } of this.#held.values()) {
@@ -68,11 +66,11 @@ export class RangeSource {
     return index;
   }
 
-  /** For nodes of before revision 3. @throws DiskError when tables can't be read. */
+  /** Serves a node older than protocol revision 3. @throws DiskError when tables can't be read. */
   answerEarlier(from: NodeId, { index, number, after }: EarlierFetch): EarlierChunk {
-    // A first request that is repeated gets the same state, unless the log has moved on.
+    // A repeated first request gets the same snapshot, unless the log was compacted past it.
     const heldIndex = this.#held.get(from)?.snapshot.sequence ?? 0;
-    if (number === 0 && heldIndex < this.#options.firstIndex() - 1) this.#letGo(from);
+    if (number === 0 && heldIndex < this.#options.firstIndex() - 1) this.#releasePeer(from);
     const fetch = { low: NOTHING, end: null, atLeast: 0, number, after } as const;
     const chunk = this.answer(from, { type: 'range-fetch', request: EARLIER_REQUEST, ...fetch });
     const { request: _request, ...rest } = chunk;
@@ -92,7 +90,7 @@ export class RangeSource {
     const { snapshot, term } = held;
     let iterator: StoreIterator | null = null;
     try {
-      // Throws at once where a table in the range has been put aside.
+      // Throws at once if a table in the range is quarantined.
       iterator = snapshot.iterator({ gte: low, ...(end !== null && { lt: end }), verify: true });
       const records = new LiveRecords(iterator);
       records.seek(number === 0 ? low : after);
@@ -110,7 +108,7 @@ export class RangeSource {
       };
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
-      // Or it is about a table that has been merged away since.
+      // This has no effect if the table has been compacted away meanwhile.
       store.noteDamage(error);
       rarely('a replica that is asked for a range is damaged there as well');
       return refusal(request);
@@ -119,7 +117,7 @@ export class RangeSource {
     }
   }
 
-  /** Lets go of everything: whoever fetches begins anew. */
+  /** Releases all snapshots. Peers must restart their fetches. */
   release(): void {
     for (const { snapshot } of this.#held.values()) snapshot.release();
     this.#held.clear();
@@ -130,7 +128,7 @@ export class RangeSource {
     this.release();
   }
 
-  #letGo(peer: NodeId): void {
+  #releasePeer(peer: NodeId): void {
     this.#held.get(peer)?.snapshot.release();
     this.#held.delete(peer);
   }
@@ -138,7 +136,7 @@ export class RangeSource {
   #hold(from: NodeId, { request, low, end, atLeast }: RangeFetch): void {
     const { store, clock, idleMs, termAt } = this.#options;
     if (this.#held.get(from)?.request === request) return;
-    this.#letGo(from);
+    this.#releasePeer(from);
     if (store.appliedIndex < atLeast) return;
     const term = termAt(store.appliedIndex);
     const snapshot = store.takeSnapshot();
@@ -152,7 +150,7 @@ export class RangeSource {
     const idleSinceMs = clock.monotonicMs() - idleMs;
     let oldestMs = Number.POSITIVE_INFINITY;
     for (const [peer, { askedAtMs }] of this.#held) {
-      if (askedAtMs <= idleSinceMs) this.#letGo(peer);
+      if (askedAtMs <= idleSinceMs) this.#releasePeer(peer);
       else oldestMs = Math.min(oldestMs, askedAtMs);
     }
     this.#timer = this.#held.size > 0 ? clock.after(oldestMs - idleSinceMs, this.#onTimer) : null;

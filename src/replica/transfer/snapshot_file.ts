@@ -1,7 +1,9 @@
 /**
- * A fetched snapshot, until it is installed: a file of frames (`codec/frame.ts`). The first holds index and term, then
- * each holds a chunk of records; the last holds a checksum of all before it, so that none can be missing. It also outlives the installation: should power fail between
- * the store's change and the log's, its first frame says how to mend the log.
+ * The file that holds a fetched snapshot, as frames (`codec/frame.ts`): one with index and term, one per chunk of records,
+ * and a final checksum over all of them, which exposes a missing frame.
+ *
+ * The file outlives the installation. After a crash between the store's switch and the log's reset, its first frame says
+ * where the log must continue.
  */
 import { CorruptionError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
@@ -18,15 +20,15 @@ export interface SnapshotIdentity {
   readonly term: Term;
 }
 
-/** The first byte of each frame's body. No body is empty: zeros, as a lost write leaves them, are never a frame. */
+/** The first byte of a frame's body. No body is empty, so the zeros of a lost write never parse as a frame. */
 export const FrameKind = { Head: 1, Records: 2, End: 3 } as const;
 const CHECKSUM_BYTES = 4;
 const EMPTY = new Uint8Array(0);
 
-/** Writes a file anew. @throws DiskError */
+/** Creates the file, replacing an existing one. @throws DiskError */
 export class SnapshotFileWriter {
   readonly file: AppendFile;
-  /** Of all bodies so far. */
+  /** Running checksum of all frame bodies. */
   #checksum = 0;
 
   constructor(disk: Disk, path: string, { index, term }: SnapshotIdentity) {
@@ -41,7 +43,7 @@ export class SnapshotFileWriter {
     if (records.length > 0) this.#append(FrameKind.Records, records);
   }
 
-  /** What was appended is whole. */
+  /** Writes the final frame, which marks the file as complete. */
   end(): void {
     const checksum = new Uint8Array(CHECKSUM_BYTES);
     new DataView(checksum.buffer).setUint32(0, this.#checksum, true);
@@ -57,7 +59,7 @@ export class SnapshotFileWriter {
   }
 }
 
-/** What a complete file holds; null when there is none, or a crash has left a part of one. */
+/** The snapshot's index and term, or null if the file is missing or incomplete. */
 export function readSnapshotIdentity(disk: Disk, path: string): SnapshotIdentity | null {
   if (!disk.exists(path)) return null;
   const file = disk.open(path);
@@ -77,7 +79,7 @@ export function readSnapshotIdentity(disk: Disk, path: string): SnapshotIdentity
   }
 }
 
-/** The bodies of a file's frames, one after the other. */
+/** Reads the frame bodies of a file in order. */
 class Frames {
   readonly #file: ReadFile;
   #checksum = 0;
@@ -87,7 +89,7 @@ class Frames {
     this.#file = file;
   }
 
-  /** A view; null when the frame is not intact, or it ends a file of which something is missing. */
+  /** A view of the next body. Null if the frame is damaged, or if the final checksum shows a missing frame. */
   next(): Uint8Array | null {
     const body = bodyAt(this.#file, this.at);
     if (body === null) return null;
@@ -98,7 +100,7 @@ class Frames {
   }
 }
 
-/** The records of a complete file. Close it. */
+/** A cursor over the records of a complete file. The caller must close it. */
 export class SnapshotFileCursor implements Cursor {
   readonly kind = RecordKind.Put;
   readonly #file: ReadFile;
@@ -136,7 +138,7 @@ export class SnapshotFileCursor implements Cursor {
     if (this.#chunk?.next() !== true) this.#openChunk();
   }
 
-  /** O(records): only a reader that goes from the first to the last is expected. */
+  /** Linear in the number of records. Callers normally read the file from start to end. */
   seek(key: Uint8Array): void {
     this.seekToFirst();
     while (this.isValid && compareBytes(this.key, key) < 0) this.next();
@@ -148,7 +150,7 @@ export class SnapshotFileCursor implements Cursor {
 
   #openChunk(): void {
     const body = this.#nextFrame();
-    // A copy: the cursor rests between turns.
+    // Copy the chunk, because a file view is valid only within one turn.
     this.#chunk = body[0] === FrameKind.End ? null : new RecordUnpacker(body.slice(1));
     this.#chunk?.next();
   }

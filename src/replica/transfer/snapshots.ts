@@ -1,10 +1,10 @@
 /**
- * Fetches another replica's state when the leader says that the log does not reach back far enough, and installs it.
+ * Fetches and installs the raft snapshot that the leader offers.
  *
- * An installation is safe at every step. The fetched file is durable before anything else. The store changes over with
- * one durable edit of its manifest; until then the old state counts. Then the log begins anew behind the snapshot's index;
- * should power fail in between, the next start finds tables that reach beyond the log, the file says with which term,
- * and `finishInstall` does the rest. So the file stays until the log durably goes on there: no other is fetched before.
+ * A crash is safe at every step. First the fetched file is synced. Then the store switches to the new state in one manifest
+ * edit. Then the log is reset to start after the snapshot's index. After a crash between the last two steps, `finishInstall`
+ * resets the log from the index and term in the file. So the file stays, and no other snapshot is fetched, until the reset
+ * is durable.
  */
 import { DiskError } from '../../base/errors.ts';
 import { maybe, rarely } from '../../base/rare.ts';
@@ -22,12 +22,11 @@ import { RangeFetcher } from './range_fetcher.ts';
 import { readSnapshotIdentity, SnapshotFileCursor, type SnapshotIdentity } from './snapshot_file.ts';
 
 export interface SnapshotLimits {
-  /** Entries that stay in the log behind what tables cover, for followers that lag; null: all of them. */
+  /** Entries kept for lagging followers although tables cover them. Null keeps all entries. */
   readonly logTailEntries: number | null;
   /**
-   * Bytes of the log on the disk from which on that tail is cut short, and what tables do not cover yet is flushed to
-   * them. A segment more may be there, and what is not applied yet; eight times as much while another node fetches a
-   * snapshot, which would be of no use without what follows it. Left out: no bound.
+   * Log size at which that tail is cut and the memtables are flushed. The log may exceed it by one segment plus unapplied
+   * entries, and eightfold while a peer fetches a snapshot. Default: no limit.
    */
   readonly logBytesMax?: number;
   readonly chunkBytes: number;
@@ -47,39 +46,39 @@ export interface SnapshotsOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Where the fetched file goes. */
+  /** The directory of the fetched file. */
   readonly directory: string;
   readonly limits: SnapshotLimits;
   readonly random: Pick<Random, 'below'>;
   readonly send: (to: NodeId, message: RangeFetch | EarlierFetch) => void;
-  /** Such a leader keeps its log for a follower only while it is asked by `EarlierFetch`. */
+  /** Whether the peer predates protocol revision 3. Such a leader retains its log only for `EarlierFetch` requests. */
   readonly isEarlier: (peer: NodeId) => boolean;
-  /** The store is about to change over; nobody may hold anything of it. */
+  /** Called before the store switches. All store snapshots must be released. */
   readonly onInstall: () => void;
-  /** The store holds the state as of `index`, durably. */
+  /** Called when the store durably holds the state at `index`. */
   readonly onInstalled: (index: Index, term: Term) => void;
-  /** What was fetched is no newer than what the store holds. */
+  /** Called instead when the fetched state is not newer than the store's. */
   readonly onKnown: (index: Index, term: Term) => void;
   readonly onFailure: (error: Error) => void;
 }
 
 const RETRY_MS = 500;
-/** After there was no space for what is fetched. */
+/** Retry interval while the disk is full. */
 const SPACE_RETRY_MS = 1000;
-/** Time enough for the group to go on without whoever installs. */
+/** A simulated delay, long enough for the group to move on without this node. */
 const LONG_INSTALL_MS = 500;
 
 export class Snapshots {
   readonly #options: SnapshotsOptions;
   #fetch: RangeFetcher | null = null;
-  /** The store is changing over: nothing may be applied. */
+  /** Set while the store installs the snapshot. Nothing may be applied meanwhile. */
   #cursor: SnapshotFileCursor | null = null;
-  #isToReinstall = false;
-  /** There may be a file of what was fetched, also by an earlier process. */
+  #isReinstallPending = false;
+  /** A snapshot file may exist, possibly from an earlier process. */
   #hasFile = true;
-  /** Until then nothing is fetched: there was no space, or it was refused. */
+  /** Earliest time of the next fetch, after a full disk or a refusal. */
   #notBeforeMs = 0;
-  /** Before an installation, for the simulator. */
+  /** Timer of a delayed installation. */
   #pause: Timer | null = null;
   #stopped = false;
 
@@ -88,28 +87,28 @@ export class Snapshots {
   }
 
   get isInstalling(): boolean {
-    return this.#cursor !== null || this.#isToReinstall;
+    return this.#cursor !== null || this.#isReinstallPending;
   }
 
-  /** One is being fetched or installed, or its file must stay as it is. */
+  /** A snapshot is being fetched or installed, or its file is still needed. */
   get isBusy(): boolean {
     return this.#fetch !== null || this.isInstalling || this.#isFileNeeded;
   }
 
   /**
-   * The log does not durably begin behind what was installed last, or, where it holds the entry that this ends with, does
-   * not durably reach it: after a crash, only the file says where the log goes on.
+   * The log's reset, or its copy of the snapshot's last entry, is not durable yet. After a crash, only the file would say
+   * where the log continues.
    */
   get #isFileNeeded(): boolean {
     const { log, store } = this.#options;
     return !log.isResetDurable || log.durableIndex < store.flushedIndex;
   }
 
-  /** The leader `from` says that its state, of `index` or later, is to be fetched. It says so again as long as that is not there. */
+  /** Handles an offer of a snapshot at `index` or later. The leader repeats the offer until the snapshot is installed. */
   onOffer(from: NodeId, index: Index): void {
     if (this.isInstalling || this.#fetch?.from === from) return;
     if (this.#isFileNeeded) {
-      rarely('a snapshot is offered before the log begins behind the one before');
+      rarely('a snapshot is offered before the previous log reset is durable');
       return;
     }
     if (this.#options.clock.monotonicMs() < this.#notBeforeMs) return;
@@ -136,15 +135,15 @@ export class Snapshots {
         this.#notBeforeMs = clock.monotonicMs() + RETRY_MS;
       },
       onFailure: (error) => {
-        if (isShortage(error)) this.#putOff(error);
+        if (isShortage(error)) this.#postpone(error);
         else onFailure(error);
       },
     });
     this.#fetch.ask();
   }
 
-  /** There is no space for what is fetched. The leader goes on offering it. */
-  #putOff({ message: why }: Error): void {
+  /** Postpones the fetch because the disk is full. The leader keeps offering the snapshot. */
+  #postpone({ message: why }: Error): void {
     const { clock, logger } = this.#options;
     rarely('there is no space for a fetched snapshot');
     logger.log('warn', 'snapshot-out-of-space', { why });
@@ -160,7 +159,7 @@ export class Snapshots {
       const path = snapshotPath(directory);
       if (disk.exists(path)) disk.remove(path);
     } catch (error) {
-      // The next fetch writes it anew, or the next start removes it.
+      // The next fetch overwrites the file, or the next start removes it.
       if (!(error instanceof DiskError)) throw error;
     }
   }
@@ -170,7 +169,7 @@ export class Snapshots {
     if (this.#fetch?.from === from) this.#fetch.onChunk(chunk);
   }
 
-  /** What is being fetched is not wanted any more. */
+  /** Cancels the current fetch. */
   giveUp(): void {
     this.#fetch?.cancel();
     this.#fetch = null;
@@ -180,7 +179,7 @@ export class Snapshots {
     if (this.#fetch?.from === peer) this.#fetch.ask();
   }
 
-  /** What is committed may have reached this node another way. */
+  /** Cancels the fetch if this node has reached the offered index by other means. */
   onCommitted(index: Index, offered: Index): void {
     if (index >= offered && this.#fetch !== null) {
       rarely('a fetch of a snapshot is given up');
@@ -196,16 +195,16 @@ export class Snapshots {
     this.#cursor?.close();
   }
 
-  /** Once more, later in this turn, what was installed last: something of it cannot be read any more. The file is still there. */
+  /** Installs the last snapshot file again, later in this turn, because the tables built from it are unreadable. */
   reinstall(identity: SnapshotIdentity): void {
-    this.#isToReinstall = true;
+    this.#isReinstallPending = true;
     this.#options.clock.later(() => {
-      this.#isToReinstall = false;
+      this.#isReinstallPending = false;
       if (!this.#stopped) this.install(identity, identity.index);
     });
   }
 
-  /** Installs the file, which is complete, if it reaches at least so far: what is not older is only replaced where it is of no use. */
+  /** Installs the complete snapshot file if it reaches `atLeast`. By default it must be newer than the store. */
   install({ index, term }: SnapshotIdentity, atLeast = this.#options.store.appliedIndex + 1): void {
     const { store, disk, directory, onInstall, onInstalled, onKnown, onFailure } = this.#options;
     this.#fetch = null;
@@ -218,9 +217,9 @@ export class Snapshots {
       cursor = new SnapshotFileCursor(disk, snapshotPath(directory));
     } catch (error) {
       if (!isShortage(error)) throw error;
-      this.#isToReinstall = true;
+      this.#isReinstallPending = true;
       this.#pause = this.#options.clock.after(SPACE_RETRY_MS, () => {
-        this.#isToReinstall = false;
+        this.#isReinstallPending = false;
         this.install({ index, term }, atLeast);
       });
       return;
@@ -241,8 +240,8 @@ export class Snapshots {
 }
 
 /**
- * For the start, before the replica is made: a crash may have come between the store's change and the log's.
- * @returns whether the log was changed and is to be flushed.
+ * At startup, finishes an installation that crashed between the store's switch and the log's reset.
+ * @returns whether the log changed and must be flushed.
  */
 export function finishInstall(disk: Disk, directory: string, store: Store, log: GroupLog): boolean {
   const path = snapshotPath(directory);
@@ -254,7 +253,7 @@ export function finishInstall(disk: Disk, directory: string, store: Store, log: 
   const { index, term } = identity;
   const isKnown = index >= log.firstIndex - 1 && index <= log.lastIndex && log.termAt(index) === term;
   if (isKnown) return false;
-  rarely('a start goes on with the installation of a snapshot');
+  rarely('a restart finishes installing a snapshot');
   log.reset(index, term);
   return true;
 }

@@ -1,0 +1,118 @@
+/** A replica's write path up to the log: refuses, encodes and proposes writes and scripts. `proposals.ts` answers them. */
+import { maybe, rarely, sometimes } from '../base/rare.ts';
+import type { Write } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
+import { type Caller, isUnavailable, type RunDone } from '../kv/run.ts';
+import { lendEncodedWrite } from '../kv/write_codec.ts';
+import type { NodeId } from '../raft/message.ts';
+import type { Raft } from '../raft/raft.ts';
+import type { GroupTime } from './group_time.ts';
+import type { Maintenance } from './maintenance.ts';
+import type { Proposals } from './proposals.ts';
+import { CALLER_GONE, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
+import type { ReplicaOptions } from './replica_options.ts';
+import { ScriptQueue } from './script_queue.ts';
+
+interface Parts {
+  readonly raft: Raft;
+  readonly proposals: Proposals;
+  readonly time: GroupTime;
+  readonly maintenance: Pick<Maintenance, 'refusal' | 'canApplyNothing' | 'lacksSpace'>;
+  readonly counts: { proposals: number };
+  readonly isStopped: () => boolean;
+  readonly transferLeadership: (to: null) => NodeId | null;
+  readonly planTurn: () => void;
+}
+
+export class ReplicaWrites {
+  readonly scripts: ScriptQueue;
+  readonly #options: ReplicaOptions;
+  readonly #parts: Parts;
+
+  constructor(options: ReplicaOptions, parts: Parts) {
+    this.#options = options;
+    this.#parts = parts;
+    this.scripts = new ScriptQueue({
+      ...options,
+      refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal,
+      term: () => parts.raft.term,
+      timeMs: () => parts.time.nowMs(),
+      propose: (write, timeMs, done) => this.#proposeRun([write], done, timeMs),
+    });
+  }
+
+  /** Proposes a run of writes. It waits while a script runs, because the script's effects must be the next entry. */
+  propose(writes: readonly Write[], done: RunDone, caller: Caller | null): void {
+    if (!this.scripts.isRunning) {
+      this.#proposeRun(writes, done);
+      return;
+    }
+    this.scripts.hold(() => {
+      if (caller?.hasGivenUp === true) done({ results: [], refusal: CALLER_GONE });
+      else this.#proposeRun(writes, done);
+    });
+  }
+
+  /** Appends an entry for each write, up to the first one that is refused. */
+  #proposeRun(writes: readonly Write[], done: RunDone, atMs?: number): void {
+    let refusal = this.#refusalToWrite();
+    if (refusal !== null) {
+      done({ results: [], refusal });
+      return;
+    }
+    if (maybe('unasked-transfer')) this.#parts.transferLeadership(null);
+    const { log, clock, answerTimeoutMs } = this.#options;
+    const { raft, proposals, time, counts, planTurn } = this.#parts;
+    const first = log.lastIndex + 1;
+    const timeMs = atMs ?? time.nowMs();
+    let bytes = 0;
+    for (const write of writes) {
+      // The buffer is only borrowed: the log copies it.
+      const payload = lendEncodedWrite(write, timeMs, time.commonRevision);
+      refusal = this.#append(payload, proposals.bytes + bytes);
+      if (refusal !== null) break;
+      bytes += payload.length;
+    }
+    const last = log.lastIndex;
+    if (refusal !== null && last < first) {
+      // Fail the whole run on overload. Otherwise the caller would resubmit the rest at once.
+      if (isUnavailable(refusal)) done({ results: [], refusal });
+      else done({ results: Array<Result>(writes.length).fill(refusal), refusal: null });
+      return;
+    }
+    const deadlineMs = clock.monotonicMs() + answerTimeoutMs;
+    counts.proposals += last - first + 1;
+    proposals.add({
+      first,
+      last,
+      term: raft.term,
+      bytes,
+      deadlineMs,
+      refusal,
+      results: [],
+      done,
+    });
+    planTurn();
+  }
+
+  #refusalToWrite(): Result | null {
+    if (this.#parts.isStopped() || this.#parts.raft.role !== 'leader') return NOT_LEADER;
+    if (this.#parts.maintenance.canApplyNothing) {
+      rarely('a leader refuses a write that it could not apply');
+      return LEADER_REBUILDS;
+    }
+    if (!this.#parts.maintenance.lacksSpace) return null;
+    rarely('a leader refuses a write for want of space');
+    return LEADER_OUT_OF_SPACE;
+  }
+
+  /** Returns null on success, otherwise the refusal. */
+  #append(payload: Uint8Array, pendingBytes: number): Result | null {
+    if (maybe('spurious-refusal')) return NOT_LEADER;
+    const isFull = pendingBytes > 0 && pendingBytes + payload.length > this.#options.proposalBytesMax;
+    const index = isFull ? 'overloaded' : this.#parts.raft.propose(payload);
+    if (typeof index === 'number') return null;
+    if (index === 'handing-over') sometimes('a write is refused while leadership is handed over');
+    return refusalResult(index, this.#options);
+  }
+}
