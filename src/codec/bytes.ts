@@ -1,10 +1,10 @@
-/** Comparison and text of byte strings. */
+/** Compares, copies and decodes byte strings. */
 
 const encoder = new TextEncoder();
-// A byte order mark is a character like any other: names that differ must stay different.
+// Keeps a leading byte order mark, so that different names stay different.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Orders byte strings as memcmp does, a prefix before what it starts. A plain loop beats native calls on keys. */
+/** Orders byte strings like memcmp, with a prefix first. For keys, a plain loop is faster than a native call. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
@@ -14,7 +14,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** As `compareBytes`, of byte strings that are known to have their first `share` bytes in common. */
+/** Like `compareBytes`, for byte strings whose first `share` bytes are known to be equal. */
 export function compareBehind(a: Uint8Array, b: Uint8Array, share: number): number {
   const length = a.length < b.length ? a.length : b.length;
   for (let at = share; at < length; at++) {
@@ -24,7 +24,7 @@ export function compareBehind(a: Uint8Array, b: Uint8Array, share: number): numb
   return a.length - b.length;
 }
 
-/** How many bytes two byte strings have in common, from the first on. */
+/** Length of the common prefix. */
 export function sharedBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   let at = 0;
@@ -36,9 +36,9 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;
 }
 
-/** Of short texts a loop makes bytes ten times as fast as a call of the encoder: 0.05 µs instead of 0.6 for 16 characters. */
+/** Up to this length a loop encodes faster than TextEncoder: 0.05 µs instead of 0.6 µs for 16 characters. */
 const LOOP_CHARACTERS_MAX = 32;
-/** The same for decoding. V8 would keep a longer text as a chain of its pieces. */
+/** The same limit for decoding. V8 would store a longer concatenated string as a rope. */
 const LOOP_DECODED_MAX = 12;
 
 export function utf8(text: string): Uint8Array {
@@ -66,15 +66,15 @@ export function fromUtf8(bytes: Uint8Array): string {
 /** Null when the bytes are not UTF-8. */
 export function strictUtf8(bytes: Uint8Array): string | null {
   const text = decoder.decode(bytes);
-  // What is malformed becomes U+FFFD, which may also have been there.
+  // Malformed bytes decode to U+FFFD, but valid text may contain that character too.
   return !text.includes('\ufffd') || equalBytes(utf8(text), bytes) ? text : null;
 }
 
-/** From this many bytes on a call copies faster than a loop; where it needs a view of the source, from the higher one. */
+/** From these lengths on, `set` is faster than a loop: without and with a `subarray` of the source. */
 const CALL_BYTES_MIN = 16;
 const CALL_WITH_VIEW_BYTES_MIN = 48;
 
-/** Copies `source[start, end)` to `target` from `at` on, and returns the place behind it. They are not the same memory. */
+/** Copies `source[start, end)` to `target` at `at`, and returns the end offset. The ranges must not overlap. */
 export function copyRange(
   target: Uint8Array,
   at: number,
@@ -89,10 +89,10 @@ export function copyRange(
   return at + length;
 }
 
-/** Up to so many bytes `copyWords` is faster than a view of the source and a call. */
+/** Up to this length, `copyWords` is faster than `subarray` and `set`. */
 export const WORDS_BYTES_MAX = 128;
 
-/** Copies `source[start, end)` to `target` from `at` on, four bytes at a time. They are not the same memory. */
+/** Copies `source[start, end)` to `target` at `at`, four bytes at a time. The ranges must not overlap. */
 export function copyWords(target: DataView, at: number, source: DataView, start: number, end: number): void {
   let from = start;
   let to = at;

@@ -1,4 +1,4 @@
-// The one import of a node module below the edges: a pure function of bytes, the same on every machine.
+// The core's only import of a Node module. It is safe because the checksum is a pure function.
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import CRC32 from 'crc-32';
 

@@ -1,15 +1,15 @@
 /**
- * CRC-32 of a piece of an array, without a view of it: making one costs more than the checksum of a short piece. Eight bytes
- * at a time by tables ("slicing by eight", Kounavis and Berry, 2005); long pieces go to native code.
+ * CRC-32 of a range of an array without creating a view, which costs more than checksumming a short range. Uses "slicing by
+ * eight" (Kounavis and Berry, 2005), and native code for long ranges.
  */
 import { crc32 } from './crc32.ts';
 
 const POLYNOMIAL = 0xedb88320;
-/** From this many bytes on the call into native code is the faster. */
+/** From this length on, native code is faster. */
 const NATIVE_FROM_BYTES = 512;
 const ROW = 256;
 
-/** Row r: what a byte does to the checksum when r zero bytes follow it. */
+/** Row r holds the CRC of each byte value followed by r zero bytes. */
 const TABLE = ((): Int32Array => {
   const table = new Int32Array(8 * ROW);
   for (let byte = 0; byte < ROW; byte++) {

@@ -1,7 +1,7 @@
 /**
  * Frames between nodes: `u32 length | u32 crc32 of the body | body`, little-endian. The body is MessagePack.
  *
- * The checksum is ours because TCP's is weak; a frame that fails it means that the stream can't be trusted any more.
+ * Frames have their own checksum because TCP's is weak. After a mismatch the stream cannot be trusted.
  */
 
 import { EnvelopeError } from '../base/errors.ts';
@@ -27,7 +27,7 @@ export function writeFrame(body: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** The frame of a body that is given in parts. They are not copied. */
+/** Frames a body that is given in parts, without copying them. */
 export function writeFrameInParts(parts: readonly Uint8Array[]): Uint8Array[] {
   const header = slabBytes(FRAME_HEADER_BYTES);
   writeUint32(
@@ -43,7 +43,7 @@ export function writeFrameInParts(parts: readonly Uint8Array[]): Uint8Array[] {
   return [header, ...parts];
 }
 
-/** A long frame that is copied and checked as it arrives, so that no turn of the loop does all of that. */
+/** A long frame. It is copied and checksummed as it arrives, to keep each event-loop turn short. */
 interface LongFrame {
   readonly body: Uint8Array;
   readonly expected: number;
@@ -55,7 +55,7 @@ interface LongFrame {
 /** Cuts a byte stream back into frame bodies. Holds at most one unfinished frame of `bodyBytesMax`. */
 export class FrameReader {
   readonly #bodyBytesMax: number;
-  /** Chunks not consumed yet; `#offset` bytes of the first are. */
+  /** Unconsumed chunks. The first `#offset` bytes of the first chunk are already consumed. */
   #chunks: Uint8Array[] = [];
   #offset = 0;
   #bytes = 0;
@@ -72,9 +72,9 @@ export class FrameReader {
   }
 
   /**
-   * The next body, null when more bytes are needed. It is a view of what was pushed, or a copy where a frame came in
-   * pieces; either way the caller's to keep.
-   * @throws FrameError when the stream is broken; the reader must not be used further.
+   * The next body, or null if more bytes are needed. The caller may keep it. It is a view of a pushed chunk, or a copy if
+   * the frame spanned several.
+   * @throws FrameError when the stream is corrupt; the reader must not be used further.
    */
   next(): Uint8Array | null {
     if (this.#long !== null) return this.#fill(this.#long);
@@ -102,7 +102,7 @@ export class FrameReader {
     return body;
   }
 
-  /** Moves what has arrived into the frame; returns its body when that is whole. */
+  /** Moves the received bytes into the frame. Returns its body once that is complete. */
   #fill(frame: LongFrame): Uint8Array | null {
     const { body } = frame;
     while (frame.filled < body.length) {
@@ -121,7 +121,7 @@ export class FrameReader {
   /** Makes the first chunk hold `length` unconsumed bytes. Only called when that many have arrived. */
   #gather(length: number): void {
     if (this.#chunks[0].length - this.#offset >= length) return;
-    // Everything at once: a frame in many pieces is put together a single time.
+    // Join all chunks at once, so that a fragmented frame is copied only once.
     const first = this.#chunks[0].subarray(this.#offset);
     this.#chunks = [concatBytes([first, ...this.#chunks.slice(1)])];
     this.#offset = 0;

@@ -1,31 +1,31 @@
 /**
- * MessagePack in parts, so that a very long byte string is sent from where it lies. Copying 16 MiB into fresh memory holds the
- * event loop for 12 ms. Joined, the parts are the bytes that the library would have written.
+ * Encodes MessagePack in parts, so that a very long byte string is sent without a copy. Copying 16 MiB blocks the event loop
+ * for 12 ms. The concatenated parts equal the library's own output.
  */
 import { Encoder } from '@msgpack/msgpack';
 
-/** A byte string of this length is a part of its own. */
+/** A byte string of at least this length becomes a separate part. */
 const UNCOPIED_BYTES = 2 * 1024 * 1024;
 const [FIXARRAY, ARRAY_16, ARRAY_32, BIN_32] = [0x90, 0xdc, 0xdd, 0xc6];
 
 let encoder = new Encoder();
 
-/** The bytes are valid until the next call of a function of this file. */
+/** The returned bytes are valid until the next call into this file. */
 export function lendPacked(value: unknown): Uint8Array {
   const bytes = encoder.encodeSharedRef(value);
-  // An encoder keeps its buffer at the largest size that it ever had.
+  // An encoder never shrinks its buffer, so replace it.
   if (bytes.length >= 2 * UNCOPIED_BYTES) encoder = new Encoder();
   return bytes;
 }
 
-/** Whether the value is a very long byte string, or nested arrays hold one. */
+/** Whether the value is a very long byte string, or an array that contains one at any depth. */
 export function holdsLongBytes(value: unknown): boolean {
   if (typeof value !== 'object') return false;
   if (Array.isArray(value)) return value.some(holdsLongBytes);
   return value instanceof Uint8Array && value.length >= UNCOPIED_BYTES;
 }
 
-/** Very long byte strings are among the parts themselves, and must not change while those are in use. */
+/** Very long byte strings are not copied, and must not change while the parts are in use. */
 export function packInParts(value: unknown, parts: Uint8Array[] = []): Uint8Array[] {
   if (!holdsLongBytes(value)) parts.push(lendPacked(value).slice());
   else if (value instanceof Uint8Array) parts.push(header32(BIN_32, value.length), value);

@@ -1,28 +1,47 @@
 /**
- * Memory for short-lived byte strings: answers, frames, values on their way out. A typed array of more than 64 bytes gets a
- * backing store of its own, which costs about a microsecond to allocate and to free; a view of a shared slab costs 25 ns.
+ * Cuts short byte strings from larger buffers. A typed array of more than 64 bytes gets its own backing store, which costs
+ * about a microsecond to allocate and free. A view of a slab costs 25 ns.
  *
- * No byte is handed out twice. A view keeps its whole slab alive, so code that keeps one for long copies it.
+ * No byte is handed out twice. A view keeps its whole slab alive, so copy it before keeping it for long.
  */
-const SLAB_BYTES = 32 * 1024;
-const SLAB_VIEW_BYTES_MAX = SLAB_BYTES / 4;
 
-let slab = new ArrayBuffer(SLAB_BYTES);
-let used = 0;
+/** Each instance has its own buffers: a view never exposes the bytes of another instance. */
+export class Slab {
+  /** The current slab, zeroed at first. `reserve` may replace it. */
+  buffer: ArrayBuffer;
+  bytes: Uint8Array;
+  readonly #size: number;
+  #used = 0;
 
-/** `length` zeros. */
-export function slabBytes(length: number): Uint8Array {
-  if (length > SLAB_VIEW_BYTES_MAX) return new Uint8Array(length);
-  if (used + length > SLAB_BYTES) {
-    slab = new ArrayBuffer(SLAB_BYTES);
-    used = 0;
+  constructor(size: number) {
+    this.#size = size;
+    this.buffer = new ArrayBuffer(size);
+    this.bytes = new Uint8Array(this.buffer);
   }
-  const bytes = new Uint8Array(slab, used, length);
-  used += length;
-  return bytes;
+
+  /** Reserves `length` bytes, at most the slab's size, and returns their offset in `buffer`. */
+  reserve(length: number): number {
+    if (this.#used + length > this.#size) {
+      this.buffer = new ArrayBuffer(this.#size);
+      this.bytes = new Uint8Array(this.buffer);
+      this.#used = 0;
+    }
+    this.#used += length;
+    return this.#used - length;
+  }
 }
 
-/** The parts in one piece; a single part is not copied. */
+const SHARED_BYTES_MAX = 8 * 1024;
+const shared = new Slab(4 * SHARED_BYTES_MAX);
+
+/** `length` zeroed bytes for short-lived data, such as replies and frames. */
+export function slabBytes(length: number): Uint8Array {
+  if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
+  const at = shared.reserve(length);
+  return new Uint8Array(shared.buffer, at, length);
+}
+
+/** Concatenates the parts. A single part is returned without a copy. */
 export function joinInSlab(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) return parts[0];
   let length = 0;

@@ -1,7 +1,4 @@
-/**
- * Text as it comes from files and pipes. It is UTF-8, but editors and spreadsheets also save UTF-16, and a byte order mark
- * before either.
- */
+/** Decodes text from files and pipes: UTF-8 or UTF-16, with or without a byte order mark. */
 import { EnvelopeError } from '../base/errors.ts';
 import { concatBytes, strictUtf8, utf8 } from './bytes.ts';
 
@@ -10,10 +7,7 @@ export type Utf16 = 'UTF-16LE' | 'UTF-16BE';
 /** U+FEFF in UTF-8, which some editors write before the text. */
 export const UTF8_MARK: Uint8Array = new Uint8Array([0xef, 0xbb, 0xbf]);
 
-/**
- * The kind of UTF-16 that a text begins in; null: it is something else. Without a mark it shows in the zero byte of a first
- * character that is ASCII.
- */
+/** Detects UTF-16 by its byte order mark, or by the zero byte of a leading ASCII character. Returns null for other text. */
 export function utf16Of(bytes: Uint8Array): Utf16 | null {
   if (bytes.length < 2) return null;
   const [first, second] = bytes;
@@ -22,13 +16,13 @@ export function utf16Of(bytes: Uint8Array): Utf16 | null {
   return null;
 }
 
-/** Of UTF-16 that is converted at a time: even, so that no unit is cut. */
+/** Bytes of UTF-16 converted at a time. Even, so that no code unit is split. */
 const PIECE_BYTES = 1 << 20;
 
 /**
- * A text's bytes in UTF-8 and without a mark, whatever it was saved as. What begins as UTF-8 is not looked at further.
+ * Converts text to UTF-8 without a byte order mark. Text that is not UTF-16 is not validated.
  *
- * @throws EnvelopeError `ENCODING` when it begins as UTF-16 and is none
+ * @throws EnvelopeError `ENCODING` when the text starts as UTF-16 but is malformed
  */
 export function utf8Of(bytes: Uint8Array): Uint8Array {
   const encoding = utf16Of(bytes);
@@ -50,7 +44,7 @@ export function utf8Of(bytes: Uint8Array): Uint8Array {
   return concatBytes(pieces);
 }
 
-/** Null: it is neither UTF-8 nor UTF-16. @throws EnvelopeError as `utf8Of` */
+/** Returns null if the text is neither UTF-8 nor UTF-16. @throws EnvelopeError as `utf8Of` */
 export function decodeText(bytes: Uint8Array): string | null {
   return strictUtf8(utf8Of(bytes));
 }

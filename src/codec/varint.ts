@@ -6,17 +6,17 @@ import { assert } from '../base/assert.ts';
 
 export const VARINT_BYTES_MAX = 8;
 
-/** Bytes that `value` takes; 0 <= value <= 2^53 - 1. */
+/** Encoded size of `value`, for 0 <= value <= 2^53 - 1. */
 export function varintSize(value: number): number {
   let size = 1;
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 128)) size++;
   return size;
 }
 
-/** Writes `value` at `offset` and returns the offset behind it. */
+/** Writes `value` at `offset` and returns the end offset. */
 export function writeVarint(target: Uint8Array, offset: number, value: number): number {
   let at = offset;
-  // What most are; and no details are made where they are not needed.
+  // Fast path for the common one-byte value.
   if (value >= 0 && value < 0x80 && Number.isInteger(value)) {
     target[at] = value;
     return at + 1;
@@ -25,7 +25,7 @@ export function writeVarint(target: Uint8Array, offset: number, value: number): 
     assert(false, 'a varint is a safe unsigned integer', { value });
   let rest = value;
   while (rest > 0x7fffffff) {
-    // The lowest bits of any safe integer; a remainder of what does not fit into 32 bits is slow.
+    // `&` yields the low bits of any safe integer, and is faster than `%` above 32 bits.
     target[at++] = (rest & 0x7f) | 0x80;
     rest = Math.floor(rest / 128);
   }

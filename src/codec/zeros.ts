@@ -1,12 +1,12 @@
-/** Where bytes stop being zero: preallocated files are zeros for the most part, and recovery looks at all of them. */
+/** Finds where trailing zeros begin. Preallocated files are mostly zeros, and recovery scans all of them. */
 const WORD_BYTES = 4;
 const WORDS_AT_A_TIME = 8;
 
 /**
- * Offset behind the last byte at or behind `from` that is not zero; `from` when there is none. Looks at eight words of
- * 32 bits at a time, five times as fast as byte by byte. O(bytes.length - from).
+ * The offset after the last non-zero byte in `bytes[from..]`, or `from` if there is none. Tests eight 32-bit words at a
+ * time, which is five times as fast as single bytes.
  *
- * @param bytes Only looked at, whatever their alignment.
+ * @param bytes May have any alignment.
  * @param from 0 <= from <= bytes.length
  */
 export function lastNonZero(bytes: Uint8Array, from: number): number {

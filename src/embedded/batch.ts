@@ -1,4 +1,4 @@
-/** Writes of any buckets that take effect together or not at all, and what must hold for that. */
+/** Atomic, optionally conditional writes across buckets. */
 
 import { EnvelopeError, LimitError } from '../base/errors.ts';
 import type { VectorWrite } from '../kinds/vector_set/requests.ts';
@@ -15,16 +15,16 @@ import {
   written,
 } from './bucket.ts';
 import { checkedDurability, checkedTtlMs, checkOptions } from './checks.ts';
-import { giveBackBytes, lendBytes } from './edit_memory.ts';
+import { lendBytes, returnBytes } from './edit_memory.ts';
 import type { Engine } from './engine.ts';
 import { type VectorItem, Vectors } from './vectors.ts';
 
-/** Of keys and values, and a few bytes more for each. */
+/** Limit on keys and values, plus a few bytes of overhead per write. */
 const BATCH_BYTES_MAX = VALUE_BYTES_MAX;
 
 type BatchWrite = Extract<Write, { readonly edits: Uint8Array }>;
 
-/** Writes of any buckets, in order, as one. What is added is copied at once. */
+/** A list of writes to any buckets, applied atomically and in order. Keys and values are copied when they are added. */
 export class Batch {
   readonly #engine: Engine;
   readonly #writer = new BatchWriter(lendBytes);
@@ -40,15 +40,15 @@ export class Batch {
     return this.#writer.size + this.#vectors.length;
   }
 
-  /** Of keys and values so far, and a few bytes more for each. */
+  /** Bytes of the keys and values so far, plus a few bytes of overhead per write. */
   get sizeBytes(): number {
     return this.#writer.sizeBytes + this.#vectorBytes;
   }
 
-  /** @throws LimitError, EnvelopeError `INVALID`; the batch is as before then. */
+  /** @throws LimitError, EnvelopeError `INVALID`. The batch is then unchanged. */
   put<K, V>(bucket: Bucket<K, V>, key: K, value: V, options?: Pick<PutOptions, 'ttlMs'>): this {
     Bucket.checkWritable(bucket, this.#engine);
-    // Most have none, and there are many.
+    // Skip the option check in the common case of no options.
     const ttlMs = options === undefined ? 0 : ttlOf(options);
     const keyBytes = bucket.keyBytes(key);
     const valueBytes = bucket.valueBytes(value);
@@ -75,9 +75,8 @@ export class Batch {
   }
 
   /**
-   * The batch is written by `writeIf`, and only if this holds at that moment, before any of its writes: of a key that it
-   * writes, or of any other.
-   * @throws LimitError, EnvelopeError `INVALID`; the batch is as before then.
+   * Adds a condition on any key. `writeIf` evaluates all conditions before applying any write of the batch.
+   * @throws LimitError, EnvelopeError `INVALID`. The batch is then unchanged.
    */
   check<K, V>(bucket: Bucket<K, V>, key: K, condition: If<V>): this {
     Bucket.checkWritable(bucket, this.#engine);
@@ -85,7 +84,7 @@ export class Batch {
     return this;
   }
 
-  /** Takes back everything that was added. */
+  /** Removes all writes and conditions. */
   clear(): this {
     this.#writer.clear();
     this.#checks = [];
@@ -94,7 +93,7 @@ export class Batch {
     return this;
   }
 
-  /** Empties the batch, which can then be filled again. */
+  /** Writes the batch and empties it for reuse. */
   async write(options: WriteOptions = {}): Promise<void> {
     checkOptions('write', options);
     if (this.#checks.length > 0) {
@@ -110,11 +109,11 @@ export class Batch {
     try {
       await written(this.#engine, write, durability);
     } finally {
-      giveBackBytes(write.edits);
+      returnBytes(write.edits);
     }
   }
 
-  /** As `write`, if all that was given to `check` holds; tells whether it did. Otherwise nothing is written. */
+  /** Like `write`, but writes only if all conditions added by `check` hold. Returns whether they did. */
   async writeIf(options: WriteOptions = {}): Promise<boolean> {
     checkOptions('writeIf', options);
     const durability = checkedDurability(options.durability ?? 'sync');
@@ -129,12 +128,12 @@ export class Batch {
       };
       await decided(this.#engine, decide, durability, sizeBytes);
     } finally {
-      if (write !== null) giveBackBytes(write.edits);
+      if (write !== null) returnBytes(write.edits);
     }
     return isMet;
   }
 
-  /** Empties a batch. Null: it held no write. */
+  /** Empties the batch and returns its write, or null if it had none. */
   #take(): BatchWrite | null {
     const writes = this.#vectors;
     const edits = this.size === 0 ? null : this.#writer.take();
@@ -152,14 +151,14 @@ export class Batch {
   }
 }
 
-/** @throws LimitError when a batch has no room for so many bytes more. */
+/** @throws LimitError when `bytes` more would exceed the batch limit. */
 export function checkRoom(writer: Pick<BatchWriter, 'sizeBytes'>, bytes: number): void {
   if (writer.sizeBytes + bytes > BATCH_BYTES_MAX) {
     throw new LimitError('batchBytes', `a batch has ${BATCH_BYTES_MAX} bytes at most`);
   }
 }
 
-/** 0: it never expires. */
+/** Returns 0 for no expiry. */
 export function ttlOf(options: Pick<PutOptions, 'ttlMs'>): number {
   checkOptions('Batch.put', options);
   return options.ttlMs === undefined ? 0 : checkedTtlMs(options.ttlMs);

@@ -1,4 +1,4 @@
-/** A bucket of an embedded store: keys and values of two encodings, written and read under one name. */
+/** A bucket of an embedded store: a named key space with one encoding for keys and one for values. */
 import { checkLongWork, told } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, type Outcome } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -18,59 +18,70 @@ import {
 } from './checks.ts';
 import { Cursor } from './cursor.ts';
 import { decodeRange, type Encoding, readingError } from './encoding.ts';
-import { type Decide, type Durability, type Engine, live, type Moment } from './engine.ts';
-import { type Bounds, behind, isEmpty, type KeySpan, limitOf, ownSpan, type Range, spanOf } from './range.ts';
+import type { Decide, Engine } from './engine.ts';
+import type { Durability } from './engine_options.ts';
+import { live, type Moment } from './moment.ts';
+import {
+  type Bounds,
+  isEmpty,
+  type KeySpan,
+  keyAfter,
+  limitOf,
+  ownSpan,
+  type Range,
+  spanOf,
+} from './range.ts';
 import { Scan } from './scan.ts';
 
 export const KEY_BYTES_MAX = 64 * 1024;
-/** Keys that `clear` deletes by one write. */
+/** Keys that `clear` deletes per write. */
 const CLEAR_KEYS = 1000;
 
 export interface WriteOptions {
-  /** `sync` (the default): the promise is fulfilled when the write survives a crash of the machine. */
+  /** With `sync`, the default, the promise resolves once the write would survive a power failure. */
   readonly durability?: Durability;
 }
 
 export interface PutOptions extends WriteOptions {
-  /** Whole milliseconds from 1 on, after which the key is gone for every reader. */
+  /** The key expires after this many milliseconds: a positive integer. */
   readonly ttlMs?: number;
 }
 
-/** What must hold for a conditional write. */
+/** The condition of a conditional write. */
 export type If<V> =
   | { readonly type: 'absent' }
   | { readonly type: 'present' }
   /** The key holds this value. */
   | { readonly type: 'value'; readonly value: V }
-  /** The key has this revision, as `entry` tells it; 0: it is not there. */
+  /** The key has this revision, as returned by `entry`. Revision 0 means that the key does not exist. */
   | { readonly type: 'revision'; readonly revision: number };
 
-/** What must hold of a key of the store. */
+/** A condition on one store key. */
 export interface Check {
   readonly key: Uint8Array;
   readonly condition: Condition;
 }
 
 export interface ScanOptions<K> extends Range<K> {
-  /** Ends the scan with its reason. */
+  /** Aborts the scan, which then throws the signal's reason. */
   readonly signal?: Signal;
 }
 
 export interface ClearOptions extends WriteOptions {
   readonly signal?: Signal;
-  /** Told after every thousand keys. */
+  /** Called after every thousand keys. */
   readonly onProgress?: (progress: { readonly keys: number }) => void;
 }
 
 export interface Entry<V> {
   readonly value: V;
-  /** Of the write that made it; later writes have higher ones. */
+  /** Revision of the last write to this key. Later writes have higher revisions. */
   readonly revision: number;
-  /** Milliseconds since the Unix epoch; null: never. */
+  /** Milliseconds since the Unix epoch, or null if the key never expires. */
   readonly expiresAtMs: number | null;
 }
 
-/** What can be read of a bucket, also as of a snapshot. */
+/** The read-only part of a bucket, as a snapshot provides it. */
 export type BucketReader<K, V> = Pick<
   Bucket<K, V>,
   'name' | 'get' | 'view' | 'entry' | 'has' | 'getMany' | 'entries' | 'keys' | 'values' | 'cursor' | 'count'
@@ -82,16 +93,13 @@ export class Bucket<K, V> {
   readonly #keys: Encoding<K>;
   readonly #values: Encoding<V>;
   readonly #moment: Moment | null;
-  /** What its keys in the store begin with, and the first store key behind all of them. */
+  /** The prefix of this bucket's store keys, and the first store key after them. */
   readonly #prefix: Uint8Array;
   readonly #end: Uint8Array;
-  /** The store key that was looked up last: the next one is written over it if it is as long. */
-  #lookedUp: Uint8Array;
+  /** Buffer of the last lookup's store key, reused for the next key of the same length. */
+  #lookupKey: Uint8Array;
 
-  /**
-   * For `Database` and `Snapshot`.
-   * @param moment Reads are as of then; null: as of now.
-   */
+  /** Use `Database.bucket` or `Snapshot.bucket`. @param moment The snapshot to read, or null for the current state. */
   constructor(engine: Engine, name: string, keys: Encoding<K>, values: Encoding<V>, moment: Moment | null) {
     this.#engine = engine;
     this.name = name;
@@ -100,12 +108,12 @@ export class Bucket<K, V> {
     this.#moment = moment;
     this.#prefix = bucketPrefix(name);
     this.#end = bucketRange(name).lt;
-    this.#lookedUp = this.#prefix;
+    this.#lookupKey = this.#prefix;
   }
 
   /**
-   * The value, undefined when there is no such key. Reads the memory-mapped tables at once, without a promise.
-   * @throws CorruptionError, DiskError when it cannot be told; EnvelopeError `CLOSED`, or `ENCODING` when `json` meets none.
+   * Returns the value, or undefined if the key does not exist. Reads are synchronous.
+   * @throws CorruptionError, DiskError when the value is unreadable; EnvelopeError `CLOSED`, or `ENCODING` for invalid JSON.
    */
   get(key: K): V | undefined {
     const found = this.#find(key);
@@ -120,12 +128,15 @@ export class Bucket<K, V> {
     }
   }
 
-  /** As `get`, the value's bytes without a copy: valid until control returns to the event loop, and not to be written to. */
+  /**
+   * Like `get`, but returns the raw bytes without a copy. They are read-only, and valid until control returns to the event
+   * loop.
+   */
   view(key: K): Uint8Array | undefined {
     return this.#find(key)?.value;
   }
 
-  /** As `get`, with what is known of the value. */
+  /** Like `get`, with the value's revision and expiry time. */
   entry(key: K): Entry<V> | undefined {
     const found = this.#find(key);
     if (found === null) return undefined;
@@ -141,19 +152,19 @@ export class Bucket<K, V> {
     return this.#find(key) !== null;
   }
 
-  /** As `get` of each, in order. */
+  /** Calls `get` for each key, in order. */
   getMany(keys: readonly K[]): (V | undefined)[] {
     if (!Array.isArray(keys)) throw new EnvelopeError('INVALID', `keys are an array, not ${told(keys)}`);
     return keys.map((key) => this.get(key));
   }
 
-  /** Keys and values in the order of their keys' bytes, as of this call, whatever is written meanwhile: see `Scan`. */
+  /** Iterates over keys and values in byte order of the keys. Later writes are not visible. See `Scan`. */
   entries(options: ScanOptions<K> = {}): Scan<K, [key: K, value: V]> {
     const cursor = this.cursor(options);
     return new Scan<K, [K, V]>(cursor, () => [cursor.key, cursor.value]);
   }
 
-  /** As `entries`; values are not looked at but for their expiry. */
+  /** Like `entries`, for keys only. Values are not decoded. */
   keys(options: ScanOptions<K> = {}): Scan<K, K> {
     const cursor = this.cursor(options);
     return new Scan<K, K>(cursor, () => cursor.key);
@@ -164,7 +175,7 @@ export class Bucket<K, V> {
     return new Scan<K, V>(cursor, () => cursor.value);
   }
 
-  /** The same by hand, and without copies: see `Cursor`. Close it. */
+  /** Opens a cursor over the range, which can read without copying. The caller must close it. */
   cursor(options: ScanOptions<K> = {}): Cursor<K, V> {
     checkScan(options);
     checkLongWork(options);
@@ -181,7 +192,7 @@ export class Bucket<K, V> {
     return new Cursor(place, iterator, limit, options.signal);
   }
 
-  /** How many keys there are, as of this call. All of them are looked at. */
+  /** Counts the keys in the range as of this call, by scanning all of them. */
   async count(options: ScanOptions<K> = {}): Promise<number> {
     let count = 0;
     for await (const _none of new Scan(this.cursor(options), () => null)) count++;
@@ -189,8 +200,8 @@ export class Bucket<K, V> {
   }
 
   /**
-   * Bytes of tables that keys within the bounds take, told by the tables' indexes: what only memtables hold does not count,
-   * what is deleted or superseded does until it is compacted, and only whole blocks (4 KiB) do.
+   * Estimates the table bytes of a key range from the tables' indexes, in whole blocks of 4 KiB. Memtables do not count.
+   * Deleted and overwritten keys count until they are compacted.
    */
   approximateBytes(bounds: Bounds<K> = {}): number {
     this.#engine.assertOpen();
@@ -199,7 +210,7 @@ export class Bucket<K, V> {
     return this.#engine.store.approximateBytes(gte, lt);
   }
 
-  /** @throws LimitError at once when the key or the value is too long. */
+  /** Sets a key. @throws LimitError when the key or the value is too long. */
   put(key: K, value: V, options: PutOptions = {}): Promise<void> {
     return new Promise((resolve, reject) => {
       checkOptions('put', options);
@@ -216,7 +227,7 @@ export class Bucket<K, V> {
     });
   }
 
-  /** Writes if the condition holds; tells whether it did. */
+  /** Writes if the condition holds, and returns whether it did. */
   async putIf(key: K, value: V, condition: If<V>, options: PutOptions = {}): Promise<boolean> {
     checkOptions('putIf', options);
     const request = this.#conditional(key, value, options.ttlMs, this.#conditionOf(condition));
@@ -224,7 +235,7 @@ export class Bucket<K, V> {
     return result.type === 'count' && result.count === 1;
   }
 
-  /** Tells whether the key was there. */
+  /** Deletes a key, and returns whether it existed. */
   async delete(key: K, options: WriteOptions = {}): Promise<boolean> {
     checkOptions('delete', options);
     const request: PointWrite = { type: 'delete', bucket: this.name, keys: [this.keyBytes(key)] };
@@ -232,10 +243,7 @@ export class Bucket<K, V> {
     return result.type === 'count' && result.count === 1;
   }
 
-  /**
-   * Deletes all keys within the bounds by one short record, however many there are: at once, and all or none of them
-   * survives a crash.
-   */
+  /** Atomically deletes all keys within the bounds. It writes one range tombstone, however many keys there are. */
   async deleteRange(bounds: Bounds<K> = {}, options: WriteOptions = {}): Promise<void> {
     checkOptions('deleteRange', options);
     checkDeletedRange(bounds);
@@ -247,9 +255,9 @@ export class Bucket<K, V> {
   }
 
   /**
-   * As `deleteRange`, with a limit and a count, a thousand keys at a time, each thousand of them all or none: a crash, or the
-   * signal, may leave a part of them. What is written into the range meanwhile may go as well.
-   * @returns how many there were.
+   * Like `deleteRange`, but takes a limit and counts the keys. It deletes a thousand keys per atomic write, so a crash or an
+   * abort may leave some. Keys written into the range meanwhile may be deleted too.
+   * @returns the number of deleted keys.
    */
   async clear(range: Range<K> = {}, options: ClearOptions = {}): Promise<number> {
     checkOptions('clear', options);
@@ -259,7 +267,7 @@ export class Bucket<K, V> {
     const limit = limitOf(range);
     this.#writable(durability);
     let span = ownSpan(spanOf(range, this.#keys));
-    // Those that were called before and are not seen yet would not be found, or only after their place was passed.
+    // Wait for queued earlier writes, whose keys the scan would otherwise miss.
     await new Promise<void>((resolve, reject) => {
       this.#engine.afterWrites((error) => (error === null ? resolve() : reject(error)));
     });
@@ -281,13 +289,13 @@ export class Bucket<K, V> {
     const prefixBytes = this.#prefix.length;
     const bytes = this.keyBytes(key);
     const { length } = bytes;
-    let name = this.#lookedUp;
+    let name = this.#lookupKey;
     if (name.length !== prefixBytes + length) {
       name = new Uint8Array(prefixBytes + length);
       name.set(this.#prefix);
-      this.#lookedUp = name;
+      this.#lookupKey = name;
     }
-    // By hand: for keys as short as most are, a call of `set` costs more.
+    // For short keys, a loop is faster than `set`.
     for (let at = 0; at < length; at++) name[prefixBytes + at] = bytes[at];
     return this.#engine.find(name, this.#moment);
   }
@@ -309,7 +317,10 @@ export class Bucket<K, V> {
     return name;
   }
 
-  /** How many keys there are of the first `keysMax`, and from the first to the last of them; null: none. */
+  /**
+   * Finds up to `keysMax` live keys of the span. Returns their count and the span that they cover, or null if there are
+   * none.
+   */
   #extent(
     span: KeySpan,
     reverse: boolean,
@@ -339,7 +350,7 @@ export class Bucket<K, V> {
     }
     if (first === null || last === null) return null;
     const [low, high] = reverse ? [last, first] : [first, last];
-    return { count, span: { from: low, to: behind(high) } };
+    return { count, span: { from: low, to: keyAfter(high) } };
   }
 
   async #deleteSpan(span: KeySpan, options: WriteOptions): Promise<void> {
@@ -373,10 +384,7 @@ export class Bucket<K, V> {
       : condition;
   }
 
-  /**
-   * For `Batch`.
-   * @throws EnvelopeError `INVALID`: it is no bucket, of a snapshot, or of another store, where the write would not go.
-   */
+  /** @throws EnvelopeError `INVALID` unless `bucket` is a writable bucket of this engine. */
   static checkWritable(bucket: unknown, engine: Engine): void {
     if (!(bucket instanceof Bucket)) {
       throw new EnvelopeError('INVALID', `a bucket is what \`Database.bucket\` gives, not ${told(bucket)}`);
@@ -386,7 +394,7 @@ export class Bucket<K, V> {
     throw new EnvelopeError('INVALID', `the bucket '${bucket.name}' is of another store than the batch`);
   }
 
-  /** What a batch checks, with bytes of its own. @throws as `putIf` */
+  /** Encodes and copies a condition for `Batch.check`. @throws as `putIf` */
   static checkOf<K, V>(bucket: Bucket<K, V>, key: K, condition: If<V>): Check {
     const own = bucket.#conditionOf(condition);
     return {
@@ -401,7 +409,7 @@ export class Bucket<K, V> {
     return { keys: bucket.#keys, values: bucket.#values };
   }
 
-  /** The bytes of a key, for a batch. @throws LimitError */
+  /** Encodes a key. @throws LimitError */
   keyBytes(key: K): Uint8Array {
     const bytes = this.#keys.encode(key);
     if (bytes.length <= KEY_BYTES_MAX) return bytes;
@@ -411,7 +419,7 @@ export class Bucket<K, V> {
     );
   }
 
-  /** As `keyBytes`. */
+  /** Encodes a value. @throws LimitError */
   valueBytes(value: V): Uint8Array {
     const bytes = this.#values.encode(value);
     if (bytes.length <= VALUE_BYTES_MAX) return bytes;
@@ -425,7 +433,7 @@ export class Bucket<K, V> {
     return await written(this.#engine, request, this.#writable(durability));
   }
 
-  /** @throws EnvelopeError `INVALID`: of a snapshot's bucket, or of a durability that there is not. */
+  /** @throws EnvelopeError `INVALID` for a snapshot's bucket or an unknown durability. */
   #writable(durability: Durability): Durability {
     if (this.#moment !== null) throw snapshotError();
     return checkedDurability(durability);
@@ -436,7 +444,7 @@ function snapshotError(): EnvelopeError {
   return new EnvelopeError('INVALID', 'a snapshot is not written to');
 }
 
-/** The outcome of a write as a promise. @throws EnvelopeError with the code of a write that was refused. */
+/** `Engine.write` as a promise. @throws EnvelopeError when the write is refused. */
 export function written(
   engine: Engine,
   request: Parameters<Engine['write']>[0],
@@ -451,7 +459,7 @@ export function written(
   });
 }
 
-/** As `written`, of what is decided when its turn comes: see `Engine.writeDecided`. */
+/** `Engine.writeDecided` as a promise. */
 export function decided(
   engine: Engine,
   decide: Decide,
@@ -468,7 +476,7 @@ export function decided(
   });
 }
 
-/** Null: it was carried out. */
+/** The error of a failed or refused write; null on success. */
 function refusalOf(outcome: Outcome<Result>): Error | null {
   if (!outcome.ok) return outcome.error;
   return outcome.value.type === 'error' ? new EnvelopeError('REFUSED', outcome.value.message) : null;

@@ -1,12 +1,12 @@
-/** Which buckets there are: nobody keeps a list of them, their names are the beginnings of keys. */
+/** Lists buckets. No catalogue is stored: the names are the prefixes of the store keys. */
 
 import { bucketOf, userRange } from '../kv/key_space.ts';
 import { SYSTEM_BUCKET } from '../kv/request.ts';
-import { type Engine, live, type Moment } from './engine.ts';
+import type { Engine } from './engine.ts';
+import { live, type Moment } from './moment.ts';
 
 /**
- * The buckets that hold a key, in the order of their names' bytes. Of each only the beginning is looked at, up to the first
- * key that has not expired.
+ * The buckets that hold a key, in byte order of their names. Reads each bucket only up to its first unexpired key.
  * @throws CorruptionError, DiskError; EnvelopeError `CLOSED`
  */
 export function bucketNames(engine: Engine, moment: Moment): string[] {
@@ -16,7 +16,7 @@ export function bucketNames(engine: Engine, moment: Moment): string[] {
     while (iterator.next()) {
       if (live(iterator.value(), moment.timeMs) === null) continue;
       const { bucket, end } = bucketOf(iterator.key());
-      // A store that was made of a node's has its users.
+      // A store converted from a node's directory contains that node's users.
       if (bucket !== SYSTEM_BUCKET) names.push(bucket);
       iterator.seek(end);
     }

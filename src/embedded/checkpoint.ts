@@ -1,4 +1,4 @@
-/** Copies of a store that is open, as a user asks for them: `Database.checkpoint` and `Database.backup`. */
+/** Implements `Database.checkpoint` and `Database.backup`. */
 
 import { checkDirectory, checkLongWork } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
@@ -15,14 +15,14 @@ import { checkOptions } from './checks.ts';
 import type { Engine } from './engine.ts';
 
 export interface Checkpoint {
-  /** Writes up to this revision are in it, and none behind. */
+  /** The copy contains exactly the writes up to this revision. */
   readonly revision: number;
   readonly tables: number;
   /** How many of the tables are links to the store's own files; the others are copies. */
   readonly linked: number;
-  /** What it takes of the disk beside the linked tables. */
+  /** Disk space used in addition to the linked tables. */
   readonly copiedBytes: number;
-  /** Why tables were copied and not linked: another file system, for example. Null: all are links. */
+  /** Why tables were copied instead of linked, such as a different file system. Null if all were linked. */
   readonly whyCopied: string | null;
 }
 
@@ -31,16 +31,16 @@ export type Backup = Omit<Checkpoint, 'linked' | 'whyCopied'>;
 export type BackupProgress = CopyProgress;
 
 export interface BackupOptions {
-  /** Ends it with its reason; what was copied is removed. */
+  /** Aborts the backup and removes the partial copy. */
   readonly signal?: Signal;
-  /** Told after each piece of a quarter of a mebibyte or so. */
+  /** Called about every 256 KiB. */
   readonly onProgress?: (progress: BackupProgress) => void;
 }
 
-/** The copies of one store that are under way. */
+/** The running checkpoints and backups of one store. */
 export class Copies {
   readonly #engine: Engine;
-  readonly #underWay = new Set<Promise<unknown>>();
+  readonly #running = new Set<Promise<unknown>>();
   #isEnding = false;
 
   constructor(engine: Engine) {
@@ -61,17 +61,17 @@ export class Copies {
     return { revision, tables, copiedBytes };
   }
 
-  /** Ends what is under way; resolved when nothing of it is left. */
+  /** Aborts all running copies, and resolves when they have cleaned up. */
   async end(): Promise<void> {
     this.#isEnding = true;
-    await Promise.allSettled(this.#underWay);
+    await Promise.allSettled(this.#running);
   }
 
   #start(directory: string, tables: 'link' | 'copy', options: BackupOptions): Promise<LiveCopy> {
     const copy = this.#copy(directory, tables, options);
-    this.#underWay.add(copy);
+    this.#running.add(copy);
     const forget = (): void => {
-      this.#underWay.delete(copy);
+      this.#running.delete(copy);
     };
     copy.then(forget, forget);
     return copy;
@@ -83,7 +83,7 @@ export class Copies {
     { signal, onProgress = () => {} }: BackupOptions,
   ): Promise<LiveCopy> {
     this.#engine.assertOpen();
-    // Files are gone through once, and an error in reading one is an error, where a mapping would end the process.
+    // Use pread: each file is read once, and an I/O error in a memory mapping would kill the process.
     const disk = new NodeDisk({ reads: 'pread' });
     const options = {
       disk,

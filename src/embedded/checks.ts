@@ -1,20 +1,20 @@
-/** What a caller hands in, looked at where a mistake would otherwise be silent, or would show somewhere else. */
+/** Validates the caller's arguments where a mistake would otherwise go unnoticed or surface elsewhere. */
 import { checkFields, checkObject, told } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { BUCKET_BYTES_MAX, type Condition, TIME_MS_MAX } from '../kv/request.ts';
 import { isWellFormed } from './encoding.ts';
-import type { Durability } from './engine.ts';
+import type { Durability } from './engine_options.ts';
 import type { Bounds, Range } from './range.ts';
 
-/** @throws EnvelopeError `INVALID`: a write that is taken for `buffered` by mistake would be told to last too early. */
+/** @throws EnvelopeError `INVALID`, so that a misspelt `sync` is not treated as `buffered`. */
 export function checkedDurability(durability: Durability): Durability {
   if (durability === 'sync' || durability === 'buffered') return durability;
   throw new EnvelopeError('INVALID', `durability is sync or buffered, not ${told(durability)}`);
 }
 
 const LONG_WORK = ['signal', 'onProgress'];
-/** What each call takes. */
+/** The options that each call accepts. */
 const OPTIONS = {
   put: new Set(['durability', 'ttlMs']),
   putIf: new Set(['durability', 'ttlMs']),
@@ -47,17 +47,17 @@ const BOUNDS: ReadonlySet<string> = new Set(BOUND_NAMES);
 const RANGE_FIELDS: ReadonlySet<string> = new Set([...BOUND_NAMES, 'limit', 'reverse']);
 const SCAN_FIELDS: ReadonlySet<string> = new Set([...RANGE_FIELDS, 'signal']);
 
-/** Of a scan. @throws EnvelopeError `INVALID` as `checkRange`; a signal or a limit may still be none. */
+/** Checks a scan's option names. The caller checks `signal` and `limit`. @throws EnvelopeError `INVALID` */
 export function checkScan(range: Range<unknown>): void {
   checkRange(range, SCAN_FIELDS);
 }
 
-/** Bounds alone. @throws EnvelopeError `INVALID` */
+/** Accepts bounds only, without `limit` or `reverse`. @throws EnvelopeError `INVALID` */
 export function checkBounds(bounds: Bounds<unknown>): void {
   checkRange(bounds, BOUNDS);
 }
 
-/** @throws EnvelopeError `INVALID`: a bound whose name is not known would let the range be larger than it was meant to be. */
+/** @throws EnvelopeError `INVALID`, because ignoring a misspelt bound would widen the range. */
 function checkRange(range: Range<unknown>, known: ReadonlySet<string>): void {
   checkObject('a range is', range);
   checkFields('a range', range, known);
@@ -66,10 +66,7 @@ function checkRange(range: Range<unknown>, known: ReadonlySet<string>): void {
   throw new EnvelopeError('INVALID', `reverse is true or false, not ${told(reverse)}`);
 }
 
-/**
- * Of keys that are to be deleted: a bound that is there must be one.
- * @throws EnvelopeError `INVALID`
- */
+/** Also rejects a bound that is `undefined`, which would delete more than intended. @throws EnvelopeError `INVALID` */
 export function checkDeletedRange(range: Range<unknown>): void {
   checkRange(range, RANGE_FIELDS);
   for (const [name, value] of Object.entries(range)) {
@@ -78,7 +75,7 @@ export function checkDeletedRange(range: Range<unknown>): void {
   }
 }
 
-/** @throws EnvelopeError `INVALID`: a condition that is none would never hold. */
+/** @throws EnvelopeError `INVALID` for a malformed condition, which would never hold. */
 export function checkCondition(condition: Pick<Condition, 'type'> & { readonly revision?: unknown }): void {
   const type: unknown = condition?.type;
   if (type === 'absent' || type === 'present' || type === 'value') return;

@@ -1,26 +1,22 @@
-/**
- * Copies of short byte strings, cut from larger arrays: an array of its own for each costs several times as much as the
- * copying (Node's `Buffer.from` does the same for the same reason).
- */
+/** Copies of keys and values for the caller. Short ones are cut from a slab, as in Node's `Buffer.from`. */
+import { Slab } from '../codec/slab.ts';
 
-/** What a copy that is kept can keep from being collected, at most. */
-const SLAB_BYTES = 16 * 1024;
-/** Longer ones get an array of their own. */
+/** Longer copies get their own buffer. */
 const POOLED_BYTES_MAX = 2 * 1024;
-/** Up to here an array of its own is made within the heap, which costs less than cutting it from another one. */
+/** V8 allocates arrays up to this size on its heap, which is cheaper than a view of the slab. */
 const HEAP_BYTES_MAX = 64;
 
-let slab = new Uint8Array(SLAB_BYTES);
-let used = 0;
+/** Not the shared slab, because callers can reach a copy's `buffer`. Small, because a retained copy pins all of it. */
+const slab = new Slab(16 * 1024);
 
-/** The bytes that are returned belong to the caller; nobody else sees or changes them. */
+/** The caller owns the returned bytes. */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   if (bytes.length > POOLED_BYTES_MAX) return new Uint8Array(bytes);
   const at = place(bytes, 0, bytes.length);
   return new Uint8Array(slab.buffer, at, bytes.length);
 }
 
-/** As `copyBytes` of `bytes.subarray(start, end)`, 0 <= start <= end <= bytes.length, of memory of the store: not a `Buffer`. */
+/** Copies `bytes[start, end)`. `bytes` must not be a `Buffer`, whose `slice` does not copy. */
 export function copyRange(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const length = end - start;
   if (length <= HEAP_BYTES_MAX || length > POOLED_BYTES_MAX) return bytes.slice(start, end);
@@ -28,13 +24,13 @@ export function copyRange(bytes: Uint8Array, start: number, end: number): Uint8A
   return new Uint8Array(slab.buffer, at, length);
 }
 
-/** As `copyBytes`. */
+/** Like `copyBytes`, but returns a `Buffer`. */
 export function copyBuffer(bytes: Uint8Array): Buffer {
   const { buffer, byteOffset, length } = copyBytes(bytes);
   return Buffer.from(buffer, byteOffset, length);
 }
 
-/** As `copyRange`. */
+/** Like `copyRange`, but returns a `Buffer`. */
 export function copyBufferRange(bytes: Uint8Array, start: number, end: number): Buffer {
   const length = end - start;
   if (length > POOLED_BYTES_MAX) return Buffer.from(bytes.slice(start, end).buffer);
@@ -42,16 +38,9 @@ export function copyBufferRange(bytes: Uint8Array, start: number, end: number): 
   return Buffer.from(slab.buffer, at, length);
 }
 
-/** Copies into the slab; where to. */
+/** Copies a range into the slab and returns its offset, which is a multiple of 8. */
 function place(bytes: Uint8Array, start: number, end: number): number {
-  const length = end - start;
-  if (used + length > SLAB_BYTES) {
-    slab = new Uint8Array(SLAB_BYTES);
-    used = 0;
-  }
-  const at = used;
-  slab.set(bytes.subarray(start, end), at);
-  // Copies begin where words do.
-  used += (length + 7) & ~7;
+  const at = slab.reserve((end - start + 7) & ~7);
+  slab.bytes.set(bytes.subarray(start, end), at);
   return at;
 }

@@ -1,8 +1,8 @@
 /**
- * A place among the keys of a bucket, moved by hand, as of one moment: what is written, flushed or merged meanwhile does not
- * show. It hands out keys and values decoded, or as views without a copy.
+ * A position in a snapshot of a bucket, moved explicitly. Later writes, flushes and compactions are not visible. It returns
+ * keys and values decoded, or as views without a copy.
  *
- * It holds files, and what it sees is kept by compaction, until it is closed: `using` is right for it.
+ * An open cursor pins files and old versions, so close it, for example with `using`.
  */
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -12,15 +12,15 @@ import { ValuePlace } from '../lsm/value_place.ts';
 import { decodeRange, type Encoding, readingError } from './encoding.ts';
 import type { Engine } from './engine.ts';
 
-/** What a cursor needs of its bucket. */
+/** The parts of a bucket that a cursor needs. */
 export interface CursorPlace<K, V> {
   readonly engine: Engine;
   readonly bucket: string;
   readonly keys: Encoding<K>;
   readonly values: Encoding<V>;
-  /** What the bucket's keys begin with in the store. */
+  /** The prefix of the bucket's store keys. */
   readonly prefix: Uint8Array;
-  /** What has expired by then is not there; in milliseconds since the epoch. */
+  /** Keys that expired by this time, in milliseconds since the epoch, are skipped. */
   readonly timeMs: number;
 }
 
@@ -33,10 +33,7 @@ export class Cursor<K, V> {
   readonly #valuePlace = new ValuePlace();
   #isClosed = false;
 
-  /**
-   * For `Bucket`.
-   * @param limit Keys that it goes to at most.
-   */
+  /** Use `Bucket.cursor`. @param limit The maximum number of keys to visit. */
   constructor(place: CursorPlace<K, V>, iterator: StoreIterator, limit: number, signal: Signal | undefined) {
     this.#place = place;
     this.#iterator = iterator;
@@ -45,18 +42,18 @@ export class Cursor<K, V> {
   }
 
   /**
-   * To the next key, which is the one before when the range is reversed; false at the end, from where `seek` can still lead
-   * back, and once closed.
-   * @throws CorruptionError, DiskError; EnvelopeError `CLOSED` when the store was closed; the reason of the signal. There is
-   * no going on after an error.
+   * Moves to the next key, or to the previous one in a reversed range. Returns false at the end, where `seek` still works,
+   * and after `close`.
+   * @throws CorruptionError, DiskError; EnvelopeError `CLOSED` when the store was closed; the signal's reason. The cursor is
+   * unusable after an error.
    */
   next(): boolean {
     return this.nextWithin(Number.POSITIVE_INFINITY) === 'key';
   }
 
   /**
-   * As `next`, but looks at so many records at most: any number of keys that were deleted or have expired may stand before the
-   * next one. `more`: call it again, in another turn of the event loop.
+   * Like `next`, but reads at most `records` records, since many deleted or expired keys may precede the next live one. On
+   * `more`, yield to the event loop and call it again.
    */
   nextWithin(records: number): 'key' | 'end' | 'more' {
     this.#stored = null;
@@ -82,16 +79,16 @@ export class Cursor<K, V> {
     }
   }
 
-  /** Where it stands. @throws EnvelopeError `INVALID` when the last `next` was not true. */
+  /** The current key. @throws EnvelopeError `INVALID` unless the last `next` returned true. */
   get key(): K {
-    this.#standing();
+    this.#current();
     const { keys, prefix } = this.#place;
     return decodeRange(keys, this.#iterator.keyBuffer, prefix.length, this.#iterator.keyLength);
   }
 
-  /** As `key`. */
+  /** The current value. @throws as `key` */
   get value(): V {
-    const { bytes, start, end } = this.#standing();
+    const { bytes, start, end } = this.#current();
     try {
       return decodeRange(this.#place.values, bytes, start, end);
     } catch (error) {
@@ -99,20 +96,20 @@ export class Cursor<K, V> {
     }
   }
 
-  /** The key's bytes, valid until the cursor is moved or control returns to the event loop; not to be written to. */
+  /** The key's bytes. They are read-only, and valid until the cursor moves or control returns to the event loop. */
   get keyView(): Uint8Array {
-    this.#standing();
+    this.#current();
     return this.#iterator.key().subarray(this.#place.prefix.length);
   }
 
-  /** As `keyView`. */
+  /** The value's bytes, under the same rules as `keyView`. */
   get valueView(): Uint8Array {
-    return this.#standing().value;
+    return this.#current().value;
   }
 
   /**
-   * The next `next` goes to the first key that is not below this one (reversed: not above it), within the range. The limit
-   * goes on counting. Does nothing once closed.
+   * Makes `next` continue at the first key of the range at or after `key` (at or before it, if reversed). The limit is not
+   * reset. Does nothing after `close`.
    * @throws CorruptionError, DiskError
    */
   seek(key: K): void {
@@ -126,7 +123,7 @@ export class Cursor<K, V> {
     this.#iterator.seek(name);
   }
 
-  /** Idempotent. Lets go of the files. */
+  /** Releases the pinned files. Idempotent. */
   close(): void {
     this.#stored = null;
     if (this.#isClosed) return;
@@ -138,7 +135,7 @@ export class Cursor<K, V> {
     this.close();
   }
 
-  #standing(): StoredValue {
+  #current(): StoredValue {
     if (this.#stored === null)
       throw new EnvelopeError('INVALID', 'a cursor is read while it stands on a key');
     return this.#stored;

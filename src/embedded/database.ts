@@ -1,6 +1,6 @@
 /**
- * An embedded store: `open` one in a directory of this process. Reads are synchronous; a write is a promise that is
- * fulfilled when the write is durable. One process at a time opens a directory.
+ * The embedded store's public API. Reads are synchronous. A write returns a promise that resolves when the write is durable.
+ * Only one process at a time can open a directory.
  */
 
 import { existsSync, mkdirSync } from 'node:fs';
@@ -30,8 +30,10 @@ import { type Backup, type BackupOptions, type Checkpoint, Copies } from './chec
 import { checkBucketName, checkOptions } from './checks.ts';
 import type { DatabaseStatistics } from './database_statistics.ts';
 import { type Encoding, encodingOf, type KeyEncoding, type TypeOf, type ValueEncoding } from './encoding.ts';
-import { Engine, type EngineOptions, type Moment } from './engine.ts';
+import { Engine } from './engine.ts';
+import type { EngineOptions } from './engine_options.ts';
 import { idleClock } from './idle_clock.ts';
+import type { Moment } from './moment.ts';
 import { checkOpenOptions, type OpenOptions } from './open_options.ts';
 import { type Synchronous, type Transaction, transact } from './transaction.ts';
 import { VectorReads } from './vector_reads.ts';
@@ -41,9 +43,9 @@ const BUFFERED_MS = 100;
 const PROGRESS_MS = 100;
 
 export interface CompactOptions {
-  /** Gives the merge up. */
+  /** Aborts the compaction. */
   readonly signal?: Signal;
-  /** Told every tenth of a second while tables are merged: how many bytes of them, and about how many are done. */
+  /** Called every 100 ms with the compaction's input size and approximate progress. */
   readonly onProgress?: (progress: { readonly inputBytes: number; readonly doneBytes: number }) => void;
 }
 
@@ -52,19 +54,18 @@ export interface BucketOptions<K, V extends ValueEncoding> {
   readonly values?: V;
 }
 
-/** What may be given as the first type of `bucket`: the encoding of its keys, or the type of its values. */
+/** The first type argument of `bucket`: either the key encoding or the type of JSON values. */
 export type KeysOrValues = KeyEncoding | object | number | boolean | null;
 
-/** Of `bucket<T>(name, { values: 'json' })`; never when the type is an encoding. */
+/** Options of `bucket<T>(name, { values: 'json' })`; `never` if `T` is an encoding. */
 export type JsonOptions<T> = [T] extends [KeyEncoding]
   ? never
   : BucketOptions<'utf8', 'json'> & { readonly values: 'json' };
 
 /**
- * Opens the store in a directory, which is made if it is missing. A relative path is that of the directory in which the
- * process is at the call, wherever it goes later.
- * @throws EnvelopeError `LOCKED` that names the process which holds it, `MISSING`, `EXISTS`, `NODE` of a directory that is a
- * node's, `INVALID` that names an option and what it may be; CorruptionError; DiskError
+ * Opens the store in a directory, which is created if it is missing. A relative path is resolved once, at this call.
+ * @throws EnvelopeError `LOCKED` (names the holding process), `MISSING`, `EXISTS`, `NODE` (the directory belongs to a
+ * cluster node) or `INVALID` (names the wrong option); CorruptionError; DiskError
  */
 export async function open(path: string, options: OpenOptions = {}): Promise<Database> {
   checkDirectory(path);
@@ -118,13 +119,14 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
   });
 }
 
-/** Whether anything of a store is there, also of one that a crash has cut short. */
+/** Whether the directory holds a store, even one whose creation was interrupted. */
 function holdsStore(directory: string): boolean {
   return ['log', 'tables'].some((part) => existsSync(join(directory, part)));
 }
 
 /**
- * A node's log is in part what others have, by index and term: an entry of this process in it would be taken for theirs.
+ * Rejects a cluster node's directory. Entries appended locally would be mistaken for the replicated ones of the same index
+ * and term.
  * @throws EnvelopeError `NODE`
  */
 function assertNoNode(directory: string): void {
@@ -152,7 +154,7 @@ export class Database {
   readonly #vectorReads: VectorReads;
   #closing: Promise<void> | null = null;
 
-  /** For `open`. */
+  /** Use `open`. */
   constructor(engine: Engine, pageCache: PageCache | null, onClosed: () => void) {
     this.#engine = engine;
     this.#copies = new Copies(engine);
@@ -161,12 +163,12 @@ export class Database {
     this.#onClosed = onClosed;
   }
 
-  /** A handle to a bucket whose values are JSON of the type `T`; nothing checks that what is read is a `T`. */
+  /** A handle to a bucket with JSON values of type `T`. The type is not checked at run time. */
   bucket<T extends KeysOrValues = 'utf8', _V extends ValueEncoding = 'utf8'>(
     name: string,
     options: JsonOptions<T>,
   ): Bucket<string, T>;
-  /** A handle to a bucket, which need not exist: keys and values are texts unless said otherwise. */
+  /** A handle to a bucket, which need not exist. Keys and values are strings by default. */
   bucket<K extends KeysOrValues = 'utf8', V extends ValueEncoding = 'utf8'>(
     name?: string,
     options?: BucketOptions<K, V>,
@@ -176,9 +178,8 @@ export class Database {
   }
 
   /**
-   * The names of the buckets that hold a key now, in the order of their bytes. Costs a search for each of them, and a look at
-   * those of their first keys that have expired.
-   * @throws CorruptionError, DiskError when it cannot be told; EnvelopeError `CLOSED`
+   * The names of the non-empty buckets, in byte order. Costs one seek per bucket, plus skipping its leading expired keys.
+   * @throws CorruptionError, DiskError; EnvelopeError `CLOSED`
    */
   bucketNames(): string[] {
     const snapshot = this.snapshot();
@@ -197,43 +198,42 @@ export class Database {
     return new Vectors(this.#engine, this.#vectorReads, name, options);
   }
 
-  /** Gathers writes that take effect together or not at all. */
+  /** Creates a batch of writes that are applied atomically. */
   batch(): Batch {
     return new Batch(this.#engine);
   }
 
   /**
-   * Reads, decides and writes as one: `work` is called when all writes that were called before have been carried out, no other
-   * write comes between what it reads and what it writes, and all that it writes takes effect, or nothing. It is called once:
-   * there are no conflicts. It is synchronous, and may do the same as any other function, but for writing around `txn`.
-   * @returns what `work` returns, when that is durable.
-   * @throws what `work` throws; then nothing is written.
+   * Runs a serializable transaction. `work` is called exactly once, after all earlier writes, and no other write intervenes.
+   * Its writes are atomic. It must be synchronous, and may write only through `txn`.
+   * @returns the result of `work`, once the transaction is durable.
+   * @throws any error of `work`, in which case nothing is written.
    */
   transact<T>(work: (txn: Transaction) => Synchronous<T>, options: WriteOptions = {}): Promise<T> {
     return transact(this.#engine, work, options);
   }
 
-  /** The state of now, for reads that belong together; release it, or compaction keeps what it sees. */
+  /** Takes a snapshot for consistent reads. Release it, or compaction keeps the old versions that it sees. */
   snapshot(): Snapshot {
     const moment = this.#engine.moment();
     forgotten.register(moment, moment.view, moment);
     return new Snapshot(this.#engine, moment);
   }
 
-  /** Until `close` is called. */
+  /** True until `close` is called. */
   get isOpen(): boolean {
     return this.#closing === null;
   }
 
-  /** Why writes are refused, although the store is open: a sync or a write of its files has failed. */
+  /** The write or sync error that made the store refuse all writes, or null. */
   get failure(): Error | null {
     return this.#engine.failure;
   }
 
   /**
-   * Why the log or tables cannot be written at present: the disk is full, or a quota reached, or no file can be opened. It is
-   * tried again each second; until then all is readable and writes wait, those for the log at once, those for tables when
-   * memtables have no room. 64 MiB of them may wait: what is more fails with `NO_SPACE`. Null: nothing is in the way.
+   * The error that currently blocks writing (full disk, quota, or no file descriptors), or null. The store retries every
+   * second, and reads keep working. Writes wait if the log is blocked or the memtables are full. Beyond 64 MiB of waiting
+   * writes, they fail with `NO_SPACE`.
    */
   get outOfSpace(): Error | null {
     return this.#engine.outOfSpace;
@@ -244,20 +244,19 @@ export class Database {
     return this.#engine.statistics();
   }
 
-  /** Of the cache that `pageCacheBytes` has made; null: there is none. */
+  /** Statistics of the page cache, or null unless `pageCacheBytes` was set. */
   pageCacheStatistics(): PageCacheStatistics | null {
     return this.#pageCache?.statistics() ?? null;
   }
 
-  /** Everything is durable, in tables, that was written by calls before this one, whether they have been fulfilled or not. */
+  /** Flushes all earlier writes to tables, including writes whose promises are still pending. */
   flush(): Promise<void> {
     return settled((done) => this.#engine.flush(done));
   }
 
   /**
-   * Merges all tables: what is deleted, superseded or expired is gone. The store serves meanwhile.
-   * @throws The reason of the signal, or what `onProgress` has thrown, once what was written for the merge is given up;
-   * CorruptionError; DiskError
+   * Compacts all tables, dropping deleted, overwritten and expired data. The store keeps serving meanwhile.
+   * @throws The signal's reason or an error of `onProgress`, after discarding the partial output; CorruptionError; DiskError
    */
   async compact(options: CompactOptions = {}): Promise<void> {
     checkOptions('compact', options);
@@ -267,7 +266,7 @@ export class Database {
     let stop: (error: Error) => void = () => {};
     const tell = (): void => {
       try {
-        this.#tellProgress(onProgress);
+        this.#reportProgress(onProgress);
       } catch (error) {
         stop(toError(error));
       }
@@ -288,35 +287,34 @@ export class Database {
     }
   }
 
-  #tellProgress(onProgress: CompactOptions['onProgress']): void {
+  #reportProgress(onProgress: CompactOptions['onProgress']): void {
     const { compaction } = this.#engine.store;
     if (compaction?.isOfAll === true) onProgress?.(compaction);
   }
 
   /**
-   * Makes `directory` a store with the state of now, buffered writes included, within milliseconds: its tables are further
-   * names of this store's files, which never change; where those cannot be, as on another file system, they are copied.
-   * The directory must not exist, or be empty. It is there as a whole or not at all, whatever crashes. Writing goes on.
-   * @throws EnvelopeError `EXISTS`, `INVALID` (it lies in the store's own directory), `LOCKED` (it is being made already),
-   * `CLOSED`, `FAILED`; DiskError
+   * Creates a copy of the current state, including buffered writes, while writes continue. Tables are hard-linked, so this
+   * takes milliseconds. They are copied where linking fails, as on another file system. `directory` must be missing or
+   * empty. After a crash the copy is either complete or absent.
+   * @throws EnvelopeError `EXISTS`, `INVALID` (`directory` is inside the store), `LOCKED` (the same copy is already
+   * running), `CLOSED`, `FAILED`; DiskError
    */
   checkpoint(directory: string): Promise<Checkpoint> {
     return this.#copies.checkpoint(directory);
   }
 
   /**
-   * As `checkpoint`, but shares no file with this store: every byte is copied, and every checksum of the copy is checked.
-   * Meanwhile files that compaction has replaced stay on the disk.
-   * @throws also CorruptionError, naming the file of this store that is damaged; then there is no backup. The signal's reason.
+   * Like `checkpoint`, but copies every byte and verifies every checksum of the copy. Tables that compaction replaces stay
+   * on disk until it ends.
+   * @throws also the signal's reason, or a CorruptionError that names the damaged file. No backup is left then.
    */
   backup(directory: string, options: BackupOptions = {}): Promise<Backup> {
     return this.#copies.backup(directory, options);
   }
 
   /**
-   * Makes durable what was written, buffered writes too, and lets go of the directory. Writes that wait are carried out as
-   * far as memtables have room, and refused (`CLOSED`) beyond. Checkpoints and backups under way end with an error.
-   * Idempotent.
+   * Syncs all writes, including buffered ones, and unlocks the directory. Queued writes are executed while the memtables
+   * have room, and the rest fail with `CLOSED`. Running checkpoints and backups fail. Idempotent.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -339,10 +337,10 @@ export class Database {
   }
 }
 
-/** Snapshots that nobody can read any more, and that were not released: compaction would keep what they see for good. */
+/** Releases snapshots that were garbage-collected without `release`. They would otherwise pin old versions for ever. */
 const forgotten = new FinalizationRegistry<ReadSnapshot>((view) => view.release());
 
-/** Reads as of one moment. One that is forgotten is released when the garbage collector finds that, which may be late. */
+/** A consistent read-only view of the store. Without `release`, it lasts until it is garbage-collected. */
 export class Snapshot {
   readonly #engine: Engine;
   readonly #moment: Moment;
@@ -352,7 +350,7 @@ export class Snapshot {
     this.#moment = moment;
   }
 
-  // Its types are those of `Database.bucket`, or the compiler would take neither of a store or its snapshot.
+  // The type parameters match `Database.bucket`, so that code can call `bucket` on a `Database | Snapshot`.
   bucket<K extends KeysOrValues = 'utf8', V extends ValueEncoding = 'utf8'>(
     name: string = DEFAULT_BUCKET,
     options: BucketOptions<K, V> = {},

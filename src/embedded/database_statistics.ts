@@ -1,29 +1,29 @@
-/** What an embedded store tells about itself: what its engine and its log count, and what follows from that. */
+/** An embedded store's statistics: the counters of its engine, log and tables, and the ratios derived from them. */
 import type { StoreStatistics } from '../lsm/store.ts';
 
-/** What only the engine knows. */
+/** The counters of the engine and its log. */
 interface EngineCounts {
-  /** Of the log's segments that are there. */
+  /** Size of the existing log segments. */
   readonly logBytes: number;
-  /** Bytes of records written to the log since the store was opened, and its syncs. */
+  /** Bytes written to the log, and log syncs, since the store was opened. */
   readonly logWrittenBytes: number;
   readonly logSyncs: number;
-  /** How often writes had to wait for flushes or compactions, and how long in all. */
+  /** How often writes waited for flushes or compactions, and for how long in total. */
   readonly stalls: number;
   readonly stalledMs: number;
-  /** Writes that wait now, for that or for the next turn of the event loop. */
+  /** Writes that currently wait in a stall, or for the next event-loop turn. */
   readonly waitingWrites: number;
 }
 
-/** Counts are since the store was opened; a rate or amplification is null while there is nothing to divide by. */
+/** Counters start when the store is opened. A ratio is null while its divisor is zero. */
 export interface DatabaseStatistics extends StoreStatistics, EngineCounts {
-  /** Bytes written to log and tables for each byte of keys and values that writes brought. */
+  /** Bytes written to log and tables per byte of keys and values. */
   readonly writeAmplification: number | null;
-  /** Tables whose blocks were looked into for each point read that no memtable could answer. */
+  /** Tables read per point lookup that missed the memtables. */
   readonly readAmplification: number | null;
-  /** Bytes of tables for each that a read can see, at most: see `liveBytes`. */
+  /** Upper bound on table bytes per live byte: see `liveBytes`. */
   readonly spaceAmplification: number | null;
-  /** Share of the looks into a table for a key that it does not hold that filters have saved. */
+  /** The fraction of lookups for absent keys that Bloom filters answered without reading the table. */
   readonly filterEffectiveness: number | null;
   readonly blockCacheHitRate: number | null;
 }

@@ -1,41 +1,41 @@
-/** How keys and values of a bucket are written as bytes. */
+/** Encodings, which convert a bucket's keys and values to and from bytes. */
 import { told } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { NodeBuffer } from '../base/node_types.ts';
 import { fromUtf8, strictUtf8, utf8 } from '../codec/bytes.ts';
 import { copyBuffer, copyBufferRange, copyBytes, copyRange } from './copies.ts';
 
-/** The types that each encoding stands for. */
+/** The JavaScript type of each built-in encoding. */
 export interface Encoded {
   readonly utf8: string;
   /**
-   * Bytes. What is handed in is copied before the call returns; what is handed out is a copy, the caller's to keep and to
-   * write to. Copies share larger `ArrayBuffer`s, as small `Buffer`s of Node do: do not hand on their `buffer`.
+   * Raw bytes. Input is copied before the call returns. Output is a copy that the caller may keep and modify. Copies share
+   * larger `ArrayBuffer`s, like Node's small `Buffer`s, so do not expose their `buffer`.
    */
   readonly view: Uint8Array;
-  /** As `view`, but what is handed out is a `Buffer`. */
+  /** Like `view`, but reads return a `Buffer`. */
   readonly buffer: NodeBuffer;
   readonly json: unknown;
 }
 
-/** An encoding of your own. */
+/** A custom encoding. */
 export interface Encoding<T> {
-  /** The bytes must stay as they are until the call that asked for them returns: it copies them. */
+  /** The store copies the returned bytes. They must not change until the store's method returns. */
   encode(value: T): Uint8Array;
-  /** @param bytes A view of the store's memory, not to be written to; what is returned must not depend on it. */
+  /** @param bytes A read-only view of the store's memory. The result must not refer to it. */
   decode(bytes: Uint8Array): T;
-  /** As `decode` of `bytes.subarray(start, end)`; if it is there it is used, and spares the making of a view for each value. */
+  /** Optional fast path for `decode(bytes.subarray(start, end))` that avoids creating a view per value. */
   decodeRange?(bytes: Uint8Array, start: number, end: number): T;
 }
 
 type EncodingName = keyof Encoded;
 export type ValueEncoding = EncodingName | Encoding<unknown>;
-/** Keys are in the order of their bytes, which for `utf8` is that of their code points. */
+/** Keys are sorted by their bytes, which for `utf8` is code point order. */
 export type KeyEncoding = Exclude<EncodingName, 'json'> | Encoding<unknown>;
 
 /**
- * The type of what an encoding writes and reads. What is no encoding is the type of a value, given where an encoding is wanted:
- * the compiler's message says what to do.
+ * The type that an encoding writes and reads. For a type that is not an encoding, it is a hint that the compiler's error
+ * shows.
  */
 export type TypeOf<E> = E extends EncodingName
   ? Encoded[E]
@@ -43,10 +43,10 @@ export type TypeOf<E> = E extends EncodingName
     ? T
     : "say how these values are written: bucket<T>(name, { values: 'json' })";
 
-/** Of ES2024, and of Node 20. */
+/** `isWellFormed` is ES2024, which Node 20 has but our type declarations lack. */
 const prototype = String.prototype as unknown as { isWellFormed(this: string): boolean };
 
-/** No half of a surrogate pair is in it. */
+/** Whether the text has no lone surrogate. */
 export function isWellFormed(text: string): boolean {
   return prototype.isWellFormed.call(text);
 }
@@ -76,7 +76,7 @@ const ENCODINGS: { readonly [E in EncodingName]: Encoding<Encoded[E]> } = {
   },
 };
 
-/** The encoding `json` of values that are known to be a `T`: nothing checks that what is read is one. */
+/** The `json` encoding, typed as `T`. The type is not checked at run time. */
 export function json<T>(): Encoding<T> {
   return ENCODINGS.json as Encoding<T>;
 }
@@ -99,7 +99,7 @@ function named<T>(name: string): Encoding<T> {
   throw new TypeError(`no encoding is named '${name}': there are ${Object.keys(ENCODINGS).join(', ')}`);
 }
 
-/** What is no array of bytes has a length of its own, and would be written as something else. */
+/** Wraps a custom encoding to reject results that are not byte arrays, which would be stored as garbage. */
 function checkedEncoding<T>(encoding: Encoding<T>): Encoding<T> {
   const { decodeRange } = encoding;
   return {
@@ -132,7 +132,7 @@ function parseJson(bytes: Uint8Array): unknown {
   }
 }
 
-/** What reading a value has thrown, with the place of the value if it was written by another encoding. */
+/** Adds the bucket and key to an `ENCODING` error. Returns other errors unchanged. */
 export function readingError(error: unknown, bucket: string, key: Uint8Array): unknown {
   if (!(error instanceof EnvelopeError) || error.code !== 'ENCODING') return error;
   const name = strictUtf8(key);
@@ -140,7 +140,7 @@ export function readingError(error: unknown, bucket: string, key: Uint8Array): u
   return new EnvelopeError(error.code, `the value of ${shown} in bucket '${bucket}': ${error.message}`);
 }
 
-/** UTF-8 has no half of a surrogate pair: all of them would become one character, and keys that differ the same key. */
+/** Rejects lone surrogates. UTF-8 turns them all into U+FFFD, so different keys would collide. */
 function checkedText(value: unknown): string {
   if (typeof value !== 'string') throw new TypeError(`a string is wanted, not ${typeof value}`);
   if (isWellFormed(value)) return value;

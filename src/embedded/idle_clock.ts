@@ -1,4 +1,4 @@
-/** Timers for work that a program need not wait for: one that ends without `close` still exits at once. */
+/** Timers for idle work. They do not keep the process alive, so a program can exit without `close`. */
 import type { Clock } from '../io/clock.ts';
 import { clearTimeout, setTimeout } from '../io/node/timers.ts';
 

@@ -1,35 +1,35 @@
-/** What may be said when a store is opened: anything else is an error that names it, not a store that does something else. */
+/** The options of `open` and their validation. An unknown or invalid option is an error that names it. */
 
 import { checkFields, checkObject, told } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
 import { THREADS_MAX } from '../vector/lane.ts';
-import type { StoreTuning } from './engine.ts';
+import type { StoreTuning } from './engine_options.ts';
 
 export interface OpenOptions {
-  /** False: a directory without a store is an error, and is left as it is. Default true. */
+  /** If false, opening a directory without a store fails and changes nothing. Default true. */
   readonly createIfMissing?: boolean;
-  /** True: a directory with a store is an error. Default false. */
+  /** If true, opening an existing store fails. Default false. */
   readonly errorIfExists?: boolean;
-  /** A buffered write survives a crash this many milliseconds later, and the time of a sync; some 24 days at most. Default 100. */
+  /** A buffered write is synced after at most this many milliseconds. Default 100, maximum about 24 days. */
   readonly bufferedMs?: number;
   /**
-   * Bytes of a segment of the log, from 4 KiB to 1 GiB; one is there from the start, another from when it is half full, or as
-   * many as the log needs. Default 16 MiB: less is for a store that is to take little room.
+   * Size of a log segment, from 4 KiB to 1 GiB. The first is allocated at open, and the next when it is half full. Default
+   * 16 MiB; lower it to keep a small store small on disk.
    */
   readonly segmentBytes?: number;
   /** Sizes and limits of the storage engine, see docs/tuning.md. */
   readonly tuning?: StoreTuning;
   readonly logLevel?: LogLevel | 'silent';
   /**
-   * Tables are read past the system's cache into one of the store's own, of this many bytes, which is allocated at once.
-   * Without it they are mapped. See docs/tuning.md.
+   * Reads tables with direct I/O into a private cache of this size, allocated at open. By default tables are memory-mapped.
+   * See docs/tuning.md.
    */
   readonly pageCacheBytes?: number;
   /**
-   * Who writes tables: a `thread` of their own, which is the default, or the caller's, in `steps` of about a millisecond
-   * between other work.
+   * Where flushes and compactions run: on a worker `thread` (the default), or on the caller's thread in `steps` of about a
+   * millisecond.
    */
   readonly background?: 'thread' | 'steps';
   /** Threads that build and search vector indexes, unless `background` is `steps`. Default: the processors less one, from 1 to 4. */
@@ -39,7 +39,7 @@ export interface OpenOptions {
 const SEGMENT_BYTES_MIN = 4096;
 const SEGMENT_BYTES_MAX = 1024 * 1024 * 1024;
 const PAGE_CACHE_BYTES_MAX = 3 * 1024 * 1024 * 1024;
-/** What a timer of Node can wait for: some 24 days. */
+/** The longest delay of a Node timer: about 24 days. */
 const BUFFERED_MS_MAX = 0x7fff_ffff;
 
 type Check = (name: string, value: unknown) => void;
@@ -56,13 +56,13 @@ const CHECKS: { readonly [name in keyof OpenOptions]-?: Check } = {
   vectorThreads: isWhole(1, THREADS_MAX),
 };
 
-/** `expiry` and `compressions` are the embedded store's own. */
+/** The embedded store sets `expiry` and `compressions` itself. */
 const TUNING: ReadonlySet<string> = new Set(
   Object.keys(DEFAULTS).filter((name) => name !== 'expiry' && name !== 'compressions'),
 );
 const OPTIONS: ReadonlySet<string> = new Set(Object.keys(CHECKS));
 
-/** @throws EnvelopeError `INVALID` naming the option and what it may be. Numbers of `tuning` are the store's to check. */
+/** @throws EnvelopeError `INVALID` naming the option and its allowed values. The store checks the values in `tuning`. */
 export function checkOpenOptions(options: OpenOptions): void {
   checkObject('options are', options);
   checkFields('open', options, OPTIONS);
@@ -71,8 +71,8 @@ export function checkOpenOptions(options: OpenOptions): void {
   }
 }
 
-/** Those of an object that are options of `open`; for those who have more. */
-export function openOptionsAmong(options: OpenOptions): OpenOptions {
+/** Picks the options of `open` from an object that has others too. */
+export function pickOpenOptions(options: OpenOptions): OpenOptions {
   return Object.fromEntries(Object.entries(options).filter(([name]) => Object.hasOwn(CHECKS, name)));
 }
 

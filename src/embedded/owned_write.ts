@@ -1,7 +1,4 @@
-/**
- * Copies of writes that have to wait: their callers may do what they like with their own bytes once the call that made the
- * write has returned.
- */
+/** Copies a write that must be queued, because the caller may reuse its buffers once the call returns. */
 import type { Write } from '../kv/request.ts';
 import { decodeWrite, encodeWrite } from '../kv/write_codec.ts';
 import { copyBytes } from './copies.ts';
@@ -13,7 +10,7 @@ export function ownedWrite(write: Write): Write {
     case 'delete':
       return { ...write, keys: write.keys.map(copyBytes) };
     case 'batch':
-      // Put together for this write, and nobody else's.
+      // A batch already owns its bytes.
       return write;
     default:
       return decodeWrite(encodeWrite(write, 0)).write;

@@ -1,26 +1,26 @@
-/** Ranges of keys as a caller says them, and as the bytes of keys that they stand for. */
+/** Key ranges as callers specify them, and their conversion to byte ranges. */
 import { EnvelopeError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Encoding } from './encoding.ts';
 
-/** Bounds of keys. Of `gt`, `gte` and `prefix` the highest counts, of `lt`, `lte` and `prefix` the lowest. */
+/** Bounds on keys. If several are given, a key must satisfy all of them. */
 export interface Bounds<K> {
   readonly gt?: K;
   readonly gte?: K;
   readonly lt?: K;
   readonly lte?: K;
-  /** Keys whose bytes begin with those of this one. */
+  /** Only keys whose bytes start with this prefix. */
   readonly prefix?: K;
 }
 
 export interface Range<K> extends Bounds<K> {
-  /** At most so many: a whole number from 0 on, or Infinity. */
+  /** The maximum number of keys: a non-negative integer, or Infinity. */
   readonly limit?: number;
-  /** From the highest key to the lowest. */
+  /** Iterate in descending order. */
   readonly reverse?: boolean;
 }
 
-/** The keys `[from, to)` of a bucket, as bytes; null: to its end. Empty when `to` is not above `from`. */
+/** The encoded keys `[from, to)` of a bucket. A null `to` means no upper bound. */
 export interface KeySpan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | null;
@@ -33,16 +33,16 @@ export function spanOf<K>({ gt, gte, lt, lte, prefix }: Bounds<K>, keys: Encodin
   let to: Uint8Array | null = null;
   if (prefix !== undefined) {
     from = keys.encode(prefix);
-    to = behindPrefix(from);
+    to = afterPrefix(from);
   }
   if (gte !== undefined) from = higher(from, keys.encode(gte));
-  if (gt !== undefined) from = higher(from, behind(keys.encode(gt)));
+  if (gt !== undefined) from = higher(from, keyAfter(keys.encode(gt)));
   if (lt !== undefined) to = lower(to, keys.encode(lt));
-  if (lte !== undefined) to = lower(to, behind(keys.encode(lte)));
+  if (lte !== undefined) to = lower(to, keyAfter(keys.encode(lte)));
   return { from, to };
 }
 
-/** With bytes of its own, for who goes on over many turns. */
+/** Copies the span, for use across event-loop turns. */
 export function ownSpan({ from, to }: KeySpan): KeySpan {
   return { from: new Uint8Array(from), to: to === null ? null : new Uint8Array(to) };
 }
@@ -61,15 +61,15 @@ export function limitOf({ limit = Number.POSITIVE_INFINITY }: Range<unknown>): n
   throw new EnvelopeError('INVALID', `limit is ${limit}: it is a whole number from 0 on, or Infinity`);
 }
 
-/** The first of all possible keys above this one. */
-export function behind(key: Uint8Array): Uint8Array {
+/** The smallest key that is greater than `key`. */
+export function keyAfter(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
 }
 
-/** The first of all possible keys above those that begin with the prefix; null: there is none. */
-function behindPrefix(prefix: Uint8Array): Uint8Array | null {
+/** The smallest key that is greater than all keys with the prefix, or null if there is none. */
+function afterPrefix(prefix: Uint8Array): Uint8Array | null {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
   if (length === 0) return null;

@@ -1,31 +1,27 @@
 /**
- * A walk over keys of a bucket, in the order of their bytes, as of one moment: `for ... of` takes it in one go, `for await`
- * lets the rest of the process have its turn every now and then. What is written, flushed or merged meanwhile does not
- * show.
+ * Iterates over a snapshot of a bucket in byte order of the keys. `for ... of` runs synchronously; `for await` yields to the
+ * event loop regularly. Later writes, flushes and compactions are not visible.
  *
- * A scan holds files. It lets go of them at its end, when a loop is left, and when it is closed; one that is neither begun
- * nor closed keeps them, so `using` is right for a scan that is moved by hand.
+ * A scan pins files until it ends, its loop exits, or it is closed. Declare it with `using` if you call `next` yourself or
+ * might never start it.
  */
 import type { Cursor } from './cursor.ts';
-import { RECORDS_A_TURN, Turns } from './turns.ts';
+import { RECORDS_PER_TURN, Turns } from './turns.ts';
 
 export class Scan<K, T> implements Iterator<T, undefined>, Iterable<T>, AsyncIterable<T> {
   readonly #cursor: Pick<Cursor<K, unknown>, 'next' | 'nextWithin' | 'seek' | 'close'>;
   readonly #item: () => T;
   #closed = false;
 
-  /**
-   * For `Bucket`.
-   * @param item What it hands out where the cursor stands.
-   */
+  /** Use the methods of `Bucket`. @param item Builds the item at the cursor's position. */
   constructor(cursor: Pick<Cursor<K, unknown>, 'next' | 'nextWithin' | 'seek' | 'close'>, item: () => T) {
     this.#cursor = cursor;
     this.#item = item;
   }
 
   /**
-   * The next item.
-   * @throws CorruptionError, DiskError; EnvelopeError `CLOSED`; the reason of the signal. The scan is closed then.
+   * The next item. An error closes the scan.
+   * @throws CorruptionError, DiskError; EnvelopeError `CLOSED`; the signal's reason.
    */
   next(): IteratorResult<T, undefined> {
     if (this.#closed) return { done: true, value: undefined };
@@ -40,8 +36,8 @@ export class Scan<K, T> implements Iterator<T, undefined>, Iterable<T>, AsyncIte
   }
 
   /**
-   * What comes next is the first key that is not below this one (reversed: not above it), within the range. The limit
-   * goes on counting. Does nothing once the scan has ended: a `Cursor` goes on from there.
+   * Continues at the first key of the range at or after `key` (at or before it, if reversed). The limit is not reset. Unlike
+   * `Cursor.seek`, it does nothing once the scan has ended.
    */
   seek(key: K): void {
     if (!this.#closed) this.#cursor.seek(key);
@@ -53,7 +49,7 @@ export class Scan<K, T> implements Iterator<T, undefined>, Iterable<T>, AsyncIte
     this.#cursor.close();
   }
 
-  /** For loops that are left. */
+  /** Closes the scan when a loop exits early. */
   return(): IteratorResult<T, undefined> {
     this.close();
     return { done: true, value: undefined };
@@ -67,7 +63,7 @@ export class Scan<K, T> implements Iterator<T, undefined>, Iterable<T>, AsyncIte
     const turns = new Turns();
     try {
       while (!this.#closed) {
-        const found = this.#cursor.nextWithin(RECORDS_A_TURN);
+        const found = this.#cursor.nextWithin(RECORDS_PER_TURN);
         if (found === 'end') return;
         if (found === 'key') yield this.#item();
         if (found === 'more' || turns.isOver()) await turns.next();

@@ -1,9 +1,8 @@
 /**
- * A transaction of an embedded store: a synchronous function that reads, decides and writes. The engine calls it when its turn
- * among the writes has come, and carries out what it has written before anything else: transactions run one after the other,
- * so none can conflict with another, and none is run twice. What is written goes into the log as one batch.
+ * Transactions of an embedded store. A transaction is a synchronous function that reads and writes. The engine runs it in
+ * the queue of writes and logs its changes as one batch. Transactions run one at a time, so they never conflict or retry.
  *
- * Its own writes are kept beside the store until it ends, by the bytes of their keys, and its reads look there first.
+ * The transaction buffers its own writes, and its reads check that buffer before the store.
  */
 import { told } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
@@ -14,34 +13,34 @@ import type { Write } from '../kv/request.ts';
 import { checkRoom, ttlOf } from './batch.ts';
 import { Bucket, decided, type PutOptions, type WriteOptions } from './bucket.ts';
 import { checkedDurability, checkOptions } from './checks.ts';
-import { giveBackBytes, lendBytes } from './edit_memory.ts';
+import { lendBytes, returnBytes } from './edit_memory.ts';
 import { readingError } from './encoding.ts';
 import type { Engine } from './engine.ts';
 import { isWithin, limitOf, type Range, spanOf } from './range.ts';
 
-/** What a function may return that is over when it returns: no promise. */
+/** Any type except a promise. */
 export type Synchronous<T> = T extends PromiseLike<unknown> ? never : T;
 
-/** What the transaction has written to a key. */
+/** A buffered write to one key. */
 interface Change {
   readonly key: Uint8Array;
-  /** Null: deleted. */
+  /** Null for a deletion. */
   readonly value: Uint8Array | null;
 }
 
 export class Transaction {
   readonly #engine: Engine;
   readonly #writer = new BatchWriter(lendBytes);
-  /** By the bucket's name, then by the key's bytes as characters, whose order is the same. */
+  /** Keyed by bucket name, then by the key's bytes as a string. */
   readonly #changes = new Map<string, Map<string, Change>>();
   #isOver = false;
 
-  /** For `transact`. */
+  /** Use `Database.transact`. */
   constructor(engine: Engine) {
     this.#engine = engine;
   }
 
-  /** The value, undefined when there is no such key. */
+  /** Returns the value, or undefined if the key does not exist. */
   get<K, V>(bucket: Bucket<K, V>, key: K): V | undefined {
     const change = this.#changeOf(bucket, key);
     if (change === undefined) return bucket.get(key);
@@ -53,7 +52,7 @@ export class Transaction {
     return change === undefined ? bucket.has(key) : change.value !== null;
   }
 
-  /** Keys and values within a range, in the order of the keys' bytes: all of them are read by this call. */
+  /** Reads all keys and values of a range into an array, in byte order of the keys. */
   entries<K, V>(bucket: Bucket<K, V>, range: Range<K> = {}): [key: K, value: V][] {
     this.#checkUsable(bucket);
     const limit = limitOf(range);
@@ -67,7 +66,7 @@ export class Transaction {
       let at = 0;
       while (entries.length < limit && (isThere || at < changes.length)) {
         const change = changes.at(at);
-        // Which of the two comes first; 0: the change is of the key where the cursor stands.
+        // Negative: the cursor's key comes first. Zero: the change overrides the cursor's key.
         const order =
           change === undefined ? -1 : isThere ? direction * compareBytes(cursor.keyView, change.key) : 1;
         if (change === undefined || order < 0) entries.push([cursor.key, cursor.value]);
@@ -84,7 +83,7 @@ export class Transaction {
     }
   }
 
-  /** @throws LimitError, EnvelopeError `INVALID`; the transaction is as before then. */
+  /** @throws LimitError, EnvelopeError `INVALID`. The transaction is then unchanged. */
   put<K, V>(bucket: Bucket<K, V>, key: K, value: V, options: Pick<PutOptions, 'ttlMs'> = {}): this {
     this.#checkUsable(bucket);
     const ttlMs = ttlOf(options);
@@ -96,7 +95,7 @@ export class Transaction {
     return this;
   }
 
-  /** As `put`. */
+  /** @throws as `put` */
   delete<K, V>(bucket: Bucket<K, V>, key: K): this {
     this.#checkUsable(bucket);
     const keyBytes = bucket.keyBytes(key);
@@ -105,13 +104,13 @@ export class Transaction {
     this.#note(bucket.name, keyBytes, null);
     return this;
   }
-  /** For `transact`: the edits of a batch, null when there are none. The transaction cannot be used any more. */
+  /** Internal: ends the transaction and returns its batch edits, or null if it wrote nothing. */
   end(): Uint8Array | null {
     this.#isOver = true;
     return this.#writer.size === 0 ? null : this.#writer.take();
   }
 
-  /** @throws EnvelopeError `RELEASED` when it is over, `INVALID` as `Batch.put` */
+  /** @throws EnvelopeError `RELEASED` after the transaction has ended, `INVALID` as `Batch.put` */
   #checkUsable(bucket: unknown): void {
     if (this.#isOver) {
       throw new EnvelopeError(
@@ -131,7 +130,7 @@ export class Transaction {
     changes.set(nameOf(keyBytes), { key: new Uint8Array(keyBytes), value });
   }
 
-  /** Undefined: it has not written to the key. */
+  /** The transaction's own write to the key, if any. */
   #changeOf<K, V>(bucket: Bucket<K, V>, key: K): Change | undefined {
     this.#checkUsable(bucket);
     return this.#changes.get(bucket.name)?.get(nameOf(bucket.keyBytes(key)));
@@ -148,7 +147,7 @@ export class Transaction {
   }
 }
 
-/** A value that may have been written by another encoding of the same bucket. */
+/** Decodes a buffered value, which a handle with another encoding may have written. */
 function decoded<K, V>(bucket: Bucket<K, V>, key: Uint8Array, value: Uint8Array): V {
   try {
     return Bucket.encodingsOf(bucket).values.decode(value);
@@ -170,7 +169,7 @@ export async function transact<T>(
   const txn = new Transaction(engine);
   let value: T | undefined;
   let edits: Uint8Array | null = null;
-  /** What `work` has thrown, which need not be an error. */
+  /** Holds the value that `work` threw, which may be anything, even undefined. */
   let thrown: readonly unknown[] = [];
   const decide = (): Write | null => {
     try {
@@ -186,16 +185,16 @@ export async function transact<T>(
   try {
     await decided(engine, decide, durability);
   } finally {
-    if (edits !== null) giveBackBytes(edits);
+    if (edits !== null) returnBytes(edits);
   }
   if (thrown.length > 0) throw thrown[0];
   return value as T;
 }
 
-/** @throws EnvelopeError `INVALID`: what an asynchronous function does after its first `await` would not be in it. */
+/** @throws EnvelopeError `INVALID` for a promise: code after an `await` would run outside the transaction. */
 function refusePromise(value: unknown): void {
   if (typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then !== 'function') return;
-  // It fails as well, at its next use of the transaction: that has been told by then.
+  // The promise will reject at its next use of the transaction. The error below already reports that.
   (value as PromiseLike<unknown>).then(undefined, () => {});
   throw new EnvelopeError(
     'INVALID',

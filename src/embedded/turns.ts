@@ -1,23 +1,23 @@
-/** Says when a loop over many items has to let the rest of the process have its turn. */
+/** Decides when a long loop must yield to the event loop. */
 import { monotonicMs, nextTurn } from '../io/node/timers.ts';
 
-/** A loop gives way after this long; the clock is read every so many items. */
+/** A loop yields after this long. It reads the clock once per `ITEMS_PER_CLOCK_READ` items. */
 const TURN_MS = 2;
-const ITEMS_A_LOOK = 32;
+const ITEMS_PER_CLOCK_READ = 32;
 
-/** Records that a walk looks at without giving way, however few keys it finds: half a millisecond or so. */
-export const RECORDS_A_TURN = 4096;
+/** Records that a scan may skip without yielding, which takes about half a millisecond. */
+export const RECORDS_PER_TURN = 4096;
 
 export class Turns {
   #items = 0;
   #beganMs = monotonicMs();
 
-  /** Asked once for each item. True: `next` is due. */
+  /** Call once per item. If it returns true, await `next`. */
   isOver(): boolean {
-    return ++this.#items % ITEMS_A_LOOK === 0 && monotonicMs() - this.#beganMs >= TURN_MS;
+    return ++this.#items % ITEMS_PER_CLOCK_READ === 0 && monotonicMs() - this.#beganMs >= TURN_MS;
   }
 
-  /** Lets all others have their turn. */
+  /** Yields to the event loop. */
   async next(): Promise<void> {
     await nextTurn();
     this.#beganMs = monotonicMs();

@@ -1,4 +1,4 @@
-/** Checks the ids, vectors and attributes that a caller hands in, and copies them. */
+/** Validates and copies the ids, vectors and attributes that a caller passes. */
 import { told } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, toError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
@@ -10,7 +10,7 @@ const ID_BYTES_MAX = 64 * 1024;
 const ATTRIBUTE_BYTES_MAX = 8 * 1024 * 1024;
 const EMPTY = new Uint8Array(0);
 
-/** @throws EnvelopeError `INVALID` unless it is null. */
+/** @throws EnvelopeError `INVALID` unless `problem` is null. */
 export function refuse(problem: string | null): void {
   if (problem !== null) throw new EnvelopeError('INVALID', problem);
 }

@@ -1,4 +1,4 @@
-/** Runs the reads of an embedded store's vectors. All searches together give way to the event loop about once a millisecond. */
+/** Runs an embedded store's vector reads. All searches share one time slice, and yield about once a millisecond. */
 
 import type { Signal } from '../base/node_types.ts';
 import { monotonicMs, setImmediate } from '../io/node/timers.ts';
@@ -12,7 +12,7 @@ const STEP_RECORDS = 1024;
 export class VectorReads {
   readonly #engine: Engine;
   readonly #share = new TurnShare({ monotonicMs, later: (task) => setImmediate(task) });
-  /** A step of each search that waits for a worker. */
+  /** Callbacks that resume the searches waiting for a worker. */
   readonly #parked = new Set<() => void>();
   #searches = 0;
 
@@ -42,7 +42,7 @@ export class VectorReads {
     return new Promise((resolve) => this.#share.run(resolve));
   }
 
-  /** The store is closed: searches that wait for a worker fail now. */
+  /** Fails the searches that wait for a worker, after the store was closed. */
   end(): void {
     for (const resume of this.#parked) resume();
   }

@@ -1,4 +1,4 @@
-/** A vector set of an embedded store. It is the same as a server's: a key whose value is the set. */
+/** A vector set of an embedded store. As on a server, the set is the value of one key. */
 import { checkLongWork, checkObject, told } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
@@ -71,7 +71,7 @@ export interface VectorSearchOptions<A> {
 
 export interface VectorStatistics {
   readonly size: number;
-  /** Changes that the index has yet to build. Searches see them, more slowly. */
+  /** Changes that are not indexed yet. Searches include them, but run slower. */
   readonly pending: number;
   readonly memoryBytes: number;
   /** The part of `memoryBytes` that holds vectors. */
@@ -83,7 +83,7 @@ export interface VectorWorkOptions {
   readonly onProgress?: (progress: VectorStatistics) => void;
 }
 
-/** `addMany` writes entries of about this size, an element counting so much more than its bytes. */
+/** `addMany` writes entries of about this size. Each element counts `ELEMENT_BYTES` on top of its own bytes. */
 const PART_BYTES = 96 * 1024;
 const ELEMENT_BYTES = 1024;
 const POLL_MS = 10;
@@ -97,7 +97,7 @@ export class Vectors<A = unknown> {
   readonly #place: OfKey;
   readonly #settings: Settings;
 
-  /** For `Database.vectors`. */
+  /** Use `Database.vectors`. */
   constructor(engine: Engine, reads: VectorReads, name: string, options: VectorsOptions) {
     checkOptions('vectors', options);
     const { dimensions, bucket = 'vectors', ...settings } = options;
@@ -109,7 +109,7 @@ export class Vectors<A = unknown> {
     this.#reads = reads;
     this.#place = { bucket, key: idBytes(name) };
     this.#settings = settings;
-    // A set that is emptied and filled again keeps the settings that it was found with.
+    // Remember the stored settings, so that a set that is emptied and refilled keeps them.
     const { dimensions: _stored, ...found } =
       reads.now((reading) => this.#find(reading)?.spec) ?? specOf(dimensions, settings);
     this.#settings = found;
@@ -132,13 +132,13 @@ export class Vectors<A = unknown> {
     return this.stats().size;
   }
 
-  /** Adds an item, or replaces the one of its id. True: it is new. */
+  /** Adds an item, or replaces the item with the same id. Returns true if the id is new. */
   async add(item: VectorItem<A>, options: WriteOptions = {}): Promise<boolean> {
     checkOptions('add', options);
     return this.#write(Vectors.writeOf(this, this.#engine, { item }), options);
   }
 
-  /** Adds any number of items, in order and in parts. After an error or an abort, some first items have been added. */
+  /** Adds any number of items in order, in several writes. After an error or an abort, a prefix of them has been added. */
   async addMany(
     items: Iterable<VectorItem<A>> | AsyncIterable<VectorItem<A>>,
     options: WriteOptions & VectorWorkOptions = {},
@@ -150,7 +150,7 @@ export class Vectors<A = unknown> {
     let bytes = 0;
     for await (const item of items) {
       options.signal?.throwIfAborted();
-      // Copied before the wait: the caller may reuse its array.
+      // Copy before awaiting, because the caller may reuse its array.
       const element = this.#elementOf(item);
       if (bytes >= PART_BYTES) {
         await this.#write(this.#adding(part.splice(0)), { durability: 'buffered' });
@@ -165,7 +165,7 @@ export class Vectors<A = unknown> {
     options.onProgress?.(this.stats());
   }
 
-  /** True: it was there. */
+  /** Deletes an item, and returns whether it existed. */
   async delete(id: string, options: WriteOptions = {}): Promise<boolean> {
     checkOptions('delete', options);
     return this.#write(Vectors.writeOf(this, this.#engine, { id }), options);
@@ -193,7 +193,7 @@ export class Vectors<A = unknown> {
     });
   }
 
-  /** The nearest items, nearest first, as of one moment after the call. */
+  /** The nearest items, nearest first, from a snapshot taken during the call. */
   async search(vector: ArrayLike<number>, options: VectorSearchOptions<A> = {}): Promise<VectorMatch<A>[]> {
     checkOptions('search', options);
     checkLongWork(options);

@@ -1,15 +1,17 @@
 /**
- * How fast writes are carried out: some KiB in a turn of the event loop, so that the rest of the process gets its turns, and as
- * long as the store has room in memory and the log has space on the disk. What comes beyond waits, in the engine's queue.
+ * Paces writes: a few KiB per event-loop turn, and only while the memtables have room and the log has disk space. Further
+ * writes wait in the engine's queue.
  */
+
 import { rarely } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Log } from '../log/log.ts';
 import type { Store } from '../lsm/store.ts';
 
-/** After writes of so many bytes the rest of the process gets its turn: buffered writes alone would never let it. */
-const TURN_BYTES = 8 * 1024;
-/** While the store's pressure is `slow`: as LevelDB delays a write there. */
+/** Bytes of writes per turn. Without a limit, a loop of buffered writes would starve the event loop. */
+const TURN_BYTES = size('embedded-turn-bytes', 8 * 1024, 256);
+/** The delay per turn while the store's pressure is `slow`, like LevelDB's write slowdown. */
 const SLOW_TURN_MS = 1;
 
 export class WritePace {
@@ -17,14 +19,14 @@ export class WritePace {
   readonly #store: Store;
   readonly #log: Log;
   readonly #onTurn: () => void;
-  /** Bytes of the writes of this turn; while there are any, its end is planned. */
+  /** Bytes written in this turn. While it is positive, the next turn is scheduled. */
   #turnBytes = 0;
-  /** Times that writes had to wait for the store, how long in all, and since when they do now. */
+  /** The number of write stalls, their total duration, and the start of the current one. */
   #stalls = 0;
   #stalledMs = 0;
   #stalledSinceMs: number | null = null;
 
-  /** @param onTurn Called when a turn begins in which more may be carried out. */
+  /** @param onTurn Called at the start of each turn, when queued writes may continue. */
   constructor(clock: Clock, store: Store, log: Log, onTurn: () => void) {
     this.#clock = clock;
     this.#store = store;
@@ -32,29 +34,29 @@ export class WritePace {
     this.#onTurn = onTurn;
   }
 
-  /** Whether another write may be carried out now. */
-  get mayGoOn(): boolean {
-    return this.#turnBytes < TURN_BYTES && this.#hasRoom;
+  /** Whether another write may execute now. */
+  get mayWrite(): boolean {
+    return this.#turnBytes < TURN_BYTES.value && this.#hasRoom;
   }
 
   get #hasRoom(): boolean {
     return this.#store.writable && this.#log.outOfSpace === null;
   }
 
-  /** Of a write that is carried out. */
+  /** Counts an executed write against this turn's limit. */
   countBytes(bytes: number): void {
     if (this.#turnBytes === 0) this.#planNextTurn();
     this.#turnBytes += bytes;
   }
 
-  /** A write waits. It counts as stalled while that is for room or space, not just for the next turn. */
+  /** Called when a write is queued. Waiting for memory or disk space starts a stall; waiting for the next turn does not. */
   onWait(): void {
     if (this.#stalledSinceMs !== null || this.#hasRoom) return;
     this.#stalls++;
     this.#stalledSinceMs = this.#clock.monotonicMs();
   }
 
-  /** Writes that waited are about to be carried out, if the store lets them. */
+  /** Ends the stall if the store has room again. */
   onResume(): void {
     if (this.#stalledSinceMs === null || !this.#hasRoom) return;
     this.#stalledMs += this.#clock.monotonicMs() - this.#stalledSinceMs;
@@ -66,7 +68,7 @@ export class WritePace {
     return { stalls: this.#stalls, stalledMs: this.#stalledMs + now };
   }
 
-  /** While compaction falls behind, it comes no sooner than `SLOW_TURN_MS`. */
+  /** Schedules the next turn, delayed while compaction is behind. */
   #planNextTurn(): void {
     const begin = (): void => {
       this.#turnBytes = 0;

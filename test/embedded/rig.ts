@@ -5,7 +5,8 @@ import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
 import { Scheduler } from '../../sim/env/scheduler.ts';
 import { Trace } from '../../sim/env/trace.ts';
-import { Engine, type EngineOptions } from '../../src/embedded/engine.ts';
+import { Engine } from '../../src/embedded/engine.ts';
+import type { EngineOptions } from '../../src/embedded/engine_options.ts';
 
 const OPENING_US = 60_000_000;
 

@@ -1,4 +1,4 @@
-/** Copies files, a piece in each turn of the event loop. */
+/** Copies files, one piece per event-loop turn. */
 import { crc32 } from '../../codec/crc32.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import type { Steps } from './steps.ts';
@@ -7,13 +7,13 @@ export const PIECE_BYTES = 256 * 1024;
 
 export interface CopiedFile {
   readonly bytes: number;
-  /** CRC-32 of all of them. */
+  /** CRC-32 of the whole file. */
   readonly checksum: number;
 }
 
 /**
- * The copy is synced when the task has ended; its name needs the sync of its directory.
- * @param onBytes Told how many more there are.
+ * Copies and syncs a file. The caller must sync the target's directory.
+ * @param onBytes Called with the length of each piece.
  * @throws DiskError
  */
 export function* copyFile(
@@ -41,7 +41,7 @@ export function* copyFile(
   }
 }
 
-/** Reads a file as it is on the disk now. @throws DiskError */
+/** Reads a file to compute its size and checksum. @throws DiskError */
 export function* checksumOf(
   disk: Disk,
   path: string,
@@ -55,7 +55,7 @@ export function* checksumOf(
   }
 }
 
-/** Shows a file piece by piece; the checksum of all. */
+/** Passes a file to `use` piece by piece, and returns its checksum. */
 export function* piecesOf(file: ReadFile, use: (piece: Uint8Array) => void): Steps<number> {
   let checksum = 0;
   for (let at = 0; at < file.size; at += PIECE_BYTES) {

@@ -1,9 +1,10 @@
 /**
- * The file `BACKUP` of a copy: which files it has, how long they are, and a checksum of each. What the store's own checksums
- * cannot tell shows by it: a file that is missing altogether, as the last segment of the log.
+ * The `BACKUP` file, which lists a backup's files with their sizes and checksums. It exposes damage that the store's own
+ * checksums miss, such as a missing last log segment.
  *
- * Lines of text: `envelopedb backup 1`; of each file, sorted by name, its CRC-32 in hexadecimal, its length in bytes and its
- * name, with a space between; `end` and the CRC-32 of all lines before it, their line feeds included.
+ * It is text. The first line is `envelopedb backup 1`. Then comes one line per file, sorted by name: hexadecimal CRC-32,
+ * length and name, separated by spaces. The last line is `end` and the CRC-32 of all earlier lines, including their line
+ * feeds.
  */
 import { CorruptionError } from '../../base/errors.ts';
 import { equalBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
@@ -15,10 +16,10 @@ import type { Steps } from './steps.ts';
 
 const HEAD = 'envelopedb backup 1';
 
-/** By name relative to the directory. */
+/** Keyed by path relative to the backup's directory. */
 export type FileList = ReadonlyMap<string, CopiedFile>;
 
-/** Writes the list of the files as they are on the disk now. */
+/** Checksums the store's files and writes their list. */
 export function* listStore(disk: Disk, directory: string): Steps<void> {
   const list = new Map<string, CopiedFile>();
   for (const name of storeFiles(disk, directory).files)
@@ -36,7 +37,7 @@ export function* writeList(disk: Disk, directory: string, files: FileList): Step
   }
 }
 
-/** Null: there is none. @throws CorruptionError, DiskError */
+/** Returns null if the directory has no list. @throws CorruptionError, DiskError */
 export function readList(disk: Disk, directory: string): FileList | null {
   const path = `${directory}/${LIST}`;
   if (!disk.exists(path)) return null;
@@ -66,7 +67,7 @@ export function decodeList(bytes: Uint8Array, path: string): FileList {
     if (name === undefined) continue;
     files.set(name, { bytes: Number(length), checksum: Number.parseInt(checksum, 16) });
   }
-  // Whatever is not as it would be written was not written.
+  // Validate by re-encoding: any difference is damage.
   if (!equalBytes(encodeList(files), bytes)) {
     throw new CorruptionError(path, 0, 'it is not the list of files of a backup');
   }

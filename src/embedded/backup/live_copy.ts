@@ -1,7 +1,7 @@
 /**
- * Copies a store that is open and goes on being written. Its state at one moment is tables, which never change, and the
- * entries of the log behind them; both stay until they are released, so the copy may take its time. The tables are linked,
- * or copied and checked; the entries are written to a log of the copy's own; a manifest is written that names the tables.
+ * Copies a store while it is being written. The state at one moment consists of immutable tables and the log entries after
+ * them. Both are pinned until the copy ends. The tables are linked, or copied and verified. The entries go into a new log,
+ * and a new manifest names the tables.
  */
 import { CorruptionError, DiskError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -18,16 +18,15 @@ import { type LogPart, writeLog } from './log_writing.ts';
 import { resultOf, type Steps } from './steps.ts';
 import type { Target } from './target.ts';
 
-/** A state of an open store. */
+/** The pinned state of an open store. */
 export interface HeldState extends LogPart {
-  /** Where its tables are. */
   readonly tablesDirectory: string;
   readonly tables: readonly TableEntry[];
   readonly release: () => void;
 }
 
 export interface CopyProgress {
-  /** Of tables: copied, and read back and checked. */
+  /** Table bytes copied so far, and table bytes read back and verified. */
   readonly copiedBytes: number;
   readonly checkedBytes: number;
   readonly totalBytes: number;
@@ -37,12 +36,9 @@ export interface LiveCopyOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
-  /**
-   * `link`: tables become names of the same files, where that is possible. `copy`: every byte is copied and the copy is
-   * checked, and there is a list of all files.
-   */
+  /** `link` hard-links the tables where possible. `copy` copies and verifies every byte, and writes a list of all files. */
   readonly tables: 'link' | 'copy';
-  /** Those that the tables may be compressed with: of one with another only blocks are checked, not records. */
+  /** The available codecs. In a table with another codec only the blocks are verified, not the records. */
   readonly compressions: readonly Compression[];
   readonly onProgress: (progress: CopyProgress) => void;
 }
@@ -51,15 +47,15 @@ export interface LiveCopy {
   readonly tables: number;
   /** How many of the tables are links; the others are copies. */
   readonly linked: number;
-  /** Bytes that the copy takes beside what it shares with the store. */
+  /** Bytes that the copy does not share with the store. */
   readonly copiedBytes: number;
-  /** Writes up to this revision are in it. */
+  /** The copy contains all writes up to this revision. */
   readonly revision: Index;
-  /** Why tables were copied that were to be linked; null: none was. */
+  /** Why linking failed, or null if it did not. */
   readonly whyCopied: string | null;
 }
 
-/** Fills the target and gives it its name; or throws, and leaves nothing. The state is released in any case. */
+/** Fills and commits the target. On failure it discards the target and throws. Always releases the state. */
 export function* copyLive(state: HeldState, target: Target, options: LiveCopyOptions): Steps<LiveCopy> {
   try {
     yield* target.begin();
@@ -122,32 +118,32 @@ class Copying {
     }
     yield* copyFile(disk, from, to, (bytes) => {
       this.#copiedBytes += bytes;
-      this.#tell();
+      this.#reportProgress();
     });
     if (tables === 'copy') yield* this.#check(number, from, to);
   }
 
-  /** False: it cannot be linked there. */
+  /** Returns false if the file cannot be linked. */
   #link(from: string, to: string): boolean {
     if (this.#whyCopied !== null) return false;
     try {
       this.#options.disk.link(from, to);
       return true;
     } catch (error) {
-      // Whatever keeps a file from being linked, a copy does as well, or says what is wrong.
+      // Fall back to copying, which either works or reports the real problem.
       if (!(error instanceof DiskError)) throw error;
       this.#whyCopied = error.message;
       return false;
     }
   }
 
-  /** Reads the copy back. @throws CorruptionError that names the file which is damaged */
+  /** Verifies the copy of a table. @throws CorruptionError that names the damaged file */
   *#check(number: number, from: string, to: string): Steps<void> {
     try {
       yield* this.#checkTable(number, to);
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
-      // The bytes are those of the original, unless the copy is at fault.
+      // If the original is damaged too, report the original.
       yield* this.#checkTable(number, from);
       throw error;
     }
@@ -157,24 +153,24 @@ class Copying {
     const { disk, compressions } = this.#options;
     const table = openTable(disk, path, number, { cache: null, compressions });
     try {
-      // By bytes, not blocks: a block is as long as its longest value.
+      // Yield by bytes, not by blocks: one large value makes a large block.
       let pauseAt = this.#checkedBytes + PIECE_BYTES;
       for (let block = 0; block < table.blocks; block++) {
         this.#checkedBytes += table.verifyRecords(block);
         if (this.#checkedBytes >= pauseAt) {
           pauseAt = this.#checkedBytes + PIECE_BYTES;
-          this.#tell();
+          this.#reportProgress();
           yield null;
         }
       }
       this.#checkedBytes += table.verifySections();
-      this.#tell();
+      this.#reportProgress();
     } finally {
       table.close();
     }
   }
 
-  #tell(): void {
+  #reportProgress(): void {
     const { onProgress } = this.#options;
     onProgress({
       copiedBytes: this.#copiedBytes,
@@ -186,7 +182,7 @@ class Copying {
   *#writeManifest(): Steps<void> {
     const { disk } = this.#options;
     const { tables, flushedIndex } = this.#state;
-    // It takes numbers behind those of the tables by itself.
+    // `renewManifest` raises `nextFile` above the table numbers.
     const state = { flushedIndex, nextFile: 1, tables };
     const directory = `${this.#directory}/tables`;
     const close = ({ manifest }: OpenedFiles): void => manifest.close();

@@ -1,4 +1,4 @@
-/** Runs a copy on the real disk, its target locked from before its first file is made until it is durable. */
+/** Runs a copy on the real disk. The target stays locked from before its first file is created until it is durable. */
 import { existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, relative, resolve, sep } from 'node:path';
 import { EnvelopeError } from '../../base/errors.ts';
@@ -8,14 +8,14 @@ import type { NodeDisk } from '../../io/node/disk.ts';
 import { runSteps, type Steps } from './steps.ts';
 import { Target } from './target.ts';
 
-/** Its real path, of which the last parts need not exist. */
+/** Resolves symbolic links in a path whose last components may not exist. */
 function realPathOf(path: string): string {
   let there = resolve(path);
   while (!existsSync(there)) there = dirname(there);
   return resolve(realpathSync(there), relative(there, resolve(path)));
 }
 
-/** @throws EnvelopeError `INVALID`: it would be among the files that are copied, and be taken for one of them later. */
+/** @throws EnvelopeError `INVALID` if `path` is inside `source`, where it would be mistaken for the store's files. */
 function assertOutside(source: string, path: string): void {
   const within = realPathOf(source);
   const target = realPathOf(path);
@@ -36,11 +36,11 @@ function makeDirectory({ path, partial, isInPlace }: Target): void {
 }
 
 /**
- * @param source The directory of the store that is copied; null: it is on another machine.
- * @param make Fills the target and gives it its name; or throws, having discarded it.
- * @param whyStop Asked between steps; an error ends the copy.
- * @throws EnvelopeError `INVALID`: the target lies in the source; `EXISTS`; `LOCKED` when the same copy is being made already;
- * what `make` throws
+ * @param source The directory of the store, or null if it is on another machine.
+ * @param make Fills and commits the target, or discards it and throws.
+ * @param whyStop Polled between steps. An error ends the copy.
+ * @throws EnvelopeError `INVALID` if the target is inside the source, `EXISTS`, `LOCKED` if the same copy is already
+ * running; any error of `make`
  */
 export async function runCopy<T>(
   disk: NodeDisk,
@@ -52,7 +52,7 @@ export async function runCopy<T>(
   const target = new Target(disk, path);
   target.assertFree();
   makeDirectory(target);
-  // Windows gives no directory another name while a file in it is open.
+  // Windows cannot rename a directory that contains an open file.
   const isLockInside = target.isInPlace || process.platform !== 'win32';
   const lock = lockDirectory(target.partial, `${target.partial}${isLockInside ? '/' : '.'}LOCK`);
   let isDone = false;
@@ -67,7 +67,7 @@ export async function runCopy<T>(
     isDone = true;
     return result;
   } finally {
-    // With its directory the lock has got another name. Nobody else removes it while it is held.
+    // The lock file moved with its directory. Nobody else removes it while we hold it.
     if (isDone && isLockInside && !target.isInPlace) disk.remove(`${target.path}/LOCK`);
     lock.release();
     if (

@@ -1,5 +1,7 @@
-/** Writes a log anew: the entries behind what a store's tables cover. */
+/** Writes a new log that holds the entries after a store's tables. */
+
 import { maybe } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Logger } from '../../io/logger.ts';
@@ -7,19 +9,18 @@ import type { Entry, GroupId, Index, Term } from '../../log/entry.ts';
 import { Log } from '../../log/log.ts';
 import { resultOf, type Steps } from './steps.ts';
 
-/** What of the log is written between two syncs. */
-const PIECE_BYTES = 1024 * 1024;
+/** Payload bytes between two syncs. */
+const PIECE_BYTES = size('copy-log-piece-bytes', 1024 * 1024, 128);
 const CACHE_BYTES = 64 * 1024;
 
 export interface LogPart {
   /** Tables cover the log up to here. */
   readonly flushedIndex: Index;
-  /** The last entry. */
   readonly lastIndex: Index;
   readonly group: GroupId;
-  /** Of the entry at `flushedIndex`. */
+  /** Term of the entry at `flushedIndex`. */
   readonly term: Term;
-  /** From `flushedIndex + 1` to `lastIndex`. */
+  /** Reads an entry between `flushedIndex + 1` and `lastIndex`. */
   readonly entry: (index: Index) => Entry;
 }
 
@@ -29,13 +30,13 @@ export interface LogWritingOptions {
   readonly logger: Logger;
 }
 
-/** All is durable when it has ended, but for the name of the directory. Returns its size in bytes. */
+/** Writes and syncs the log, and returns its size in bytes. The caller must sync the parent directory. */
 export function* writeLog(
   { disk, clock, logger }: LogWritingOptions,
   directory: string,
   { group, term, flushedIndex, lastIndex, entry }: LogPart,
 ): Steps<number> {
-  // Nobody reads what is written here.
+  // The cache is small because nothing reads this log.
   const options = { disk, clock, logger, directory, preallocate: 'never', cacheBytes: CACHE_BYTES } as const;
   const log = yield* resultOf<Log>(
     (done) => Log.open(options, done),
@@ -50,7 +51,7 @@ export function* writeLog(
       const next = entry(index);
       entries.append(next);
       bytes += next.payload.length;
-      if (bytes < PIECE_BYTES && !maybe('short-piece')) continue;
+      if (bytes < PIECE_BYTES.value && !maybe('short-piece')) continue;
       bytes = 0;
       yield (done) => {
         log.onFailure = done;

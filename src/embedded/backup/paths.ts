@@ -2,32 +2,32 @@
 import { DiskError, EnvelopeError } from '../../base/errors.ts';
 import type { Disk } from '../../io/disk.ts';
 
-/** In an order in which they are made. */
+/** In the order of their creation. */
 export const DIRECTORIES = ['log', 'tables'] as const;
-/** Of a copy: what files it has, see `file_list.ts`. */
+/** A backup's list of files: see `file_list.ts`. */
 export const LIST = 'BACKUP';
-/** An empty file in a directory that is being filled with a copy, see `target.ts`. */
+/** An empty file that marks an unfinished copy: see `target.ts`. */
 export const INCOMPLETE = 'INCOMPLETE-COPY';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|identity-\d+|(identity|founder)\.json|BACKUP)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
 /** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
-const PASSING = /^(LOCK.*|(spare|probe)\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|.*\.new)$/;
+const TRANSIENT = /^(LOCK.*|(spare|probe)\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|.*\.new)$/;
 
-/** What file systems and desktops put into a directory that is empty to its owner. */
-const OF_THE_SYSTEM = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;
+/** Entries that file systems and desktops create in otherwise empty directories. */
+const SYSTEM_ENTRY = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;
 
-/** Whether a file or directory of this name is left alone, and keeps no copy out. */
+/** Whether the name is such an entry. A copy ignores it, and the directory still counts as empty. */
 export function isOfTheSystem(name: string): boolean {
-  return OF_THE_SYSTEM.test(name);
+  return SYSTEM_ENTRY.test(name);
 }
 
-/** Whether a store makes a file of this name in that directory. */
+/** Whether a store may create a file of this name in that directory. */
 export function isOfAStore(directory: (typeof DIRECTORIES)[number], name: string): boolean {
-  return WITHIN[directory].test(name) || PASSING.test(name);
+  return WITHIN[directory].test(name) || TRANSIENT.test(name);
 }
 
-/** Everything that opens a store calls this first. @throws EnvelopeError `INCOMPLETE` */
+/** Rejects an unfinished copy. Call it before opening any store. @throws EnvelopeError `INCOMPLETE` */
 export function assertComplete(disk: Pick<Disk, 'exists'>, directory: string): void {
   if (!disk.exists(`${directory}/${INCOMPLETE}`)) return;
   throw new EnvelopeError(
@@ -37,9 +37,9 @@ export function assertComplete(disk: Pick<Disk, 'exists'>, directory: string): v
 }
 
 export interface StoreFiles {
-  /** Those that make up the store, sorted; the list of a backup is not one of them. */
+  /** The store's files, sorted, without a backup's file list. */
   readonly files: readonly string[];
-  /** What was not expected there, files and directories. */
+  /** Unexpected files and directories. */
   readonly unknown: readonly string[];
 }
 
@@ -53,21 +53,21 @@ export function storeFiles(disk: Disk, directory: string): StoreFiles {
     } else if (name === 'log' || name === 'tables') {
       for (const inner of disk.list(`${directory}/${name}`)) {
         if (WITHIN[name].test(inner)) files.push(`${name}/${inner}`);
-        else if (!PASSING.test(inner)) unknown.push(`${name}/${inner}`);
+        else if (!TRANSIENT.test(inner)) unknown.push(`${name}/${inner}`);
       }
-    } else if (!PASSING.test(name)) unknown.push(name);
+    } else if (!TRANSIENT.test(name)) unknown.push(name);
   }
   return { files: files.sort(), unknown };
 }
 
-/** The directory that a path is in: `.` for a path of one name. */
+/** The parent directory; `.` for a path without a slash. */
 export function parentOf(path: string): string {
   const slash = path.lastIndexOf('/');
   if (slash < 0) return '.';
   return slash === 0 ? '/' : path.slice(0, slash);
 }
 
-/** Without the slashes at its end. */
+/** Strips trailing slashes. */
 export function withoutSlash(path: string): string {
   let end = path.length;
   while (end > 1 && path[end - 1] === '/') end--;

@@ -1,21 +1,21 @@
 /**
- * Long tasks over the seams as generators: written one step after the other, although the event loop has its turns between
- * them. A task yields null to give way, or what it waits for; an error of that is thrown where it waits. The same task
- * runs on the real disk and in the simulator, which crashes it between any two steps.
+ * Runs long I/O tasks that are written as generators. A task yields null to give up the turn, or an operation to wait for.
+ * An operation's error is thrown at that `yield`. The same task runs on the real disk and in the simulator, which can crash
+ * it between any two steps.
  */
 import { type Outcome, toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 
 type Done = (error: Error | null) => void;
 
-/** Starts something; `done` comes later, once. */
+/** Starts an operation, and calls `done` once, asynchronously. */
 export type Wait = (done: Done) => void;
 
 export type Steps<T> = Generator<Wait | null, T, void>;
 
 /**
- * Waits for a call that hands over a value.
- * @param close Called with the value when the task is stopped before it could take it.
+ * Waits for an operation that produces a value.
+ * @param close Disposes of the value if the task is stopped before it receives it.
  */
 export function* resultOf<T>(
   start: (done: (outcome: Outcome<T>) => void) => void,
@@ -25,9 +25,9 @@ export function* resultOf<T>(
   const found = (): Outcome<T> | null => outcome;
   try {
     yield (done) =>
-      start((told) => {
-        outcome = told;
-        done(told.ok ? null : told.error);
+      start((result) => {
+        outcome = result;
+        done(result.ok ? null : result.error);
       });
   } catch (error) {
     const unused = found();
@@ -40,8 +40,8 @@ export function* resultOf<T>(
 }
 
 /**
- * Runs a task to its end. `done` comes later, with what it returns or throws.
- * @param whyStop Asked between steps: an error ends the task, being thrown where it rests, so that it can clean up.
+ * Runs a task, and calls `done` asynchronously with its result or error.
+ * @param whyStop Polled between steps. Its error is thrown at the task's `yield`, so that the task can clean up.
  */
 export function runSteps<T>(
   steps: Steps<T>,
@@ -49,7 +49,7 @@ export function runSteps<T>(
   whyStop: () => Error | null,
   done: (outcome: Outcome<T>) => void,
 ): void {
-  /** A task that is ended before its first step has no chance to clean up. */
+  /** Never stop a task before its first step: it could not clean up. */
   let hasBegun = false;
   let hasStopped = false;
   let isOver = false;
@@ -59,7 +59,7 @@ export function runSteps<T>(
   };
   const proceed = (error: Error | null): void => {
     if (isOver) return;
-    // Told once: what it does to clean up is let go to its end.
+    // Stop a task only once, so that its cleanup can finish.
     const reason = error ?? (hasStopped || !hasBegun ? null : whyStop());
     hasBegun = true;
     if (error === null && reason !== null) hasStopped = true;

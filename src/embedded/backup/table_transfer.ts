@@ -1,4 +1,4 @@
-/** What a running node and the program that backs it up agree on: the answers to BACKUP. TCP's checksum is weak, so each has a digest. */
+/** The replies to BACKUP, shared by the node and the backup tool. Each has a digest, because TCP's checksum is weak. */
 import { decode, encode } from '@msgpack/msgpack';
 import { utf8 } from '../../codec/bytes.ts';
 import type { Secrets } from '../../io/secrets.ts';
@@ -21,12 +21,12 @@ export function encodeOffer(offer: Offer): Uint8Array {
   return encode(offer);
 }
 
-/** @param bytes Their digest has been checked. */
+/** The caller must have verified the digest of `bytes`. */
 export function decodeOffer(bytes: Uint8Array): Offer {
   return decode(bytes) as Offer;
 }
 
-/** Covers the place too, so an answer to a damaged question does not pass. */
+/** The digest includes table and offset, so that a reply to a corrupted request fails the check. */
 export function pieceDigest(
   secrets: Pick<Secrets, 'sha256'>,
   table: number,

@@ -1,10 +1,10 @@
 /**
- * The directory that receives a copy of a store. Whatever crashes, it holds the whole copy or nothing that opens as a store.
- * The next attempt removes what an earlier one has left.
+ * The directory that receives a copy of a store. After any crash it holds either the whole copy or nothing that opens as a
+ * store. The next attempt removes the leftovers.
  *
- * - A new directory is built as `NAME.partial`, made durable, and then renamed.
- * - An existing one is filled in place. It may be a mount point or a symbolic link, its parent may be read-only, and its owner
- *   and mode must stay. It holds the marker `INCOMPLETE` from before the first file is made until the last is durable.
+ * - A new directory is built as `NAME.partial`, synced, and then renamed.
+ * - An existing directory is filled in place, because it may be a mount point or a symbolic link, its parent may be
+ *   read-only, and its owner and mode must stay. It contains the `INCOMPLETE` marker until the last file is durable.
  */
 import { assert } from '../../base/assert.ts';
 import { DiskError, EnvelopeError } from '../../base/errors.ts';
@@ -24,7 +24,7 @@ import type { Steps } from './steps.ts';
 
 type Leftovers = 'remove' | 'keep-tables';
 
-/** The lock of the directory, and a draft of the marker. */
+/** The directory's lock, and the marker's temporary file. */
 const BOOKKEEPING = new RegExp(`^(LOCK(\\..*)?|${INCOMPLETE}\\.new)$`);
 
 export class Target {
@@ -32,7 +32,7 @@ export class Target {
   readonly #disk: Disk;
   readonly #marker: string;
   #isInPlace: boolean | null = null;
-  /** `named`: it looks whole to others, but a crash may undo that. */
+  /** `named`: the copy looks complete to others, but a crash may still undo that. */
   #state: 'new' | 'begun' | 'named' | 'durable' = 'new';
 
   constructor(disk: Disk, path: string) {
@@ -41,7 +41,7 @@ export class Target {
     this.#marker = `${this.path}/${INCOMPLETE}`;
   }
 
-  /** Decided at the first call. @throws DiskError */
+  /** Whether the directory existed at the first call. @throws DiskError */
   get isInPlace(): boolean {
     this.#isInPlace ??= this.#disk.exists(this.path);
     return this.#isInPlace;
@@ -52,7 +52,7 @@ export class Target {
     return this.isInPlace ? this.path : `${this.path}.partial`;
   }
 
-  /** @throws EnvelopeError `EXISTS` when the name is taken by more than an unfinished copy; DiskError */
+  /** @throws EnvelopeError `EXISTS` if the path holds anything but an unfinished copy; DiskError */
   assertFree(): void {
     const { path } = this;
     const disk = this.#disk;
@@ -72,8 +72,8 @@ export class Target {
   }
 
   /**
-   * Makes the directories.
-   * @param earlier What becomes of the files of an earlier attempt.
+   * Creates the directories.
+   * @param earlier What to do with the files of an earlier attempt.
    * @throws EnvelopeError `EXISTS`, DiskError
    */
   *begin(earlier: Leftovers = 'remove'): Steps<void> {
@@ -83,8 +83,8 @@ export class Target {
       yield* this.#mark();
       this.#clear(earlier);
     } else if (disk.exists(this.partial)) {
-      rarely('what an earlier copy has left is removed');
-      // It may have had the other name, see `discard`: no crash may bring that back with a part of the files.
+      rarely('the leftovers of an earlier copy are removed');
+      // `discard` may have renamed it back. Sync that first, or a crash could restore the final name with files missing.
       yield (done) => disk.syncDirectory(parentOf(this.path), done);
       this.#clear(earlier);
     }
@@ -106,9 +106,9 @@ export class Target {
       });
   }
 
-  /** All files in it are whole and synced: makes their names durable, and then the directory itself. */
+  /** Publishes the copy, whose files must already be synced: syncs their directory entries, then the directory's own. */
   *commit(): Steps<void> {
-    assert(this.#state === 'begun', 'a copy is made before it is named', { path: this.path });
+    assert(this.#state === 'begun', 'a copy is begun before it is committed', { path: this.path });
     const disk = this.#disk;
     for (const name of DIRECTORIES) {
       const directory = `${this.partial}/${name}`;
@@ -122,7 +122,9 @@ export class Target {
     this.#state = 'durable';
   }
 
-  /** Ignores a request to stop that comes with the end of the sync: the copy is there by then, or is being removed. */
+  /**
+   * Syncs a directory, ignoring a stop request that arrives as the sync ends. By then the copy is complete or being removed.
+   */
   *#syncDespiteStop(directory: string): Steps<void> {
     const sync = { hasSucceeded: false };
     try {
@@ -136,7 +138,7 @@ export class Target {
     }
   }
 
-  /** Removes what was made, unless that is durable under its name. What cannot be removed the next attempt removes. */
+  /** Removes the copy unless it is already durable. The next attempt removes any leftovers. */
   *discard(): Steps<void> {
     if (this.#state === 'new' || this.#state === 'durable') return;
     try {
@@ -150,17 +152,17 @@ export class Target {
 
   #discardBeside(): void {
     if (this.#state === 'named') {
-      // Nobody knows which name a crash would leave it: so it must stay whole for now.
+      // A crash could leave either name, so the files must stay complete for now.
       this.#disk.renameDirectory(this.path, this.partial);
       return;
     }
     this.#clear('remove');
     for (const name of DIRECTORIES) this.#disk.removeDirectory(`${this.partial}/${name}`);
-    // Unless somebody has it locked; then it is theirs to remove.
+    // If a lock file remains, its holder removes the directory.
     if (this.#disk.list(this.partial).length === 0) this.#disk.removeDirectory(this.partial);
   }
 
-  /** The marker goes last, once no crash can bring a file back. */
+  /** Removes the marker last, when no crash can bring a file back. */
   *#discardInPlace(): Steps<void> {
     const disk = this.#disk;
     if (this.#state === 'named') yield* this.#mark();
@@ -180,7 +182,7 @@ export class Target {
     disk.remove(this.#marker);
   }
 
-  /** @throws EnvelopeError `EXISTS` when there is something else than such a copy in it: it is not ours to remove. */
+  /** Removes an earlier attempt's files. @throws EnvelopeError `EXISTS` if the directory contains foreign files. */
   #clear(leftovers: Leftovers): void {
     const { files, unknown } = storeFiles(this.#disk, this.partial);
     const foreign = unknown.find(isInTheWay);

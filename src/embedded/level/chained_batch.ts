@@ -1,4 +1,4 @@
-/** Level's chained batches: each operation is written down as bytes at once. */
+/** Level's chained batches. Each operation is encoded when it is added. */
 import { AbstractChainedBatch, type AbstractChainedBatchPutOptions } from 'abstract-level';
 import type { Batch } from '../batch.ts';
 import type { Bucket } from '../bucket.ts';
@@ -6,7 +6,7 @@ import { levelError } from './errors.ts';
 import type { Data } from './formats.ts';
 import { durabilityOf, type TimedOptions, type WriteOptions } from './write_options.ts';
 
-/** Methods with options of this database's own, as types only. */
+/** Declares the methods that take additional options. Types only. */
 export interface EnvelopeChainedBatch<TDatabase, K, V> {
   put(key: K, value: V): this;
   put<AK = K, AV = V>(
@@ -17,7 +17,7 @@ export interface EnvelopeChainedBatch<TDatabase, K, V> {
   write(options?: WriteOptions): Promise<void>;
 }
 
-// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: each method is there, and takes these options.
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the base class implements every declared method.
 export class EnvelopeChainedBatch<TDatabase, K, V> extends AbstractChainedBatch<TDatabase, K, V> {
   readonly #bucket: Bucket<Data, Data>;
   readonly #batch: Batch;

@@ -1,15 +1,14 @@
 /**
- * A store as a database of the Level ecosystem: what is written for `abstract-level` runs on it. One bucket holds the key
- * space; sublevels are prefixes in it, made by `abstract-level`.
+ * An `abstract-level` database backed by an embedded store. One bucket holds all keys, and `abstract-level` implements
+ * sublevels as prefixes in it.
  *
- * Reads are synchronous underneath. A caller that reads one key after the other gives way to the rest of the process every
- * two milliseconds all the same.
+ * The underlying reads are synchronous, so a loop of awaited reads yields to the event loop every two milliseconds.
  */
 import { AbstractLevel } from 'abstract-level';
 import type { Bucket, BucketReader } from '../bucket.ts';
 import { checkBucketName } from '../checks.ts';
 import { Database, open } from '../database.ts';
-import { type OpenOptions, openOptionsAmong } from '../open_options.ts';
+import { type OpenOptions, pickOpenOptions } from '../open_options.ts';
 import { Turns } from '../turns.ts';
 import { EnvelopeChainedBatch } from './chained_batch.ts';
 import { LevelError, levelError } from './errors.ts';
@@ -37,11 +36,11 @@ import { EnvelopeSnapshot } from './snapshot.ts';
 import { durabilityOf, type TimedOptions, type WriteOptions } from './write_options.ts';
 
 const DEFAULT_BUCKET = 'default';
-/** What one write deletes when a snapshot says which: so many keys, or a little more than so many bytes of them. */
+/** Limits of one batch when `clear` deletes the keys of a snapshot. */
 const CLEAR_KEYS = 1000;
 const CLEAR_BYTES = 1024 * 1024;
 
-/** What `abstract-level` hands on of the options of reads. */
+/** The read options that `abstract-level` passes down. */
 interface ReadOptions {
   readonly valueEncoding?: Format;
   readonly snapshot?: EnvelopeSnapshot | null;
@@ -52,14 +51,14 @@ type Operation = TimedOptions & { readonly key: Data; readonly sublevel?: object
     | { readonly type: 'del' }
   );
 
-/** While it is open. */
+/** The state of an open database. */
 interface Opened {
   readonly database: Database;
   readonly bucket: Bucket<Data, Data>;
   readonly readers: Readers;
 }
 
-/** The methods of `abstract-level` whose options this database adds to, as types only. */
+/** Declares the methods of `abstract-level` that take additional options. Types only. */
 export interface EnvelopeLevel<KDefault = string, VDefault = string> {
   put(key: KDefault, value: VDefault): Promise<void>;
   put<K = KDefault, V = VDefault>(key: K, value: V, options: PutOptions<K, V>): Promise<void>;
@@ -75,7 +74,7 @@ export interface EnvelopeLevel<KDefault = string, VDefault = string> {
   ): Promise<void>;
 }
 
-// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: each method is there, and takes these options.
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the base class implements every declared method.
 export class EnvelopeLevel<KDefault = string, VDefault = string> extends AbstractLevel<
   string | Buffer | Uint8Array,
   KDefault,
@@ -87,7 +86,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
   #opened: Opened | null = null;
 
   /**
-   * @param place The directory of a store of its own; or a store that is open, which stays so when this database is closed.
+   * @param place A directory to open, or an open store. An open store stays open when this database closes.
    * @throws TypeError
    */
   constructor(place: string | Database, options: DatabaseOptions<KDefault, VDefault> = {}) {
@@ -111,18 +110,18 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
     this.#bucket = bucket;
   }
 
-  /** The directory; null when it was given an open store. */
+  /** The directory, or null if the constructor got an open store. */
   get location(): string | null {
     return typeof this.#place === 'string' ? this.#place : null;
   }
 
-  /** The store underneath, for what Level has no words for: statistics, compaction. Null while it is not open. */
+  /** The underlying store, for features that Level lacks, such as statistics and compaction. Null unless open. */
   get database(): Database | null {
     return this.#opened?.database ?? null;
   }
 
   /**
-   * Bytes of tables that the keys from `start` to `end`, itself not included, take: see `Bucket.approximateBytes`.
+   * Approximate table bytes of the keys in `[start, end)`: see `Bucket.approximateBytes`.
    * @throws LevelError `LEVEL_DATABASE_NOT_OPEN`
    */
   async approximateSize<K = KDefault>(start: K, end: K, options: StartEndOptions<K> = {}): Promise<number> {
@@ -141,10 +140,10 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
 
   async _open(options: OpenOptions): Promise<void> {
     try {
-      // Before the store is open, which nobody would close.
+      // Check before opening the store, which an error would leave open.
       checkBucketName(this.#bucket);
       const place = this.#place;
-      const database = typeof place === 'string' ? await open(place, openOptionsAmong(options)) : place;
+      const database = typeof place === 'string' ? await open(place, pickOpenOptions(options)) : place;
       if (!database.isOpen) throw new LevelError('LEVEL_DATABASE_NOT_OPEN', 'the store is closed');
       const encodings = { keys: FORMATS.view, values: FORMATS.view };
       this.#opened = {
@@ -157,7 +156,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
     }
   }
 
-  /** Rejects when writes may have been lost; it is closed all the same, as closing it again tells. */
+  /** Rejects if writes may have been lost. The store is closed anyway, so a second `close` succeeds. */
   async _close(): Promise<void> {
     const opened = this.#opened;
     this.#opened = null;
@@ -184,7 +183,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
   }
 
   async _getMany(keys: readonly Data[], options: ReadOptions): Promise<(Data | undefined)[]> {
-    return this.#ofMany(keys, options, (reader, key) => reader.get(key));
+    return this.#readMany(keys, options, (reader, key) => reader.get(key));
   }
 
   async _has(key: Data, options: ReadOptions): Promise<boolean> {
@@ -198,7 +197,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
   }
 
   async _hasMany(keys: readonly Data[], options: ReadOptions): Promise<boolean[]> {
-    return this.#ofMany(keys, options, (reader, key) => reader.has(key));
+    return this.#readMany(keys, options, (reader, key) => reader.has(key));
   }
 
   async _put(key: Data, value: Data, options: TimedOptions): Promise<void> {
@@ -224,7 +223,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
     try {
       const batch = database.batch();
       for (const operation of operations) {
-        // Those of its own sublevels have become prefixes by now.
+        // `abstract-level` has already turned this database's own sublevels into prefixes.
         if (operation.sublevel != null) throw new TypeError('the sublevel belongs to another database');
         if (operation.type === 'put') {
           const { key, value, ttlMs } = operation;
@@ -304,8 +303,8 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
     }
   }
 
-  /** All as of the call. */
-  async #ofMany<T>(
+  /** Reads all keys as of the call. Takes a snapshot only if it has to yield. */
+  async #readMany<T>(
     keys: readonly Data[],
     options: ReadOptions,
     read: (reader: BucketReader<Data, Data>, key: Data) => T,
@@ -318,7 +317,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
         found.push(read(reader, key));
         if (found.length === keys.length || !this.#turns.isOver()) continue;
         if (snapshot === null && options.snapshot == null) {
-          snapshot = this.#readerOfNow(options);
+          snapshot = this.#snapshotReader(options);
           reader = snapshot.reader;
         }
         await this.#turns.next();
@@ -331,13 +330,13 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
     }
   }
 
-  #readerOfNow(options: ReadOptions): { reader: BucketReader<Data, Data>; release: () => void } {
+  #snapshotReader(options: ReadOptions): { reader: BucketReader<Data, Data>; release: () => void } {
     const snapshot = this.#open().database.snapshot();
     const reader = new Readers(snapshot, this.#bucket).forValues(options.valueEncoding ?? 'view');
     return { reader, release: () => snapshot.release() };
   }
 
-  /** Deletes what the snapshot sees of a range, whatever has become of it. */
+  /** Deletes the keys that the range had in the snapshot, even if they have changed since. */
   async #clearAsOf(snapshot: EnvelopeSnapshot, options: WalkOptions & WriteOptions): Promise<void> {
     const { database, bucket } = this.#open();
     const durability = durabilityOf(options);

@@ -1,4 +1,4 @@
-/** Errors of the store, as the Level ecosystem names them. */
+/** Maps the store's errors to Level's error codes. */
 import { EnvelopeError, LimitError } from '../../base/errors.ts';
 
 export class LevelError extends Error {
@@ -11,7 +11,7 @@ export class LevelError extends Error {
   }
 }
 
-/** A read that its signal has ended; named as web APIs name it. */
+/** The error of an aborted read, named `AbortError` as in web APIs. */
 export function abortError(signal: AbortSignal): LevelError {
   const error = new LevelError('LEVEL_ABORTED', 'Operation has been aborted', { cause: signal.reason });
   error.name = 'AbortError';
@@ -22,7 +22,7 @@ const CODES: Readonly<Record<string, string>> = {
   LOCKED: 'LEVEL_LOCKED',
   CORRUPTION: 'LEVEL_CORRUPTION',
   DISK: 'LEVEL_IO_ERROR',
-  // Its disk has failed, or a sync of it.
+  // A write or sync has failed earlier.
   FAILED: 'LEVEL_IO_ERROR',
   CLOSED: 'LEVEL_DATABASE_NOT_OPEN',
 };
@@ -33,7 +33,7 @@ const LIMIT_CODES: Readonly<Record<string, string>> = {
   batchBytes: 'LEVEL_INVALID_BATCH',
 };
 
-/** The same with a code that Level's users know, and the store's error as its cause; as it is when there is no such code. */
+/** Wraps a store error in a `LevelError` if Level has a code for it. Returns other errors unchanged. */
 export function levelError(error: unknown): unknown {
   if (!(error instanceof EnvelopeError)) return error;
   const code = error instanceof LimitError ? LIMIT_CODES[error.limit] : CODES[error.code];

@@ -1,4 +1,4 @@
-/** Keys and values as `abstract-level` hands them on: in one of three formats each. */
+/** The three formats in which `abstract-level` passes keys and values. */
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { BucketReader } from '../bucket.ts';
 import { copyBuffer, copyBufferRange, copyBytes, copyRange } from '../copies.ts';
@@ -12,14 +12,14 @@ export function bytesOf(data: Data): Uint8Array {
   return typeof data === 'string' ? utf8(data) : data;
 }
 
-/** What is written tells by itself how it is meant; what is read is given in the format that was asked for. */
+/** Writes accept any format. Reads return the requested one. */
 export const FORMATS: { readonly [F in Format]: Encoding<Data> } = {
   utf8: { encode: bytesOf, decode: fromUtf8 },
   buffer: { encode: bytesOf, decode: copyBuffer, decodeRange: copyBufferRange },
   view: { encode: bytesOf, decode: copyBytes, decodeRange: copyRange },
 };
 
-/** A bucket as of now or of a moment, in any formats. */
+/** Caches one reader per format for a bucket, or for its snapshot. */
 export class Readers {
   readonly #source: Pick<Database, 'bucket'> | Pick<Snapshot, 'bucket'>;
   readonly #bucket: string;
@@ -30,7 +30,7 @@ export class Readers {
     this.#bucket = bucket;
   }
 
-  /** For point reads: the format of keys that are read matters to nobody. */
+  /** For point reads, which never decode keys. */
   forValues(values: Format): BucketReader<Data, Data> {
     return this.#readers.get(values) ?? this.#add(values, 'view', values);
   }

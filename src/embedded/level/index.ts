@@ -1,4 +1,4 @@
-/** The package's door for the Level ecosystem: `envelopedb/level`. */
+/** The entry point `envelopedb/level`. */
 export { EnvelopeLevel } from './envelope_level.ts';
 export { LevelError } from './errors.ts';
 export type {

@@ -1,24 +1,23 @@
 /**
- * Level's iterators: each is a cursor of the store, whose reads are synchronous. A reader of many items gives way to the rest
- * of the process every two milliseconds.
+ * Level's iterators, each backed by a synchronous cursor. Long iterations yield to the event loop every two milliseconds.
  */
 import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from 'abstract-level';
 import { compareBytes } from '../../codec/bytes.ts';
 import type { Cursor } from '../cursor.ts';
 import type { Bounds } from '../range.ts';
-import { RECORDS_A_TURN, Turns } from '../turns.ts';
+import { RECORDS_PER_TURN, Turns } from '../turns.ts';
 import { abortError, levelError } from './errors.ts';
 import { bytesOf, type Data, type Format, type Readers } from './formats.ts';
 import type { EnvelopeSnapshot } from './snapshot.ts';
 
-/** What `abstract-level` hands on of the options of iterators and of `clear`. */
+/** The options that `abstract-level` passes down to iterators and `clear`. */
 export interface WalkOptions {
   readonly gt?: Data;
   readonly gte?: Data;
   readonly lt?: Data;
   readonly lte?: Data;
   readonly reverse: boolean;
-  /** -1: none. */
+  /** -1 for no limit. */
   readonly limit: number;
   readonly keyEncoding: Format;
   readonly valueEncoding: Format;
@@ -28,7 +27,7 @@ export interface WalkOptions {
   readonly snapshot?: EnvelopeSnapshot | null;
 }
 
-/** Of `gt` and `gte`, and of `lt` and `lte`, the second counts, as everywhere in Level. */
+/** As everywhere in Level, `gte` overrides `gt`, and `lte` overrides `lt`. */
 export function boundsOf({ gt, gte, lt, lte }: WalkOptions): Bounds<Data> {
   return {
     ...(gte !== undefined ? { gte } : gt !== undefined ? { gt } : {}),
@@ -36,10 +35,10 @@ export function boundsOf({ gt, gte, lt, lte }: WalkOptions): Bounds<Data> {
   };
 }
 
-/** Many deleted keys were passed over, and more may follow. */
+/** The cursor has skipped many deleted keys and has not reached a live one yet. */
 const MORE = Symbol('more');
 
-/** What the three kinds of iterators have in common. The limit is kept by `abstract-level`. */
+/** The implementation shared by the three iterator classes. `abstract-level` enforces the limit. */
 export class Walk<T> {
   readonly #cursor: Cursor<Data, Data>;
   readonly #item: (cursor: Cursor<Data, Data>) => T;
@@ -58,7 +57,7 @@ export class Walk<T> {
   }
 
   async next(): Promise<T | undefined> {
-    if (this.#signal !== null) await this.#mayBeAborted(this.#signal);
+    if (this.#signal !== null) await this.#throwIfAborted(this.#signal);
     for (;;) {
       const item = this.#read();
       if (item === MORE || this.#turns.isOver()) await this.#turns.next();
@@ -66,10 +65,10 @@ export class Walk<T> {
     }
   }
 
-  /** As many as there are, and at most `size`. */
+  /** Returns up to `size` items. */
   async nextv(size: number): Promise<T[]> {
     const items: T[] = [];
-    if (this.#signal !== null) await this.#mayBeAborted(this.#signal);
+    if (this.#signal !== null) await this.#throwIfAborted(this.#signal);
     while (items.length < size) {
       const item = this.#read();
       if (item === undefined) break;
@@ -78,7 +77,7 @@ export class Walk<T> {
         if (!this.#turns.isOver()) continue;
       }
       await this.#turns.next();
-      if (this.#signal !== null) await this.#mayBeAborted(this.#signal);
+      if (this.#signal !== null) await this.#throwIfAborted(this.#signal);
     }
     return items;
   }
@@ -99,7 +98,7 @@ export class Walk<T> {
   #read(): T | undefined | typeof MORE {
     if (this.#isOutside) return undefined;
     try {
-      const found = this.#cursor.nextWithin(RECORDS_A_TURN);
+      const found = this.#cursor.nextWithin(RECORDS_PER_TURN);
       if (found === 'more') return MORE;
       return found === 'key' ? this.#item(this.#cursor) : undefined;
     } catch (error) {
@@ -107,8 +106,8 @@ export class Walk<T> {
     }
   }
 
-  /** Who has called has had the time to say so. */
-  async #mayBeAborted(signal: AbortSignal): Promise<void> {
+  /** Waits one microtask first, so that the caller can still abort right after the call. */
+  async #throwIfAborted(signal: AbortSignal): Promise<void> {
     await null;
     if (signal.aborted) throw abortError(signal);
   }
@@ -123,7 +122,7 @@ function isWithin(key: Uint8Array, { gt, gte, lt, lte }: Bounds<Data>): boolean 
 
 type Entry = [Data | undefined, Data | undefined];
 
-/** Over entries, without the halves that the options leave out. */
+/** Iterates over entries, omitting keys or values as the options say. */
 export function entryWalk(readers: Readers, options: WalkOptions): Walk<Entry> {
   const { keys, values } = options;
   return new Walk(readers, options, (cursor) => [
@@ -171,7 +170,7 @@ interface Walking {
   readonly walk: Walk<unknown>;
 }
 
-/** What `abstract-level` asks of each of them. */
+/** The methods that `abstract-level` requires of an iterator. */
 const PRIVATE_METHODS = {
   _next(this: Walking): Promise<unknown> {
     return this.walk.next();

@@ -1,4 +1,4 @@
-/** Options that are this database's own, as TypeScript sees them. */
+/** Types of the options that this database adds to Level's. */
 import type {
   AbstractBatchOperation,
   AbstractBatchOptions,
@@ -19,14 +19,14 @@ export interface DatabaseOptions<K, V>
 }
 
 export interface StartEndOptions<K> {
-  /** Of `start` and `end`. */
+  /** The encoding of `start` and `end`. */
   readonly keyEncoding?: string | Transcoder.PartialEncoder<K>;
 }
 
 export type PutOptions<K, V> = AbstractPutOptions<K, V> & TimedOptions;
 export type DelOptions<K> = AbstractDelOptions<K> & WriteOptions;
 export type ClearOptions<K> = AbstractClearOptions<K> & WriteOptions;
-/** `ttlMs` is of each operation that has none of its own. */
+/** `ttlMs` is the default for operations without their own. */
 export type BatchOptions<K, V> = AbstractBatchOptions<K, V> & TimedOptions;
 export type BatchOperation<TDatabase, K, V> = AbstractBatchOperation<TDatabase, K, V> &
   Pick<TimedOptions, 'ttlMs'>;

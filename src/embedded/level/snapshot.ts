@@ -1,10 +1,10 @@
-/** Level's explicit snapshots: `get(key, { snapshot })` reads as of when it was taken. */
+/** Level's explicit snapshots, as in `get(key, { snapshot })`. */
 import { AbstractSnapshot } from 'abstract-level';
 import type { Database, Snapshot } from '../database.ts';
 import { LevelError } from './errors.ts';
 import { Readers } from './formats.ts';
 
-// The published types leave out the argument, which names the database that closes the snapshot.
+// The published types omit the constructor's argument, which names the owning database.
 const Base = AbstractSnapshot as unknown as new (options: object) => AbstractSnapshot;
 
 export class EnvelopeSnapshot extends Base {
@@ -13,7 +13,7 @@ export class EnvelopeSnapshot extends Base {
   readonly #snapshot: Snapshot;
   #isReleased = false;
 
-  /** For `EnvelopeLevel`. @param options What `abstract-level` hands on. */
+  /** Use `EnvelopeLevel.snapshot`. `options` comes from `abstract-level`. */
   constructor(options: object, database: Database, snapshot: Snapshot, bucket: string) {
     super(options);
     this.database = database;

@@ -1,16 +1,16 @@
-/** Options of writes, beside those that all of Level knows. */
-import type { Durability } from '../engine.ts';
+/** The write options that this database adds to Level's. */
+import type { Durability } from '../engine_options.ts';
 
 export interface WriteOptions {
   /**
-   * True: the promise is fulfilled when the write survives a crash of the machine. False, the default as in LevelDB: at once;
-   * a crash may lose the last of them.
+   * If true, the promise resolves once the write would survive a power failure. By default, as in LevelDB, it resolves at
+   * once, and a crash may lose the latest writes.
    */
   readonly sync?: boolean;
 }
 
 export interface TimedOptions extends WriteOptions {
-  /** Whole milliseconds from 1 on, after which the key is gone for every reader. */
+  /** The key expires after this many milliseconds: a positive integer. */
   readonly ttlMs?: number;
 }
 

@@ -1,0 +1,182 @@
+/**
+ * The embedded store's write-ahead log, with group commit: the writes of one event-loop turn, and those that arrive during a
+ * sync, share the next sync. Entries are dropped once tables cover them.
+ */
+
+import { type Outcome, toError } from '../base/errors.ts';
+import { rarely } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
+import type { Timer } from '../io/clock.ts';
+import type { Result } from '../kv/result.ts';
+import type { EntryKind, Index } from '../log/entry.ts';
+import type { GroupLog } from '../log/group_log.ts';
+import type { Log } from '../log/log.ts';
+import { assertJoined } from '../log/log_presence.ts';
+import type { Store } from '../lsm/store.ts';
+import type { HeldState } from './backup/live_copy.ts';
+import type { EngineOptions } from './engine_options.ts';
+
+const GROUP = 1;
+const TERM = 1;
+/** Buffered writes are synced early at this size, to avoid one long file write. */
+const SYNC_BYTES = size('embedded-sync-bytes', 512 * 1024, 256);
+
+export type Done = (outcome: Outcome<Result>) => void;
+
+interface Waiter {
+  readonly index: Index;
+  readonly result: Result;
+  readonly done: Done;
+}
+
+interface Hooks {
+  readonly beforeFlush: () => void;
+  readonly onFailure: (error: Error) => void;
+}
+
+export class WriteAheadLog {
+  readonly entries: GroupLog;
+  /** The write or sync error after which no write may be acknowledged. */
+  failure: Error | null = null;
+  isClosed = false;
+  readonly #options: EngineOptions;
+  readonly #log: Log;
+  readonly #store: Store;
+  readonly #hooks: Hooks;
+  /** Writes that wait for a sync, sorted by index. */
+  #waiters: Waiter[] = [];
+  #syncIsPlanned = false;
+  /** Bytes of buffered writes since the last sync was scheduled. */
+  #unsyncedBytes = 0;
+  #bufferedTimer: Timer | null = null;
+  #compactedIndex: Index = 0;
+  /** Running copies need the entries after these indices. */
+  readonly #holds = new Set<{ readonly index: Index }>();
+
+  constructor(options: EngineOptions, log: Log, store: Store, hooks: Hooks) {
+    this.#options = options;
+    this.#log = log;
+    this.#store = store;
+    this.#hooks = hooks;
+    this.entries = log.group(GROUP);
+    const { flushedIndex } = store;
+    assertJoined(options.directory, flushedIndex, this.entries.firstIndex);
+    // A flush can make writes durable before the log does. The log then restarts after the tables.
+    if (this.entries.lastIndex < flushedIndex) this.entries.reset(flushedIndex, TERM);
+    log.onFailure = (error) => this.fail(error);
+    this.entries.onDurable = (index) => this.#onDurable(index);
+  }
+
+  /** Schedules the sync of a buffered write: after `bufferedMs`, or in this turn if many bytes are unsynced. */
+  syncSoon(bytes: number): void {
+    this.#unsyncedBytes += bytes;
+    if (this.#unsyncedBytes >= SYNC_BYTES.value) this.#planSync();
+    this.#bufferedTimer ??= this.#options.clock.after(this.#options.bufferedMs, () => {
+      this.#bufferedTimer = null;
+      this.#planSync();
+    });
+  }
+
+  /** Cancels the scheduled syncs and compactions, before the log is closed. */
+  stop(): void {
+    this.isClosed = true;
+    this.#bufferedTimer?.cancel();
+  }
+
+  /** Answers all waiting writes: with their result if they are durable, otherwise with `error`. */
+  settle(error: Error): void {
+    for (const { index, result, done } of this.#waiters.splice(0))
+      done(index <= this.entries.durableIndex ? { ok: true, value: result } : { ok: false, error });
+  }
+
+  /** Pins the current tables and log entries for a copy, until `release`. */
+  hold(): HeldState {
+    const { flushedIndex, tables, release } = this.#store.holdTables();
+    const hold = { index: flushedIndex };
+    this.#holds.add(hold);
+    return {
+      tablesDirectory: `${this.#options.directory}/tables`,
+      tables,
+      flushedIndex,
+      lastIndex: this.entries.lastIndex,
+      group: GROUP,
+      term: TERM,
+      entry: (index) => this.entries.entry(index),
+      release: () => {
+        this.#holds.delete(hold);
+        release();
+      },
+    };
+  }
+
+  append(index: Index, kind: EntryKind, payload: Uint8Array): void {
+    try {
+      if (this.#log.failure !== null) throw this.#log.failure;
+      this.entries.append({ index, term: TERM, kind, payload });
+    } catch (error) {
+      // The memtable is now ahead of the log, so no later write may be acknowledged.
+      this.fail(toError(error));
+    }
+  }
+
+  /** Calls `done` once the log is durable up to `index`, which must be its last index. */
+  awaitSync(index: Index, result: Result, done: Done): void {
+    if (index <= this.entries.durableIndex) {
+      done({ ok: true, value: result });
+      return;
+    }
+    this.#waiters.push({ index, result, done });
+    this.#planSync();
+  }
+
+  flush(): void {
+    if (this.failure !== null) return;
+    this.#hooks.beforeFlush();
+    try {
+      this.#log.flush();
+    } catch (error) {
+      this.fail(toError(error));
+    }
+  }
+
+  /** Drops the entries that tables cover and no copy needs. */
+  compact(): void {
+    if (this.isClosed || this.failure !== null) return;
+    let index = Math.min(this.#store.flushedIndex, this.entries.durableIndex);
+    for (const hold of this.#holds) index = Math.min(index, hold.index);
+    if (index <= this.#compactedIndex) {
+      if (this.#holds.size > 0) rarely('a running copy pins log entries');
+      return;
+    }
+    this.#compactedIndex = index;
+    this.entries.compact(index);
+  }
+
+  /** Records a fatal error and fails all waiting writes. */
+  fail(error: Error): void {
+    if (this.failure !== null) return;
+    this.failure = error;
+    this.#bufferedTimer?.cancel();
+    this.settle(error);
+    this.#hooks.onFailure(error);
+  }
+
+  /** Schedules one sync at the end of the turn, for all its writes. */
+  #planSync(): void {
+    if (this.#syncIsPlanned) return;
+    this.#syncIsPlanned = true;
+    this.#unsyncedBytes = 0;
+    this.#options.clock.later(() => {
+      this.#syncIsPlanned = false;
+      if (!this.isClosed) this.flush();
+    });
+  }
+
+  #onDurable(durableIndex: Index): void {
+    let count = 0;
+    while (count < this.#waiters.length && this.#waiters[count].index <= durableIndex) count++;
+    const waiters = this.#waiters.splice(0, count);
+    this.compact();
+    for (const { result, done } of waiters) done({ ok: true, value: result });
+  }
+}
