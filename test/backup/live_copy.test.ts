@@ -1,4 +1,4 @@
-/** Copies of a store that is open: what is in them, and what a crash leaves. */
+/** Checkpoints and backups of an open store: their contents, and what a crash leaves behind. */
 import { describe, expect, it } from 'vitest';
 import { runLength } from '../../sim/env/run_length.ts';
 import { CorruptionError, DiskError, type Outcome } from '../../src/base/errors.ts';
@@ -32,7 +32,7 @@ function put(engine: Engine, at: number, value: string, durability: 'sync' | 'bu
   engine.write({ type: 'set', bucket: 'b', key, value: utf8(value) }, durability, () => {});
 }
 
-/** Tables of several levels, and a log behind them. */
+/** Creates a store with several levels of tables and unflushed log entries. */
 function begin(seed: string, writes = 300, tuning: Partial<EngineOptions> = TUNING): Started {
   const rig = new EngineRig(seed, tuning);
   const engine = rig.mustOpen();
@@ -68,14 +68,14 @@ function filesUnder(rig: EngineRig, directory: string): string[] {
 }
 
 for (const tables of ['link', 'copy'] as const) {
-  describe(`a copy of an open store by '${tables}'`, () => {
-    it('holds the state of the moment in which it was asked for, whatever is written meanwhile', () => {
+  describe(`a copy of an open store in '${tables}' mode`, () => {
+    it('holds the state at the time of the call, despite concurrent writes', () => {
       const started = begin(`moment ${tables}`);
       const { rig, engine } = started;
       let outcome: Outcome<LiveCopy> | null = null;
       let expected: Record<string, string> = {};
       rig.process.run(() => {
-        // Not durable yet: what readers see is in it all the same.
+        // The copy includes this write, which is visible but not yet durable.
         put(engine, 3, 'buffered', 'buffered');
         expected = contentsOf(engine);
         copy(started, tables, rig.disk.attach(rig.process), (found) => {
@@ -98,10 +98,10 @@ for (const tables of ['link', 'copy'] as const) {
       expect(contentsIn(rig, TARGET)).toEqual(expected);
     });
 
-    it('is there as a whole or not at all, whatever operation a crash comes in, and the store loses nothing', () => {
+    it('is complete or absent after a crash at any operation, and the store loses nothing', () => {
       let [absent, whole] = [0, 0];
       for (let run = 2; ; run++) {
-        // Each operation twice: as the seed draws it; and with all names kept that were given up to its end.
+        // Crash twice at each operation: once with random losses, and once keeping all directory changes made so far.
         const operation = Math.floor(run / 2);
         const isKept = run % 2 === 1;
         const started = begin(`crash ${tables} ${run}`, IS_LONG ? 300 : 60);
@@ -111,7 +111,7 @@ for (const tables of ['link', 'copy'] as const) {
         const outcome = copied(started, tables);
         if (outcome !== null) {
           expect(outcome.ok).toBe(true);
-          // What has been told to be there is there.
+          // A copy that was reported as complete survives the crash.
           rig.crash();
           expect(contentsIn(rig, TARGET)).toEqual(expected);
           break;
@@ -131,7 +131,7 @@ for (const tables of ['link', 'copy'] as const) {
       expect(whole).toBeGreaterThanOrEqual(1);
     }, 120_000);
 
-    it('ends with an error, and leaves nothing, whatever operation fails', () => {
+    it('fails and leaves nothing when any one operation fails', () => {
       let failures = 0;
       for (let operation = 1; ; operation += IS_LONG ? 1 : 4) {
         const started = begin(`failing ${tables}`);
@@ -143,14 +143,14 @@ for (const tables of ['link', 'copy'] as const) {
         const outcome = copied(started, tables, disk);
         if (!disk.hasFailed) break;
         failures++;
-        // A link that cannot be made is a copy.
+        // A failed link falls back to copying.
         if (outcome?.ok === false) {
           expect(outcome.error).toBeInstanceOf(DiskError);
           expect(filesUnder(rig, TARGET)).toEqual([]);
           expect(copied(started, tables)?.ok).toBe(true);
           expect(contentsIn(rig, TARGET)).toEqual(contentsOf(engine));
         } else {
-          // Nor does a copy rest on it whether a spare segment of its log is still there.
+          // A failure on a spare log segment does not fail the copy either.
           expect(outcome?.value.whyCopied ?? 'this one fails').toMatch(/this one fails/);
           expect(contentsIn(rig, TARGET)).toEqual(contentsOf(engine));
         }
@@ -161,7 +161,7 @@ for (const tables of ['link', 'copy'] as const) {
       expect(failures).toBeGreaterThan(10);
     }, 120_000);
 
-    it('ends with the reason of a stop, leaves nothing and no file open, whenever that is asked for', () => {
+    it('stops at any step with the given reason, and leaves no files or open handles', () => {
       const started = begin(`stopped ${tables}`, 60);
       const { rig, engine } = started;
       const reason = new Error('nobody wants it any more');
@@ -193,7 +193,7 @@ for (const tables of ['link', 'copy'] as const) {
 }
 
 describe('a copy of an open store', () => {
-  it('lets go of the state of the store when a stop is asked for before it has begun', () => {
+  it("unpins the store's state when it is stopped before its first step", () => {
     const { rig, engine } = begin('early stop', 20);
     const disk = rig.disk.attach(rig.process);
     const { clock } = rig;
@@ -216,7 +216,7 @@ describe('a copy of an open store', () => {
     expect(released).toBe(1);
   });
 
-  it('shares its tables by links, and takes copies where the disk has no links', () => {
+  it('hard-links its tables, or copies them if the disk has no links', () => {
     const started = begin('links');
     const { rig } = started;
     const disk = rig.disk.attach(rig.process);
@@ -246,7 +246,7 @@ describe('a copy of an open store', () => {
     expect(contentsIn(rig, TARGET)).toEqual(contentsOf(started.engine));
   });
 
-  it('has a list of its files, and tells how far it is, when every byte is copied', () => {
+  it('lists its files and reports progress in copy mode', () => {
     const started = begin('list');
     const { rig } = started;
     const told: CopyProgress[] = [];
@@ -271,7 +271,7 @@ describe('a copy of an open store', () => {
     });
   });
 
-  it('is refused where something is already, and leaves it alone', () => {
+  it('refuses a non-empty target and leaves it unchanged', () => {
     const started = begin('occupied');
     const { rig } = started;
     rig.process.run(() => {
@@ -287,7 +287,7 @@ describe('a copy of an open store', () => {
     expect(filesUnder(rig, '/copies')).toEqual([`${TARGET}/notes.txt`]);
   });
 
-  it('removes what an earlier attempt has left, and nothing that none could have left', () => {
+  it('removes the leftovers of an earlier attempt, but no foreign files', () => {
     const started = begin('leftovers');
     const { rig } = started;
     const disk = rig.disk.attach(rig.process);
@@ -303,7 +303,7 @@ describe('a copy of an open store', () => {
     expect(filesUnder(rig, TARGET).filter((path) => path.includes('table-77'))).toEqual([]);
   });
 
-  it('checks compressed tables as they are, and notices damage to them', () => {
+  it('verifies compressed tables and detects damage in them', () => {
     const store = { ...TUNING.store, compression: runLength.name };
     const started = begin('compressed', 100, { ...TUNING, store, compressions: [runLength] });
     const { rig } = started;
@@ -315,7 +315,7 @@ describe('a copy of an open store', () => {
     expect(copied(other, 'copy')).toMatchObject({ ok: false, error: { path: table } });
   });
 
-  it('names the table of the store that is damaged, and is not made', () => {
+  it('fails and names the source table that is damaged', () => {
     const started = begin('damage');
     const { rig } = started;
     const table = rig.disk.files().find((path) => path.startsWith('/db/tables/table-')) ?? '';
@@ -328,7 +328,7 @@ describe('a copy of an open store', () => {
   });
 });
 
-/** Methods of a class instance as own properties, so that one can be replaced. */
+/** Copies an instance's methods to own properties, so that a test can replace one. */
 function boundTo(disk: Disk): Omit<Disk, 'link'> {
   return {
     list: (directory) => disk.list(directory),

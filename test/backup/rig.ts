@@ -1,4 +1,4 @@
-/** Copies of simulated stores: what is in a store, and how a task of the backup layer runs in a simulated process. */
+/** Helpers for copies of simulated stores: read a store's contents, and run a backup task in a simulated process. */
 import { runLength } from '../../sim/env/run_length.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
@@ -10,7 +10,7 @@ import type { EngineRig } from '../embedded/rig.ts';
 
 const US_MAX = 600_000_000;
 
-/** Bucket and key, and the value, of all that is there. */
+/** All values, keyed by bucket and key. */
 export function contentsOf(engine: Engine): Record<string, string> {
   const contents: Record<string, string> = {};
   const iterator = engine.iterator(userRange, null);
@@ -22,7 +22,7 @@ export function contentsOf(engine: Engine): Record<string, string> {
   return contents;
 }
 
-/** What a store holds when it is opened; or why it does not open. */
+/** Opens a store and returns its contents, or the error. */
 export function contentsIn(rig: EngineRig, directory: string): Record<string, string> | Error {
   const opened = outcomeOf<Engine>(rig, (done) => {
     const { process, clock } = rig;
@@ -35,7 +35,7 @@ export function contentsIn(rig: EngineRig, directory: string): Record<string, st
         logger: { log: () => {} },
         bufferedMs: 50,
         compressions: [runLength],
-        // Some tests look into thousands of stores: the default is more than is collected in time.
+        // Some tests open thousands of stores, and default-sized memtables would outrun the garbage collector.
         store: { memtableBytes: 1 << 16 },
       },
       done,
@@ -49,7 +49,7 @@ export function contentsIn(rig: EngineRig, directory: string): Record<string, st
   return contents;
 }
 
-/** Null: the process crashed. */
+/** Runs a task and returns its outcome, or null if the process crashed. */
 export function outcomeOf<T>(
   rig: EngineRig,
   start: (done: (outcome: Outcome<T>) => void) => void,
@@ -63,7 +63,7 @@ export function outcomeOf<T>(
   });
   const end = rig.scheduler.nowUs + US_MAX;
   while (outcome === null && rig.process.generation === generation && rig.scheduler.stepUntil(end)) {
-    // Until it has ended.
+    // Run until the task ends.
   }
   return rig.process.generation === generation ? outcome : null;
 }

@@ -1,4 +1,4 @@
-/** Backups and restored stores, made of stores that nobody has open. */
+/** Backup and restore of closed stores. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, type Outcome } from '../../src/base/errors.ts';
@@ -42,7 +42,7 @@ function failureOf(outcome: Outcome<StoreCopy> | null): Error | null {
 }
 
 describe('a backup', () => {
-  it('can be restored, file by file the same', () => {
+  it('restores to identical files', () => {
     const { rig, expected } = start('same');
     expect(copied(rig, 'backup', '/db', '/copies/backup')).toMatchObject({
       ok: true,
@@ -60,10 +60,10 @@ describe('a backup', () => {
   });
 
   for (const purpose of ['backup', 'restore'] as const) {
-    it(`is there as a whole or not at all, whatever operation of a ${purpose} a crash comes in`, () => {
+    it(`is complete or absent after a crash at any operation of a ${purpose}`, () => {
       let [absent, whole] = [0, 0];
       for (let run = 2; ; run++) {
-        // Each operation twice: as the seed draws it; and with all names kept that were given up to its end.
+        // Crash twice at each operation: once with random losses, and once keeping all directory changes made so far.
         const operation = Math.floor(run / 2);
         const isKept = run % 2 === 1;
         const { rig, expected } = start(`crash ${purpose} ${run}`);
@@ -119,7 +119,7 @@ describe('a backup', () => {
     expect([...seen].sort()).toEqual(ending === 'fails' ? ['empty', 'marked'] : ['empty', 'marked', 'whole']);
   }, 120_000);
 
-  it('ends with an error, and is not there, whatever operation fails', () => {
+  it('fails and leaves nothing when any one operation fails', () => {
     const { rig } = start('failing');
     for (let operation = 1; ; operation += IS_LONG ? 1 : 3) {
       const disk = new FailingDisk(rig.disk.attach(rig.process), operation, (task) => rig.clock.later(task));
@@ -131,12 +131,12 @@ describe('a backup', () => {
     }
   });
 
-  it('is refused by restore when any byte of it has changed, a file is missing or one has come to it', () => {
+  it('cannot be restored after a byte has changed, or a file was removed or added', () => {
     const { rig } = start('changed');
     expect(copied(rig, 'backup', '/db', '/copies/backup')?.ok).toBe(true);
     for (const path of filesUnder(rig, '/copies/backup')) {
       const size = rig.disk.sizeOf(path);
-      // Zeros behind the end of a log belong to it as well.
+      // The checksum also covers the zeros after the end of the log.
       for (let at = 0; at < size; at += Math.ceil(size / (IS_LONG ? 100 : 8))) {
         flip(rig, path, at);
         const failure = failureOf(copied(rig, 'restore', '/copies/backup', '/copies/restored'));
@@ -160,7 +160,7 @@ describe('a backup', () => {
     expect(filesUnder(rig, '/copies/restored')).toEqual([]);
   });
 
-  it('is not made of a store that is damaged, and says where that is', () => {
+  it('fails on a damaged store and names the damage', () => {
     const { rig } = start('damaged');
     for (const part of ['/table-', '/manifest-', '.log']) {
       const path = filesUnder(rig, '/db').find((name) => name.includes(part)) ?? '';
@@ -174,7 +174,7 @@ describe('a backup', () => {
   });
 });
 
-describe('the list of a backup', () => {
+describe('the file list of a backup', () => {
   const sum = fc.record({ bytes: fc.nat(), checksum: fc.integer({ min: 0, max: 0xffffffff }) });
   const names = fc.constantFrom(
     'log/000001.log',
@@ -187,7 +187,7 @@ describe('the list of a backup', () => {
     .array(fc.tuple(names, sum), { maxLength: 8 })
     .map((files) => new Map<string, CopiedFile>(files));
 
-  it('is read as it was written', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(lists, (list) => {
         const read = decodeList(encodeList(list), 'BACKUP');
@@ -199,7 +199,7 @@ describe('the list of a backup', () => {
     );
   });
 
-  it('is refused when any byte has changed, or is missing, or is not of it', () => {
+  it('is rejected when any byte is changed, removed or added', () => {
     const read = (bytes: Uint8Array) => () => decodeList(bytes, 'BACKUP');
     fc.assert(
       fc.property(lists, fc.nat(), fc.integer({ min: 1, max: 255 }), (list, at, change) => {

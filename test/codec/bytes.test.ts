@@ -4,7 +4,7 @@ import { copyRange, copyWords, utf8 } from '../../src/codec/bytes.ts';
 import { runs } from '../long.ts';
 
 describe('utf8', () => {
-  it('is what the encoder says, of short texts and long ones, lone surrogates included', () => {
+  it('matches TextEncoder for short and long texts, including lone surrogates', () => {
     const texts = fc.oneof(fc.string({ maxLength: 70 }), fc.string({ unit: 'binary', maxLength: 70 }));
     const odd = fc.string({
       unit: fc.constantFrom('a', '\u007f', '\u0080', 'ß', '\ud800', '\udc00'),
@@ -20,7 +20,7 @@ describe('utf8', () => {
 });
 
 describe('copyRange', () => {
-  it('copies a range of any length to its place, and nothing beside it', () => {
+  it('copies a range of any length and touches no other byte', () => {
     const shape = fc.record({
       bytes: fc.uint8Array({ maxLength: 300 }),
       start: fc.nat(300),
@@ -47,11 +47,11 @@ describe('copyRange', () => {
 });
 
 describe('copyWords', () => {
-  it('copies a range of any length, wherever it begins, to its place, and nothing beside it', () => {
+  it('copies a range of any length and alignment, and touches no other byte', () => {
     for (let length = 0; length <= 20; length++) {
       for (let from = 0; from < 5; from++) {
         for (let at = 0; at < 5; at++) {
-          // Bytes that would be no number, infinite, or negative zero if they were taken for one.
+          // These bytes would be NaN, infinity or negative zero if they were read as floats.
           const source = Uint8Array.from({ length: 30 }, (_none, n) => [0xff, 0x7f, 0xf0, 0x80, 0, 1][n % 6]);
           const target = new Uint8Array(new SharedArrayBuffer(30)).fill(0xaa);
           copyWords(new DataView(target.buffer), at, new DataView(source.buffer), from, from + length);

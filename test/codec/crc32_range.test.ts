@@ -5,7 +5,7 @@ import { crc32Range } from '../../src/codec/crc32_range.ts';
 import { runs } from '../long.ts';
 
 describe('crc32Range', () => {
-  it('is the checksum of the piece, whatever it is continued from', () => {
+  it('matches zlib for any range and seed', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 700, size: 'max' }),
@@ -15,7 +15,7 @@ describe('crc32Range', () => {
         (bytes, a, b, seed) => {
           const start = a % (bytes.length + 1);
           const end = start + (b % (bytes.length - start + 1));
-          // What zlib says of an empty piece depends on its version.
+          // zlib's result for empty input depends on its version.
           const expected = start === end ? seed : zlibCrc32(bytes.subarray(start, end), seed);
           expect(crc32Range(bytes, start, end, seed)).toBe(expected);
         },

@@ -33,7 +33,7 @@ function cut(bytes: Uint8Array, sizes: readonly number[]): Uint8Array[] {
 }
 
 describe('frames', () => {
-  it('come out as they went in, however the stream is cut', () => {
+  it('round-trip however the stream is split', () => {
     const bodies = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 });
     const sizes = fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 8 });
     fc.assert(
@@ -59,13 +59,13 @@ describe('frames', () => {
       } catch (error) {
         refused = error instanceof FrameError;
       }
-      // A larger length still waits for bytes; nothing is ever handed out.
+      // A larger length makes the reader wait for more bytes, so it returns nothing.
       expect(body).toBeNull();
       expect(refused || at < 4).toBe(true);
     }
   });
 
-  it('are refused by their announced length before anything is stored', () => {
+  it('are rejected by their length field before anything is buffered', () => {
     const reader = new FrameReader(LIMIT);
     reader.push(writeFrame(new Uint8Array(LIMIT + 1)).subarray(0, FRAME_HEADER_BYTES));
     expect(() => reader.next()).toThrow(FrameError);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { slabBytes } from '../../src/codec/slab.ts';
 
-it('hands out zeros of any length, and no byte twice', () => {
+it('allocates zeroed, non-overlapping arrays of any length', () => {
   const pieces = Array.from({ length: 250 }, (_none, n) => {
     const piece = slabBytes(n * n);
     expect([piece.length, piece.some((byte) => byte !== 0)]).toEqual([n * n, false]);
@@ -10,6 +10,6 @@ it('hands out zeros of any length, and no byte twice', () => {
   expect(pieces.every((piece, n) => piece.every((byte) => byte === n))).toBe(true);
 });
 
-it('lets short pieces share their memory', () => {
+it('cuts short arrays from shared buffers', () => {
   expect(new Set(Array.from({ length: 300 }, () => slabBytes(100).buffer)).size).toBeLessThanOrEqual(2);
 });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../../src/codec/varint.ts';
 
 describe('varints', () => {
-  it('round-trip every unsigned safe integer, in the size that was told', () => {
+  it('round-trip every unsigned safe integer in the predicted size', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), (value) => {
         const bytes = new Uint8Array(VARINT_BYTES_MAX);

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { lastNonZero } from '../../src/codec/zeros.ts';
 import { runs } from '../long.ts';
 
-describe('where bytes stop being zero', () => {
-  it('is found as byte by byte, at every alignment', () => {
+describe('lastNonZero', () => {
+  it('agrees with a byte-by-byte search at every alignment', () => {
     const mostlyZeros = fc.uint8Array({ max: 1, maxLength: 120 });
     fc.assert(
       fc.property(mostlyZeros, fc.nat(100), fc.nat(9), fc.nat(130), (head, zeros, shift, from) => {
@@ -21,13 +21,13 @@ describe('where bytes stop being zero', () => {
     );
   });
 
-  it('is `from` where nothing is left', () => {
+  it('returns `from` when the range has no non-zero byte', () => {
     expect(lastNonZero(new Uint8Array(0), 0)).toBe(0);
     expect(lastNonZero(new Uint8Array(64), 64)).toBe(64);
     expect(lastNonZero(new Uint8Array(64), 3)).toBe(3);
   });
 });
 
-it('finds a single byte at any place', () => {
+it('finds a single non-zero byte at any position', () => {
   for (let at = 0; at < 100; at++) expect(lastNonZero(new Uint8Array(100).with(at, 1), 0)).toBe(at + 1);
 });

@@ -22,7 +22,7 @@ afterEach(async () => {
 });
 
 describe('a batch with checks', () => {
-  it('is written once, however many are under way with the same check', async () => {
+  it('is written only once when many batches race on the same check', async () => {
     void db.bucket('other').put('large', 'x'.repeat(64 * 1024));
     const outcomes = await Promise.all(
       Array.from({ length: 100 }, (_none, n) =>
@@ -39,7 +39,7 @@ describe('a batch with checks', () => {
     expect([...users.keys()]).toEqual(['u0']);
   });
 
-  it('takes every condition that a single write takes, of keys that it does not write too', async () => {
+  it('accepts every condition of putIf, also on keys that it does not write', async () => {
     await users.put('alice', { name: 'Alice' });
     const revision = users.entry('alice')?.revision ?? 0;
     const holding: If<{ name: string }>[] = [
@@ -63,7 +63,7 @@ describe('a batch with checks', () => {
     expect(await db.batch().check(users, 'bob', { type: 'revision', revision: 0 }).writeIf()).toBe(true);
   });
 
-  it('keeps what it was given to check, whatever its caller does with the bytes', async () => {
+  it('copies the values of its conditions', async () => {
     const raw = db.bucket('raw', { keys: 'view', values: 'view' });
     await raw.put(new Uint8Array([1]), new Uint8Array([1]));
     const [key, value] = [new Uint8Array([1]), new Uint8Array([1])];
@@ -73,7 +73,7 @@ describe('a batch with checks', () => {
     expect(await batch.writeIf()).toBe(true);
   });
 
-  it('is not written by `write`, whose caller would not learn that nothing was', async () => {
+  it('is rejected by `write`, which could not report a failed check', async () => {
     const batch = db.batch().check(byEmail, 'a', { type: 'present' }).put(byEmail, 'b', 'x');
     await expect(batch.write()).rejects.toMatchObject({ code: 'INVALID', message: /writeIf/ });
     expect(await batch.writeIf()).toBe(false);
@@ -83,7 +83,7 @@ describe('a batch with checks', () => {
     expect([...byEmail.keys()]).toEqual(['b', 'c']);
   });
 
-  it('refuses a condition that is none, and a bucket of another store', async () => {
+  it('rejects a malformed condition and a bucket of another store', async () => {
     const batch = db.batch();
     expect(() => batch.check(byEmail, 'a', { type: 'missing' } as never)).toThrow(
       /absent, present, value or/,

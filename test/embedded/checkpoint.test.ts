@@ -18,7 +18,7 @@ import { type BackupProgress, CorruptionError, type Database, open } from '../..
 let root = '';
 let db: Database;
 
-/** Small tables, many of them, and a log behind. */
+/** Create many small tables and some unflushed log entries. */
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'envelopedb-checkpoint-'));
   const tuning = { memtableBytes: 64 * 1024, tableBytes: 32 * 1024, mergeAtTables: 100 };
@@ -47,7 +47,7 @@ async function valuesIn(directory: string): Promise<string[]> {
 }
 
 describe('a checkpoint', () => {
-  it('is a store of its own with the state of now, whose tables are links', async () => {
+  it('is an independent store with the current state and hard-linked tables', async () => {
     const bucket = db.bucket();
     const expected = [...bucket.entries()].map(([key, value]) => `${key} ${value}`);
     const writing = bucket.put('k2', 'behind it');
@@ -63,13 +63,13 @@ describe('a checkpoint', () => {
     expect(readdirSync(`${root}/deep/copy`).sort()).toEqual(['log', 'tables']);
     const found = await valuesIn(`${root}/deep/copy`);
     expect(found).toEqual(expected.map((line) => (line.startsWith('k2 ') ? 'k2 behind it' : line)));
-    // The copy has merged, dropped and written on; the original does not mind, and the other way round.
+    // Compactions and writes in either store do not affect the other.
     await db.compact();
     expect(bucket.get('k2')).toBe('too late');
     expect(await valuesIn(`${root}/deep/copy`)).toEqual(found);
   });
 
-  it('is refused where something is, and on a store that is closed', async () => {
+  it('is refused for a non-empty target and for a closed store', async () => {
     mkdirSync(`${root}/taken`);
     writeFileSync(`${root}/taken/file`, 'x');
     await expect(db.checkpoint(`${root}/taken`)).rejects.toMatchObject({ code: 'EXISTS' });
@@ -89,7 +89,7 @@ describe('a checkpoint', () => {
     ['a name in it, that is not there yet', 'db/new/copy'],
     ['a way around it', 'other/../db/copy'],
     ['a link to it', 'link/copy'],
-  ])('is refused within the directory that it is of: %s', async (_what, path) => {
+  ])("is refused inside the store's own directory: %s", async (_what, path) => {
     mkdirSync(`${root}/other`);
     symlinkSync(`${root}/db`, `${root}/link`);
     const before = readdirSync(`${root}/db`, { recursive: true }).sort();
@@ -100,11 +100,11 @@ describe('a checkpoint', () => {
     await expect(db.checkpoint(`${root}/${path}`)).rejects.toMatchObject(refusal);
     await expect(db.backup(`${root}/${path}`)).rejects.toMatchObject(refusal);
     expect(readdirSync(`${root}/db`, { recursive: true }).sort()).toEqual(before);
-    // A name that begins as the store's does is another one.
+    // A sibling whose name starts with the store's name is not inside it.
     expect((await db.checkpoint(`${root}/db2`)).tables).toBeGreaterThan(2);
   });
 
-  it('copies what cannot be linked, as to another file system, and says so', async (test) => {
+  it('falls back to copying across file systems, and reports why', async (test) => {
     // A file system in memory, as most Linux machines have one.
     const other = '/dev/shm';
     if (!existsSync(other) || statSync(other).dev === statSync(root).dev) {
@@ -123,7 +123,7 @@ describe('a checkpoint', () => {
 });
 
 describe('a backup', () => {
-  it('copies and checks every byte, and tells how far it is', async () => {
+  it('copies and verifies every byte, and reports progress', async () => {
     const told: BackupProgress[] = [];
     const made = await db.backup(`${root}/copy`, { onProgress: (progress) => told.push(progress) });
     expect(made.revision).toBe(3001);
@@ -136,7 +136,7 @@ describe('a backup', () => {
     expect((await valuesIn(`${root}/copy`)).filter((line) => line === 'k1 from the log')).toHaveLength(1);
   });
 
-  it('ends with the reason of its signal, or of the closing of the store, and leaves nothing', async () => {
+  it('fails and leaves nothing when it is aborted or the store closes', async () => {
     const controller = new AbortController();
     const reason = new Error('enough');
     const ended = db.backup(`${root}/copy`, {
@@ -151,7 +151,7 @@ describe('a backup', () => {
     expect(readdirSync(root)).toEqual(['db']);
   });
 
-  it('names the table that is damaged, and is not made', async () => {
+  it('fails and names the damaged table', async () => {
     const [table = ''] = readdirSync(`${root}/db/tables`).filter((name) => name.startsWith('table-'));
     const path = `${root}/db/tables/${table}`;
     const bytes = readFileSync(path);

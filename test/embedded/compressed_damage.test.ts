@@ -1,4 +1,4 @@
-/** A record that has changed before its block was compressed: the block's checksum holds, the record's does not. */
+/** A record that was corrupted before its block was compressed: the block's checksum is valid, the record's is not. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,13 +12,13 @@ import { nodeCompressions } from '../../src/io/node/compression.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 import { runCli } from '../cli/run_cli.ts';
 
-/** Some start processes, which takes seconds where others are at work. */
+/** Some tests start processes, which takes seconds on a busy machine. */
 vi.setConfig({ testTimeout: 120_000 });
 
 const WHAT = 'the checksum of a record does not match';
 let root = '';
 
-/** The memory in which the first value of each block lies fails before the block is compressed. */
+/** Corrupts the first value of each block just before the block is compressed. */
 function failing(compression: Compression): Compression {
   return {
     ...compression,
@@ -64,12 +64,12 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe.each(nodeCompressions.map(({ name }) => name))('a table compressed by %s', (name) => {
-  it('has a record that verifyStore finds', async () => {
+  it('has its corrupt record found by verifyStore', async () => {
     const { damage } = await verifyStore(`${root}/${name}`);
     expect(damage).toMatchObject([{ offset: 0, what: expect.stringContaining(WHAT) as string }]);
   });
 
-  it('has a record that a backup of the open store finds, and there is none then', async () => {
+  it('fails a live backup because of its corrupt record', async () => {
     await using db = await open(`${root}/${name}`, { background: 'steps' });
     const path = expect.stringContaining(`${root}/${name}/tables/table-`) as string;
     await expect(db.backup(`${root}/backup`)).rejects.toMatchObject({ code: 'CORRUPTION', path });
@@ -78,7 +78,7 @@ describe.each(nodeCompressions.map(({ name }) => name))('a table compressed by %
 });
 
 describe('the command line', () => {
-  it('finds such a record', async () => {
+  it('finds a corrupt record in a compressed block', async () => {
     const verified = await runCli(['verify', `${root}/deflate`]);
     expect([verified.code, verified.stdout]).toEqual([1, expect.stringContaining(WHAT)]);
     const copied = await runCli(['backup', `${root}/deflate`, `${root}/copy`]);

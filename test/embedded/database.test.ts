@@ -42,7 +42,7 @@ async function reopen(): Promise<void> {
 }
 
 describe('an embedded store', () => {
-  it('keeps what was put, and finds it again when it is opened again', async () => {
+  it('keeps its values across a reopen', async () => {
     const users = db.bucket('users', { values: 'json' });
     await users.put('alice', { score: 100 });
     await users.put('bob', [1, null, 'x']);
@@ -57,7 +57,7 @@ describe('an embedded store', () => {
     expect(db.bucket('other').get('alice')).toBeUndefined();
   });
 
-  it('names bucket and key of a value that is read as JSON and was written as text', async () => {
+  it('names the bucket and key when a text value is read as JSON', async () => {
     const texts = db.bucket('notes');
     const notes = db.bucket('notes', { values: 'json' });
     await texts.put('a', 'hello');
@@ -75,7 +75,7 @@ describe('an embedded store', () => {
     );
   });
 
-  it('takes the type of its values where they are JSON', async () => {
+  it('accepts a type argument for JSON values', async () => {
     interface User {
       readonly name: string;
     }
@@ -85,9 +85,9 @@ describe('an embedded store', () => {
     expect(name).toBe('A');
     // @ts-expect-error: its values are users.
     await users.put('b', { nam: 'B' });
-    // @ts-expect-error: without an encoding they would be texts, and the message says so.
+    // @ts-expect-error: without an encoding the values are strings, and the compiler's message says so.
     expect(db.bucket<User>('users').get('a')).toBe('{"name":"A"}');
-    // What has always compiled, also of a store or a snapshot.
+    // Existing code that calls `bucket` on a store or a snapshot still compiles.
     const read = (source: Database | Snapshot): unknown =>
       source.bucket('users', { values: 'json' }).get('a');
     const open = <K extends KeyEncoding, V extends ValueEncoding>(
@@ -99,7 +99,7 @@ describe('an embedded store', () => {
     expect([read(snapshot), bytes?.length, same]).toEqual([{ name: 'A' }, 12, { name: 'A' }]);
   });
 
-  it('finds what is in tables, and what is in the log behind them', async () => {
+  it('reads keys from both the tables and the log', async () => {
     const bucket = db.bucket();
     for (let i = 0; i < 50; i++) await bucket.put(`k${i}`, 'old', { durability: 'buffered' });
     await db.flush();
@@ -112,7 +112,7 @@ describe('an embedded store', () => {
     expect(db.stats().tables).toBe(1);
   });
 
-  it('goes through keys in order, both ways, within bounds, as of when it began', async () => {
+  it('scans a snapshot of a range in both directions', async () => {
     const bucket = db.bucket();
     for (const key of ['b', 'd', 'a', 'c', 'é'])
       await bucket.put(key, key.toUpperCase(), { durability: 'buffered' });
@@ -130,7 +130,7 @@ describe('an embedded store', () => {
     expect([...keys]).toEqual(['b', 'c', 'd', 'é']);
   });
 
-  it('shows a snapshot as it was, whatever is written, merged and deleted since', async () => {
+  it('keeps a snapshot unchanged through writes, deletions and compactions', async () => {
     const bucket = db.bucket();
     await bucket.put('a', '1');
     await bucket.put('b', '1');
@@ -149,9 +149,9 @@ describe('an embedded store', () => {
     expect([...bucket.entries()]).toEqual([['a', '2']]);
   });
 
-  it('copies what it is given before the call returns, also of writes that have to wait', async () => {
+  it('copies its arguments before returning, also for queued writes', async () => {
     const bucket = db.bucket('b', { keys: 'view', values: 'view' });
-    // A slice of a Buffer is none: it is a view.
+    // `Buffer.slice` returns a view, not a copy.
     const waits = Buffer.alloc(64 * 1024);
     const writes = [bucket.put(new Uint8Array([0]), waits, { durability: 'buffered' })];
     const key = Buffer.from([1]);
@@ -174,7 +174,7 @@ describe('an embedded store', () => {
     expect([...bucket.entries({ gt: new Uint8Array([0]) })]).toEqual([expected[0], expected[2]]);
   });
 
-  it('writes a batch as one, over buckets', async () => {
+  it('writes a batch atomically across buckets', async () => {
     const from = db.bucket('from');
     const to = db.bucket('to', { keys: 'view', values: 'view' });
     await from.put('k', 'v');
@@ -192,7 +192,7 @@ describe('an embedded store', () => {
     expect([...found.entries()]).toEqual([[new Uint8Array([1, 0, 255]), new Uint8Array(0)]]);
   });
 
-  it('writes under conditions, of which one of two at the same time holds', async () => {
+  it('lets only one of two racing conditional writes succeed', async () => {
     const bucket = db.bucket();
     const both = await Promise.all([
       bucket.putIf('k', 'a', { type: 'absent' }),
@@ -246,7 +246,7 @@ describe('an embedded store', () => {
     expect(bucket.entry('c')?.expiresAtMs).toBeNull();
   });
 
-  it('tells when a value expires, and takes no time that is none', async () => {
+  it("reports a value's expiry time, and rejects an invalid ttlMs", async () => {
     const bucket = db.bucket();
     const before = Date.now();
     await bucket.put('k', 'v', { ttlMs: 60_000 });
@@ -261,7 +261,7 @@ describe('an embedded store', () => {
     }
   });
 
-  it('reads tables through a cache of its own where that is wanted', async () => {
+  it('reads tables through its own page cache when configured to', async () => {
     await db.close();
     expect(db.pageCacheStatistics()).toBeNull();
     await expect(open(directory, { pageCacheBytes: -1 })).rejects.toMatchObject({ code: 'INVALID' });
@@ -273,7 +273,7 @@ describe('an embedded store', () => {
     for (const name of names) expect(bucket.get(name)).toBe(name.repeat(20));
     const { hits, readBytes, fallbacks, budgetBytes } = db.pageCacheStatistics() ?? expect.fail('no cache');
     expect(budgetBytes).toBe(1024 * 1024);
-    // Where files can only be read through the system's cache, they are.
+    // Without direct I/O, reads fall back to the system's cache.
     if (fallbacks === 0) expect(hits).toBeGreaterThan(200);
     if (fallbacks === 0) expect(readBytes).toBeGreaterThan(names.join('').length * 20);
   });
@@ -286,12 +286,12 @@ describe('an embedded store', () => {
     await bucket.put('ever', 'x');
     while (names.some((name) => bucket.has(name))) await new Promise((resolve) => setImmediate(resolve));
     await db.compact();
-    // Two keys, the entry of one in the index of expiries, and the time.
+    // Two keys, one entry of the expiry index, and the stored time.
     expect(db.stats()).toMatchObject({ entries: 4, tombstones: 0 });
     expect([...bucket.keys()]).toEqual(['ever', 'long']);
   });
 
-  it('begins a walk where it was asked for, not where it is first used', async () => {
+  it("fixes a scan's snapshot when the scan is created, not at its first use", async () => {
     const bucket = db.bucket();
     await bucket.put('a', '1');
     using scan = bucket.entries();
@@ -300,7 +300,7 @@ describe('an embedded store', () => {
     expect([...scan]).toEqual([['a', '1']]);
   });
 
-  it('goes through keys of a prefix, also of one that no key can follow', async () => {
+  it('scans a prefix, including one that has no upper bound', async () => {
     const bucket = db.bucket('b', { keys: 'view' });
     const keys = [[], [1], [1, 0], [1, 255], [1, 255, 255], [2], [255], [255, 255, 7]];
     for (const key of keys) await bucket.put(new Uint8Array(key), 'v', { durability: 'buffered' });
@@ -322,7 +322,7 @@ describe('an embedded store', () => {
     ]);
   });
 
-  it('reads and writes by the encodings that it is given', async () => {
+  it('reads and writes with the given encodings', async () => {
     const numbers: Encoding<number> = {
       encode: (value) => new Uint8Array([value >>> 8, value]),
       decode: (bytes) => (bytes[0] << 8) | bytes[1],
@@ -345,7 +345,7 @@ describe('an embedded store', () => {
     );
   });
 
-  it('moves a cursor by hand, beyond its end and back, and hands out views', async () => {
+  it('moves a cursor past its end and back, and returns views', async () => {
     const bucket = db.bucket('b', { values: 'view' });
     for (const key of ['a', 'b', 'c']) await bucket.put(key, Buffer.from(key), { durability: 'buffered' });
     using cursor = bucket.cursor({ lt: 'c' });
@@ -368,7 +368,7 @@ describe('an embedded store', () => {
     expect(() => late.next()).toThrow('the store is closed');
   });
 
-  it('seeks forwards and back, both ways, within the range and the limit', async () => {
+  it('seeks in both directions within the range and the limit', async () => {
     const bucket = db.bucket();
     for (const key of ['b', 'd', 'f', 'h']) await bucket.put(key, key, { durability: 'buffered' });
     using up = bucket.keys({ gt: 'b', limit: 4 });
@@ -383,7 +383,7 @@ describe('an embedded store', () => {
     expect([...down]).toEqual(['f', 'd', 'b']);
   });
 
-  it('gives way to others in an asynchronous walk, and ends it when it is told to', async () => {
+  it('yields to the event loop in an asynchronous scan, and stops on abort', async () => {
     const bucket = db.bucket();
     const batch = db.batch();
     for (let i = 0; i < 3000; i++) batch.put(bucket, `k${String(i).padStart(4, '0')}`, 'v');
@@ -397,7 +397,7 @@ describe('an embedded store', () => {
     let seen = 0;
     for await (const [key] of bucket.entries({ gte: 'k1000' })) {
       expect(key).toBe(`k${1000 + seen++}`);
-      // As long as ten milliseconds of work for each key would take.
+      // Busy-wait, to simulate a slow consumer.
       if (seen % 100 === 0) for (const end = performance.now() + 10; performance.now() < end; );
     }
     clearImmediate(immediate);
@@ -412,7 +412,7 @@ describe('an embedded store', () => {
     expect(scan.next()).toEqual({ done: true, value: undefined });
   });
 
-  it('deletes a range by one record, whatever lies in it, and keeps what is written behind it', async () => {
+  it('deletes a range with one record, and keeps later writes to it', async () => {
     const bucket = db.bucket();
     await db.bucket('other').put('k0001', 'v');
     const batch = db.batch();
@@ -437,7 +437,7 @@ describe('an embedded store', () => {
     await expect(db.bucket().deleteRange(limited)).rejects.toThrow('neither limit nor reverse');
   });
 
-  it('clears a range, a thousand keys at a time, with a count, a limit and a way to end it', async () => {
+  it('clears a range in batches, with a count, a limit and an abort signal', async () => {
     const bucket = db.bucket();
     const batch = db.batch();
     for (let i = 0; i < 2500; i++) batch.put(bucket, `k${String(i).padStart(4, '0')}`, 'v');
@@ -469,7 +469,7 @@ describe('an embedded store', () => {
     expect(Math.max(...checked.slice(1).map((bytes, at) => bytes - checked[at]))).toBeLessThan(600_000);
   });
 
-  it('takes the empty key as any other', async () => {
+  it('accepts the empty key', async () => {
     const bucket = db.bucket();
     await bucket.put('', 'empty');
     await bucket.put('a', 'v');
@@ -479,7 +479,7 @@ describe('an embedded store', () => {
     expect([...db.bucket().keys()]).toEqual(['a']);
   });
 
-  it('names the limit that an input breaks, and keeps what was there', async () => {
+  it('names the limit that an input exceeds, and keeps the old value', async () => {
     const bucket = db.bucket('b', { values: 'view' });
     await bucket.put('k', new Uint8Array([1]));
     await expect(bucket.put('x'.repeat(65_537), new Uint8Array(1))).rejects.toThrow(
@@ -493,7 +493,7 @@ describe('an embedded store', () => {
     expect(bucket.get('k')).toEqual(new Uint8Array([1]));
   });
 
-  it('ends the thread that it has begun when it cannot be opened', async () => {
+  it('stops its worker thread when opening fails', async () => {
     await db.bucket().put('a', 'x'.repeat(4096));
     await db.bucket().put('b', 'x');
     await db.close();
@@ -520,7 +520,7 @@ describe('an embedded store', () => {
     };
     process.on('worker', onWorker);
     try {
-      // A part of it is enough to have the thread begun.
+      // Replaying a part of the log is enough to start the thread.
       await expect(open(directory, { tuning: { memtableBytes: 32 * 1024 } })).rejects.toMatchObject({
         code: 'FORMAT',
       });
@@ -532,7 +532,7 @@ describe('an embedded store', () => {
     }
   });
 
-  it('is open once: who comes second is told who holds it', async () => {
+  it('refuses a second open and names the lock holder', async () => {
     await expect(open(directory)).rejects.toThrow(
       new RegExp(`is in use by process ${process.pid} .* this very process: .*globalThis`),
     );
@@ -543,7 +543,7 @@ describe('an embedded store', () => {
     await expect(db.bucket().put('k', 'v')).rejects.toThrow('the store is closed');
   });
 
-  it('makes a store only where it may, and takes an old one only where it is to', async () => {
+  it('honours createIfMissing and errorIfExists', async () => {
     const other = join(directory, 'inner');
     await expect(open(other, { createIfMissing: false })).rejects.toMatchObject({ code: 'MISSING' });
     expect(existsSync(other)).toBe(false);
@@ -558,7 +558,7 @@ describe('an embedded store', () => {
   it.each([
     'vote-a',
     'vote-b',
-  ])('is no directory of a node, which has %s: it is left as it is', async (name) => {
+  ])("refuses a node's directory that contains %s, and leaves it unchanged", async (name) => {
     const other = join(directory, 'node');
     await (await open(other, { segmentBytes: 64 * 1024 })).close();
     writeFileSync(join(other, name), '');
@@ -570,7 +570,7 @@ describe('an embedded store', () => {
     expect(readdirSync(other, { recursive: true })).toEqual(before);
   });
 
-  it('stays where it was opened when the process goes to another directory', async () => {
+  it('keeps its directory when the working directory changes', async () => {
     const from = process.cwd();
     mkdirSync(join(directory, 'here'));
     mkdirSync(join(directory, 'there'));
@@ -590,7 +590,7 @@ describe('an embedded store', () => {
     }
   });
 
-  it('takes little room when it is told to', async () => {
+  it('uses little disk space when configured to', async () => {
     const other = join(directory, 'inner');
     await using small = await open(other, { segmentBytes: 64 * 1024 });
     await small.bucket().put('k', 'v');
@@ -599,7 +599,7 @@ describe('an embedded store', () => {
     expect(bytes).toBeLessThan(256 * 1024);
   });
 
-  it('carries out the writes that were called before it was closed, and refuses those behind', async () => {
+  it('executes writes submitted before close, and refuses later ones', async () => {
     const bucket = db.bucket();
     const value = 'x'.repeat(1000);
     const writes = Array.from({ length: 500 }, (_none, n) =>
@@ -613,7 +613,7 @@ describe('an embedded store', () => {
     expect(await db.bucket().count()).toBe(500);
   });
 
-  it('has flushed, or merged, what was called before, also what had to wait for its turn', async () => {
+  it('includes queued earlier writes in a flush or compaction', async () => {
     const bucket = db.bucket();
     const value = 'x'.repeat(1000);
     const fill = (prefix: string): Promise<void>[] =>
@@ -637,7 +637,7 @@ describe('an embedded store', () => {
     expect(await db.bucket().count()).toBe(600);
   });
 
-  it('clears what was called before, also what had to wait for its turn', async () => {
+  it('includes queued earlier writes in a clear', async () => {
     const bucket = db.bucket();
     const writes = Array.from({ length: 200 }, (_none, n) =>
       bucket.put(`k${String(999 - n)}`, 'x'.repeat(1000), { durability: 'buffered' }),
@@ -647,7 +647,7 @@ describe('an embedded store', () => {
     expect([...bucket.keys()]).toEqual([]);
   });
 
-  it('lets go of a snapshot that was forgotten, but of none that can still be read', async () => {
+  it('releases an unreachable snapshot, but not a reachable one', async () => {
     const bucket = db.bucket();
     await bucket.put('a', '1');
     const read = db.snapshot().bucket();
@@ -665,7 +665,7 @@ describe('an embedded store', () => {
     expect(read.get('a')).toBe('1');
   });
 
-  it('closes by itself at the end of its scope', async () => {
+  it('closes at the end of an `await using` scope', async () => {
     const other = join(directory, 'inner');
     {
       await using inner = await open(other);

@@ -15,7 +15,7 @@ function balance(engine: Engine, account: string): number {
   return found === null ? 0 : Number(fromUtf8(found.value));
 }
 
-/** What moves `amount`, by what it reads when its turn comes. */
+/** A `Decide` that transfers `amount` between two accounts. */
 function transfer(engine: Engine, from: string, to: string, amount: number): () => Write {
   return () => {
     const writer = new BatchWriter();
@@ -25,8 +25,8 @@ function transfer(engine: Engine, from: string, to: string, amount: number): () 
   };
 }
 
-describe('a write that is decided when its turn comes', () => {
-  it('is there whole after a crash, or not at all, and stays once it was acknowledged', () => {
+describe('writeDecided', () => {
+  it('is atomic across a crash, and durable once acknowledged', () => {
     let kept = 0;
     let lost = 0;
     for (let seed = 0; seed < runs(40); seed++) {
@@ -35,7 +35,7 @@ describe('a write that is decided when its turn comes', () => {
       let told = 0;
       rig.process.run(() => {
         for (let n = 0; n < 30; n++) {
-          // 1 leaves the first account with each of them: its balance counts those that have survived.
+          // Each transfer takes 1 from the first account, so its balance counts the surviving transfers.
           const done = (): void => {
             told++;
           };
@@ -62,7 +62,7 @@ describe('a write that is decided when its turn comes', () => {
     expect(Math.min(kept, lost)).toBeGreaterThan(30);
   });
 
-  it('tells that it has written nothing when what it has read is durable', () => {
+  it('acknowledges an empty write only when the data that it read is durable', () => {
     const rig = new EngineRig('nothing');
     const engine = rig.mustOpen();
     const told: string[] = [];
@@ -86,7 +86,7 @@ describe('a write that is decided when its turn comes', () => {
     expect(balance(rig.mustOpen(), 'a')).toBe(1);
   });
 
-  it('sees one time from its beginning to its end', () => {
+  it('sees a constant time while it runs', () => {
     let passedMs = 0;
     const clock: Clock = {
       monotonicMs: () => rig.clock.monotonicMs() + passedMs,
@@ -108,7 +108,7 @@ describe('a write that is decided when its turn comes', () => {
     expect(engine.timeMs).toBe(timeMs + 5000);
   });
 
-  it('gives others their turn, although it writes nothing', () => {
+  it('yields to the event loop even if it writes nothing', () => {
     const rig = new EngineRig('turns');
     const engine = rig.mustOpen();
     let decisions = 0;

@@ -42,7 +42,7 @@ interface Kept {
   readonly atMs: number;
 }
 
-/** What is there of a state at a time. */
+/** The entries of a state that have not expired at a given time. */
 function liveAt(state: ReadonlyMap<string, Kept>, timeMs: number): Map<string, string> {
   return new Map([...state].flatMap(([name, { text, atMs }]) => (atMs > timeMs ? [[name, text]] : [])));
 }
@@ -52,7 +52,7 @@ type Step =
       readonly type: 'set';
       readonly key: string;
       readonly pad: number;
-      /** Null: it stays; else it expires so many milliseconds after the trial's beginning. */
+      /** Expiry in milliseconds after the start of the test; null for none. */
       readonly expiresMs: number | null;
       readonly durability: 'sync' | 'buffered';
     }
@@ -60,7 +60,7 @@ type Step =
   | { readonly type: 'pass'; readonly us: number }
   | { readonly type: 'flush' }
   | { readonly type: 'compact' }
-  /** Of the merge that was asked for last. */
+  /** Aborts the latest compaction. */
   | { readonly type: 'give-up' }
   | { readonly type: 'crash' };
 
@@ -85,19 +85,19 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('the embedded engine', () => {
-  it('loses nothing that it has acknowledged, and recovers a beginning of what was written, whatever crashes', () => {
+  it('recovers a prefix of its writes after any crash, including all acknowledged ones', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.integer(), (steps, seed) => {
         const rig = new EngineRig(`${seed}`, TUNING);
         let engine = rig.mustOpen();
-        /** What each write has left, oldest first; the first is the state of the last start. */
+        /** The state after each write, oldest first, starting with the state at the last open. */
         let states: Map<string, Kept>[] = [new Map()];
         const startMs = engine.timeMs;
-        /** How many of them are known to last. */
+        /** How many of these states are known to be durable. */
         let durable = 1;
         let words = 0;
         let giveUp: (error: Error) => void = () => {};
-        /** What a flush or a merge says when it has ended well: all that was called before it lasts. */
+        /** A callback for a flush or compaction: on success, all earlier writes are durable. */
         const lastsWhenDone = (): ((error: Error | null) => void) => {
           const [lives, called] = [states, states.length];
           return (error) => {
@@ -160,7 +160,7 @@ describe('the embedded engine', () => {
             if (one.type === 'set') next.set(one.key, { text, atMs });
             else next.delete(one.key);
             const place = states.push(next) - 1;
-            // Writes that wait for room in memory are not there yet, nor are those behind them.
+            // Compare only when no writes are queued, because those are not visible yet.
             if (engine.statistics().waitingWrites === 0) {
               const live = liveAt(next, engine.timeMs);
               for (const name of KEYS) expect(read(engine, name)).toBe(live.get(name) ?? null);
@@ -172,7 +172,7 @@ describe('the embedded engine', () => {
     );
   });
 
-  it('drops what has expired, and the index of it, when tables are merged', () => {
+  it('drops expired keys and their index entries in a compaction', () => {
     const rig = new EngineRig('expired', { ...TUNING, store: { ...TUNING.store, mergeAtTables: 100 } });
     const engine = rig.mustOpen();
     const write = (one: Write): void => rig.process.run(() => engine.write(one, 'buffered', () => {}));
@@ -184,7 +184,7 @@ describe('the embedded engine', () => {
     write(setUntil('later', 'stays', startMs + 60_000));
     write(set('b', 'stays'));
     rig.pass(1_000_000);
-    // Nothing is written in between: the time of the merge itself counts.
+    // No write follows, so the compaction must advance the time itself.
     let outcome: Error | null | undefined;
     rig.process.run(() => {
       engine.compact((error) => {
@@ -193,7 +193,7 @@ describe('the embedded engine', () => {
     });
     rig.pass(2_000_000);
     expect(outcome).toBeNull();
-    // Two keys, the entry of one in the index of expiries, and the time.
+    // Two keys, one entry of the expiry index, and the stored time.
     expect(engine.store.statistics()).toMatchObject({ entries: 4, tombstones: 0 });
     expect(read(engine, 'later')).toBe('stays');
     expect(read(engine, 'b')).toBe('stays');
@@ -204,13 +204,13 @@ describe('the embedded engine', () => {
     expect(read(again, 'k3')).toBe(null);
   });
 
-  it.each(['flush', 'compact'] as const)('has made all durable that was called before a %s', (call) => {
+  it.each(['flush', 'compact'] as const)('makes all earlier writes durable in a %s', (call) => {
     const rig = new EngineRig(call);
     const engine = rig.mustOpen();
     const keys = Array.from({ length: 30 }, (_none, n) => `k${n}`);
     let isDone = false;
     rig.process.run(() => {
-      // More than one turn of the event loop carries out.
+      // More bytes than one event-loop turn executes.
       for (const name of keys) engine.write(set(name, 'x'.repeat(1000)), 'buffered', () => {});
       engine[call]((error) => {
         expect(error).toBeNull();
@@ -219,7 +219,7 @@ describe('the embedded engine', () => {
     });
     const endUs = rig.scheduler.nowUs + 60_000_000;
     while (!isDone && rig.scheduler.stepUntil(endUs)) {
-      // At once when it is told.
+      // Stop as soon as the callback has run.
     }
     rig.crash();
     const again = rig.mustOpen();
@@ -227,7 +227,7 @@ describe('the embedded engine', () => {
     expect(keys.filter((name) => read(again, name) === null)).toEqual([]);
   });
 
-  it('makes a buffered write durable within the time that was said', () => {
+  it('makes a buffered write durable within bufferedMs', () => {
     const rig = new EngineRig('buffered', { ...TUNING, bufferedMs: 50 });
     const engine = rig.mustOpen();
     let told = false;
@@ -242,13 +242,13 @@ describe('the embedded engine', () => {
     expect(read(rig.mustOpen(), 'a')).toBe('1');
   });
 
-  it('says why it does not open when there is no writing what it recovers to tables', () => {
+  it('fails to open with the cause when it cannot flush during replay', () => {
     const rig = new EngineRig('recovery', { store: { memtableBytes: 64 * 1024 } });
     const engine = rig.mustOpen();
     for (let i = 0; i < 40; i++) engine.write(set(`k${i}`, 'x'.repeat(100)), 'sync', () => {});
     rig.pass(100_000);
     rig.crash();
-    // Its memtables are too small for the log.
+    // The log does not fit into these memtables, so replay must flush.
     const small = { store: { memtableBytes: 512 } };
     rig.disk.failWrite({ kind: 'table' });
     expect(rig.open(small)).toMatchObject({ code: 'DISK', errno: 'EIO' });
@@ -256,14 +256,14 @@ describe('the embedded engine', () => {
     expect(rig.open(small)).not.toBeInstanceOf(Error);
   });
 
-  it('lets go of all files when it does not open, whichever write to the disk fails', () => {
+  it('closes all files when any disk write fails during open', () => {
     let failed = 0;
     for (let after = 1; after <= 12; after++) {
       const rig = new EngineRig('files', TUNING);
       const engine = rig.mustOpen();
       engine.write(set('a', '1'), 'sync', () => {});
       rig.pass(10_000);
-      // The log ends in a torn record, which a start cuts.
+      // The log ends in a torn record, which open truncates.
       engine.write(set('b', 'x'.repeat(2000)), 'sync', () => {});
       rig.pass(50);
       rig.crash({ content: 'tear-all' });
@@ -275,7 +275,7 @@ describe('the embedded engine', () => {
     expect(failed).toBeGreaterThan(3);
   });
 
-  it('accepts no write after a failed sync, says why, and goes on reading', () => {
+  it('refuses writes with the cause after a failed sync, and keeps serving reads', () => {
     const rig = new EngineRig('poisoned', TUNING);
     const engine = rig.mustOpen();
     rig.disk.failSync({ kind: 'log', after: 1, seen: 'at-crash' });
@@ -296,8 +296,8 @@ describe('the embedded engine', () => {
     expect(read(engine, 'a')).toBe('1');
   });
 
-  describe('between a failed write of its log and the news of it', () => {
-    /** Tasks for later wait until they are let go, as while Node goes through what its turn has brought. */
+  describe('after a log write has failed but before the failure is reported', () => {
+    /** Holds back deferred tasks until released, as Node does while it processes one turn's events. */
     function failing(): {
       rig: EngineRig;
       engine: Engine;
@@ -325,7 +325,7 @@ describe('the embedded engine', () => {
           for (const task of tasks) task();
         });
       };
-      /** A sync ends, and the batch that was gathered meanwhile cannot be written. */
+      /** A sync completes, and writing the next batch fails. */
       const fail = (): void => {
         rig.disk.failWrite({ kind: 'log', after: 1 });
         rig.pass(10_000);
@@ -346,7 +346,7 @@ describe('the embedded engine', () => {
       );
     }
 
-    it('goes on to the answer of every write, and throws at nobody', () => {
+    it('answers every write and throws no exception', () => {
       const at = failing();
       write(at, 'a', 'sync');
       at.letGo();
@@ -372,7 +372,7 @@ describe('the embedded engine', () => {
       expect(at.told).toEqual(['a: ok', 'b: EIO', 'c: EIO']);
     });
 
-    it('is closed', () => {
+    it('can be closed', () => {
       const at = failing();
       write(at, 'a', 'sync');
       at.letGo();
@@ -401,7 +401,7 @@ describe('the embedded engine', () => {
   it.each([
     ['has been set back by an hour', [-3_600_000]],
     ['was ten years ahead and is right again', [10 * 365 * 86_400_000, -10 * 365 * 86_400_000]],
-  ])('lets a new key expire in its time after the wall clock %s', (_what, jumps) => {
+  ])('expires a new key on time after the wall clock %s', (_what, jumps) => {
     const rig = new EngineRig('jumps', TUNING);
     const engine = rig.mustOpen();
     const put = (key: string): void =>
@@ -418,7 +418,7 @@ describe('the embedded engine', () => {
     expect(read(engine, 'new')).toBeNull();
   });
 
-  it('lets what has expired stay away when the wall clock goes back', () => {
+  it('does not revive expired keys when the wall clock goes back', () => {
     const rig = new EngineRig('time', TUNING);
     const engine = rig.mustOpen();
     rig.process.run(() => engine.write(setFor('a', 1000), 'buffered', () => {}));
@@ -429,7 +429,7 @@ describe('the embedded engine', () => {
     expect(read(engine, 'a')).toBeNull();
   });
 
-  it('tells those who wait, when it is closed, what became of their writes', () => {
+  it('answers all pending writes when it closes', () => {
     const rig = new EngineRig('closing', TUNING);
     const engine = rig.mustOpen();
     const told: string[] = [];
@@ -444,7 +444,7 @@ describe('the embedded engine', () => {
   });
 
   it('slows writes while compaction falls behind, and no longer', () => {
-    // A step of a merge handles a record: it takes a while. Three runs are above the soft limit, none above the hard one.
+    // Merging is slow, at one record per step. Three runs exceed the soft limit, and nothing reaches the hard one.
     const store = {
       ...TUNING.store,
       memtableBytes: 8192,
@@ -455,7 +455,7 @@ describe('the embedded engine', () => {
     };
     const rig = new EngineRig('slow', { segmentBytes: 1024 * 1024, store });
     const engine = rig.mustOpen();
-    /** How long it takes, in microseconds, to carry out 64 KiB of writes that were called in one go. */
+    /** Measures the microseconds needed for a burst of 64 KiB of writes. */
     const burstUs = (): { readonly us: number; readonly slow: number } => {
       const beganUs = rig.scheduler.nowUs;
       let left = 64;
@@ -485,7 +485,7 @@ describe('the embedded engine', () => {
     expect(burstUs()).toEqual({ us: 100, slow: 0 });
   });
 
-  it('lets go of the memory that it keeps for fast writes when they rest', () => {
+  it('frees its spare write buffers when idle', () => {
     const marks = new Set<string>();
     const letGo = 'a memtable that was kept is let go';
     const rig = new EngineRig('rest', { store: { memtableBytes: 64 * 1024 } });
@@ -496,7 +496,7 @@ describe('the embedded engine', () => {
       const write = (): void => {
         for (let n = 0; n < 8; n++) engine.write(set(KEYS[n % 4] ?? '', 'x'.repeat(500)), 'sync', () => {});
       };
-      // Until one is in tables when the next is half full: it is kept for the one after that.
+      // Write until a flushed memtable is kept for reuse, which needs the next one to be half full.
       while (engine.statistics().flushes < 3 || engine.statistics().isFlushing || !isHalfFull()) {
         rig.process.run(write);
         rig.pass(500);

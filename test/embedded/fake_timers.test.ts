@@ -1,4 +1,6 @@
-/** Tests of users put fake timers and clocks in the place of the real ones: the store goes on by those it was loaded with. */
+/**
+ * Users' tests may install fake timers and clocks. The store must keep using the real ones that it captured at load time.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,7 +41,7 @@ describe('an embedded store', () => {
     expect(Date.now()).toBe(0);
   });
 
-  it('does so where nothing is ever called back that is put off', async () => {
+  it('also works when fake timers never fire', async () => {
     const never = (): never => undefined as never;
     const names = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'] as const;
     for (const name of names) vi.stubGlobal(name, never);

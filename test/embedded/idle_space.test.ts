@@ -1,4 +1,4 @@
-/** An embedded store gives space back without being asked. */
+/** An idle embedded store reclaims disk space automatically. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

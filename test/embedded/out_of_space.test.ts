@@ -1,4 +1,4 @@
-/** An embedded store without space: writes wait, reads go on, and all goes on by itself when there is some. */
+/** An embedded store on a full disk: writes wait, reads continue, and writes resume when space is freed. */
 import { describe, expect, it } from 'vitest';
 import type { SimDisk } from '../../sim/env/disk.ts';
 import { type Outcome, toError } from '../../src/base/errors.ts';
@@ -16,7 +16,7 @@ const SHORTAGES: readonly [string, (disk: SimDisk) => void][] = [
   ['no descriptors', (disk) => disk.lack('descriptors')],
 ];
 
-/** Its log is in small files, so that a few writes need another one. */
+/** Small log segments, so that a few writes need a new file. */
 const TUNING = { segmentBytes: 1024 };
 
 function set(engine: Engine, key: string, value: Uint8Array, told: string[]): void {
@@ -32,7 +32,7 @@ function read(engine: Engine, key: string): string | null {
 }
 
 describe.each(SHORTAGES)('with %s', (_name, lack) => {
-  it('writes wait, reads go on, and writes are carried out when that has passed', () => {
+  it('writes wait and reads continue, and the writes execute once the shortage ends', () => {
     const rig = new EngineRig('shortage', TUNING);
     const engine = rig.mustOpen();
     const told: string[] = [];
@@ -60,7 +60,7 @@ describe.each(SHORTAGES)('with %s', (_name, lack) => {
   });
 });
 
-it('refuses writes by name when too much waits for space, and carries out the others', () => {
+it('refuses writes with NO_SPACE when the queue is full, and executes the queued ones', () => {
   const rig = new EngineRig('too much');
   const engine = rig.mustOpen();
   const told: string[] = [];
@@ -75,7 +75,7 @@ it('refuses writes by name when too much waits for space, and carries out the ot
   expect(told.slice(2)).toEqual(['first done', ...[1, 2, 3, 4, 5, 6, 7].map((n) => `k${n} done`)]);
 });
 
-it('refuses decided writes as well when too much waits for space', () => {
+it('also refuses decided writes when the queue is full', () => {
   const rig = new EngineRig('too much decided');
   const engine = rig.mustOpen();
   const told: string[] = [];

@@ -27,7 +27,7 @@ export class EngineRig {
     this.#tuning = tuning;
   }
 
-  /** The engine, or why it does not open. @param tuning Of this life alone. */
+  /** Opens the engine and returns it, or the error. @param tuning Applies to this open only. */
   open(tuning: Partial<EngineOptions> = {}): Engine | Error {
     let opened: Engine | Error | null = null;
     const options: EngineOptions = {
@@ -46,7 +46,7 @@ export class EngineRig {
     );
     const end = this.scheduler.nowUs + OPENING_US;
     while (opened === null && this.scheduler.stepUntil(end)) {
-      // Until it is open.
+      // Run until the engine is open.
     }
     return opened ?? new Error('it does not open');
   }
@@ -57,12 +57,12 @@ export class EngineRig {
     return opened;
   }
 
-  /** Lets this much time pass. */
+  /** Advances the simulated time. */
   pass(us: number): void {
     this.scheduler.runUntil(this.scheduler.nowUs + us);
   }
 
-  /** The machine loses its power and is started again. */
+  /** Simulates a power failure and a reboot. */
   crash(shapes: CrashShapes = {}): void {
     this.process.crash();
     this.disk.crash(shapes);

@@ -28,7 +28,7 @@ function nameOf(n: number): string {
   return `k${String(n).padStart(4, '0')}`;
 }
 
-/** Every second name, so that there are keys between those that are there. */
+/** Writes every second key, so that absent keys lie between them. */
 async function fill(value: string, count = 1000): Promise<void> {
   const bucket = db.bucket();
   const batch = db.batch();
@@ -42,8 +42,8 @@ function tableFiles(): string[] {
 }
 
 describe('statistics', () => {
-  it('count what filters save and what reads look into', async () => {
-    // One table: of a key that lies between two no filter is asked.
+  it('count filter hits and table reads', async () => {
+    // Use a single table: a key between two tables would consult no filter.
     await opened({ tuning: { ...SMALL, tableBytes: 256 * 1024 } });
     await fill('x'.repeat(50));
     expect(db.stats()).toMatchObject({ readAmplification: null, filterEffectiveness: null });
@@ -51,7 +51,7 @@ describe('statistics', () => {
     for (let n = 0; n < 1000; n++) expect(bucket.has(nameOf(n))).toBe(n % 2 === 0);
     const { tableReads, filterNegatives, filterTruePositives, filterFalsePositives, ...rates } = db.stats();
     expect([tableReads, filterTruePositives]).toEqual([1000, 500]);
-    // Ten bits a key: one in a hundred passes.
+    // At ten bits per key, one per cent are false positives.
     expect(filterNegatives + filterFalsePositives).toBe(500);
     expect(filterFalsePositives).toBeLessThan(30);
     expect(rates.filterEffectiveness).toBe(filterNegatives / 500);
@@ -61,7 +61,7 @@ describe('statistics', () => {
     expect(db.stats().tableReads).toBe(1000);
   });
 
-  it('tell how much of the tables is live, between two bounds', async () => {
+  it('give a lower and an upper bound on the live bytes', async () => {
     await opened();
     await fill('x'.repeat(50));
     const one = db.stats();
@@ -74,7 +74,7 @@ describe('statistics', () => {
     expect(two.spaceAmplification).toBeCloseTo(two.tableBytes / one.tableBytes);
     await db.compact();
     expect(db.stats().spaceAmplification).toBe(1);
-    // What one record hides is dead at once, though nothing has been rewritten.
+    // Keys under a range tombstone count as dead before any compaction.
     await db.bucket().deleteRange({ gte: 'k0000', lt: 'l' });
     expect(db.stats().liveBytes).toEqual({ min: 0, max: 0 });
     await db.flush();
@@ -83,13 +83,13 @@ describe('statistics', () => {
     expect(db.stats()).toMatchObject({ tableBytes: 0, spaceAmplification: null });
   });
 
-  it('add up what was written, to the log and to tables', async () => {
+  it('count the bytes written to the log and to tables', async () => {
     await opened();
     expect(db.stats().writeAmplification).toBeNull();
     await fill('x'.repeat(50));
     const { writtenBytes, logWrittenBytes, flushedBytes, mergedBytes, writeAmplification, logSyncs } =
       db.stats();
-    // With each go the name of its bucket, its revision, and some bytes of a record.
+    // Each record also stores its bucket name, its revision and a header.
     expect(writtenBytes).toBeGreaterThan(1000 * 55);
     expect(logWrittenBytes).toBeGreaterThan(1000 * 55);
     expect(logSyncs).toBeGreaterThan(0);
@@ -97,7 +97,7 @@ describe('statistics', () => {
     expect(writeAmplification).toBe((logWrittenBytes + flushedBytes) / writtenBytes);
   });
 
-  it('tell how often the block cache has what is looked for', async () => {
+  it('report the hit rate of the block cache', async () => {
     await opened({ tuning: { ...SMALL, blockCacheBytes: 1024 * 1024 } });
     await fill('x'.repeat(50), 10);
     expect(db.stats().blockCacheHitRate).toBeNull();
@@ -105,7 +105,7 @@ describe('statistics', () => {
     expect(db.stats().blockCacheHitRate).toBe(0.75);
   });
 
-  it('count the times that writes had to wait for the store, and how long', () => {
+  it('count write stalls and their duration', () => {
     const rig = new EngineRig('stalls', { store: { memtableBytes: 1024, immutableMemtablesMax: 1 } });
     const engine = rig.mustOpen();
     let written = 0;
@@ -126,8 +126,8 @@ describe('statistics', () => {
   });
 });
 
-describe('a merge of all tables', () => {
-  it('tells how far it is, is given up when it is told to, and leaves nothing behind', async () => {
+describe('a full compaction', () => {
+  it('reports progress, and leaves no files when aborted', async () => {
     await opened({ background: 'steps', tuning: { ...SMALL, stepBytes: 256 } });
     await fill('x'.repeat(50));
     await fill('y'.repeat(50));
@@ -152,7 +152,7 @@ describe('a merge of all tables', () => {
     expect(db.bucket().get('k0000')).toBe('y'.repeat(50));
   });
 
-  it('goes on for another who waits for it', async () => {
+  it('continues after an abort if another caller waits for it', async () => {
     await opened();
     await fill('x'.repeat(50));
     await fill('y'.repeat(50));

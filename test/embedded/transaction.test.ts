@@ -1,4 +1,4 @@
-/** Read, decide, write: nobody comes between, however many do it at once and whatever else is being written. */
+/** Transactions are serializable under any number of concurrent callers and other writes. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Database, json, open, type Transaction } from '../../src/index.ts';
 import { runs } from '../long.ts';
 
-/** More than a turn of the event loop carries out: what is called behind it has to wait. */
+/** More bytes than one event-loop turn executes, so later writes must queue. */
 const LARGE = 'x'.repeat(64 * 1024);
 
 let directory = '';
@@ -24,7 +24,7 @@ afterEach(async () => {
 });
 
 describe('a transaction', () => {
-  it('counts two thousand increments of fifty callers, with larger writes under way', async () => {
+  it('loses none of 2000 increments from 50 callers during large writes', async () => {
     const counters = db.bucket('counters', { values: json<number>() });
     const caller = async (): Promise<void> => {
       for (let n = 0; n < 40; n++) {
@@ -38,7 +38,7 @@ describe('a transaction', () => {
     expect(counters.get('n')).toBe(2000);
   });
 
-  it('gives an address to one user alone, and tells the others', async () => {
+  it('gives a unique address to one user and rejects the others', async () => {
     const users = db.bucket('users', { values: json<{ email: string }>() });
     const byEmail = db.bucket('users-by-email');
     void db.bucket('other').put('large', LARGE);
@@ -56,7 +56,7 @@ describe('a transaction', () => {
     expect(owners.sort()).toEqual([...byEmail.entries()]);
   });
 
-  it('reads what it has written itself, also in ranges, both ways', async () => {
+  it('reads its own writes, also in forward and reverse ranges', async () => {
     const bucket = db.bucket('b');
     await db.batch().put(bucket, 'a', '1').put(bucket, 'b', '1').put(bucket, 'd', '1').write();
     const seen = await db.transact((txn) => {
@@ -88,7 +88,7 @@ describe('a transaction', () => {
     expect([...bucket.entries()]).toEqual(seen.all);
   });
 
-  it('writes nothing when its function throws, and passes on what it has thrown', async () => {
+  it('writes nothing and rethrows when its function throws', async () => {
     const bucket = db.bucket('b');
     const reason = { not: 'an error' };
     const outcome = db.transact((txn) => {
@@ -100,9 +100,9 @@ describe('a transaction', () => {
     expect(await db.transact((txn) => txn.has(bucket, 'a'))).toBe(false);
   });
 
-  it('refuses a function that returns a promise, and writes nothing of it', async () => {
+  it('rejects a function that returns a promise, and writes nothing', async () => {
     const bucket = db.bucket('b');
-    // @ts-expect-error: the compiler says it as well.
+    // @ts-expect-error: the compiler rejects it too.
     const outcome = db.transact(async (txn: Transaction) => {
       txn.put(bucket, 'a', '1');
       await null;
@@ -112,14 +112,14 @@ describe('a transaction', () => {
     expect([...bucket.keys()]).toEqual([]);
   });
 
-  it('refuses to be used when it is over', async () => {
+  it('cannot be used after it has ended', async () => {
     const bucket = db.bucket('b');
     const kept = await db.transact((txn) => [txn] as const);
     expect(() => kept[0].get(bucket, 'a')).toThrow(/transaction is over/);
     expect(() => kept[0].put(bucket, 'a', '1')).toThrow(expect.objectContaining({ code: 'RELEASED' }));
   });
 
-  it('refuses writes around it by its own function, and writes nothing then', async () => {
+  it('fails and writes nothing when its function writes outside the transaction', async () => {
     const bucket = db.bucket('b');
     let around: Promise<unknown> = Promise.resolve();
     const calls: (() => Promise<unknown>)[] = [
@@ -142,7 +142,7 @@ describe('a transaction', () => {
     await bucket.put('b', '1');
   });
 
-  it('closes the store behind itself when its function asks for that', async () => {
+  it('finishes before the store closes when its function calls close', async () => {
     const bucket = db.bucket('b');
     let closed = Promise.resolve();
     await db.transact((txn) => {
@@ -154,7 +154,7 @@ describe('a transaction', () => {
     expect(db.bucket('b').get('a')).toBe('1');
   });
 
-  it('agrees with a model that does one thing after the other, however calls fall together', async () => {
+  it('matches a sequential model for any interleaving of calls', async () => {
     const keys = fc.constantFrom('a', 'b', 'c');
     const step = fc.oneof(
       { weight: 3, arbitrary: fc.record({ type: fc.constant('move' as const), from: keys, to: keys }) },

@@ -67,7 +67,7 @@ async function remove(set: Docs, items: Item[]): Promise<void> {
   await items.reduce((batch, { id }) => batch.deleteVector(set, id), db.batch()).write();
 }
 
-/** Also checks that each answer is as long as it can be, and holds only `items`, with their true scores. */
+/** Measures recall. Also checks that each result is full length and holds only `items`, with exact scores. */
 async function recall(
   set: Docs,
   items: Item[],
@@ -119,7 +119,7 @@ describe('a search', () => {
     expect(estimated[0].score === exact[0].score).toBe(length === 'long');
   });
 
-  it('keeps its recall around a vector that is near to all', async () => {
+  it('keeps its recall around a vector that is close to all others', async () => {
     const [a, b] = [draw, clustered('other', dimensions)];
     draw = () => {
       const noise = b();
@@ -130,7 +130,7 @@ describe('a search', () => {
     expect(await recall(await filled(items, { metric: 'l2' }), items, {}, 'l2')).toBeGreaterThan(0.95);
   });
 
-  it('keeps its recall with one bit for components that are all positive', async () => {
+  it('keeps its recall with binary quantization of all-positive vectors', async () => {
     const near = draw;
     draw = () => near().map((part) => part + 2);
     const items = itemsOf(1500);
@@ -146,7 +146,7 @@ describe('a search', () => {
     );
   });
 
-  it('keeps its recall and its memory while all items are replaced, before and after the index follows', async () => {
+  it('keeps its recall and memory use while all items are replaced, before and after reindexing', async () => {
     const items = itemsOf(1500);
     const set = await filled(items, { buildEffort: 80 });
     const { memoryBytes } = set.stats();
@@ -161,7 +161,7 @@ describe('a search', () => {
     }
   });
 
-  it('keeps its recall under filters that match little', async () => {
+  it('keeps its recall under selective filters', async () => {
     const items = itemsOf(4000);
     const set = await filled(items, { buildEffort: 80 });
     for (const every of [2, 20, 200, 2000]) {
@@ -215,7 +215,7 @@ describe('a search', () => {
     );
   });
 
-  it('that takes many turns sees one moment, and ends on an abort or a close', async () => {
+  it('that spans many turns sees one snapshot, and ends on abort or close', async () => {
     const items = itemsOf(20_000);
     const set = docs({ buildEffort: 1 });
     await set.addMany(items);
@@ -278,7 +278,7 @@ describe('a write', () => {
     'remove',
     'overwrite',
     'bucket',
-  ])('that ends a set (%s) leaves none of its bytes', async (how) => {
+  ])('that removes a set (%s) leaves none of its bytes', async (how) => {
     const items = itemsOf(1500);
     const set = await filled(items, { buildEffort: 10 });
     if (how === 'clear') await set.clear();
@@ -296,7 +296,7 @@ describe('a write', () => {
 });
 
 describe('a checkpoint', () => {
-  it('is the same whatever the threads', async () => {
+  it('does not depend on the number of threads', async () => {
     const items = [...itemsOf(700), ...itemsOf(200)];
     const files = [];
     for (const [name, options] of Object.entries({

@@ -1,4 +1,4 @@
-/** What a program without types, or with a mistake in it, may hand in: an error that names it, and nothing done. */
+/** Invalid arguments, as untyped JavaScript may pass them: each must cause an error that names it, and have no effect. */
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,12 +22,12 @@ afterEach(async () => {
   rmSync(root, { recursive: true });
 });
 
-/** What a caller that nothing checks may write. */
+/** Bypasses the type checker. */
 function any(value: unknown): never {
   return value as never;
 }
 
-describe('what is wrong when a store is opened', () => {
+describe('open', () => {
   it.each([
     [{ createIfMissing: 1 }, /createIfMissing is true or false, not 1/],
     [{ errorIfExists: 'no' }, /errorIfExists is true or false, not 'no'/],
@@ -47,14 +47,14 @@ describe('what is wrong when a store is opened', () => {
     [{ createIfMising: false }, /open has no 'createIfMising': there are createIfMissing, /],
     [null, /options are an object, not null/],
     [true, /options are an object, not true/],
-  ])('is named, and lets go of the directory: %j', async (options, message) => {
+  ])('names an invalid option and unlocks the directory: %j', async (options, message) => {
     const other = `${root}/other`;
     await expect(open(other, any(options))).rejects.toThrow(message);
     await expect(open(other, any(options))).rejects.toMatchObject({ code: 'INVALID' });
     await (await open(other, { segmentBytes: 4096, bufferedMs: 0 })).close();
   });
 
-  it('may also be said to be undefined, which is to leave it out', async () => {
+  it('treats an undefined option as omitted', async () => {
     const nothing = { bufferedMs: undefined, tuning: undefined, createIfMissing: undefined };
     await (await open(`${root}/other`, nothing as unknown as OpenOptions)).close();
   });
@@ -66,7 +66,7 @@ describe('what is wrong when a store is opened', () => {
     [5],
     ['a\0b'],
     [new URL('file:///nowhere')],
-  ])('is a path that is none: %s', async (path) => {
+  ])('rejects an invalid path: %s', async (path) => {
     await expect(open(any(path))).rejects.toMatchObject({
       code: 'INVALID',
       message: expect.stringContaining('the path of a directory is a string'),
@@ -75,7 +75,7 @@ describe('what is wrong when a store is opened', () => {
     await expect(db.backup(any(path))).rejects.toMatchObject({ code: 'INVALID' });
   });
 
-  it('is a path where no directory can be: an error of the disk, with the path', async () => {
+  it('fails with a disk error that names the path when the directory cannot be created', async () => {
     writeFileSync(`${root}/file`, '');
     await expect(open(`${root}/file`)).rejects.toBeInstanceOf(DiskError);
     await expect(open(`${root}/file/below`)).rejects.toMatchObject({
@@ -85,8 +85,8 @@ describe('what is wrong when a store is opened', () => {
   });
 });
 
-describe('what is wrong in a write', () => {
-  it.each([['Sync'], [true], [null], ['']])('is a durability that there is not: %j', async (durability) => {
+describe('a write', () => {
+  it.each([['Sync'], [true], [null], ['']])('rejects an unknown durability: %j', async (durability) => {
     const options = any({ durability });
     const refusal = {
       code: 'INVALID',
@@ -108,7 +108,7 @@ describe('what is wrong in a write', () => {
     [{ sync: true }, /^put has no 'sync'/],
     [null, /^options are an object, not null$/],
     ['buffered', /^options are an object, not 'buffered'$/],
-  ])('is an option that there is not: %j writes nothing', async (options, message) => {
+  ])('rejects an unknown option and writes nothing: %j', async (options, message) => {
     await expect(bucket.put('new', 'x', any(options))).rejects.toThrow(message);
     await expect(bucket.put('new', 'x', any(options))).rejects.toMatchObject({ code: 'INVALID' });
     const refusal = { code: 'INVALID' };
@@ -129,13 +129,13 @@ describe('what is wrong in a write', () => {
     [{ ttlMs: 5, durability: 'sync' }, "Batch.put has no 'durability': there are ttlMs"],
     [5, 'options are an object, not 5'],
     [null, 'options are an object, not null'],
-  ])('is an option of a write in a batch that there is not: %j', (options, refusal) => {
+  ])('rejects an unknown option in a batch: %j', (options, refusal) => {
     const batch = db.batch().put(bucket, 'a', 'x', { ttlMs: 60_000 });
     expect(() => batch.put(bucket, 'b', 'x', any(options))).toThrow(refusal);
     expect(batch.size).toBe(1);
   });
 
-  it('is a bucket of a batch that is none, or not of this store as it is now', async () => {
+  it("rejects a batch's bucket that is invalid, of another store or of a snapshot", async () => {
     const batch = db.batch().put(bucket, 'a', 'x');
     const none = /^a bucket is what `Database.bucket` gives, not 'b'$/;
     expect(() => batch.put(any('b'), 'a', 'x')).toThrow(none);
@@ -162,7 +162,7 @@ describe('what is wrong in a write', () => {
     [null, /a range is an object, not null/],
     [{ prefix: undefined }, /prefix is undefined: leave it out/],
     [{ gte: 'a', lt: undefined }, /lt is undefined: leave it out/],
-  ])('is a range that says less than was meant: %j deletes nothing', async (range, message) => {
+  ])('rejects a malformed range and deletes nothing: %j', async (range, message) => {
     await expect(bucket.deleteRange(any(range))).rejects.toThrow(message);
     await expect(bucket.clear(any(range))).rejects.toThrow(message);
     expect([...bucket.keys()]).toEqual(['a', 'b']);
@@ -176,11 +176,11 @@ describe('what is wrong in a write', () => {
     [{ type: 'revision' }, /revision is a whole number from 0 on, not undefined/],
     [{ type: 'revision', revision: '3' }, /revision is .* not '3'/],
     [{ type: 'revision', revision: -1 }, /revision is .* not -1/],
-  ])('is a condition that could never hold: %j', async (condition, message) => {
+  ])('rejects a malformed condition: %j', async (condition, message) => {
     await expect(bucket.putIf('a', 'x', any(condition))).rejects.toThrow(message);
   });
 
-  it('is a bucket of a snapshot', async () => {
+  it("rejects a snapshot's bucket", async () => {
     using snapshot = db.snapshot();
     const past = snapshot.bucket('b') as Bucket<string, string>;
     for (const write of [past.put('a', 'x'), past.delete('a'), past.deleteRange(), past.clear()]) {
@@ -189,7 +189,7 @@ describe('what is wrong in a write', () => {
     expect(bucket.get('a')).toBe('1');
   });
 
-  it('is half of a surrogate pair, which UTF-8 does not have: other halves would be the same key', async () => {
+  it('rejects a lone surrogate, which would collide with other keys in UTF-8', async () => {
     const refusal = /half of a surrogate pair/;
     await expect(bucket.put('\ud800', 'x')).rejects.toThrow(refusal);
     await expect(bucket.put('a', `${'long '.repeat(20)}\udfff`)).rejects.toThrow(refusal);
@@ -202,16 +202,16 @@ describe('what is wrong in a write', () => {
   });
 });
 
-describe('what is wrong in a bucket', () => {
-  it.each([[null], [5], [{}]])('is a name that is no string: %j', (name) => {
+describe('a bucket', () => {
+  it.each([[null], [5], [{}]])('rejects a name that is not a string: %j', (name) => {
     expect(() => db.bucket(any(name))).toThrow(/a bucket's name is a string, not /);
   });
 
-  it.each([['\ud800'], ['a\udfff'], ['a b'], ['']])('is a name that cannot be written: %j', (name) => {
+  it.each([['\ud800'], ['a\udfff'], ['a b'], ['']])('rejects an invalid name: %j', (name) => {
     expect(() => db.bucket(name)).toThrow(/a bucket's name has 1 to 255 bytes of UTF-8, and no spaces/);
   });
 
-  it.each([[null], ['json'], [5]])('is options that are none: %j', (options) => {
+  it.each([[null], ['json'], [5]])('rejects options that are not an object: %j', (options) => {
     expect(() => db.bucket('b', any(options))).toThrow(/options are an object, not /);
   });
 
@@ -220,7 +220,7 @@ describe('what is wrong in a bucket', () => {
     [{ keys: null }, /an encoding is a name, or an object/],
     [{ values: 'xml' }, /no encoding is named 'xml'/],
     [{ vals: 'json' }, /a bucket has no 'vals': there are keys, values/],
-  ])('is an encoding that cannot be: %j', (options, message) => {
+  ])('rejects an invalid encoding: %j', (options, message) => {
     expect(() => db.bucket('b', any(options))).toThrow(message);
   });
 
@@ -229,7 +229,7 @@ describe('what is wrong in a bucket', () => {
     [[1, 2]],
     [undefined],
     [{ length: 3 }],
-  ])('is an encoding of your own that gives no bytes: %j', async (result) => {
+  ])('rejects a custom encoding that does not return bytes: %j', async (result) => {
     const encoding = { encode: () => any(result), decode: () => 'x' };
     const refusal = /`encode` of an encoding gives a Uint8Array, not /;
     await expect(db.bucket('b', { values: encoding }).put('a', 'x')).rejects.toThrow(refusal);
@@ -237,7 +237,7 @@ describe('what is wrong in a bucket', () => {
     expect(bucket.get('a')).toBe('1');
   });
 
-  it('is no encoding with a state of its own', async () => {
+  it('accepts a custom encoding that has its own state', async () => {
     class Reversed {
       readonly #by = 255;
       encode(value: number): Uint8Array {
@@ -256,8 +256,8 @@ describe('what is wrong in a bucket', () => {
   });
 });
 
-describe('what is wrong in a read, or in long work', () => {
-  it('is a range that says what there is not', () => {
+describe('a read or a long operation', () => {
+  it('rejects a range with an unknown field', () => {
     expect(() => bucket.keys(any({ gtt: 'a' }))).toThrow(/a range has no 'gtt'/);
     expect(() => bucket.entries(any('a'))).toThrow(/a range is an object/);
     expect(() => bucket.approximateBytes(any({ from: 'a' }))).toThrow(/a range has no 'from'/);
@@ -265,7 +265,7 @@ describe('what is wrong in a read, or in long work', () => {
     expect([...bucket.keys(any({ gt: undefined, lt: 'b' }))]).toEqual(['a']);
   });
 
-  it.each([['no'], [1], [null]])('is a direction that is none: %j', async (reverse) => {
+  it.each([['no'], [1], [null]])('rejects a `reverse` that is not a boolean: %j', async (reverse) => {
     const refusal = /^reverse is true or false, not /;
     expect(() => bucket.keys(any({ reverse }))).toThrow(refusal);
     await expect(bucket.count(any({ reverse }))).rejects.toThrow(refusal);
@@ -273,12 +273,12 @@ describe('what is wrong in a read, or in long work', () => {
     expect([...bucket.keys(any({ reverse: undefined }))]).toEqual(['a', 'b']);
   });
 
-  it('is a list of keys that is none', () => {
+  it('rejects a key list that is not an array', () => {
     expect(() => bucket.getMany(any('ab'))).toThrow("keys are an array, not 'ab'");
     expect(() => bucket.getMany(any(undefined))).toThrow('keys are an array, not undefined');
   });
 
-  it('is an option of long work that there is not', async () => {
+  it('rejects an unknown option', async () => {
     const options = any({ onprogress: () => {} });
     await expect(db.compact(options)).rejects.toThrow(
       /^compact has no 'onprogress': there are signal, onPro/,
@@ -291,7 +291,7 @@ describe('what is wrong in a read, or in long work', () => {
     expect(bucket.get('a')).toBe('1');
   });
 
-  it('is no signal of another realm or library', async () => {
+  it('accepts an abort signal from another realm or library', async () => {
     const own = new AbortController();
     const { signal } = own;
     const foreign = {
@@ -312,7 +312,7 @@ describe('what is wrong in a read, or in long work', () => {
     await expect(bucket.count(any({ signal: foreign }))).rejects.toThrow('enough');
   });
 
-  it('is a signal or a callback that is none', async () => {
+  it('rejects an invalid signal or callback', async () => {
     expect(() => bucket.keys(any({ signal: 5 }))).toThrow('signal is an AbortSignal, not 5');
     await expect(db.compact(any({ signal: {} }))).rejects.toThrow('signal is an AbortSignal, not an object');
     await expect(db.compact(any({ onProgress: 1 }))).rejects.toThrow('onProgress is a function, not 1');
@@ -322,7 +322,7 @@ describe('what is wrong in a read, or in long work', () => {
     expect(bucket.get('a')).toBe('1');
   });
 
-  it('is a read of a snapshot that was released', () => {
+  it('rejects a released snapshot', () => {
     const snapshot = db.snapshot();
     const past = snapshot.bucket('b');
     snapshot.release();
@@ -330,7 +330,7 @@ describe('what is wrong in a read, or in long work', () => {
     expect(() => past.entries()).toThrow(expect.objectContaining({ code: 'RELEASED' }));
   });
 
-  it('is a read of a cursor that stands nowhere', () => {
+  it('rejects a cursor that is not on a key', () => {
     using cursor = bucket.cursor();
     expect(() => cursor.key).toThrow(expect.objectContaining({ code: 'INVALID' }));
   });

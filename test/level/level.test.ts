@@ -9,7 +9,7 @@ import { EnvelopeLevel } from '../../src/embedded/level/index.ts';
 import { open } from '../../src/index.ts';
 import { EngineRig } from '../embedded/rig.ts';
 
-/** Arrays, numbers and texts as keys that are in order as bytes: an encoding of the Level ecosystem. */
+/** An order-preserving key encoding from the Level ecosystem, for arrays, numbers and strings. */
 const charwise = createRequire(import.meta.url)('charwise') as {
   readonly encode: (key: unknown) => string;
   readonly decode: (key: string) => unknown;
@@ -31,7 +31,7 @@ afterEach(async () => {
 });
 
 describe('a Level database', () => {
-  it('is the bucket of a store, which both doors see', async () => {
+  it("shares a bucket with the store's own API", async () => {
     await db.put('a', '1');
     await db.batch([{ type: 'put', key: 'b', value: '2' }], { sync: true });
     expect(db.getSync('a')).toBe('1');
@@ -49,7 +49,7 @@ describe('a Level database', () => {
     expect(await users.get('alice')).toEqual({ score: 100 });
     expect(users.location).toBeNull();
     await users.close();
-    // Closed as a database of Level; the store is not.
+    // Closing the Level database leaves the store open.
     expect(store.bucket('users', { values: 'json' }).get('alice')).toEqual({ score: 100 });
     await users.open();
     expect(await users.keys().all()).toEqual(['alice']);
@@ -59,7 +59,7 @@ describe('a Level database', () => {
     await expect(users.open()).rejects.toMatchObject({ code: 'LEVEL_DATABASE_NOT_OPEN' });
   });
 
-  it('says who holds a directory that another has open', async () => {
+  it('names the holder of a locked directory', async () => {
     await db.open();
     const other = new EnvelopeLevel(directory);
     await expect(other.open()).rejects.toMatchObject({
@@ -74,7 +74,7 @@ describe('a Level database', () => {
     await other.close();
   });
 
-  it('lets go of its directory when it cannot be opened', async () => {
+  it('unlocks its directory when opening fails', async () => {
     const other = join(directory, 'other');
     const wrong = new EnvelopeLevel(other, { bucket: 'not a name' });
     await expect(wrong.open()).rejects.toMatchObject({
@@ -86,7 +86,7 @@ describe('a Level database', () => {
     await right.close();
   });
 
-  it('says where damage is, and never takes it for a value that is not there', async () => {
+  it('reports damage with its location, never as a missing value', async () => {
     await db.put('a', 'x'.repeat(100));
     await db.put('b', 'y'.repeat(100));
     await db.database?.flush();
@@ -105,7 +105,7 @@ describe('a Level database', () => {
     await expect(db.iterator().all()).rejects.toMatchObject(damage);
   });
 
-  it('names the limit that an input breaks', async () => {
+  it('names the limit that an input exceeds', async () => {
     const long = 'x'.repeat(65_537);
     await expect(db.put(long, '')).rejects.toMatchObject({
       code: 'LEVEL_INVALID_KEY',
@@ -122,7 +122,7 @@ describe('a Level database', () => {
     expect(() => new EnvelopeLevel('')).toThrow(TypeError);
   });
 
-  it('ends an iteration that leaves its range, and goes on from where it was sought', async () => {
+  it('ends an iterator that seeks out of range, and resumes at a later seek', async () => {
     await db.batch(['a', 'b', 'c', 'd'].map((key) => ({ type: 'put', key, value: key })));
     const iterator = db.keys({ gte: 'b', lt: 'd' });
     iterator.seek('a');
@@ -151,7 +151,7 @@ describe('a Level database', () => {
     ]);
   });
 
-  it('deletes what a snapshot saw, within a limit, and nothing that came later', async () => {
+  it('clears only the keys of a snapshot, up to a limit', async () => {
     const keys = Array.from({ length: 2500 }, (_none, n) => `k${String(n).padStart(4, '0')}`);
     await db.batch(keys.map((key) => ({ type: 'put', key, value: '1' })));
     const snapshot = db.snapshot();
@@ -165,7 +165,7 @@ describe('a Level database', () => {
     await snapshot.close();
   });
 
-  it('takes no snapshot and no sublevel of another database', async () => {
+  it('rejects a snapshot or sublevel of another database', async () => {
     const other = new EnvelopeLevel(join(directory, 'other'));
     await other.open();
     await db.open();
@@ -180,7 +180,7 @@ describe('a Level database', () => {
     await other.close();
   });
 
-  it('estimates what a range takes, also before it has opened', async () => {
+  it('estimates the size of a range, even while still opening', async () => {
     const value = 'v'.repeat(1000);
     const early = db.approximateSize('a', 'z');
     expect(await early).toBe(0);
@@ -198,7 +198,7 @@ describe('a Level database', () => {
     await expect(db.approximateSize('a', 'z')).rejects.toMatchObject({ code: 'LEVEL_DATABASE_NOT_OPEN' });
   });
 
-  it('gives others their turn, whoever reads one thing after the other', async () => {
+  it('yields to the event loop during consecutive reads', async () => {
     await db.batch(Array.from({ length: 3000 }, (_none, n) => ({ type: 'put', key: `k${n}`, value: 'v' })));
     const turnsOf = async (task: () => Promise<unknown>): Promise<number> => {
       let turns = 0;
@@ -240,7 +240,7 @@ describe('a Level database', () => {
 });
 
 describe('packages of the Level ecosystem', () => {
-  it('read streams of it', async () => {
+  it('can stream its entries', async () => {
     const users = db.sublevel<string, number>('users', { valueEncoding: 'json' });
     for (const [key, value] of Object.entries({ carol: 3, alice: 1, bob: 2 })) await users.put(key, value);
     await db.put('else', 'where');
@@ -253,7 +253,7 @@ describe('packages of the Level ecosystem', () => {
     ]);
   });
 
-  it('encode its keys', async () => {
+  it('can encode its keys', async () => {
     const events = db.sublevel<unknown, string>('events', { keyEncoding: charwise as never });
     const keys = [['a', 10], ['a', 9], ['b', -1], 7, true];
     await events.batch(keys.map((key) => ({ type: 'put', key, value: 'v' })));
@@ -273,7 +273,7 @@ describe('a Level database over a simulated disk', () => {
     return new EnvelopeLevel(new Database(rig.mustOpen(), null, () => {}));
   }
 
-  /** The world goes on while a promise is waited for. */
+  /** Runs the simulation until the promise settles. */
   async function settled<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false;
     const settle = (): void => {
@@ -287,7 +287,7 @@ describe('a Level database over a simulated disk', () => {
     return promise;
   }
 
-  it('tells that a sync has failed, takes no further write, and is read all the same', async () => {
+  it('reports a failed sync, refuses further writes and keeps serving reads', async () => {
     const level = opened();
     await settled(level.put('a', '1', { sync: true }));
     rig.disk.failSync({ kind: 'log', seen: 'at-crash' });
@@ -301,19 +301,19 @@ describe('a Level database over a simulated disk', () => {
     expect(await settled(opened().get('a'))).toBe('1');
   });
 
-  it('tells that a table cannot be read', async () => {
+  it('reports an unreadable table', async () => {
     const level = opened();
     await settled(level.put('a', '1'));
     await settled(level.database?.flush() ?? Promise.reject());
     for (const read of [() => level.get('a'), () => level.has('a'), () => level.values().next()]) {
-      // A read that fails for once is tried again, up to five times.
+      // The store tries a failing read five times.
       for (let tries = 0; tries < 5; tries++) rig.disk.failRead({ kind: 'table' });
       await expect(settled<unknown>(read())).rejects.toMatchObject({ code: 'LEVEL_IO_ERROR' });
     }
     expect(level.getSync('a')).toBe('1');
   });
 
-  it('keeps what was written with `sync` when it loses its power, and of the rest a beginning', async () => {
+  it('keeps all `sync` writes and a prefix of the others across a power failure', async () => {
     let durable = 0;
     let written = 0;
     for (let round = 0; round < 10; round++) {

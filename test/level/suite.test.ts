@@ -9,25 +9,25 @@ import type { OpenOptions } from '../../src/embedded/open_options.ts';
 import { EngineRig } from '../embedded/rig.ts';
 import { TapeTests } from './tape.ts';
 
-/** The tests that the authors of `abstract-level` hold each of its implementations to. */
+/** The compliance suite of `abstract-level`. */
 const suite = createRequire(import.meta.url)('abstract-level/test') as (options: {
   readonly test: TapeTests['test'];
   readonly factory: (options?: object) => EnvelopeLevel;
 }) => void;
 
-/** Takes little room. As an option of the constructor that would show, and the suite looks. */
+/** Keeps the store small. It is a subclass because the suite inspects the constructor's options. */
 class SmallLevel extends EnvelopeLevel {
   override _open(options: OpenOptions): Promise<void> {
     return super._open({ ...options, segmentBytes: 64 * 1024 });
   }
 }
 
-/** What it has asked of version 3.1.1, of a database that can do all of it and of a sublevel: fewer were not asked. */
+/** Lower bounds from version 3.1.1 of the suite, so that silently skipped tests are noticed. */
 const TESTS = 1500;
 const ASSERTIONS = 5100;
 
 describe("abstract-level's suite, over files", () => {
-  // Each test makes a store of its own: on a disk, their syncs would take minutes.
+  // Each test creates a store, and their syncs would take minutes on a real disk.
   const root = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'envelopedb-level-'));
   const tests = new TapeTests();
   let stores = 0;
@@ -38,7 +38,7 @@ describe("abstract-level's suite, over files", () => {
     factory: (options) => new SmallLevel(join(root, String(stores++)), options),
   });
 
-  it('was asked all of it', () => {
+  it('ran the whole suite', () => {
     expect(tests.count).toBeGreaterThanOrEqual(TESTS);
     expect(tests.assertions).toBeGreaterThanOrEqual(ASSERTIONS);
   });
@@ -71,7 +71,7 @@ describe("abstract-level's suite, over a bucket of a store on a simulated disk",
     factory: (options) => new EnvelopeLevel(database, { ...options, bucket: `b${buckets++}` }),
   });
 
-  it('was asked all of it, and has gone through flushes and merges', () => {
+  it('ran the whole suite, with flushes and compactions', () => {
     expect(tests.count).toBeGreaterThanOrEqual(TESTS);
     expect(tests.assertions).toBeGreaterThanOrEqual(ASSERTIONS);
     expect(database.stats().merges).toBeGreaterThan(0);

@@ -1,13 +1,10 @@
-/**
- * Runs tests that are written for tape as tests of vitest: each is one of them, and fails with all of its assertions that do
- * not hold.
- */
+/** Runs tape tests under vitest. Each becomes one vitest test, which reports all of its failed assertions. */
 import tape from 'tape';
 import { it } from 'vitest';
 
 type TapeBody = (t: unknown) => unknown;
 
-/** A row of tape's stream of objects; only those of the type `assert` have `ok`. */
+/** A row of tape's object stream. Only rows of type `assert` have `ok`. */
 interface Row {
   readonly type: string;
   readonly ok?: boolean;
@@ -18,12 +15,12 @@ interface Row {
   readonly error?: unknown;
 }
 
-/** Counts what its tests have asserted. */
+/** Registers tape tests and counts their assertions. */
 export class TapeTests {
   count = 0;
   assertions = 0;
 
-  /** What a suite for tape is given in place of `test`. */
+  /** The replacement for tape's `test` function. */
   readonly test = Object.assign(
     (name: string, ...rest: unknown[]): void => {
       const body = rest.pop() as TapeBody;

@@ -1,6 +1,6 @@
 /**
- * A cluster of consensus cores over logs in memory, driven by hand: time moves when the test says so, messages wait in
- * `inbox` until they are delivered, entries become durable when `sync` is called.
+ * A manually driven cluster of Raft nodes with in-memory logs. The test advances time, delivers the messages in `inbox`, and
+ * makes entries durable with `sync`.
  */
 import type { Random } from '../../src/io/random.ts';
 import { type LogDamage, NO_DAMAGE } from '../../src/log/damage.ts';
@@ -14,7 +14,7 @@ import { Raft } from '../../src/raft/raft.ts';
 import type { RaftLog } from '../../src/raft/raft_log.ts';
 
 export class MemoryLog implements RaftLog {
-  /** The entry at `#baseIndex` is the last that was compacted. */
+  /** Index of the last compacted entry. */
   #baseIndex: Index = 0;
   #baseTerm: Term = 0;
   #entries: Entry[] = [];
@@ -80,7 +80,7 @@ export class MemoryLog implements RaftLog {
     this.durableIndex = this.lastIndex;
   }
 
-  /** What a crash leaves. */
+  /** Drops the unsynced entries, as a crash does. */
   loseUnsynced(): void {
     this.#entries.length = this.durableIndex - this.#baseIndex;
   }
@@ -102,11 +102,11 @@ export class Member {
   raft: Raft;
   durable: HardState = { term: 0, vote: null };
   reads: ReadState[] = [];
-  /** What a snapshot of this node would hold. */
+  /** The index that a snapshot of this node would cover. */
   snapshotIndex: Index = 0;
-  /** As of `snapshotIndex`; null: the group's first. */
+  /** The configuration at `snapshotIndex`; null for the initial one. */
   snapshotConfiguration: Configuration | null = null;
-  /** The snapshot that the node was told to fetch last. */
+  /** The last snapshot offered to this node. */
   offer: SnapshotOffer | null = null;
 
   constructor(id: NodeId, log: MemoryLog, raft: Raft) {
@@ -118,21 +118,21 @@ export class Member {
 
 export const TIMING = { heartbeatMs: 50, electionTimeoutMs: 500 };
 
-/** Draws 0, always, unless the test gives its own: node `id` then campaigns after exactly one election timeout. */
+/** Always draws 0, so a node campaigns after exactly one election timeout. */
 const noJitter: Random = { below: () => 0 };
 
 export class Cluster {
   readonly members: Member[] = [];
   inbox: Mail[] = [];
   nowMs = 0;
-  /** Sees each message as it is sent. */
+  /** Called for each message sent. */
   onSend: (mail: Mail) => void = () => {};
   readonly #random: Random;
   readonly #flow: FlowLimits;
   readonly #clockDriftPpmMax: number | null;
   readonly #voters: readonly NodeId[];
 
-  /** @param joiners Nodes beyond `size` that are in no configuration yet. */
+  /** @param joiners Additional nodes that are not in the configuration yet. */
   constructor(
     size: number,
     random: Random = noJitter,
@@ -160,7 +160,7 @@ export class Cluster {
     return this.member(id).raft;
   }
 
-  /** Collects a node's output: persists at once, queues its mail. */
+  /** Takes a node's output: saves its hard state at once and queues its messages. */
   collect(id: NodeId): void {
     const member = this.member(id);
     const output = member.raft.takeOutput();
@@ -193,7 +193,7 @@ export class Cluster {
     this.collect(mail.to);
   }
 
-  /** Delivers everything, and what follows from it, except what `drop` picks; logs are synced as they grow. */
+  /** Delivers messages and syncs logs until nothing is left to do. Drops the messages that `drop` selects. */
   settle(drop: (mail: Mail) => boolean = () => false): void {
     for (let rounds = 0; rounds < 1000; rounds++) {
       const mails = this.inbox;
@@ -217,7 +217,7 @@ export class Cluster {
     this.settle(drop);
   }
 
-  /** Passes time in heartbeats: the leaders tick and everything is delivered. */
+  /** Advances time by heartbeat intervals. In each, the leaders tick and all messages are delivered. */
   beat(times = 1, drop?: (mail: Mail) => boolean): void {
     for (let i = 0; i < times; i++) {
       this.nowMs += TIMING.heartbeatMs;
@@ -240,7 +240,7 @@ export class Cluster {
     this.inbox = this.inbox.filter((mail) => mail.to !== id);
   }
 
-  /** The node keeps its log only from behind `index`, a snapshot for the rest. */
+  /** Replaces the node's log up to `index` with a snapshot. */
   compact(id: NodeId, index: Index): void {
     const member = this.member(id);
     for (const { kind, payload } of member.log.entries(member.log.firstIndex, index + 1, Infinity)) {
@@ -250,7 +250,7 @@ export class Cluster {
     member.log.compact(index);
   }
 
-  /** The node has fetched what it was offered last, maybe again, and installed it. */
+  /** Installs the last snapshot offered to the node. */
   restore(id: NodeId): void {
     const member = this.member(id);
     if (member.offer === null) throw new Error(`node ${id} was offered no snapshot`);
@@ -263,7 +263,7 @@ export class Cluster {
     this.collect(id);
   }
 
-  /** A node as if it had lived before: in `term`, without a vote, its durable log holding entries of `terms`. */
+  /** Restarts a node in `term`, without a vote, with a durable log whose entries have the given `terms`. */
   startOver(id: NodeId, term: Term, terms: readonly Term[]): void {
     const member = this.member(id);
     for (const [at, entryTerm] of terms.entries()) member.log.append(entryOf(at + 1, entryTerm));
@@ -301,12 +301,12 @@ export class Cluster {
   }
 }
 
-/** Drops what goes to or comes from the given nodes. */
+/** A filter that drops all messages to or from the given nodes. */
 export function cutOff(...ids: NodeId[]): (mail: Mail) => boolean {
   return ({ from, to }) => ids.includes(from) !== ids.includes(to);
 }
 
-/** A command that names its place. */
+/** An entry whose payload names its position in the log. */
 export function entryOf(index: Index, term: Term): Entry {
   return { index, term, kind: EntryKind.Command, payload: new TextEncoder().encode(`e${index}`) };
 }

@@ -27,7 +27,7 @@ const configurations: fc.Arbitrary<Configuration> = fc
 const three = foundingConfiguration([1, 2, 3].map((id) => ({ id, address: `n${id}:1`, identity: 0 })));
 
 describe('a configuration', () => {
-  it('is read as it was written', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(configurations, (configuration) => {
         expect(decodeConfiguration(encodeConfiguration(configuration))).toEqual(configuration);
@@ -35,7 +35,7 @@ describe('a configuration', () => {
     );
   });
 
-  it('is refused when it is cut short or lengthened', () => {
+  it('is rejected when truncated or extended', () => {
     fc.assert(
       fc.property(configurations, fc.nat(), (configuration, at) => {
         const bytes = encodeConfiguration(configuration);
@@ -47,8 +47,8 @@ describe('a configuration', () => {
   });
 });
 
-describe('a change', () => {
-  it('gives a new node a number that none ever had', () => {
+describe('a membership change', () => {
+  it('gives a new node an id that was never used', () => {
     const four = planChange(three, { type: 'add', address: 'n4:1', identity: 7 });
     if (four.type !== 'change') throw new Error(four.type);
     const without = planChange(four.target, { type: 'remove', id: 4 });
@@ -59,7 +59,7 @@ describe('a change', () => {
     });
   });
 
-  it('takes the same node under the same identity once, and no other under its address', () => {
+  it('adds the same node only once, and refuses another identity at its address', () => {
     const add = { type: 'add', address: 'n4:1', identity: 7 } as const;
     const four = planChange(three, add);
     if (four.type !== 'change') throw new Error(four.type);
@@ -70,7 +70,7 @@ describe('a change', () => {
     });
   });
 
-  it('keeps the last voter', () => {
+  it('refuses to remove the last voter', () => {
     const one = foundingConfiguration([{ id: 1, address: 'n1:1', identity: 0 }]);
     expect(planChange(one, { type: 'remove', id: 1 })).toEqual({
       type: 'invalid',
@@ -78,7 +78,7 @@ describe('a change', () => {
     });
   });
 
-  it('of the voters goes through both halves, and keeps the address of who leaves until it has left', () => {
+  it("of voters uses a joint configuration that keeps the leaving member's address", () => {
     const change = planChange(three, { type: 'remove', id: 2 });
     if (change.type !== 'change') throw new Error(change.type);
     const joint = firstStepTo(change.target, three);
@@ -93,11 +93,11 @@ describe('a change', () => {
   });
 });
 
-describe('addresses that members were given later', () => {
+describe('address overrides', () => {
   const [one, two] = [1, 2].map((id) => ({ id, address: `n${id}:1`, identity: id }));
   const before = foundingConfiguration([one, two].flatMap((member) => member ?? []));
 
-  it('take the place of those in a configuration, and go into the next one', () => {
+  it('replace the addresses in a configuration and carry over to the next', () => {
     const moved = readdressed(before, new Map([[2, 'm2:1']]));
     expect(moved).toEqual({ ...before, members: [one, { ...two, address: 'm2:1' }] });
     const added = planChange(moved, { type: 'add', address: 'n3:1', identity: 3 });
@@ -108,13 +108,13 @@ describe('addresses that members were given later', () => {
     ]);
   });
 
-  it('leave a configuration that has them as it is', () => {
+  it('return the same configuration if it already has those addresses', () => {
     expect(readdressed(before, new Map([[2, 'n2:1']]))).toBe(before);
     expect(readdressed(before, new Map([[9, 'n9:1']]))).toBe(before);
   });
 });
 
-it('reads a configuration of 31 members, and none of a later version', () => {
+it('decodes a configuration of 31 members, and rejects a later format version', () => {
   const members = Array.from({ length: 31 }, (_none, at) => ({
     id: at + 1,
     address: `a:${at + 1}`,

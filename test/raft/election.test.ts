@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Cluster, cutOff, type Mail, TIMING } from './cluster.ts';
 
-/** Pre-votes that node 3 is asked for. */
+/** Counts the pre-vote requests sent to node 3. */
 function countAsks(cluster: Cluster): { count: number } {
   const asks = { count: 0 };
   cluster.onSend = ({ to, message }) => {
@@ -10,7 +10,7 @@ function countAsks(cluster: Cluster): { count: number } {
   return asks;
 }
 
-/** Nearly two election timeouts, in which these nodes act when they are due. */
+/** Advances time by nearly two election timeouts, ticking the given nodes when they are due. */
 function pass(cluster: Cluster, nodes: readonly number[], drop: (mail: Mail) => boolean): void {
   for (const until = cluster.nowMs + 1.9 * TIMING.electionTimeoutMs; cluster.nowMs < until; ) {
     cluster.nowMs++;
@@ -29,9 +29,9 @@ describe('election', () => {
     expect(cluster.member(3).log.terms()).toEqual([1]);
   });
 
-  it('refuses to go on when the leader knows entries of it that its log does not hold', () => {
+  it('fails a node whose log lacks entries that it acknowledged', () => {
     const cluster = new Cluster(3);
-    // As a node finds itself whose disk was taken: told of a commit that it had acknowledged itself.
+    // As after a wiped disk: the heartbeat commits an index that this node acknowledged and no longer has.
     const heartbeat = { type: 'heartbeat', term: 1, commitIndex: 7, round: 1, sentAtMs: 0 } as const;
     expect(() => cluster.deliver({ from: 1, to: 2, message: heartbeat })).toThrow(
       expect.objectContaining({
@@ -68,11 +68,11 @@ describe('election', () => {
     expect(cluster.raft(1).term).toBe(1);
   });
 
-  it('does not hear out a candidate while the leader is alive: stickiness', () => {
+  it('ignores a candidate while the leader is alive: stickiness', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.beat(2);
-    // A candidate that skipped the pre-vote, as an old one of a later term might look.
+    // A vote request of a later term, without a pre-vote.
     const { lastIndex, lastTerm } = cluster.member(3).log;
     cluster.deliver({
       from: 3,
@@ -83,7 +83,7 @@ describe('election', () => {
     expect(cluster.inbox).toEqual([]);
   });
 
-  it('campaigns against a leader whose connection is lost as early as promised, one node after the other', () => {
+  it('staggers campaigns after the connection to the leader is lost, starting when the lease promise ends', () => {
     for (let draw = 0; draw < 50; draw++) {
       let drawn = 37 * draw;
       const cluster = new Cluster(3, { below: (limit) => drawn++ % limit });
@@ -91,7 +91,7 @@ describe('election', () => {
       cluster.beat();
       const heardAtMs = cluster.nowMs;
       const follower = cluster.raft(2);
-      // Another peer's connection says nothing of the leader.
+      // Losing a connection to another peer changes nothing.
       const before = follower.deadlineMs;
       follower.onPeerLost(3);
       expect(follower.deadlineMs).toBe(before);
@@ -101,7 +101,7 @@ describe('election', () => {
       expect(second).toBeGreaterThanOrEqual(TIMING.electionTimeoutMs);
       expect(third).toBeGreaterThanOrEqual((second ?? 0) + TIMING.electionTimeoutMs / 16);
       expect(third).toBeLessThanOrEqual(1.5 * TIMING.electionTimeoutMs);
-      // It lives: as if nothing had been.
+      // The leader is alive, so its heartbeat resets the deadline.
       cluster.beat();
       expect(follower.leader).toBe(1);
       cluster.raft(1).onPeerLost(2);
@@ -109,7 +109,7 @@ describe('election', () => {
     }
   });
 
-  it('asks again soon when one that heard the lost leader later refuses, and has a shorter log itself', () => {
+  it('retries a pre-vote soon when a voter with a shorter log heard the lost leader later', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.beat();
@@ -137,7 +137,7 @@ describe('election', () => {
   it.each([
     ['one of two others', 3],
     ['all others', 5],
-  ])('asks again a few times only, as long as the leader that it lost is heard by %s', (_who, nodes) => {
+  ])('limits its quick pre-vote retries while the lost leader is still heard by %s', (_who, nodes) => {
     const cluster = new Cluster(nodes);
     cluster.elect(1);
     cluster.beat();
@@ -148,7 +148,7 @@ describe('election', () => {
     expect(asks.count).toBe(5);
   });
 
-  it('waits for a leader that was lost and heard again as for any other', () => {
+  it('returns to the normal timeout when a lost leader is heard again', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.raft(2).onPeerLost(1);
@@ -167,7 +167,7 @@ describe('election', () => {
     expect(cluster.raft(1).leader).toBeNull();
   });
 
-  it('votes once a term, and keeps to it after a restart', () => {
+  it('votes once per term, even across a restart', () => {
     const cluster = new Cluster(3);
     cluster.nowMs = 10_000;
     const vote = { type: 'vote', term: 5, lastIndex: 0, lastTerm: 0, transfer: false } as const;
@@ -187,7 +187,7 @@ describe('election', () => {
     cluster.elect(1, cutOff(3));
     cluster.propose(1, 'a');
     cluster.settle(cutOff(3));
-    // Node 3 lacks two entries; nobody has heard of a leader for long.
+    // Node 3 lacks two entries, and no node has heard a leader recently.
     cluster.elect(3);
     expect(cluster.raft(3).role).not.toBe('leader');
     cluster.elect(2);
@@ -212,7 +212,7 @@ describe('election', () => {
     cluster.nowMs += TIMING.electionTimeoutMs;
     cluster.tick(2);
     cluster.settle(cutOff(1));
-    // Node 3 is sticky no longer: it has been silent for as long.
+    // Node 3 has not heard the leader for as long, so it votes.
     expect(cluster.raft(2).role).toBe('leader');
     expect(cluster.raft(2).term).toBe(2);
     cluster.inbox = [];
@@ -223,7 +223,7 @@ describe('election', () => {
 });
 
 describe('a group of one', () => {
-  it('is led only when its own vote is durable: a crash before that must not leave a term with two leaderships', () => {
+  it('leads only once its own vote is durable, so that a crash cannot make it lead a term twice', () => {
     const cluster = new Cluster(1);
     const raft = cluster.raft(1);
     raft.tick(0);

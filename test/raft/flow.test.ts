@@ -25,7 +25,7 @@ function appendsTo(cluster: Cluster, id: number): Mail[] {
 }
 
 describe('flow control', () => {
-  it('commits at the pace of the majority while a follower answers nothing, and keeps a bounded number on the way', () => {
+  it('commits with the majority and bounds the appends in flight while one follower is silent', () => {
     const cluster = smallCluster();
     const held: Mail[] = [];
     const hold = (mail: Mail): boolean => {
@@ -44,7 +44,7 @@ describe('flow control', () => {
     expect(cluster.member(3).log.lastIndex).toBe(51);
   });
 
-  it('keeps a bounded number of bytes on the way to a follower, in appends of a bounded size', () => {
+  it('bounds the bytes in flight to a follower and the size of each append', () => {
     const cluster = smallCluster();
     for (let n = 0; n < 100; n++) cluster.raft(1).propose(new Uint8Array(10));
     cluster.collect(1);
@@ -56,7 +56,7 @@ describe('flow control', () => {
     expect(cluster.raft(1).commitIndex).toBe(101);
   });
 
-  it('makes a bounded number of appends in a turn, of a bounded number of entries, however short they are', () => {
+  it('bounds the appends per turn and the entries per append, even for tiny entries', () => {
     const flow = { ...DEFAULT_FLOW, appendEntriesMax: 8, appendsPerTurnMax: 3 };
     const cluster = smallCluster(flow);
     const raft = cluster.raft(1);
@@ -73,17 +73,17 @@ describe('flow control', () => {
       return { counts, arrays: arrays.size, isUnfinished };
     };
     const full = [8, 8, 8];
-    // What both are sent is read once.
+    // Both followers share one read of the log.
     expect(turn()).toEqual({ counts: { 2: full, 3: full }, arrays: 3, isUnfinished: true });
     expect(turn()).toEqual({ counts: { 2: full, 3: full }, arrays: 3, isUnfinished: true });
     expect(turn()).toEqual({ counts: { 2: [8, 4], 3: [8, 4] }, arrays: 2, isUnfinished: false });
     expect(turn()).toEqual({ counts: { 2: [], 3: [] }, arrays: 0, isUnfinished: false });
-    // No turn is made for nothing.
+    // The leader requests no extra turn when it has nothing more to send.
     for (let n = 0; n < 24; n++) raft.propose(new Uint8Array(0));
     expect(turn()).toEqual({ counts: { 2: full, 3: full }, arrays: 3, isUnfinished: false });
   });
 
-  it('refuses proposals when too much is not committed, and takes them again when it is', () => {
+  it('refuses proposals while too many bytes are uncommitted, and accepts them again after a commit', () => {
     const cluster = smallCluster();
     const raft = cluster.raft(1);
     for (let n = 0; n < 10; n++) expect(typeof raft.propose(new Uint8Array(100))).toBe('number');
@@ -97,13 +97,13 @@ describe('flow control', () => {
     expect(typeof raft.propose(new Uint8Array(1000))).toBe('number');
   });
 
-  it('takes one proposal that is larger than the bound, alone', () => {
+  it('accepts a single proposal that exceeds the limit', () => {
     const raft = smallCluster().raft(1);
     expect(typeof raft.propose(new Uint8Array(5000))).toBe('number');
     expect(raft.propose(new Uint8Array(1))).toBe('overloaded');
   });
 
-  it('sends nothing but heartbeats to a follower that is gone', () => {
+  it('sends only heartbeats to an unreachable follower', () => {
     const cluster = smallCluster();
     cluster.raft(1).onPeerReset(3);
     cluster.collect(1);
@@ -120,11 +120,11 @@ describe('flow control', () => {
     expect(cluster.raft(1).commitIndex).toBe(51);
   });
 
-  it('does not repeat an offer because it was answered with what was known', () => {
+  it('does not repeat a snapshot offer at once after an acknowledgement without progress', () => {
     const progress = new Progress({ flow: SMALL, probeMinMs: 50, probeMaxMs: 200 }, 10, 0);
     progress.onAccepted(4, 0);
     progress.onSnapshotOffered(0);
-    // As a follower does whose log is damaged behind that: it has all of it committed, and can read no more.
+    // A follower whose log is damaged after this index acknowledges it again and again.
     expect(progress.onAccepted(4, 1)).toBe(false);
     expect(progress.canSend).toBe(false);
     progress.onHeartbeatReply(49);
@@ -136,7 +136,7 @@ describe('flow control', () => {
     expect(progress).toMatchObject({ state: 'replicate', nextIndex: 10, canSend: true });
   });
 
-  it('repeats a probe that is not answered more and more seldom', () => {
+  it('backs off between repetitions of an unanswered probe', () => {
     const cluster = smallCluster();
     cluster.raft(1).onPeerReset(3);
     cluster.collect(1);
@@ -152,14 +152,14 @@ describe('flow control', () => {
     // The first repetition came at the first heartbeat.
     expect(gaps.slice(0, 3)).toEqual([100, 200, 400]);
     expect(gaps.slice(3).every((gap) => gap === TIMING.electionTimeoutMs)).toBe(true);
-    // And the first answer ends the waiting.
+    // The first reply ends the backoff.
     cluster.beat(11);
     expect(cluster.member(3).log.lastIndex).toBe(cluster.member(1).log.lastIndex);
   });
 });
 
-describe('the count of what is not committed', () => {
-  it('is the sum of the sizes behind the last committed index', () => {
+describe('the count of uncommitted bytes', () => {
+  it('is the sum of the sizes after the commit index', () => {
     fc.assert(
       fc.property(
         fc.nat(100),

@@ -1,4 +1,4 @@
-/** Messages in words, for transcripts. Places in a log are written `index/term`. */
+/** Formats messages for transcripts. Log positions are written `index/term`. */
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import { type Configuration, decodeConfiguration } from '../../src/raft/configuration.ts';
 import type { Message } from '../../src/raft/message.ts';
@@ -52,7 +52,7 @@ export function payloadText(kind: EntryKind, payload: Uint8Array): string {
   return new TextDecoder().decode(payload);
 }
 
-/** The voters, `from` which voters if it is joint, and who learns. */
+/** Lists the voters, the outgoing voters (after `from`) and the learners. */
 export function configurationText({ voters, outgoing, learners }: Configuration): string {
   let text = voters.join(' ') || 'nobody';
   if (outgoing.length > 0) text += ` from ${outgoing.join(' ')}`;

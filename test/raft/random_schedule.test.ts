@@ -4,8 +4,8 @@ import { limitMs, runs } from '../long.ts';
 import { Cluster, type Mail, TIMING } from './cluster.ts';
 
 /**
- * Any order of deliveries, losses, repetitions, timeouts, syncs, crashes and proposals keeps the safety properties of
- * figure 3.2 of the thesis. Pure core, no simulator: a counterexample is a short list of steps.
+ * Any order of deliveries, losses, duplicates, timeouts, syncs, crashes and proposals preserves the safety properties of
+ * figure 3.2 of the thesis. The test drives Raft directly, so a counterexample is a short list of steps.
  */
 type Step =
   | { readonly do: 'deliver' | 'lose' | 'repeat'; readonly at: number }
@@ -107,7 +107,7 @@ class Run {
         cluster.collect(step.node);
         break;
       case 'compact': {
-        // Only what is committed and durable is in a snapshot.
+        // A snapshot covers only committed, durable entries.
         const { raft, log } = cluster.member(step.node);
         const index = Math.min(raft.commitIndex, log.durableIndex);
         if (index >= log.firstIndex) cluster.compact(step.node, index);

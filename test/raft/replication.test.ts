@@ -19,7 +19,7 @@ describe('replication', () => {
     expect(cluster.raft(1).commitIndex).toBe(2);
   });
 
-  it('commits by the followers alone while the leader still syncs', () => {
+  it("commits with the followers' copies while the leader is still syncing", () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.propose(1, 'a');
@@ -31,7 +31,7 @@ describe('replication', () => {
     expect(cluster.raft(1).commitIndex).toBe(2);
   });
 
-  it('sends what a turn has gathered as one append a follower', () => {
+  it('sends one append per follower for all proposals of a turn', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const raft = cluster.raft(1);
@@ -56,13 +56,13 @@ describe('replication', () => {
     cluster.elect(2, cutOff(1));
     expect(cluster.member(1).log.terms()).toEqual([1, 1]);
     expect(cluster.member(3).log.terms()).toEqual([1, 2]);
-    // Node 2's no-op of term 2 was committed by 2 and 3, so node 1's entry must go.
+    // Nodes 2 and 3 committed the no-op of term 2, so node 1's entry must be overwritten.
     cluster.inbox = [];
     cluster.beat(3);
     expect(cluster.member(1).log.terms()).toEqual([1, 2]);
   });
 
-  it('brings a follower with a long divergent log back to the leader in few round trips', () => {
+  it('repairs a long divergent log in few round trips', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     for (let i = 0; i < 200; i++) cluster.propose(1, `lost${i}`);
@@ -93,7 +93,7 @@ describe('replication', () => {
     expect(cluster.member(2).log.terms()).toEqual([1, 1, 1]);
   });
 
-  it('takes no commit index beyond the last entry that it knows to match', () => {
+  it('commits nothing beyond the last entry known to match', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.deliver({
@@ -104,7 +104,7 @@ describe('replication', () => {
     expect(cluster.raft(2).commitIndex).toBe(1);
   });
 
-  it('starts again from what is known after a connection was lost', () => {
+  it('resends from the match index after a lost connection', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.propose(1, 'a');
@@ -129,7 +129,7 @@ describe('replication', () => {
 });
 
 describe('reads', () => {
-  it('are confirmed by a majority that answers a heartbeat sent after they came', () => {
+  it('are confirmed when a majority answers a heartbeat sent after they arrived', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.raft(1).readIndex(7, 'round', cluster.nowMs);
@@ -164,7 +164,7 @@ describe('reads', () => {
     expect(cluster.member(1).reads).toEqual([{ id: 3, index: null }]);
   });
 
-  it('share one round: those that come while it is out wait for the next', () => {
+  it('share a round, and wait for the next if one is in flight', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const raft = cluster.raft(1);
@@ -179,7 +179,7 @@ describe('reads', () => {
     expect(cluster.member(1).reads.map(({ id }) => id)).toEqual([1, 2, 3]);
   });
 
-  it('survive a lost round at the next heartbeat', () => {
+  it('are confirmed by the next heartbeat if their round is lost', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.raft(1).readIndex(1, 'round', cluster.nowMs);

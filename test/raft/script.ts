@@ -1,45 +1,42 @@
 /**
- * Plays a script against a cluster of consensus cores and writes down what happens: commands are lines that begin with
- * `> `, comments begin with `#`, and what follows a command is what it caused. The transcript of a script that was
- * written by hand must come out as it stands in the file.
+ * Plays a script against a cluster of Raft nodes and returns the transcript. Commands start with `> `, comments start with
+ * `#`, and the lines after a command show its effects. The transcript must equal the script file.
  *
- * Time, deliveries and syncs only happen when the script says so. A message stays on its way until it is delivered or
- * dropped; `settle` delivers everything, syncs all logs, and shows only what became of the nodes.
+ * Time, deliveries and syncs happen only on command. A message stays in flight until it is delivered or dropped. `settle`
+ * delivers all messages, syncs all logs, and prints only the nodes' state changes.
  *
- * | command                    | what it does                                                                          |
- * | -------------------------- | ------------------------------------------------------------------------------------- |
- * | `cluster N [drift PPM]`    | begins with N new nodes; with leases, for clocks that drift by PPM at most             |
- * | `cluster N joiners K`      | K more nodes wait to be told who belongs to their group                                |
- * | `given ID TERM: T T T`     | node ID starts over in TERM, its durable log holding entries of these terms           |
- * | `campaign ID`              | election timeouts pass for all, only ID notices                                       |
- * | `elect ID`                 | `campaign ID` and `settle`                                                            |
- * | `barge A B TERM`           | node B gets a vote request of node A that skipped the pre-vote                        |
- * | `append A B TERM I/T C: T T` | node B gets an append of node A: after I/T, commit index C, entries of these terms |
- * | `member ID add`            | node ID is asked to add a node, which gets the next number                             |
- * | `member ID remove|promote X` | node ID is asked to remove or promote node X                                         |
- * | `members`                  | shows which configuration each node goes by                                            |
- * | `transfer ID [TO]`         | node ID is asked to hand leadership over                                              |
- * | `compact ID INDEX`         | node ID keeps its log from behind INDEX, and a snapshot of what is before             |
- * | `restore ID`               | node ID installs the snapshot that it was offered last                                |
- * | `wait MS`, `tick ID`       | time passes; node ID looks at its clock                                               |
- * | `beat [N]`                 | N heartbeat intervals pass: leaders tick, everything settles                          |
- * | `propose ID TEXT`          | node ID is asked to order a command                                                   |
- * | `read ID NUMBER [lease]`   | node ID is asked for the right to read, by a round or by its lease                    |
- * | `sync ID [INDEX]`          | the log becomes durable (up to INDEX)                                                 |
- * | `crash ID`                 | the node loses what is not durable, and starts again                                  |
- * | `deliver [A->B]`           | delivers what is on its way now (on one link), in order                               |
- * | `drop [A->B]`, `repeat A->B` | loses it; sends it a second time                                                    |
- * | `settle [without ID ...]`  | see above; all messages to and from the others are lost                               |
- * | `cut ID ...`, `heal`       | from here on `settle` and `beat` lose messages between these nodes and the others     |
- * | `reset A B`                | node A learns that what it sent to B may be lost                                      |
- * | `status`, `logs`, `inbox`  | shows roles; logs, as `index/term`, `*` behind what is durable; messages on their way |
+ * `cluster N [drift PPM]`       starts N nodes; `drift` enables leases with that bound on clock drift
+ * `cluster N joiners K`         also starts K nodes that are not members yet
+ * `given ID TERM: T T T`        restarts node ID in TERM, with a durable log of entries of these terms
+ * `campaign ID`                 lets the election timeout pass for all nodes, and ticks only ID
+ * `elect ID`                    `campaign ID`, then `settle`
+ * `barge A B TERM`              gives node B a vote request from A, without a pre-vote
+ * `append A B TERM I/T C: T T`  gives node B an append from A: after I/T, commit index C, entries of these terms
+ * `member ID add`               asks node ID to add a node with the next id
+ * `member ID remove|promote X`  asks node ID to remove or promote node X
+ * `members`                     shows each node's active configuration
+ * `transfer ID [TO]`            asks node ID to transfer leadership
+ * `compact ID INDEX`            replaces the log of node ID up to INDEX with a snapshot
+ * `restore ID`                  installs the last snapshot offered to node ID
+ * `wait MS`, `tick ID`          advances time; lets node ID check its timers
+ * `beat [N]`                    passes N heartbeat intervals, ticking the leaders and settling
+ * `propose ID TEXT`             proposes a command on node ID
+ * `read ID NUMBER [lease]`      requests a read index on node ID, by a round or by the lease
+ * `sync ID [INDEX]`             makes the log durable (up to INDEX)
+ * `crash ID`                    restarts the node, dropping its unsynced entries
+ * `deliver [A->B]`              delivers the messages now in flight (on one link), in order
+ * `drop [A->B]`, `repeat A->B`  drops those messages; duplicates them
+ * `settle [without ID ...]`     see above; drops all messages to and from the named nodes
+ * `cut ID ...`, `heal`          partitions these nodes from the others in `settle` and `beat`; ends the partition
+ * `reset A B`                   tells node A that its messages to B may be lost
+ * `status`, `logs`, `inbox`     shows roles; logs as `index/term`, with `*` after the durable part; messages in flight
  */
 import { EntryKind } from '../../src/log/entry.ts';
 import type { MembershipChange } from '../../src/raft/membership_change.ts';
 import { Cluster, cutOff, entryOf, type Mail, type Member, TIMING } from './cluster.ts';
 import { configurationText, messageText, payloadText } from './message_text.ts';
 
-/** What was last said of a node. */
+/** A node's state as last printed. */
 interface Seen {
   role: string;
   term: number;
@@ -219,7 +216,7 @@ class Player {
     this.#cluster.collect(id);
   }
 
-  /** A vote request out of nowhere, as of a node that skips the pre-vote. */
+  /** Injects a vote request without a preceding pre-vote. */
   #barge(from: number, to: number, term: number): void {
     const { lastIndex, lastTerm } = this.#cluster.member(from).log;
     this.#cluster.deliver({
@@ -255,7 +252,7 @@ class Player {
     this.#said = said;
   }
 
-  /** What is on its way, on one link or on all, in the order in which it was sent. */
+  /** Removes and returns the messages in flight, on one link or on all, in sending order. */
   #take(link: string | undefined): Mail[] {
     const [from, to] = link?.split('->').map(number) ?? [null, null];
     const taken: Mail[] = [];

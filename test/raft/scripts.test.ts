@@ -1,6 +1,6 @@
 /**
- * The rules of the consensus core as scripts that can be read: each file of `scripts` states one promise in its first
- * line and shows it happen. `UPDATE=1` writes the transcripts anew, for a change that is meant; read the difference.
+ * Raft's rules as readable scripts. Each file in `scripts` states one rule in its first comment and demonstrates it. After
+ * an intended change, `UPDATE=1` rewrites the transcripts; review the diff.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-/** How much is applied in one turn: heartbeats and clients wait for its end. */
+/** Limits on the work applied in one turn, during which heartbeats and clients wait. */
 import { describe, expect, it } from 'vitest';
 import { encodeWrite } from '../../src/kv/write_codec.ts';
 import { EntryKind } from '../../src/log/entry.ts';
@@ -6,7 +6,7 @@ import { Applier, type ApplierOptions } from '../../src/replica/applier.ts';
 
 const KIB = 1024;
 
-/** Short entries, all committed and durable, each of which meets values of so many bytes. */
+/** Applies one turn of small committed entries, each of which touches `touchedBytes` of values. */
 function applied(entries: number, touchedBytes: number): number[] {
   let appliedIndex = 0;
   let isPlanned = false;
@@ -56,10 +56,9 @@ function applied(entries: number, touchedBytes: number): number[] {
 }
 
 describe('a turn', () => {
-  it('applies many entries that are cheap', () =>
-    expect(applied(5000, 0)).toEqual([1024, 1024, 1024, 1024, 904]));
+  it('applies many cheap entries', () => expect(applied(5000, 0)).toEqual([1024, 1024, 1024, 1024, 904]));
 
-  it('ends when entries, however short, have met a mebibyte of values', () => {
+  it('ends once its entries have touched 1 MiB of values, however small they are', () => {
     expect(applied(10, 400 * KIB)).toEqual([3, 3, 3, 1]);
     expect(applied(3, 16 * KIB * KIB)).toEqual([1, 1, 1]);
   });

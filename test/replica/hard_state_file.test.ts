@@ -28,14 +28,14 @@ class Machine {
     });
   }
 
-  /** Everything that is under way on the disk ends as well. */
+  /** Opens the file and waits for all pending disk operations. */
   open(node = 1): HardStateFile {
     const opened = this.openAtOnce(node);
     this.settle();
     return opened;
   }
 
-  /** No later than the file is open: syncs of an earlier life may still be under way. */
+  /** Returns as soon as the file is open, while syncs of the previous process may still be running. */
   openAtOnce(node = 1): HardStateFile {
     let opened: HardStateFile | null = null;
     let failure: Error | null = null;
@@ -54,7 +54,7 @@ class Machine {
 
   settle(): void {
     while (this.scheduler.step()) {
-      // Until nothing is left.
+      // Run until no event is left.
     }
   }
 
@@ -64,7 +64,7 @@ class Machine {
     this.process.restart();
   }
 
-  /** The process dies, the machine does not: what was written is there, durable or not. */
+  /** Kills the process but not the machine, so unsynced writes survive. */
   kill(): void {
     this.process.crash();
     this.process.restart();
@@ -87,7 +87,7 @@ describe('term and vote', () => {
             const file = machine.open();
             expect(file.initial.term).toBeGreaterThanOrEqual(acknowledgedTerm);
             expect(file.initial.vote).toBe(saved.get(file.initial.term));
-            // What a crash left out may be written again, with another vote.
+            // A term lost in the crash may be saved again with another vote.
             term = file.initial.term;
             for (const { vote, events } of life) {
               const mine = ++term;
@@ -106,10 +106,10 @@ describe('term and vote', () => {
     );
   });
 
-  it('once handed out at a start survive a power loss, also when the life before was killed in a save', () => {
+  it('survive a power failure once open has returned them, even if the previous process was killed during a save', () => {
     fc.assert(
       fc.property(fc.string(), fc.nat(4), fc.nat(2), (seed, eventsBefore, eventsAfter) => {
-        // Some syncs take long: they are still under way when the next life is at work.
+        // Slow syncs are still running when the next process starts.
         const machine = new Machine(seed, {
           longTailPermille: 500,
           longTailUs: { min: 10_000, max: 50_000 },
@@ -132,7 +132,7 @@ describe('term and vote', () => {
     );
   });
 
-  it('are read from the other copy when a byte of one rots, wherever it is', () => {
+  it('are read from the other copy when any byte of one copy is corrupt', () => {
     for (const name of ['vote-a', 'vote-b']) {
       for (let offset = 0; offset < 96; offset++) {
         const machine = new Machine(`rot ${offset}`);
@@ -142,7 +142,7 @@ describe('term and vote', () => {
         machine.crash();
         expect(machine.open().initial).toMatchObject({ term: 7, vote: 2 });
         machine.crash();
-        // And both copies are whole again.
+        // Opening has repaired both copies.
         machine.disk.flipByte(`${DIRECTORY}/${name === 'vote-a' ? 'vote-b' : 'vote-a'}`, 20);
         machine.crash();
         expect(machine.open().initial).toMatchObject({ term: 7, vote: 2 });
@@ -150,7 +150,7 @@ describe('term and vote', () => {
     }
   });
 
-  it('are corruption when the end of both copies is damaged', () => {
+  it('are reported as corrupt when the last record of both copies is damaged', () => {
     const machine = new Machine('both');
     machine.open().save({ term: 7, vote: 2 }, () => {});
     machine.settle();
@@ -158,18 +158,18 @@ describe('term and vote', () => {
     machine.disk.flipByte(`${DIRECTORY}/vote-b`, 60);
     machine.crash();
     expect(() => machine.open()).toThrow(CorruptionError);
-    // Nobody else can say whom it has voted for.
+    // No other node can restore this node's vote.
     expect(() => machine.open()).toThrow(/it must be replaced/);
   });
 
-  it('of another node are refused by name', () => {
+  it('of another node are rejected with its id', () => {
     const machine = new Machine('other');
     machine.open(1);
     machine.crash();
     expect(() => machine.open(2)).toThrow(/belongs to node 1 of group 1, not to node 2/);
   });
 
-  it('joins the saves that come while one is under way', () => {
+  it('are written once for all saves that arrive during a running save', () => {
     const machine = new Machine('joined');
     const file = machine.open();
     const done: number[] = [];

@@ -101,7 +101,7 @@ const message = fc
   .map(([one, told]) => (told === null || !TIMED.includes(one.type) ? one : { ...one, time: told }));
 
 describe('raft messages', () => {
-  it('come out of their bytes as they went in', () => {
+  it('round-trip', () => {
     const encoder = new MessageEncoder();
     fc.assert(
       fc.property(message, (sent) => {
@@ -111,7 +111,7 @@ describe('raft messages', () => {
     );
   });
 
-  it('keep the numbers by which earlier nodes know them', () => {
+  it('keep the type numbers of earlier versions', () => {
     const types = `pre-vote pre-vote-reply vote vote-reply append append-accepted append-rejected heartbeat
       heartbeat-reply timeout-now read-index read-index-reply snapshot-offer mend-request mend-reply`.split(
       /\s+/,
@@ -122,7 +122,7 @@ describe('raft messages', () => {
     expect(Object.fromEntries(numbers)).toEqual(Object.fromEntries(types.map((type, at) => [type, at + 1])));
   });
 
-  it('that are malformed are refused, never half understood', () => {
+  it('are rejected entirely when malformed', () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(fc.integer(), fc.boolean(), fc.string(), fc.uint8Array())), (fields) => {
         try {

@@ -29,7 +29,7 @@ function leader() {
 }
 
 describe('a proposed run', () => {
-  it('is answered when its last entry is applied, with the reason why it was cut short', () => {
+  it('is answered when its last entry is applied, with the refusal that cut it short', () => {
     const { proposals, answers, propose, apply } = leader();
     propose(2, 3, 1, NOT_LEADER);
     apply(1, 1, 2);
@@ -38,7 +38,7 @@ describe('a proposed run', () => {
     expect([answers, proposals.bytes]).toEqual([['2: ok ok, rest unavailable'], 0]);
   });
 
-  it("is refused from the place on where another leader's entry is applied", () => {
+  it("is refused from the index at which another leader's entry is applied", () => {
     const { answers, propose, apply } = leader();
     propose(1, 3, 1);
     propose(4, 4, 1);
@@ -47,7 +47,7 @@ describe('a proposed run', () => {
     expect(answers).toEqual(['1: ok, rest unavailable', '4: , rest unavailable']);
   });
 
-  it('is of unknown outcome when a later leadership takes one of its places', () => {
+  it('has an unknown outcome when a later proposal reuses one of its indices', () => {
     const { proposals, answers, propose, apply } = leader();
     propose(1, 1, 1);
     propose(2, 3, 1);
@@ -59,7 +59,7 @@ describe('a proposed run', () => {
     expect(proposals.bytes).toBe(0);
   });
 
-  it('is of unknown outcome as far as a snapshot covers it', () => {
+  it('has an unknown outcome as far as a snapshot covers it', () => {
     const { proposals, answers, propose, apply } = leader();
     propose(1, 3, 1);
     proposals.onSnapshot(2);
@@ -67,7 +67,7 @@ describe('a proposed run', () => {
     expect(answers).toEqual(['1: unknown unknown ok']);
   });
 
-  it('keeps the results that it has when its time is up or the node stops', () => {
+  it('keeps its earlier results when it times out or the node stops', () => {
     const { proposals, answers, propose, apply } = leader();
     propose(1, 2, 1);
     propose(3, 4, 1);

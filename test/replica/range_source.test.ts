@@ -1,4 +1,4 @@
-/** What a replica gives out of its state, also to nodes that ask as earlier versions do. */
+/** Serving a replica's state, including to nodes that use the older fetch messages. */
 import { describe, expect, it } from 'vitest';
 import { SimClock } from '../../sim/env/clock.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -36,7 +36,7 @@ class Bench {
     put(this.store, key, 'value');
   }
 
-  /** All that an earlier node gets, asking chunk by chunk; `between` is called once, behind the first one. */
+  /** Fetches all chunks as an older node does. Calls `between` once, after the first chunk. */
   fetchEarlier(between = (): void => {}): { index: number; keys: string[] } {
     const keys: string[] = [];
     let index = 0;
@@ -54,14 +54,14 @@ class Bench {
   }
 }
 
-describe('the state that a replica gives out', () => {
-  it('comes whole, and of one moment, to a node that fetches it as earlier versions do', () => {
+describe('a served snapshot', () => {
+  it('reaches an older node complete and consistent', () => {
     const bench = new Bench(9);
     const expected = Array.from({ length: 9 }, (_none, n) => `key${n}`);
     expect(bench.fetchEarlier(() => bench.put('key5x'))).toEqual({ index: 9, keys: expected });
   });
 
-  it('stays the same when such a node repeats its first request, as long as the log goes on from it', () => {
+  it('stays the same when an older node repeats its first request, unless the log was compacted past it', () => {
     const bench = new Bench(9);
     bench.fetchEarlier(() => bench.put('key5x'));
     bench.firstIndex = 10;
@@ -70,7 +70,7 @@ describe('the state that a replica gives out', () => {
     expect(bench.fetchEarlier().index).toBe(10);
   });
 
-  it('is to be fetched anew when another one is held by now, or none', () => {
+  it('must be fetched again once it was replaced or released', () => {
     const bench = new Bench(9);
     const ask = { type: 'fetch', number: 1, after: utf8('key2') } as const;
     expect(bench.source.answerEarlier(PEER, { ...ask, index: 9 })).toMatchObject({ number: -1 });
@@ -79,7 +79,7 @@ describe('the state that a replica gives out', () => {
     expect(bench.source.answerEarlier(PEER, { ...ask, index: 8 })).toMatchObject({ number: -1, index: 8 });
   });
 
-  it('keeps the log behind it as long as somebody asks for all of it', () => {
+  it('pins the log after it while a peer fetches the whole state', () => {
     const bench = new Bench(9);
     const { source, rig } = bench;
     const fetch = {

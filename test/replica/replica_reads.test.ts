@@ -1,4 +1,4 @@
-/** Long reads of a replica that stops in the middle of them. */
+/** Stopping a replica during a long read. */
 import { expect, it } from 'vitest';
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimProcess } from '../../sim/env/process.ts';
@@ -7,7 +7,7 @@ import type { Result } from '../../src/kv/result.ts';
 import type { GroupTime } from '../../src/replica/group_time.ts';
 import { ReplicaReads } from '../../src/replica/replica_reads.ts';
 
-it('answers and lets go of a long read that is under way when the replica stops', () => {
+it('answers and releases a running long read when the replica stops', () => {
   const scheduler = new Scheduler();
   const clock = new SimClock(scheduler, new SimProcess('node', scheduler), { offsetMs: 0, driftPpm: 0 });
   let asked = 0;

@@ -140,7 +140,7 @@ describe('a fetched snapshot', () => {
     );
   });
 
-  it('is nothing before its end is there, and nothing when a byte of it is damaged', () => {
+  it('is ignored if it is incomplete or any byte is damaged', () => {
     const row = { key: new Uint8Array(5), sequence: 3, kind: RecordKind.Put, value: new Uint8Array(30) };
     const chunks = chunksOf([row], 100);
     const disk = newDisk();
@@ -163,7 +163,7 @@ describe('a fetched snapshot', () => {
   });
 });
 
-describe('a fetched snapshot of which writes were lost', () => {
+describe('a fetched snapshot with lost writes', () => {
   const all: Row[] = [1, 2, 3, 4].map((n) => ({
     key: new Uint8Array([n]),
     sequence: n,
@@ -200,7 +200,7 @@ describe('a fetched snapshot of which writes were lost', () => {
     }
   }
 
-  it('is refused whichever they were, whether zeros stand in their place or what followed', () => {
+  it('is rejected whichever writes were lost, and whether zeros or later data replaced them', () => {
     expect(isRefused(whole)).toBe(false);
     for (const [at, from] of borders.entries()) {
       for (const to of borders.slice(at + 1)) {
@@ -224,7 +224,7 @@ function lastOfAll(packed: Uint8Array): Uint8Array | null {
 }
 
 describe('chunks', () => {
-  it('that are cut short are refused, never taken for shorter ones', () => {
+  it('are rejected when truncated', () => {
     const all: Row[] = [1, 2, 3].map((n) => ({
       key: new Uint8Array([n]),
       sequence: n,
@@ -249,7 +249,7 @@ describe('chunks', () => {
     }
   });
 
-  it('hold records of any size, and tell their last key, or refuse, as one who reads them all', () => {
+  it('hold records of any size, and lastKeyIn agrees with a full decode', () => {
     const large = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 2000 }),
       sequence: fc.maxSafeNat(),
@@ -283,7 +283,7 @@ describe('chunks', () => {
     );
   });
 
-  it('and what asks for them come out of their bytes as they went in', () => {
+  it('and their requests round-trip', () => {
     const message: fc.Arbitrary<SnapshotMessage> = fc.oneof(
       fc.record({
         type: fc.constant('fetch' as const),
@@ -334,7 +334,7 @@ describe('chunks', () => {
     );
   });
 
-  it('are refused by name when they are malformed', () => {
+  it('are rejected with a format error when malformed', () => {
     for (const fields of [
       [],
       [1],
@@ -350,7 +350,7 @@ describe('chunks', () => {
     }
   });
 
-  it('are passed over when only a later version knows their type', () => {
+  it('are ignored when their type belongs to a later version', () => {
     expect(decodeSnapshotMessage([18, 'anything'])).toBeNull();
   });
 });

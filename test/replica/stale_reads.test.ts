@@ -1,4 +1,4 @@
-/** Stale reads alone, against an oracle that keeps every proof there ever was. */
+/** Tests `StaleReads` in isolation, against an oracle that remembers every proof. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Read, StaleTerms } from '../../src/kv/request.ts';
@@ -18,17 +18,17 @@ interface Proof {
   readonly index: number;
 }
 
-/** A node as stale reads see it: time, what is applied, and questions that somebody may answer. */
+/** A model node: its time, its applied index and its read-index requests. */
 class World {
   nowMs = 1000;
   applied = 0;
   committed = 0;
   readonly reads: Asked[] = [];
-  /** Questions that were asked and not answered, oldest first. */
+  /** Unanswered read-index requests, oldest first. */
   readonly questions: { id: number; atMs: number }[] = [];
   readonly #proofs: Proof[] = [];
   readonly #stale: StaleReads;
-  /** In the order in which they were answered. */
+  /** Finished reads, in the order of their answers. */
   readonly answered: Asked[] = [];
   #lastId = 0;
 
@@ -43,7 +43,7 @@ class World {
     });
   }
 
-  /** The oracle: everything that the terms demand is known to be here. */
+  /** The oracle: whether an applied proof satisfies the read's options. */
   isMet({ terms, atMs }: Asked): boolean {
     const isFresh = this.#proofs.some(
       (proof) => proof.index <= this.applied && proof.atMs >= atMs - terms.maxAgeMs,
@@ -82,7 +82,7 @@ class World {
     this.#stale.onApplied(this.applied, this.nowMs);
   }
 
-  /** The read index is what was committed when it was asked, or more. */
+  /** Answers a request with an index at or above the commit index at the time of the request. */
   answer(): void {
     const question = this.questions.shift();
     if (question === undefined) return;
@@ -96,13 +96,13 @@ class World {
     expect(this.#stale.onReadIndex(question.id, null, this.nowMs)).toBe(true);
   }
 
-  /** A linearizable read of this node has proved the same on its way. */
+  /** Supplies a proof as the by-product of a linearizable read. */
   prove(): void {
     this.#proofs.push({ atMs: this.nowMs, index: this.committed });
     this.#stale.onProof(this.nowMs, this.committed, this.nowMs);
   }
 
-  /** Nobody waits for what is there, and whoever lacks a proof has asked for one. */
+  /** Checks that no satisfiable read waits, and that a missing proof has been requested. */
   check(): void {
     const open = this.reads.filter(({ outcome }) => outcome === 'open');
     for (const asked of open) expect(this.isMet(asked)).toBe(false);
@@ -128,7 +128,7 @@ const step = fc.oneof(
 );
 
 describe('stale reads', () => {
-  it('are answered when and only when a proof that is young enough is applied, and refused in time', () => {
+  it('are answered exactly when a fresh proof is applied, and otherwise refused by their deadline', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const world = new World();
@@ -140,7 +140,7 @@ describe('stale reads', () => {
           else world[one.type]();
           world.check();
         }
-        // Of equal terms in the order in which they were asked for.
+        // Reads with equal options are answered in order.
         for (const maxAgeMs of [1, 20, 200]) {
           const numbers = world.answered
             .filter(({ terms }) => terms.maxAgeMs === maxAgeMs && terms.minRevision === 0)
@@ -152,7 +152,7 @@ describe('stale reads', () => {
     );
   });
 
-  it('ask for the next proof when half of the age is used up, and wait for none', () => {
+  it('refresh the proof at half of the allowed age, so that no read waits', () => {
     const world = new World();
     world.prove();
     world.pass(90);

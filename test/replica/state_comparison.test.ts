@@ -1,4 +1,4 @@
-/** When a replica says that nobody can tell who is right: one of three, and the other two answer as the test likes. */
+/** When a replica reports that a divergence is undecided. It is one of three, and the test controls the other two. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { StateDigest } from '../../src/kv/state_digest.ts';
 import { foundingConfiguration } from '../../src/raft/configuration.ts';
@@ -38,7 +38,7 @@ describe('replicas that differ', () => {
     });
   });
 
-  /** One more entry, which the leader has carried out otherwise. */
+  /** Applies one more entry, for which the leader has a different digest. */
   function differ(): void {
     digest.beginEntry(++index);
     comparison.review(nowMs);
@@ -59,7 +59,7 @@ describe('replicas that differ', () => {
     comparison.onMessage(from, { type: 'state-answer', windowEntries: 1, index, digest: digestOf(own) });
   }
 
-  it('do not take a question for undecided that has only given way to one of a later window', () => {
+  it('are not undecided merely because a poll was replaced by one for a later window', () => {
     differ();
     ask(5);
     differ();
@@ -69,7 +69,7 @@ describe('replicas that differ', () => {
     expect(events).toEqual(['state-diverged', 'state-diverged']);
   });
 
-  it('do not when the one of the later window says that this one is odd', () => {
+  it('are not undecided when the later poll shows that this replica diverged', () => {
     differ();
     ask(5);
     differ();
@@ -79,11 +79,11 @@ describe('replicas that differ', () => {
     expect(events.filter((event) => event !== 'state-diverged')).toEqual(['odd']);
   });
 
-  it('keep to the question at hand when they have no digest of the later window any more', () => {
+  it('keep the current poll if they no longer have the digest of the later window', () => {
     differ();
     ask(5);
     const own = digest.windows.at(-1)?.digest ?? 0;
-    // What this replica had told of that window is not what it holds now.
+    // The peer quotes a digest that this replica no longer has for that window.
     comparison.onMessage(3, { type: 'state-differs', index: index + 1, told: own ^ 5, digest: own ^ 1 });
     answerOf(3, (digestOf) => digestOf ^ 1);
     expect(events.filter((event) => event !== 'state-diverged')).toEqual(['odd']);
@@ -105,7 +105,7 @@ describe('replicas that differ', () => {
     expect(events).toEqual(['state-diverged', 'state-undecided']);
   });
 
-  it('are undecided when one question after the other gives way and none is decided', () => {
+  it('are undecided when polls keep being replaced without a verdict', () => {
     for (let window = 0; window < 5; window++) {
       differ();
       ask(5);
