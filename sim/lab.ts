@@ -1,12 +1,11 @@
 /**
- * The simulator for other people's code: machines with a disk, a clock and a place in a network, that run whatever the
- * caller starts on them, and clients that do whatever the caller has them do, under faults drawn from a seed.
+ * Runs your own code in the simulator. A lab has machines, each with a disk, a clock and a network address, and clients. It
+ * runs your code on them under faults drawn from a seed.
  *
- * Code that runs in a lab keeps the rules that the server's own code keeps: everything it knows of the world comes
- * through the seams of its environment (`disk`, `clock`, `network`, `random`), and it uses no timers, promises, dates or
- * randomness of the runtime. Then the same seed is the same run, event by event, and the hash says so.
+ * Your code must use only the `disk`, `clock`, `network` and `random` of its environment, and none of the runtime's timers,
+ * promises, dates or randomness. The same seed then gives the same run and the same hash.
  *
- * A run is a storm with faults, a calm in which everything is healed and started, and the caller's own checks.
+ * A run has a storm with faults, then a calm in which all faults are healed and all machines run, and finally your checks.
  */
 import type { Clock } from '../src/io/clock.ts';
 import type { Disk } from '../src/io/disk.ts';
@@ -20,9 +19,9 @@ import { SimRandom } from './env/random.ts';
 import { Scheduler } from './env/scheduler.ts';
 import { Trace } from './env/trace.ts';
 
-/** What code on a machine, or a client, may use of the world. Good for one life of its process. */
+/** The services available to a machine or a client. They stop working when its process crashes. */
 export interface LabEnvironment {
-  /** `machine1`, `machine2` ...; `client1` ... for clients. Also the host's name in the network. */
+  /** The host name: `machine1`, `machine2` and so on, or `client1` and so on. */
   readonly name: string;
   readonly clock: Clock;
   readonly network: Network;
@@ -34,21 +33,21 @@ export interface MachineEnvironment extends LabEnvironment {
 }
 
 export interface ClientEnvironment extends LabEnvironment {
-  /** Virtual time in microseconds, the same for all: for histories. */
+  /** The global virtual time in microseconds. Use it to record histories. */
   readonly nowUs: () => number;
-  /** True once the storm is over: a client should ask for nothing new. */
+  /** True once the storm is over. Clients should then send no new requests. */
   readonly isOver: () => boolean;
 }
 
-/** Mean times in milliseconds of virtual time between faults; 0 or left out: none of that kind. */
+/** The mean time between faults of each kind, in virtual milliseconds. 0 or omitted disables that kind. */
 export interface LabFaults {
-  /** A machine loses its power: what was not synced may be lost. It is back within two seconds. */
+  /** A machine loses power and may lose unsynced data. It restarts within two seconds. */
   readonly crashEveryMs?: number;
   /** A process stops for up to two seconds. */
   readonly pauseEveryMs?: number;
   /** Two groups of machines cannot reach each other for up to two seconds. */
   readonly partitionEveryMs?: number;
-  /** Latency of the network and time of a sync, at most, in milliseconds; default 5 and 3. */
+  /** The maximum network latency and sync duration, in milliseconds. The defaults are 5 and 3. */
   readonly networkDelayMsMax?: number;
   readonly syncMsMax?: number;
 }
@@ -61,10 +60,10 @@ export interface LabOptions {
   readonly startMachine: (environment: MachineEnvironment) => void;
   readonly startClient: (environment: ClientEnvironment) => void;
   readonly faults: LabFaults;
-  /** Virtual milliseconds with faults, and after everything was healed. */
+  /** The durations of the storm and of the calm, in virtual milliseconds. */
   readonly stormMs: number;
   readonly calmMs: number;
-  /** At the end: what is wrong, or null. */
+  /** Called at the end. Returns a description of the failure, or null. */
   readonly check: () => string | null;
   /** One line per event. */
   readonly onLine?: (line: string) => void;
@@ -72,7 +71,7 @@ export interface LabOptions {
 
 export interface LabResult {
   readonly seed: string;
-  /** What went wrong: an exception in the code under test, or what `check` says; null: nothing. */
+  /** An exception from the code under test, or the result of `check`. Null if the run passed. */
   readonly failure: string | null;
   readonly events: number;
   readonly crashes: number;
@@ -100,7 +99,7 @@ const OUTAGE_MS_MAX = 2000;
 
 /**
  * Runs one seed.
- * @throws RangeError that names the option: a lab that does nothing would find nothing wrong
+ * @throws RangeError if an option is invalid, because a lab that does nothing would always pass.
  */
 export function runLab(options: LabOptions): LabResult {
   const { seed, machines, clients, stormMs, calmMs, faults } = options;
@@ -279,10 +278,10 @@ class Lab {
     });
   }
 
-  /** In the storm, after the time that an outage takes; the calm mends by itself. */
-  #later(mend: () => void): void {
+  /** Heals a fault after a random outage. The start of the calm heals all remaining faults. */
+  #later(heal: () => void): void {
     this.#scheduler.after(this.#faultRandom.between(1, OUTAGE_MS_MAX) * US_PER_MS, () => {
-      if (this.#isStorm) mend();
+      if (this.#isStorm) heal();
     });
   }
 

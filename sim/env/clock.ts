@@ -1,7 +1,6 @@
 /**
- * A process's clock in virtual time: it starts at an offset, runs too fast or too slow by a drift that may change, and
- * its wall time can be made to jump. Timers and deferred tasks enter the process through its gate, so that a crash
- * drops them and a pause makes them late.
+ * A process's clock in virtual time. It has an offset and a drift, and its wall time can jump. Timers and deferred tasks run
+ * through `SimProcess`, so a crash drops them and a pause delays them.
  */
 import { assert } from '../../src/base/assert.ts';
 import { Queue } from '../../src/base/queue.ts';
@@ -10,28 +9,28 @@ import type { Holdings, SimProcess } from './process.ts';
 import type { Handle, Scheduler } from './scheduler.ts';
 
 export interface SimClockOptions {
-  /** What the monotonic clock shows at the beginning of the world. */
+  /** The monotonic time at the start of the world. */
   readonly offsetMs: number;
-  /** Parts in a million by which the clock runs fast (positive) or slow; above -500 000. */
+  /** The drift in parts per million: positive is fast, negative is slow. Must be above -500 000. */
   readonly driftPpm: number;
 }
 
 /** The wall time at which worlds begin: 2024-01-01T00:00:00Z. */
 const EPOCH_MS = 1_704_067_200_000;
 const US_PER_MS = 1000;
-/** A timer of a clock that stands still looks this often whether it goes on. */
-const FROZEN_LOOK_US = 10_000;
+/** While the clock is frozen, its timers poll it at this interval. */
+const FROZEN_POLL_US = 10_000;
 
 export class SimClock implements Clock {
   readonly #scheduler: Scheduler;
   readonly #process: SimProcess;
-  /** Since `#baseUs` of virtual time, at which this clock showed `#baseMs`, it runs at `#rate`. */
+  /** The clock showed `#baseMs` at the virtual time `#baseUs`, and has run at `#rate` since. */
   #baseUs = 0;
   #baseMs: number;
   #rate: number;
   #wallOffsetMs = 0;
   #isFrozen = false;
-  /** Tasks given to `later`, and beside them the generations that they belong to. */
+  /** The tasks passed to `later`. A parallel queue holds their process generations. */
   readonly #laters = new Queue<() => void>();
   readonly #laterGenerations = new Queue<number>();
 
@@ -50,14 +49,14 @@ export class SimClock implements Clock {
     return EPOCH_MS + this.#wallOffsetMs + this.monotonicMs();
   }
 
-  /** From now on the clock runs at another rate. What it shows does not jump. */
+  /** Changes the clock's rate without making its time jump. */
   setDriftPpm(driftPpm: number): void {
     this.#baseMs = this.monotonicMs();
     this.#baseUs = this.#scheduler.nowUs;
     this.#rate = rateOf(driftPpm);
   }
 
-  /** The clock stands still until `thaw`, as if it had lost no time. Idempotent. */
+  /** Stops the clock until `thaw`, when it continues from the same reading. Idempotent. */
   freeze(): void {
     this.#baseMs = this.monotonicMs();
     this.#baseUs = this.#scheduler.nowUs;
@@ -70,7 +69,7 @@ export class SimClock implements Clock {
     this.#baseUs = this.#scheduler.nowUs;
   }
 
-  /** Moves the wall time, either way. */
+  /** Moves the wall time forward or back. */
   jumpWallMs(byMs: number): void {
     this.#wallOffsetMs += byMs;
   }
@@ -86,10 +85,10 @@ export class SimClock implements Clock {
     this.#scheduler.soon(this.#runLater);
   }
 
-  /** When a timer due at `ms` should look at this clock: the first microsecond at which it shows at least `ms`. */
+  /** The first microsecond of virtual time at which this clock shows at least `ms`. */
   firstUsAt(ms: number): number {
     const nowUs = this.#scheduler.nowUs;
-    if (this.#isFrozen) return nowUs + FROZEN_LOOK_US;
+    if (this.#isFrozen) return nowUs + FROZEN_POLL_US;
     let us = Math.max(nowUs, this.#baseUs + Math.ceil(((ms - this.#baseMs) * US_PER_MS) / this.#rate));
     // Division rounds; a timer may be late, but never early.
     while (this.#atUs(us) < ms) us++;
@@ -120,7 +119,7 @@ class SimTimer implements Timer {
   #task: (() => void) | null;
   readonly #run: () => void;
   #handle: Handle | null = null;
-  /** The delay has passed, and the timer is at the process's gate. */
+  /** The delay has passed, and the timer is waiting for the process to run it. */
   #isDue = false;
 
   constructor(scheduler: Scheduler, process: SimProcess, clock: SimClock, delayMs: number, task: () => void) {
@@ -133,7 +132,7 @@ class SimTimer implements Timer {
     this.#task = task;
     this.#holdings = process.holdings;
     this.#holdings.timers++;
-    // Bound, not an arrow with a name: naming functions takes time, and there are many timers.
+    // `bind` is faster than a named arrow function, and there are many timers.
     this.#run = SimTimer.prototype.fire.bind(this);
     // Even without a delay a timer fires in a later event.
     this.#handle = scheduler.at(clock.firstUsAt(this.#startMs + delayMs), this.#run);
@@ -146,10 +145,10 @@ class SimTimer implements Timer {
     this.#handle = null;
   }
 
-  /** For the scheduler and the process's gate. One function for both steps: a timer costs one closure. */
+  /** Called first by the scheduler and then by the process. Sharing one function saves a closure per timer. */
   fire(): void {
     if (this.#isDue) {
-      // A paused process may have been told to cancel while the timer waited.
+      // The timer may have been cancelled while it waited for a paused process.
       const task = this.#task;
       if (task === null) return;
       this.#task = null;
@@ -160,7 +159,7 @@ class SimTimer implements Timer {
     this.#handle = null;
     const nowMs = this.#clock.monotonicMs();
     const dueMs = this.#startMs + this.#delayMs;
-    // The clock may have been slowed down since, or the difference lost a bit in rounding.
+    // The clock may have slowed down since, or rounding may have lost a bit.
     if (nowMs < dueMs || nowMs - this.#startMs < this.#delayMs) {
       const atUs = Math.max(this.#scheduler.nowUs + 1, this.#clock.firstUsAt(dueMs));
       this.#handle = this.#scheduler.at(atUs, this.#run);

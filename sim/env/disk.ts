@@ -1,18 +1,17 @@
 /**
- * A simulated disk: the machine's, outliving its processes. Processes work on it through `attach`; the world crashes it,
- * damages it and looks into it here.
+ * A machine's simulated disk, which outlives its processes. Processes use it through `attach`. The simulation uses the other
+ * methods to crash, damage and inspect it.
  *
- * What is modelled, and where:
- * - `disk/file.ts`: content, syncs and what a crash does to unsynced sectors;
- * - `disk/namespace.ts`: names and what a crash does to unsynced ones;
- * - `disk/attached_disk.ts`, `disk/handles.ts`: the seam itself, with its errors and injected faults;
- * - `disk/faults.ts`: faults by rates; `disk/armed.ts`: faults that strike once;
- * - `disk/sickness.ts`: syncs that crawl or hang;
- * - `disk/injury.ts`: what the world is told of the faults that have struck.
+ * - `disk/file.ts`: file contents, syncs, and the fate of unsynced sectors in a crash
+ * - `disk/namespace.ts`: file names, and the fate of unsynced names in a crash
+ * - `disk/attached_disk.ts`, `disk/handles.ts`: the `Disk` interface, with its errors and injected faults
+ * - `disk/faults.ts`: fault rates
+ * - `disk/armed.ts`: one-shot faults
+ * - `disk/sickness.ts`: slow and hanging syncs
+ * - `disk/injury.ts`: reports of the faults that have struck
  *
- * A crash forgets everything that no completed sync covers, or keeps it, or anything between; what was synced stays,
- * unless a fault has taken it: `failSync`, `loseWrite`, `misdirectWrite`, or damage done here and now (`flipByte` and
- * what follows it).
+ * A crash may keep or lose any part of the unsynced data. Synced data survives unless a fault destroys it: `failSync`,
+ * `loseWrite`, `misdirectWrite`, or direct damage such as `flipByte`.
  */
 import { assert } from '../../src/base/assert.ts';
 import type { Disk } from '../../src/io/disk.ts';
@@ -41,13 +40,13 @@ export interface SimDiskOptions {
   readonly scheduler: Scheduler;
   readonly random: SimRandom;
   readonly trace: Trace;
-  /** What is left out is off, see `NO_DISK_FAULTS`. */
+  /** Omitted faults are off; see `NO_DISK_FAULTS`. */
   readonly faults: Partial<DiskFaults>;
-  /** Told of each fault at the moment in which it strikes. */
+  /** Called whenever a fault strikes. */
   readonly onInjury?: (injury: Injury) => void;
 }
 
-/** What a crash does to what is not durable; left out: drawn. */
+/** How a crash treats unsynced contents and names. An omitted shape is drawn at random. */
 export interface CrashShapes {
   readonly content?: CrashShape;
   readonly names?: CrashShape;
@@ -61,12 +60,12 @@ export class SimDisk {
     if (options.onInjury !== undefined) this.#drive.onInjury = options.onInjury;
   }
 
-  /** The disk as the present life of the process sees it. */
+  /** Returns the disk for the process's current generation. */
   attach(process: SimProcess): Disk {
     return new AttachedDisk(this.#drive, process);
   }
 
-  /** While the world itself reads through a node's code no fault of an operation strikes; damage is found all the same. */
+  /** Suspends injected I/O errors while a check reads through a node's code. Existing damage stays visible. */
   setLookedAt(isLookedAt: boolean): void {
     this.#drive.isLookedAt = isLookedAt;
   }
@@ -76,52 +75,52 @@ export class SimDisk {
     this.#drive.faults = { ...this.#drive.faults, ...faults };
   }
 
-  /** The process crashes inside its n-th next operation that changes the disk, n from 1; 0: it does not. */
+  /** Crashes the process inside its n-th next modifying disk operation, counting from 1. 0 cancels the crash. */
   crashInsideAfter(operation: number): void {
     this.crashInside({ after: operation });
   }
 
-  /** As `crashInsideAfter`, at a place in the operation: `partly` through what can be done in part. Left out: drawn. */
+  /** As `crashInsideAfter`. `at` chooses the point within the operation, and is drawn at random if omitted. */
   crashInside({ after, at }: { readonly after: number; readonly at?: CrashPoint }): void {
     this.#drive.crashInsideAfter = after;
     this.#drive.crashInsideAt = at ?? null;
   }
 
   /**
-   * A sync fails with EIO, and its pages are marked clean: a later sync of a file that is opened anew succeeds, and what
-   * the failed one covered is lost all the same, unless a later write to the same sector takes it along.
+   * Makes a sync fail with EIO and marks its pages clean. A later sync of the reopened file succeeds, but the pages stay
+   * lost unless their sectors are written again.
    */
   failSync({ seen, ...aim }: Aim & { readonly seen: Seen }): void {
     this.#drive.armed.arm({ what: 'sync', seen }, aim);
   }
 
-  /** A read fails with EIO; the next one of the same bytes does not. */
+  /** Makes one read fail with EIO. A retry succeeds. */
   failRead(aim: Aim): void {
     this.#drive.armed.arm({ what: 'read' }, aim);
   }
 
-  /** An append fails with EIO after writing a part, the whole or nothing: a short write. */
+  /** Makes one append fail with EIO after writing none, some or all of its bytes. */
   failWrite(aim: Aim): void {
     this.#drive.armed.arm({ what: 'write' }, aim);
   }
 
-  /** An append is acknowledged and synced and never comes to the platter (Bairavasundaram et al., FAST 2008). */
+  /** Acknowledges and syncs one append, but never stores it (Bairavasundaram et al., FAST 2008). */
   loseWrite({ seen, ...aim }: Aim & { readonly seen: Seen }): void {
     this.#drive.armed.arm({ what: 'append', goes: 'nowhere', seen }, aim);
   }
 
-  /** An append is lost as by `loseWrite`, `at-crash`, and written over the start of some sector of a file at once. */
+  /** Loses one append at the next crash, as `loseWrite` does, and writes its bytes over another sector at once. */
   misdirectWrite({ onto, ...aim }: Aim & { readonly onto: 'same-file' | 'other-file' }): void {
     this.#drive.armed.arm({ what: 'append', goes: onto }, aim);
   }
 
-  /** From now on nothing but `leftBytes` more fit; `restoreSpace` ends it. */
+  /** Leaves only `leftBytes` of free space, until `restoreSpace`. */
   fill(leftBytes: number): void {
     this.#drive.fullAtBytes = this.#drive.usedBytes() + leftBytes;
     this.#drive.named('disk-full', '', this.#drive.fullAtBytes, 0);
   }
 
-  /** From now on this is lacking; `restoreSpace` ends it. */
+  /** Starts a shortage that lasts until `restoreSpace`. */
   lack(shortage: Shortage): void {
     this.#drive.lack(shortage);
     this.#drive.named('disk-short', shortage, 0, 0);
@@ -137,12 +136,12 @@ export class SimDisk {
     this.fill(leftBytes);
     const { fullAtBytes } = this.#drive;
     this.#drive.scheduler.after(us, () => {
-      // Unless it has been filled again since.
+      // A later `fill` takes precedence.
       if (this.#drive.fullAtBytes === fullAtBytes) this.restoreSpace();
     });
   }
 
-  /** Nothing is armed any more, there is space, syncs are as fast as ever. Damage stays. */
+  /** Disarms all one-shot faults, and restores space and speed. Existing damage stays. */
   heal(): void {
     this.#drive.armed.clear();
     this.crashInsideAfter(0);
@@ -151,7 +150,7 @@ export class SimDisk {
     this.setSickness(null);
   }
 
-  /** From now on syncs crawl or hang, also after a crash. Null: the disk recovers, and syncs that hang go on. */
+  /** Makes syncs slow or hanging, even across crashes. Null heals the disk and resumes the hanging syncs. */
   setSickness(sickness: Sickness | null): void {
     this.#drive.setSickness(sickness);
   }
@@ -171,7 +170,7 @@ export class SimDisk {
     });
   }
 
-  /** The machine stops: what is not durable is kept, lost or torn; syncs under way never call back. */
+  /** Simulates a power loss. Unsynced data is kept, lost or torn, and running syncs never call back. */
   crash(shapes: CrashShapes = {}): void {
     const drive = this.#drive;
     drive.crashInsideAfter = 0;
@@ -182,7 +181,7 @@ export class SimDisk {
     for (const [, file] of drive.names.entries()) file.crash(content, drive.crashRandom);
   }
 
-  /** The whole disk is lost, and an empty one in its place. Whoever works on it finds that the machine has crashed. */
+  /** Replaces the disk with an empty one. A process that still uses it sees a crash. */
   wipe(): void {
     const drive = this.#drive;
     drive.armed.clear();
@@ -193,8 +192,8 @@ export class SimDisk {
   }
 
   /**
-   * A disk of another world with what the worst crash would leave on this one, if it came now: what is durable, and
-   * nothing else. Nothing changes here, and nothing must while that disk is used: the bytes are shared until written to.
+   * Returns a copy that holds only the durable data, as the worst crash would leave it now. The two disks share their bytes,
+   * so this one must not change while the copy is in use.
    */
   survivor(options: SimDiskOptions): SimDisk {
     const survivor = new SimDisk(options);
@@ -209,7 +208,7 @@ export class SimDisk {
     return survivor;
   }
 
-  /** Paths of all files, by directory in order of making, then by name. */
+  /** The paths of all files, sorted by the creation order of their directories and then by name. */
   files(): string[] {
     return [...this.#drive.names.entries()].map(([path]) => path);
   }
@@ -225,7 +224,7 @@ export class SimDisk {
     return file.view(0, file.size).slice();
   }
 
-  /** Rot: inverts one bit of the byte at `offset`, on the platter as well. Which one, the seed decides. */
+  /** Bit rot: durably flips one random bit of the byte at `offset`. */
   flipByte(path: string, offset: number): void {
     const file = this.#file(path);
     assert(offset < file.size, 'only bytes of the file can rot', { path, offset, size: file.size });
@@ -235,14 +234,14 @@ export class SimDisk {
     this.#drive.injure('rot', path, offset, offset + 1);
   }
 
-  /** A lost write, long after: the sector around `offset` holds zeros, as if what was acknowledged had never come to it. */
+  /** Zeroes the sector that contains `offset`, as if an acknowledged write had been lost. */
   loseSector(path: string, offset: number): void {
     this.#drive.named('disk-lost-write', path, offset, 0);
     this.#file(path).damage(offset, new Uint8Array(SECTOR_BYTES));
     this.#injureSector('lost-write', path, offset);
   }
 
-  /** A misdirected write, long after: the sector around `offset` holds what belongs to the sector around `from`. */
+  /** Overwrites the sector that contains `offset` with the sector that contains `from`, as a misdirected write would. */
   misdirectSector(path: string, from: number, offset: number): void {
     const file = this.#file(path);
     this.#drive.named('disk-misdirected', path, from, offset);
@@ -257,7 +256,7 @@ export class SimDisk {
     this.#injureSector('bad-sector', path, offset);
   }
 
-  /** The name is gone for good, as if it had never been given; who has the file open goes on with it. */
+  /** Removes a file name durably. Open handles keep working. */
   loseName(path: string): void {
     const { names } = this.#drive;
     const place = names.locate(path);

@@ -1,13 +1,13 @@
 /**
- * A simulated network between named hosts: the world partitions and breaks it here, processes use it through `attach`.
+ * A simulated network between named hosts. Processes use it through `attach`. The simulation uses the other methods to
+ * partition it and to break connections.
  *
- * What is modelled, and where:
- * - `network/channel.ts`: one direction of a connection: latency, order, blocking, loss with the connection;
- * - `network/endpoint.ts`: one side of it: windows, buffers, callbacks, ends;
- * - `network/link.ts`: both together: how it comes about and breaks;
- * - `network/faults.ts`: the rates.
+ * - `network/channel.ts`: one direction of a connection: latency, order, blocking and loss
+ * - `network/endpoint.ts`: one side of a connection: windows, buffers, callbacks and closing
+ * - `network/link.ts`: a whole connection: connecting and breaking
+ * - `network/faults.ts`: fault rates
  *
- * A receiver always sees a prefix of what was written, whatever happens; after a break, nothing more.
+ * A receiver always sees a prefix of the written bytes, and nothing after the connection breaks.
  */
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../../src/io/network.ts';
 import type { NetworkProbe } from '../report/probe.ts';
@@ -27,9 +27,9 @@ export interface SimNetworkOptions {
   readonly scheduler: Scheduler;
   readonly random: SimRandom;
   readonly trace: Trace;
-  /** What is left out has the value of `NO_NETWORK_FAULTS`. */
+  /** Omitted faults take their values from `NO_NETWORK_FAULTS`. */
   readonly faults: Partial<NetworkFaults>;
-  /** Is told what is sent and what becomes of it; null: nobody is. */
+  /** Observes every send and its outcome. Optional. */
   readonly probe?: NetworkProbe | null;
 }
 
@@ -40,7 +40,7 @@ export class SimNetwork implements LinkOwner {
   /** By `host:port`. */
   readonly #listeners = new Map<string, SimListener>();
   readonly #links = new Set<Link>();
-  /** `from>to`. */
+  /** The blocked routes, as `from>to`. */
   readonly #blocked = new Set<string>();
   #connections = 0;
   #nextPort = FREE_PORT_MIN;
@@ -50,7 +50,7 @@ export class SimNetwork implements LinkOwner {
     this.#weather.probe = options.probe ?? null;
   }
 
-  /** The network as the present life of the process, on `host`, sees it. */
+  /** Returns the network for the current generation of a process on `host`. */
   attach(process: SimProcess, host: string): Network {
     return new AttachedNetwork(this, this.#weather.scheduler, process, host);
   }
@@ -60,7 +60,7 @@ export class SimNetwork implements LinkOwner {
     this.#weather.faults = { ...this.#weather.faults, ...faults };
   }
 
-  /** Nothing gets from the one host to the other; the way back stays as it is. Idempotent. */
+  /** Blocks traffic in one direction only. Idempotent. */
   block(fromHost: string, toHost: string): void {
     const route = `${fromHost}>${toHost}`;
     if (this.#blocked.has(route)) return;
@@ -92,7 +92,7 @@ export class SimNetwork implements LinkOwner {
     for (const link of [...this.#links]) if (link.joins(hostA, hostB)) link.reset();
   }
 
-  /** Connections of which at least one side is there. */
+  /** The number of connections that have at least one open side. */
   get size(): number {
     return this.#links.size;
   }
@@ -150,7 +150,7 @@ export class SimNetwork implements LinkOwner {
       process,
       generation,
       fromHost: host,
-      // Only shown: that it is not one of a small number of real ports does not matter.
+      // This port is only displayed, so it need not be in the real range.
       fromPort: FREE_PORT_MIN + number,
       toHost: address.host,
       toPort: address.port,
@@ -162,7 +162,7 @@ export class SimNetwork implements LinkOwner {
   }
 }
 
-/** The door of one life of a process to the network. */
+/** The network as one generation of a process sees it. */
 class AttachedNetwork implements Network {
   readonly #network: SimNetwork;
   readonly #scheduler: Scheduler;

@@ -1,13 +1,13 @@
 /**
- * A simulated operating-system process: the gate through which every callback enters a node. A crash makes all that is
- * still on its way to the process disappear; a pause makes it wait, in order, until the process goes on.
+ * A simulated operating-system process. Every callback enters a node through it. A crash drops all pending callbacks, and a
+ * pause queues them in order.
  *
- * Each life of the process has its `generation`. A task is bound to the generation in which it was asked for and is
- * dropped in any other. The number also changes at the end of a life, so that what dying code asks for belongs to nobody.
+ * Each life of the process, from a start to a crash, has its own `generation`. A task only runs in the generation that
+ * scheduled it. The number also changes when a life ends, so tasks scheduled by dying code never run.
  *
- * A crash can come from inside an operation (`crashInside`): from then on the generation is over and every seam refuses
- * to work for it, so nothing that the unwinding code does, even if it swallows the exception, has an effect. When the
- * task has returned, `onCrashInside` tells the world, which then calls `crash`.
+ * A crash can happen inside an operation (`crashInside`). The generation ends at once and its disk, clock and network stop
+ * working, so the unwinding code has no effect even if it swallows the exception. When the task returns, `onCrashInside`
+ * notifies the world, which calls `crash`.
  */
 import { toError } from '../../src/base/errors.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -20,7 +20,7 @@ export class SimCrash extends Error {
   }
 }
 
-/** What one life of a process holds of its world; a process that has stopped in order holds nothing. */
+/** Counts the resources that one life of a process holds. After a graceful shutdown all counts are zero. */
 export class Holdings {
   timers = 0;
   files = 0;
@@ -29,30 +29,30 @@ export class Holdings {
 
 export class SimProcess {
   readonly name: string;
-  /** Of the present life. */
+  /** The resources of the current life. */
   holdings = new Holdings();
-  /** A task threw. Without a receiver the error ends the simulation. */
+  /** Called when a task throws. If null, the error ends the simulation. */
   onPanic: ((error: Error) => void) | null = null;
-  /** The process crashed inside a task, which has returned. Without a receiver the process just crashes. */
+  /** Called when a task in which the process crashed has returned. If null, the process simply crashes. */
   onCrashInside: (() => void) | null = null;
   readonly #scheduler: Scheduler;
   #generation = 1;
   #alive = true;
   #paused = false;
-  /** The generation is over, but the task in which it ended has not returned or nobody has been told. */
+  /** The generation has ended, but its last task has not returned or the crash has not been reported yet. */
   #dying = false;
-  /** Tasks under way, one inside the other. */
+  /** The nesting depth of running tasks. */
   #depth = 0;
-  /** Tasks that wait because the process is paused, or has been and is catching up. */
+  /** Tasks that wait because the process is paused or is catching up after a pause. */
   #waiting: (() => void)[] = [];
   #catchUpIsPlanned = false;
   /** How long each callback keeps the process busy, in microseconds of virtual time. */
   #taskUs = 0;
-  /** Until then the process is busy with the callback before. */
+  /** The previous callback keeps the process busy until this time. */
   #busyUntilUs = 0;
-  /** By the running task: see `spend`. */
+  /** The time that the running task has charged with `spend`. */
   #spentUs = 0;
-  /** A callback has run since this was last set to false: something may have changed. */
+  /** Set whenever a callback runs. Checks reset it, so that they can skip idle processes. */
   hasRun = false;
   #crashListeners: (() => void)[] = [];
 
@@ -69,7 +69,7 @@ export class SimProcess {
     return this.#paused;
   }
 
-  /** A task of it is under way. */
+  /** True while one of its tasks is running. */
   get isRunning(): boolean {
     return this.#depth > 0;
   }
@@ -78,12 +78,12 @@ export class SimProcess {
     return this.#generation;
   }
 
-  /** Runs the task now; while the process is paused, when it goes on; never when it is dead. */
+  /** Runs the task now, or after the current pause. A dead process drops it. */
   run(task: () => void): void {
     this.runAs(this.#generation, task);
   }
 
-  /** As `run`, for a task asked for in `generation`. */
+  /** As `run`, but drops the task unless `generation` is still current. */
   runAs(generation: number, task: () => void): void {
     if (generation !== this.#generation || !this.#alive) return;
     if (this.#paused || this.#waiting.length > 0) {
@@ -98,17 +98,17 @@ export class SimProcess {
     this.#enter(generation, task);
   }
 
-  /** From now on each callback keeps the process busy for so long, in microseconds; 0: for no time. */
+  /** Sets the virtual time that each later callback takes, in microseconds. */
   setTaskUs(taskUs: number): void {
     this.#taskUs = taskUs;
   }
 
-  /** The running task takes so much longer, in microseconds of virtual time: later tasks wait for it. */
+  /** Adds virtual time to the running task. Later tasks wait for it. */
   spend(us: number): void {
     this.#spentUs += us;
   }
 
-  /** The task as a callback of the present generation. */
+  /** Wraps the task so that it only runs in the current generation. */
   guard(task: () => void): () => void {
     const generation = this.#generation;
     return () => this.runAs(generation, task);
@@ -150,7 +150,7 @@ export class SimProcess {
     if (this.#alive) this.#paused = true;
   }
 
-  /** Lets the process go on. What has waited runs now, in order, each task as an event of its own. */
+  /** Ends the pause. The waiting tasks run in order, each as a separate event. */
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
@@ -186,7 +186,7 @@ export class SimProcess {
       }
       return;
     }
-    // What falls out of code that is dying already is of no interest.
+    // Ignore exceptions from a generation that has already ended.
     if (generation !== this.#generation) return;
     if (this.onPanic === null) throw error;
     this.onPanic(toError(error));
@@ -195,7 +195,7 @@ export class SimProcess {
   #onTaskCrashed(): void {
     if (!this.#dying) return;
     this.onCrashInside?.();
-    // Whoever was told has usually done this; a process must not stay half dead.
+    // The listener has usually crashed the process already. It must not stay half dead.
     if (this.#dying) this.crash();
   }
 
@@ -211,7 +211,7 @@ export class SimProcess {
   #planCatchUp(): void {
     if (this.#catchUpIsPlanned || this.#waiting.length === 0) return;
     this.#catchUpIsPlanned = true;
-    // Not before the process has time; now, if it has.
+    // Wait until the process is no longer busy.
     this.#scheduler.at(Math.max(this.#busyUntilUs, this.#scheduler.nowUs), this.#catchUp);
   }
 

@@ -1,9 +1,9 @@
 /**
- * The randomness of a simulated world: integers drawn from streams that a text seed names.
+ * Seeded randomness: streams of integers, each named by a text seed.
  *
- * A stream is Alea (J. Baagøe), as packaged by `seedrandom`: multiply-with-carry on doubles, the same on every platform.
- * `fork` names a child stream by label; what it yields depends on the labels alone and not on how much has been drawn
- * elsewhere, so that a change in one part of the world does not reshuffle the others.
+ * A stream is Alea (J. Baagøe) from the `seedrandom` package, which gives the same numbers on every platform. `fork` derives
+ * a child stream from a label. The child depends only on the labels, not on earlier draws, so a change in one part of the
+ * world does not reshuffle the others.
  */
 import seedrandom from 'seedrandom';
 import { assert } from '../../src/base/assert.ts';
@@ -22,11 +22,11 @@ export class SimRandom implements Random {
   }
 
   below(bound: number): number {
-    // The details of an assertion are made before it is called: too dear for each draw.
+    // An unconditional `assert` would allocate its details on every draw.
     if (!Number.isInteger(bound) || bound < 1 || bound > TWO_TO_32) {
       assert(false, 'a bound is from 1 to 2^32', { bound });
     }
-    // The values above the last whole multiple of the bound would favour small results: they are drawn again.
+    // Redraw values above the last whole multiple of the bound, which would favour small results.
     const limit = TWO_TO_32 - (TWO_TO_32 % bound);
     for (;;) {
       const draw = this.#next() * TWO_TO_32;
@@ -45,7 +45,7 @@ export class SimRandom implements Random {
 
   /** An integer, low <= n <= high. */
   between(low: number, high: number): number {
-    // An empty range would give a bound below 1, which is refused there.
+    // `below` rejects an empty range.
     return low === high ? low : low + this.below(high - low + 1);
   }
 
@@ -53,7 +53,7 @@ export class SimRandom implements Random {
     return items[this.below(items.length)];
   }
 
-  /** The stream called `label` below this one. */
+  /** Returns the child stream named `label`. */
   fork(label: string): SimRandom {
     return new SimRandom(`${this.seed}/${label}`);
   }

@@ -1,8 +1,8 @@
 /**
- * A compression for the simulator: runs of one byte are written once (PackBits). Like every other it makes some blocks
- * smaller, leaves others, and refuses what it never wrote; unlike those of Node it gives the same bytes everywhere.
+ * Run-length compression (PackBits) for the simulator. Like a real compression, it shrinks some blocks and rejects invalid
+ * input. Unlike Node's, it produces the same bytes everywhere.
  *
- * A byte below 128 begins so many literal bytes and one more; another one, less 125, says how often the next is repeated.
+ * A control byte n below 128 is followed by n + 1 literal bytes. Any other repeats the next byte n - 125 times.
  */
 import type { Compression } from '../../src/io/compression.ts';
 

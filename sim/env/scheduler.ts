@@ -1,11 +1,10 @@
 /**
- * Virtual time: a queue of events ordered by time and, at one time, by insertion. Running an event is the only thing
- * that happens in a simulated world, and time moves from event to event.
+ * Virtual time: a queue of events ordered by time, then by insertion. Everything in a simulated world happens in an event,
+ * and time jumps from one event to the next.
  *
- * Future events are in a binary heap. Those for the present time are in a plain queue beside it: whatever the heap holds
- * for the present was inserted when it still was the future, so it comes first, and no numbers need comparing.
- * A cancelled event lets go of its task at once and leaves the heap when it comes up, or earlier, when more than half of
- * the heap is cancelled: timers that are set and cancelled all the time cost no memory.
+ * Future events are in a binary heap, and events for the current time are in a plain queue. Heap events that are due now
+ * were inserted earlier than the queued ones, so they run first. A cancelled event drops its task at once. The heap is
+ * compacted when more than half of it is cancelled, so short-lived timers do not accumulate.
  */
 import { assert } from '../../src/base/assert.ts';
 import { Queue } from '../../src/base/queue.ts';
@@ -18,7 +17,7 @@ export interface Handle {
 const COMPACT_FROM_EVENTS = 64;
 
 export class Scheduler {
-  /** Called after each event: the place to check what must always hold. */
+  /** Called after each event, to check invariants. */
   afterEach: (() => void) | null = null;
   #nowUs = 0;
   #inserted = 0;
@@ -38,7 +37,7 @@ export class Scheduler {
     return this.#nowUs;
   }
 
-  /** Events that wait. */
+  /** The number of pending events. */
   get size(): number {
     return this.#heap.length - this.#dead + this.#ready.size - this.#deadReady;
   }
@@ -46,7 +45,7 @@ export class Scheduler {
   /** @param us Integer microseconds, not before now. */
   at(us: number, task: () => void): Handle {
     if (us === this.#nowUs) return this.soon(task);
-    // The details of an assertion are made before it is called: too dear for each event.
+    // An unconditional `assert` would allocate its details for every event.
     if (!Number.isSafeInteger(us) || us < this.#nowUs) {
       assert(false, 'events are planned in whole microseconds, not in the past', { us, nowUs: this.#nowUs });
     }
@@ -90,7 +89,7 @@ export class Scheduler {
     return true;
   }
 
-  /** Runs every event due by `us`, those that they plan included; afterwards it is `us`. */
+  /** Runs every event that is due by `us`, including newly scheduled ones, and advances the time to `us`. */
   runUntil(us: number): void {
     while (this.stepUntil(us)) {
       // Everything happens in the step.
@@ -177,7 +176,7 @@ export class Scheduler {
     const heap = this.#heap.filter(isAlive);
     for (let at = (heap.length >> 1) - 1; at >= 0; at--) siftDown(heap, at, heap[at]);
     this.#heap.length = 0;
-    // The array is kept: a step may be looking at it.
+    // Reuse the array, because a running step may hold a reference to it.
     for (const event of heap) this.#heap.push(event);
     this.#dead = 0;
   }

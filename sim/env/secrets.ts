@@ -1,4 +1,4 @@
-/** The cryptography seam from the seed: stretching takes virtual time and no processor time. */
+/** Seeded cryptography for the simulator. Password hashing takes virtual time instead of processor time. */
 import type { Clock } from '../../src/io/clock.ts';
 import { nodeSecrets } from '../../src/io/node/secrets.ts';
 import type { Random } from '../../src/io/random.ts';

@@ -1,9 +1,9 @@
 /**
- * The fingerprint of a run: a rolling hash over every event and its virtual time. Two runs of a seed are the same run
- * exactly when their hashes agree after every number of events; the first that differs is where to look.
+ * The fingerprint of a run: a rolling hash of every event and its virtual time. If two runs of a seed differ, the first
+ * event at which their hashes differ shows where.
  *
- * Two lanes of 32 bits are mixed as MurmurHash3 does. An event costs a few multiplications and no string; only when
- * somebody listens with `onLine` is text made. The hash finds accidents, it does not withstand intent.
+ * Two 32-bit lanes are mixed as in MurmurHash3. An event costs a few multiplications, and text is only built for an `onLine`
+ * listener. The hash is not cryptographic.
  */
 import { crc32 } from '../../src/codec/crc32.ts';
 import type { TraceProbe } from '../report/probe.ts';
@@ -16,7 +16,7 @@ export class Trace {
   #high = 0x9e3779b9 | 0;
   #low = 0x85ebca6b | 0;
   #timeUs = 0;
-  /** Hashes of the labels seen. Labels come from code and host names, so that they are few. */
+  /** Caches the hash of each label. Labels come from code and host names, so there are few. */
   readonly #labels = new Map<string, number>();
 
   /** Events so far. */
@@ -24,12 +24,12 @@ export class Trace {
     return this.#count;
   }
 
-  /** The virtual time that the events from here on carry. */
+  /** Sets the virtual time of the following events. */
   setTime(us: number): void {
     this.#timeUs = us;
   }
 
-  /** @param a Any integer, as `b`; only the lowest 32 bits count. */
+  /** `a` and `b` may be any integers. Only their lowest 32 bits count. */
   event(label: string, a = 0, b = 0, bytes?: Uint8Array): void {
     let labelHash = this.#labels.get(label);
     if (labelHash === undefined) {
@@ -45,7 +45,7 @@ export class Trace {
     }
   }
 
-  /** As `event`, about something with a name that is not one of few: a path, say. */
+  /** As `event`, with an arbitrary name that is not cached, such as a path. */
   named(label: string, name: string, a = 0, b = 0): void {
     this.#fold(hashText(label), a, b, hashText(name));
     this.probe?.onEvent(label, name, a, b);

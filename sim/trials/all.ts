@@ -10,7 +10,13 @@ import { RAFT_TRIALS } from './raft/trials.ts';
 import { STORAGE_TRIALS } from './storage/trials.ts';
 import type { Mark } from './trial.ts';
 
-const TRIALS = [...STORAGE_TRIALS, ...RAFT_TRIALS, ...EMBEDDED_TRIALS, ...COMMAND_TRIALS, ...CLUSTER_TRIALS];
+export const TRIALS = [
+  ...STORAGE_TRIALS,
+  ...RAFT_TRIALS,
+  ...EMBEDDED_TRIALS,
+  ...COMMAND_TRIALS,
+  ...CLUSTER_TRIALS,
+];
 
 /** Runs the trials in order and returns the first failure, or null. */
 export function runTrials(

@@ -5,7 +5,7 @@ import { runs } from '../long.ts';
 import { Rig } from './rig.ts';
 
 describe('a simulated clock', () => {
-  it('never fires a timer early on itself, whatever its offset, drift and changes of drift', () => {
+  it('never fires a timer early by its own time, whatever its offset, drift and changes of drift', () => {
     fc.assert(
       fc.property(
         fc.double({ min: 0, max: 1e6, noNaN: true }),
@@ -48,7 +48,7 @@ describe('a simulated clock', () => {
     expect(fast.monotonicMs()).toBeCloseTo(2011);
   });
 
-  it('lets wall time jump and monotonic time not', () => {
+  it('lets wall time jump, but never monotonic time', () => {
     const rig = new Rig('jump');
     const clock = new SimClock(rig.scheduler, rig.process('p'), { offsetMs: 0, driftPpm: 0 });
     const wallMs = clock.wallMs();
@@ -74,7 +74,7 @@ describe('a simulated clock', () => {
     expect(fired).toEqual(['first at 5']);
   });
 
-  it('drops timers and deferred tasks with the generation that asked for them', () => {
+  it('drops timers and deferred tasks when their process crashes', () => {
     const rig = new Rig('drop');
     const process = rig.process('p');
     const clock = new SimClock(rig.scheduler, process, { offsetMs: 0, driftPpm: 0 });

@@ -31,13 +31,13 @@ function workload(seed: string, faultSeed = seed): Rig {
 }
 
 describe('a simulated disk', () => {
-  it('does the same from the same seed and other things from another', () => {
+  it('behaves the same for the same seed, and differently for another', () => {
     expect(workload('seed').trace.hash()).toBe(workload('seed').trace.hash());
     expect(workload('seed').trace.hash()).not.toBe(workload('seed', 'other').trace.hash());
     expect(workload('seed').trace.count).toBeGreaterThan(60);
   });
 
-  it('names its errors as the seam does', () => {
+  it('uses the error names of the Disk interface', () => {
     const disk = new Rig('errors').disk().attach(new Rig('errors').process('p'));
     expect(errnoOf(() => disk.create('/no/f'))).toBe('ENOENT');
     expect(errnoOf(() => disk.open('/f'))).toBe('ENOENT');
@@ -64,7 +64,7 @@ describe('a simulated disk', () => {
     expect(errnoOf(() => disk.remove('/no'))).toBe('ENOENT');
   });
 
-  it('lists, renames over and removes names, and lets open files outlive theirs', () => {
+  it('lists, renames over and removes names, and keeps a removed file readable while it is open', () => {
     const disk = new Rig('names').disk().attach(new Rig('names').process('p'));
     disk.makeDirectory('data/log');
     disk.makeDirectory('data/log');
@@ -84,7 +84,7 @@ describe('a simulated disk', () => {
     expect(disk.list('/data')).toEqual(['a', 'log']);
   });
 
-  it('completes a sync while the process is paused and tells it afterwards', () => {
+  it('completes a sync while the process is paused and calls back afterwards', () => {
     const rig = new Rig('paused');
     const machine = rig.disk();
     const process = rig.process('p');
@@ -117,7 +117,7 @@ describe('a simulated disk', () => {
     expect([...file.view(0, 3)]).toEqual([1, 2, 3]);
   });
 
-  it('hands out views without copying, otherwise', () => {
+  it('hands out views without copying when poisoning is off', () => {
     const rig = new Rig('views');
     const disk = rig.disk().attach(rig.process('p'));
     const file = disk.create('/f');

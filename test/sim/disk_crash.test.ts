@@ -137,7 +137,7 @@ describe('a crash of a simulated disk', () => {
     }
   });
 
-  it('does not cover by a sync what was appended while it was under way', () => {
+  it('may lose bytes that were appended during a sync', () => {
     let lost = 0;
     for (let run = 0; run < 50; run++) {
       const { rig, machine, disk } = start(`flight${run}`);
@@ -158,7 +158,7 @@ describe('a crash of a simulated disk', () => {
     expect(lost).toBeGreaterThan(10);
   });
 
-  it('never calls back a sync that was under way, and kills files and disk of the life before', () => {
+  it('never calls back a running sync, and invalidates the old handles', () => {
     const rig = new Rig('callbacks');
     const machine = rig.disk();
     const process = rig.process('p');
@@ -276,7 +276,7 @@ describe('a crash of a simulated disk', () => {
     expect([...seen.keys()].sort()).toEqual(['0 /top/new/f', '0 /top/old/f', '1 /top/new/f']);
   });
 
-  it('gives each name a meaning that it has had since the last completed sync of its directory', () => {
+  it('leaves each name pointing to a file that it named since the last sync of its directory', () => {
     const names = ['a', 'b', 'c'];
     const operation = fc.oneof(
       fc.record({
@@ -363,7 +363,7 @@ describe('a crash of a simulated disk', () => {
     }
   });
 
-  it('may take what a failed sync covered although a later one succeeds', () => {
+  it('may lose the data of a failed sync although a later sync succeeds', () => {
     let lost = 0;
     for (let run = 0; run < 50; run++) {
       const rig = new Rig(`failed${run}`);

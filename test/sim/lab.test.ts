@@ -28,7 +28,7 @@ describe('a lab', () => {
     expect(runCounter('7', 'when-durable').hash).not.toBe(runCounter('8', 'when-durable').hash);
   });
 
-  it('refuses options under which it would find nothing wrong, by their names', () => {
+  it('refuses options that would make every run pass, and names them', () => {
     const options: LabOptions = {
       seed: '1',
       machines: 1,
@@ -78,12 +78,12 @@ describe('the counter of the documentation', () => {
     }
   }
 
-  it('prints what stands there', () => {
+  it('prints the documented output', () => {
     expect(printed).toContain('was answered, and behind it');
     expect(run(program)).toBe(printed);
   }, 60_000);
 
-  it('holds when it answers where the byte is durable', () => {
+  it('passes when it answers after the sync', () => {
     const fixed = program
       .replace(/^ +connection\.write\(answer\);.*\n/m, '')
       .replace('file.sync(() => {});', 'file.sync(() => connection.write(answer));');

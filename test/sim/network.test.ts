@@ -242,7 +242,7 @@ describe('a simulated network', () => {
     expect(client.events).toEqual(['open', 'close']);
   });
 
-  it('slows the writer down when the reader pauses, and says when it may go on', () => {
+  it('slows the writer down when the reader pauses, and signals when it may continue', () => {
     const { rig, near, far, client, server } = new Pair('pressure', {
       windowBytes: 1000,
       highWaterBytes: 500,
@@ -313,7 +313,7 @@ describe('a simulated network', () => {
     expect(network.size).toBe(0);
   });
 
-  it('does the same from the same seed and other things from another', () => {
+  it('behaves the same for the same seed, and differently for another', () => {
     const hash = (seed: string): string => {
       const { rig, near, far, network } = new Pair(seed);
       for (let i = 0; i < 20; i++) {

@@ -4,7 +4,7 @@ import { SimCrash } from '../../sim/env/process.ts';
 import { Rig } from './rig.ts';
 
 describe('a simulated process', () => {
-  it('drops what was meant for a former generation', () => {
+  it('drops the tasks of an earlier generation', () => {
     const rig = new Rig('generation');
     const process = rig.process('p');
     const ran: string[] = [];
@@ -38,7 +38,7 @@ describe('a simulated process', () => {
     expect(ran).toEqual(['a', 'b', 'c']);
   });
 
-  it('forgets what waited when it crashes while paused', () => {
+  it('drops the waiting tasks when it crashes while paused', () => {
     const rig = new Rig('pause-crash');
     const process = rig.process('p');
     const ran: string[] = [];
@@ -51,7 +51,7 @@ describe('a simulated process', () => {
     expect(ran).toEqual([]);
   });
 
-  it('reports what a task throws and goes on', () => {
+  it('reports an exception from a task and continues', () => {
     const process = new Rig('panic').process('p');
     const panics: string[] = [];
     process.onPanic = (error) => panics.push(error.message);

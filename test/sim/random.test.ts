@@ -46,7 +46,7 @@ describe('simulated randomness', () => {
     expect([...seen].sort()).toEqual([3, 4, 5, 6]);
   });
 
-  it('is even', () => {
+  it('is uniform', () => {
     const random = new SimRandom('even');
     const counts = new Array<number>(10).fill(0);
     for (let i = 0; i < 100_000; i++) counts[random.below(10)]++;

@@ -29,7 +29,7 @@ describe('the scheduler', () => {
     );
   });
 
-  it('runs what is asked for soon after all that is queued for the time, and before time passes', () => {
+  it('runs a `soon` task after the queued events and before time advances', () => {
     const scheduler = new Scheduler();
     const ran: string[] = [];
     scheduler.at(5, () => {
@@ -43,7 +43,7 @@ describe('the scheduler', () => {
     expect(scheduler.nowUs).toBe(10);
   });
 
-  it('leaves what is due later, and moves time only as far as asked', () => {
+  it('leaves later events pending, and advances time only as far as requested', () => {
     const scheduler = new Scheduler();
     let ran = 0;
     scheduler.at(20, () => ran++);
@@ -53,7 +53,7 @@ describe('the scheduler', () => {
     expect([scheduler.nowUs, ran]).toEqual([20, 1]);
   });
 
-  it('runs what is left, in order, when most of what was planned is cancelled', () => {
+  it('runs the remaining events in order when most are cancelled', () => {
     const scheduler = new Scheduler();
     const ran: number[] = [];
     for (let i = 0; i < 2000; i++) {
@@ -65,14 +65,14 @@ describe('the scheduler', () => {
     expect(ran).toEqual(Array.from({ length: 2000 }, (_none, i) => 3001 + i));
   });
 
-  it('cannot be told to do something in the past', () => {
+  it('refuses an event in the past', () => {
     const scheduler = new Scheduler();
     scheduler.runUntil(10);
     expect(() => scheduler.at(9, () => {})).toThrow(/not in the past/);
     expect(() => scheduler.at(10.5, () => {})).toThrow(/whole microseconds/);
   });
 
-  it('calls afterEach once for each event, after what must end with the event', () => {
+  it('calls afterEach once for each event, after its end-of-event tasks', () => {
     const scheduler = new Scheduler();
     const ran: string[] = [];
     scheduler.afterEach = () => ran.push('after');

@@ -45,7 +45,7 @@ describe('the trace', () => {
     expect(seen.size).toBe(20_000);
   });
 
-  it('prints a line an event for whoever listens, which does not change the hash', () => {
+  it('sends a listener one line per event without changing the hash', () => {
     const lines: string[] = [];
     const silent = new Trace();
     const loud = new Trace();

@@ -1,22 +1,21 @@
 /**
- * Faults that are armed: each strikes once, at the n-th operation of its sort that comes after it was armed, and is then
- * spent. What they do is fixed when they are armed, but for what the seed decides in them (how much of a short write is
- * written, where a misdirected one lands), so that a run can be played again from a list of them.
+ * One-shot faults. Each strikes the n-th matching operation after it was armed. Its effect is fixed when it is armed, apart
+ * from seeded details such as the length of a short write, so a list of them replays a run.
  */
 import { assert } from '../../../src/base/assert.ts';
 import { type FileKind, fileKindOf } from './file_kind.ts';
 
-/** Which operation is meant. */
+/** Selects the operation that a fault strikes. */
 export interface Aim {
-  /** It is the n-th such operation from now, n from 1. Default 1. */
+  /** Strike the n-th matching operation from now, counting from 1. Default 1. */
   readonly after?: number;
-  /** Counts operations on files of this kind only; default: on all. A directory is of the kind `other`. */
+  /** Only count operations on files of this kind. By default all count. A directory has the kind `other`. */
   readonly kind?: FileKind;
 }
 
 /**
- * When it shows that something never came to the platter: when the machine has lost its memory (`at-crash`), or at the
- * next read, because the page was thrown out of memory and read again (`at-once`).
+ * When a lost write becomes visible: after a power loss (`at-crash`), or at the next read because its page was evicted
+ * (`at-once`).
  */
 export type Seen = 'at-crash' | 'at-once';
 
@@ -25,11 +24,11 @@ export type ArmedFault =
    * failures?", USENIX ATC 2020: ext4 in `ordered` mode and XFS keep them in memory, Btrfs brings back the old). */
   | { readonly what: 'sync'; readonly seen: Seen }
   | { readonly what: 'read' }
-  /** EIO after a part, which may be nothing, was written. */
+  /** EIO after writing a prefix, which may be empty. */
   | { readonly what: 'write' }
-  /** The append is acknowledged and never comes to the platter. */
+  /** The append is acknowledged but never stored. */
   | { readonly what: 'append'; readonly goes: 'nowhere'; readonly seen: Seen }
-  /** The append comes to another place of the disk, over what is there. */
+  /** The append overwrites another place on the disk. */
   | { readonly what: 'append'; readonly goes: 'same-file' | 'other-file' };
 
 interface Armed {
@@ -41,7 +40,7 @@ interface Armed {
 export class ArmedFaults {
   #armed: Armed[] = [];
 
-  /** Nothing is armed: the cheap question to ask before `take`. */
+  /** A cheap check to make before `take`. */
   get isEmpty(): boolean {
     return this.#armed.length === 0;
   }
@@ -51,7 +50,7 @@ export class ArmedFaults {
     this.#armed.push({ fault, kind: kind ?? null, left: after });
   }
 
-  /** Counts an operation; the fault that strikes it, if one does. Of several due at once the oldest strikes. */
+  /** Counts an operation and returns the fault that strikes it, if any. If several are due, the oldest strikes. */
   take<What extends ArmedFault['what']>(
     what: What,
     path: string,
@@ -59,7 +58,7 @@ export class ArmedFaults {
     let struck: Armed | null = null;
     for (const armed of this.#armed) {
       if (armed.fault.what !== what || (armed.kind !== null && armed.kind !== fileKindOf(path))) continue;
-      // One that is due waits for the next operation while an older one strikes this.
+      // A due fault waits for the next operation if an older fault strikes this one.
       if (armed.left > 1) armed.left--;
       else struck ??= armed;
     }

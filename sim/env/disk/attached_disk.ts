@@ -1,10 +1,9 @@
 /**
- * A simulated disk as one life of a process sees it. When the life ends, or the machine crashes, this object and every
- * file opened through it are dead: each call throws `SimCrash`, and no callback arrives.
+ * The simulated disk as one life of a process sees it. After that life ends, every call on this object or its files throws
+ * `SimCrash`, and no callback arrives.
  *
- * What a call does to the disk happens at once; what completes later is planned as an event. The disk does its part
- * of it even when the process is paused or gone (as long as the machine is up), only the callback goes through the
- * process's gate.
+ * A call changes the disk at once and completes in a later event. The disk finishes its work as long as the machine is up,
+ * even if the process is paused or dead. Only the callback depends on the process.
  */
 import { DiskError } from '../../../src/base/errors.ts';
 import type { AppendFile, Disk, ReadFile } from '../../../src/io/disk.ts';
@@ -113,7 +112,7 @@ export class AttachedDisk implements Disk {
 
   rename(from: string, to: string): void {
     const crash = this.#life.begin();
-    // In the order in which a kernel looks.
+    // Check for errors in the same order as a kernel.
     const source = this.#place('rename', from);
     const target = this.#drive.names.locate(to);
     if (target === null) throw this.#missing('rename', to, from);
@@ -137,7 +136,7 @@ export class AttachedDisk implements Disk {
 
   link(from: string, to: string): void {
     const crash = this.#life.begin();
-    // In the order in which a kernel looks.
+    // Check for errors in the same order as a kernel.
     const { names } = this.#drive;
     const file = names.file(from);
     if (file === null && names.directory(from) === null) throw this.#missing('link', from);
@@ -178,7 +177,7 @@ export class AttachedDisk implements Disk {
     const directory = this.#existingDirectory(operation, path);
     const place = this.#drive.names.locate(path);
     if (place === null || namesIn(directory).length > 0) {
-      // As the real disk does, whatever it was to be removed for.
+      // The real disk also refuses to remove a directory that is not empty.
       throw new DiskError('removeDirectory', path, 'ENOTEMPTY', 'the directory is not empty');
     }
     this.#drive.named(this.#life.labels.removeDirectory, path, 0, 0);
@@ -241,7 +240,7 @@ export class AttachedDisk implements Disk {
     return place;
   }
 
-  /** Why there is nothing under the path: a file on the way to it is told from a directory that is missing. */
+  /** The error for a missing path. It distinguishes a file in place of a parent directory from a missing directory. */
   #missing(operation: string, path: string, shown = path): DiskError {
     if (this.#fileOnTheWay(path)) {
       return new DiskError(operation, shown, 'ENOTDIR', 'a part of the path is a file');

@@ -1,13 +1,13 @@
 /**
- * How much a crash takes. One of four shapes is drawn per crash for the whole disk, so that the extremes and the
- * orderly cases are as frequent as the chaotic one; independent draws alone would hardly ever keep or lose everything.
- * `tear-all` is for who asks for it: every unsynced sector ends somewhere inside, every rename is half done.
+ * Decides how much unsynced data a crash loses. Each crash draws one of four shapes for the whole disk, because independent
+ * draws would almost never keep or lose everything. `tear-all` is only used on request: it tears every unsynced sector and
+ * leaves every rename half done.
  */
 import type { SimRandom } from '../random.ts';
 
 export type CrashShape = 'lose-all' | 'keep-all' | 'keep-prefix' | 'keep-any' | 'tear-all';
 
-/** What becomes of one unsynced write. */
+/** The outcome of one unsynced write. */
 export type Fate = 'kept' | 'lost' | 'torn';
 
 const SHAPES: readonly CrashShape[] = ['lose-all', 'keep-all', 'keep-prefix', 'keep-any'];

@@ -1,6 +1,6 @@
 /**
- * The parts of a simulated disk that survive the processes using it, shared by the door to the world (`SimDisk`) and
- * the doors to the processes (`AttachedDisk`): names, faults, the random streams, and the count of crashes.
+ * The state of a simulated disk that outlives processes: names, faults, random streams and the crash count. `SimDisk` and
+ * `AttachedDisk` share it.
  */
 import { DiskError } from '../../../src/base/errors.ts';
 import type { SimRandom } from '../random.ts';
@@ -16,12 +16,14 @@ import { delayUsOf, type Sickness, type SyncKind } from './sickness.ts';
 /** The callback of an asynchronous operation. */
 export type Done = (error: DiskError | null) => void;
 
-/** Where in an operation that changes the disk the process crashes: `partly` is anywhere in what can be done in part. */
+/**
+ * The point within a modifying operation at which the process crashes. `partly` applies to operations that can be half done.
+ */
 export type CrashPoint = 'before' | 'partly' | 'after';
 
 /**
- * What a system may lack for a while. `space-at-sync`: appends find room, and syncs do not (EDQUOT), so that what they cover is
- * lost as by any failed sync: NFS, thin volumes. `descriptors`: nothing can be opened (EMFILE).
+ * A temporary shortage. With `space-at-sync`, appends succeed but syncs fail with EDQUOT and lose their data, as on NFS or
+ * thin volumes. With `descriptors`, opening a file fails with EMFILE.
  */
 export type Shortage = 'space-at-sync' | 'descriptors';
 
@@ -33,25 +35,24 @@ export class Drive {
   readonly trace: Trace;
   readonly names = new SimNamespace();
   faults: DiskFaults;
-  /** Crashes so far: what was started in an earlier epoch never completes. */
+  /** The number of crashes so far. An operation from an earlier epoch never completes. */
   epoch = 0;
-  /** The process crashes inside its n-th next operation that changes the disk; 0: it does not. */
+  /** The process crashes inside its n-th next modifying operation. 0 means never. */
   crashInsideAfter = 0;
-  /** Where in it; null: drawn. */
+  /** The point of that crash within the operation. Null draws one at random. */
   crashInsideAt: CrashPoint | null = null;
   readonly armed = new ArmedFaults();
-  /** Of the files together; beyond that, ENOSPC. Besides `faults.capacityBytes`, for as long as the disk is made full. */
+  /** A temporary limit on the total size of all files, in addition to `faults.capacityBytes`. Exceeding it gives ENOSPC. */
   fullAtBytes = Number.MAX_SAFE_INTEGER;
-  /** What is lacking beside the space of `fullAtBytes`; see `Shortage`. */
   shortage: Shortage | null = null;
-  /** The world looks at what a node holds: that is no operation of the node's. */
+  /** True while a check reads the node's files. Such reads are not the node's own operations. */
   isLookedAt = false;
   onInjury: (injury: Injury) => void = () => {};
-  /** Syncs take so many times as long. */
+  /** Multiplies the duration of syncs. */
   slowness = 1;
-  /** How often it was set: who set it for a time asks whether somebody else has since. */
+  /** Counts changes of `slowness`, so that the end of a slow period does not undo a later change. */
   slownessSet = 0;
-  /** Streams by purpose: turning one fault on leaves the other draws as they were. */
+  /** Each purpose has its own stream, so enabling one fault does not change the other draws. */
   readonly crashRandom: SimRandom;
   readonly #latencyRandom: SimRandom;
   readonly #faultRandom: SimRandom;
@@ -59,9 +60,9 @@ export class Drive {
   #sickness: Sickness | null = null;
   /** Syncs that hang. */
   readonly #hanging: (() => void)[] = [];
-  /** While descriptors are lacking. */
+  /** The descriptors that are still available during a shortage. */
   #freeDescriptors = 0;
-  /** Views handed out in this event, when they are to be poisoned. */
+  /** The views returned during this event, if views are poisoned. */
   #lent: Uint8Array[] = [];
 
   constructor(scheduler: Scheduler, random: SimRandom, trace: Trace, faults: Partial<DiskFaults>) {
@@ -77,18 +78,18 @@ export class Drive {
     return new SimFile(++this.#files);
   }
 
-  /** What the worst crash would leave of a file of another drive. */
+  /** Adopts the durable part of another drive's file. */
   takeOver(file: SimFile): SimFile {
     return file.survivor(++this.#files);
   }
 
-  /** Syncs that hang begin anew. */
+  /** Also restarts the hanging syncs. */
   setSickness(sickness: Sickness | null): void {
     this.#sickness = sickness;
     for (const begin of this.#hanging.splice(0)) begin();
   }
 
-  /** Calls `ended` after the time that such a sync takes. */
+  /** Calls `ended` after the duration of a sync of this kind. */
   afterSync(kind: SyncKind, ended: () => void): void {
     const delayUs = delayUsOf(this.#sickness, kind);
     if (delayUs === Number.POSITIVE_INFINITY) this.#hanging.push(() => this.afterSync(kind, ended));
@@ -99,11 +100,11 @@ export class Drive {
     const { syncUs, longTailPermille, longTailUs } = this.faults;
     const range = this.#latencyRandom.chance(longTailPermille) ? longTailUs : syncUs;
     const us = this.#latencyRandom.between(range.min, range.max);
-    // Slow, but never for as long as a cluster may take to recover.
+    // Cap the delay below the time that a cluster is given to recover.
     return this.slowness === 1 ? us : Math.min(us * this.slowness, Math.max(us, SLOW_SYNC_US_MAX));
   }
 
-  /** Whether a process may have a whole file at once: no read of it is going to fail, and nobody watches its views. */
+  /** Whether a process may map whole files. It may not if reads can fail or views are poisoned. */
   get mayMap(): boolean {
     const { poisonViews, readErrorPerMillion } = this.faults;
     return !poisonViews && readErrorPerMillion === 0 && this.armed.isEmpty;
@@ -122,7 +123,7 @@ export class Drive {
     return this.#faultRandom.chancePerMillion(this.faults.writeErrorPerMillion);
   }
 
-  /** What this sync, of a file or directory, loses when it fails; null: it does not fail. */
+  /** Decides whether a sync of a file or directory fails. Returns how its data is lost, or null on success. */
   drawSyncError(path: string): LostSync | null {
     if (!this.armed.isEmpty) {
       const fault = this.armed.take('sync', path);
@@ -131,7 +132,7 @@ export class Drive {
     return this.#faultRandom.chancePerMillion(this.faults.syncErrorPerMillion) ? 'forgotten' : null;
   }
 
-  /** Something was closed: in its place another file can be opened. */
+  /** Called when a file is closed, which lets another be opened. */
   freeDescriptor(): void {
     if (this.shortage === 'descriptors') this.#freeDescriptors++;
   }
@@ -152,12 +153,12 @@ export class Drive {
     throw new DiskError(operation, path, 'EMFILE', 'too many open files');
   }
 
-  /** Whether a sync was still waiting for its turn when the process that had asked for it was killed. */
+  /** Decides whether a sync had not yet started when its process was killed. */
   drawAbandoned(): boolean {
     return this.#faultRandom.chance(500);
   }
 
-  /** Whether, and where in an operation that changes the disk, the process crashes. */
+  /** Decides whether the process crashes inside a modifying operation, and at which point. */
   drawCrashInside(): 'no' | CrashPoint {
     if (this.crashInsideAfter > 0 && --this.crashInsideAfter === 0) {
       return this.crashInsideAt ?? this.#drawCrashPoint();
@@ -170,7 +171,7 @@ export class Drive {
     return this.#faultRandom.chance(500) ? 'partly' : 'after';
   }
 
-  /** How many of the bytes of a failing or interrupted write are written. */
+  /** Draws how many bytes a failing or interrupted write stores. */
   drawPart(bytes: number): number {
     return this.#faultRandom.between(0, bytes);
   }
@@ -182,7 +183,7 @@ export class Drive {
     return Math.max(0, capacityBytes - this.usedBytes());
   }
 
-  /** Of all files that have a name. */
+  /** The total size of all files that have a name. */
   usedBytes(): number {
     let used = 0;
     for (const [, file] of this.names.entries()) used += file.size;
@@ -190,9 +191,8 @@ export class Drive {
   }
 
   /**
-   * Puts a misdirected write somewhere over a file, from the start of a sector on; nowhere when no file has one for it.
-   *
-   * @param bytes As many as were to be written to `source` at `offset`.
+   * Writes `bytes`, which were meant for `source` at `offset`, over a random sector of a file. Does nothing if no file has a
+   * suitable sector.
    */
   misdirect(bytes: Uint8Array, source: SimFile, offset: number, goes: 'same-file' | 'other-file'): void {
     const victims: [string, SimFile][] = [];
@@ -202,7 +202,7 @@ export class Drive {
     }
     if (victims.length === 0) return;
     const [path, victim] = this.#faultRandom.pick(victims);
-    // In the same file it goes to what was written before, which is what there is to lose.
+    // Within the same file, overwrite earlier data, because only that can be lost.
     const sectors = Math.ceil(
       (victim === source ? Math.min(offset, victim.size) : victim.size) / SECTOR_BYTES,
     );
@@ -217,7 +217,7 @@ export class Drive {
     this.onInjury({ kind, path, start, end });
   }
 
-  /** A view as it goes out to a process. */
+  /** Prepares a view that is returned to a process. */
   lend(view: Uint8Array): Uint8Array {
     if (!this.faults.poisonViews) return view;
     if (this.#lent.length === 0) this.scheduler.atEndOfEvent(this.#poison);

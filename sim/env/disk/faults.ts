@@ -1,21 +1,24 @@
-/** What a simulated disk does wrong, and how slow it is. Everything is off unless switched on. */
+/** The fault rates and latencies of a simulated disk. All faults are off by default. */
 export interface DiskFaults {
   /** How long a sync takes, of a file or a directory, in microseconds; drawn evenly. */
   readonly syncUs: LatencyRange;
-  /** Of a thousand syncs, how many take `longTailUs` instead. */
+  /** The share of syncs that take `longTailUs` instead. */
   readonly longTailPermille: number;
   readonly longTailUs: LatencyRange;
-  /** Of a million reads, how many fail with EIO; the same read may succeed the next time. */
+  /** The share of reads that fail with EIO. A retry may succeed. */
   readonly readErrorPerMillion: number;
-  /** Of a million appends, how many fail with EIO after writing a part. */
+  /** The share of appends that fail with EIO after a partial write. */
   readonly writeErrorPerMillion: number;
-  /** Of a million syncs, how many fail, having written any part of what they covered: no later sync makes it durable. */
+  /** The share of syncs that fail. Any part of their data may be stored, and no later sync makes the rest durable. */
   readonly syncErrorPerMillion: number;
-  /** Of a million operations that change the disk, inside how many the process crashes. */
+  /** The share of modifying operations inside which the process crashes. */
   readonly crashInsidePerMillion: number;
-  /** Bytes that the files may hold together; beyond that, ENOSPC. */
+  /** The limit on the total size of all files. Exceeding it gives ENOSPC. */
   readonly capacityBytes: number;
-  /** Overwrites each view with 0xdb at the end of the event in which it was handed out. Makes every view a copy. */
+  /**
+   * Returns each view as a copy, and fills it with 0xdb at the end of the event. This exposes code that keeps a view too
+   * long.
+   */
   readonly poisonViews: boolean;
 }
 

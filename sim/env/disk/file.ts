@@ -1,17 +1,16 @@
 /**
- * The content of one simulated file: what a process sees now (`data`, the page cache) and what a crash leaves
- * (`#durable`, the platter), with the writes that make the difference.
+ * The contents of one simulated file: the page cache that a process sees (`#data`), the durable image that survives a crash
+ * (`#durable`), and the writes between the two.
  *
- * Writes are remembered as byte ranges. Starting a sync moves the ranges into a flight: what is written while the sync
- * is under way is not covered. When the flight lands, the bytes that its ranges had at the start are put into the durable
- * image. They are copied out only if something is about to change them, which an append never does. Landing implies that
- * all earlier flights of the file have landed, as a later sync covers what an earlier one does.
+ * Writes are tracked as byte ranges. Starting a sync moves the dirty ranges into a "flight", which excludes later writes.
+ * When the flight lands, the bytes as of its start enter the durable image. They are only copied if a write is about to
+ * change them, which an append never does. A landing also lands all earlier flights of the file.
  *
- * Ranges can fall out of this: a failed flight puts its own among the forgotten, of which a crash may keep what it likes
- * but which no later sync covers; those of a lost write, or of a sync whose pages were marked clean, are ghosts, which a
- * crash takes for sure. Writing into a sector anew writes all of it again: that lays its ghosts.
+ * The ranges of a failed sync become "forgotten": a crash may keep any of them, but no later sync covers them. The ranges of
+ * a lost write, or of pages that were wrongly marked clean, become "ghosts", which a crash always loses. Writing to a sector
+ * rewrites all of it, which clears its ghosts.
  *
- * A crash decides sector by sector (512 bytes) over everything that isn't in the durable image, then about the size.
+ * A crash decides the fate of each unsynced 512-byte sector, and then the file's size.
  */
 import { assert } from '../../../src/base/assert.ts';
 import type { SimRandom } from '../random.ts';
@@ -21,29 +20,29 @@ import { cutRanges, type Range, withinRange, withoutRange } from './ranges.ts';
 export const SECTOR_BYTES = 512;
 const CAPACITY_MIN_BYTES = 256;
 
-/** Bytes [start, end) of a file as they were when a sync was started; null: as they still are. */
+/** The bytes [start, end) as of the start of a sync. The copy is null while the file still holds the same bytes. */
 interface FlyingRange {
   readonly start: number;
   readonly end: number;
   bytes: Uint8Array | null;
 }
 
-/** What becomes of the ranges of a failed sync: see the head of this file. */
+/** The fate of a failed sync's ranges. See the top of this file. */
 export type LostSync = 'forgotten' | 'ghosts' | 'reverted';
 
-/** A sync under way: the content of the file when it was started, as far as it wasn't durable. */
+/** A running sync, with the data that was unsynced when it started. */
 export interface Flight {
   readonly ranges: readonly FlyingRange[];
   readonly size: number;
-  /** The smallest size of the file since the flight before: the durable bytes behind it were cut off. */
+  /** The smallest size of the file since the previous flight. Durable bytes beyond it were truncated. */
   lowSize: number;
   state: 'flying' | 'landed' | 'failed' | 'abandoned';
 }
 
 export class SimFile {
-  /** Names the file in traces; a file has no other identity, its names come and go. */
+  /** Identifies the file in traces, because its names can change. */
   readonly number: number;
-  /** The current content; only the first `size` bytes count, all behind them are zero. */
+  /** The current contents. All bytes after the first `size` are zero. */
   #data: Uint8Array;
   #size = 0;
   #durable = new Uint8Array(0);
@@ -54,13 +53,13 @@ export class SimFile {
   #lowSize = 0;
   /** Started and neither landed nor failed, oldest first. */
   #flights: Flight[] = [];
-  /** No byte at or behind this place is part of a flight without a copy of it. */
+  /** Flights hold their own copy of every byte that they cover from this offset on. */
   #flyingEnd = 0;
   /** Covered by a failed sync only. */
   #forgotten: Range[] = [];
-  /** In memory alone, although everybody has been told that they are durable. Null: none, as nearly always. */
+  /** Ranges that were reported durable but exist only in memory. Usually null. */
   #ghosts: Range[] | null = null;
-  /** Both images are another file's: they are copied before anything changes. */
+  /** Both images belong to another file, and must be copied before any change. */
   #isBorrowed = false;
   /** Sectors that cannot be read. */
   #badSectors: Set<number> | null = null;
@@ -100,11 +99,11 @@ export class SimFile {
     this.#data.set(bytes, offset);
     if (end > this.#size) this.#size = end;
     this.#markDirty(offset, end);
-    if (this.#ghosts !== null) this.#layGhosts(offset, end);
+    if (this.#ghosts !== null) this.#clearGhosts(offset, end);
     if (this.#badSectors !== null) this.#healSectors(offset, end);
   }
 
-  /** A write that is never done: it shows at a crash, or at once; the size of the file knows nothing of that. */
+  /** Acknowledges a write without storing it. The loss shows at once or after a crash. The file's size grows as usual. */
   loseWrite(offset: number, bytes: Uint8Array, seen: 'at-crash' | 'at-once'): void {
     this.#own();
     const end = offset + bytes.length;
@@ -117,7 +116,7 @@ export class SimFile {
     this.#addGhosts([{ start: offset, end }]);
   }
 
-  /** Makes `bytes` zero bytes of a file that is still empty; they are durable when the next sync lands. */
+  /** Extends an empty file with zeros, which become durable with the next sync. */
   allocate(bytes: number): void {
     assert(this.#size === 0, 'space is allocated before anything is written', { size: this.#size });
     this.#data = new Uint8Array(bytes);
@@ -155,9 +154,9 @@ export class SimFile {
     return flight;
   }
 
-  /** The sync has succeeded: what it covers is durable. */
+  /** Completes a sync and makes its ranges durable. */
   land(flight: Flight): void {
-    // Landed already by a later one that overtook it.
+    // A later flight has already landed this one.
     if (flight.state !== 'flying') return;
     for (;;) {
       const first = this.#flights.shift();
@@ -169,7 +168,7 @@ export class SimFile {
     }
   }
 
-  /** The sync has failed: its pages are marked clean and nobody will write them. */
+  /** Fails a sync. Its pages are marked clean and are never written. */
   failSync(flight: Flight, lost: LostSync): void {
     if (flight.state !== 'flying') return;
     flight.state = 'failed';
@@ -182,7 +181,7 @@ export class SimFile {
     else this.#makeGhosts(left);
   }
 
-  /** Nobody does the sync: what it was to cover waits for another. */
+  /** Cancels a sync that never started. Its ranges wait for the next sync. */
   abandonSync(flight: Flight): void {
     if (flight.state !== 'flying') return;
     flight.state = 'abandoned';
@@ -192,7 +191,7 @@ export class SimFile {
     this.#dirty = [...cutRanges(ranges, this.#size), ...this.#dirty];
   }
 
-  /** It will not land: what was cut off before it is cut off by the sync that comes next. */
+  /** Removes a flight that will not land. The next sync takes over its truncation. */
   #takeOut(flight: Flight): void {
     const at = this.#flights.indexOf(flight);
     this.#flights.splice(at, 1);
@@ -202,8 +201,8 @@ export class SimFile {
   }
 
   /**
-   * A file of another disk with what the worst crash would leave now. Its bytes are this file's until they are written to,
-   * so that this file must not change before the other one is done with.
+   * Returns a copy that holds only the durable bytes. The two files share their bytes, so this one must not change while the
+   * copy is in use.
    */
   survivor(number: number): SimFile {
     const survivor = new SimFile(number);
@@ -217,7 +216,7 @@ export class SimFile {
     return survivor;
   }
 
-  /** Replaces the content by one that a crash may leave. Handles and flights of before must no longer be used. */
+  /** Replaces the contents with a possible result of a crash. Earlier handles and flights become invalid. */
   crash(shape: CrashShape, random: SimRandom): void {
     if (!this.isUnsynced) return;
     const sectors = this.#unsyncedSectors();
@@ -246,7 +245,9 @@ export class SimFile {
     if (offset < this.#durableSize) this.#durable[offset] ^= 1 << bit;
   }
 
-  /** Replaces the content from the start of the sector around `offset` on, in the durable image too, as far as the file goes. */
+  /**
+   * Overwrites the file and its durable image from the start of the sector that contains `offset`. The file does not grow.
+   */
   damage(offset: number, bytes: Uint8Array): void {
     this.#own();
     const start = offset - (offset % SECTOR_BYTES);
@@ -285,7 +286,7 @@ export class SimFile {
       this.#badSectors?.delete(sector);
   }
 
-  /** Copies out what flights cover from `start` on, before it changes. */
+  /** Gives each flight its own copy of the bytes from `start` on, before they change. */
   #keepFlying(start: number): void {
     for (const { ranges } of this.#flights) {
       for (const range of ranges) {
@@ -303,17 +304,17 @@ export class SimFile {
     this.#ghosts = ranges.length === 0 ? null : ranges;
   }
 
-  /** But for what shares a sector with what was written since: that is going to be written. */
+  /** Skips sectors that were written again since, because the next sync stores those. */
   #makeGhosts(ranges: readonly Range[]): void {
     this.#addGhosts(ranges);
-    for (const { start, end } of [...this.#dirty]) this.#layGhosts(start, end);
+    for (const { start, end } of [...this.#dirty]) this.#clearGhosts(start, end);
     for (const flight of this.#flights) {
-      for (const { start, end } of flight.ranges) this.#layGhosts(start, end);
+      for (const { start, end } of flight.ranges) this.#clearGhosts(start, end);
     }
   }
 
-  /** A write to [start, end) takes whole sectors from memory to the platter, and what else is in them with it. */
-  #layGhosts(start: number, end: number): void {
+  /** A write to [start, end) stores whole sectors, so the ghosts in those sectors are stored too. */
+  #clearGhosts(start: number, end: number): void {
     if (this.#ghosts === null || start === end) return;
     const low = start - (start % SECTOR_BYTES);
     const high = Math.min(Math.ceil(end / SECTOR_BYTES) * SECTOR_BYTES, this.#size);
@@ -321,7 +322,7 @@ export class SimFile {
     this.#setGhosts(withoutRange(this.#ghosts, low, high));
   }
 
-  /** Memory forgets what the ranges hold and shows what is on the platter, but for what was written since. */
+  /** Reverts the ranges to their durable bytes, except where they were written again since. */
   #revert(ranges: Range[]): void {
     let left = ranges;
     for (const { start, end } of this.#dirty) left = withoutRange(left, start, end);

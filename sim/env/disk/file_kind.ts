@@ -1,6 +1,6 @@
-/** What a file of a node is for, told by its name: faults are aimed at a kind, and damage is booked by it. */
+/** Classifies a node's files by name. Faults target a kind of file, and damage is recorded by kind. */
 
-/** `spare` becomes a segment of the log, `temporary` takes another file's place once it is whole. */
+/** A `spare` file becomes a log segment. A `temporary` file replaces another file once it is complete. */
 export type FileKind = 'log' | 'spare' | 'table' | 'manifest' | 'current' | 'vote' | 'temporary' | 'other';
 
 const PATTERNS: readonly (readonly [RegExp, FileKind])[] = [

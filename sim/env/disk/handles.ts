@@ -22,7 +22,7 @@ export class SimReadFile implements ReadFile {
     life.holdings.files++;
   }
 
-  /** Not where a read may fail, or views are watched: who is given all of the file asks for no more. */
+  /** Null if reads may fail or views are poisoned, because reads from a mapping would bypass both. */
   get mapped(): Uint8Array | null {
     this.#life.check();
     if (!this.#isOpen || this.#file.size < this.size || !this.#drive.mayMap) return null;
@@ -44,7 +44,7 @@ export class SimReadFile implements ReadFile {
   }
 }
 
-/** After a failed sync, as the real one, it writes nothing more and vouches for nothing more. */
+/** Like a real file, it refuses all writes and syncs after a failed sync. */
 export class SimAppendFile implements AppendFile, SyncOwner {
   readonly path: string;
   failure: DiskError | null = null;
@@ -94,7 +94,7 @@ export class SimAppendFile implements AppendFile, SyncOwner {
       throw new DiskError('append', this.path, 'EIO', `cannot write at offset ${this.#position}`);
     }
     drive.event(this.#life.labels.append, this.#file.number, this.#position, bytes);
-    if (drive.armed.isEmpty || !this.#goesAstray(bytes)) this.#file.write(this.#position, bytes);
+    if (drive.armed.isEmpty || !this.#isLostOrMisdirected(bytes)) this.#file.write(this.#position, bytes);
     this.#position += bytes.length;
     this.#life.end(crash);
   }
@@ -142,8 +142,8 @@ export class SimAppendFile implements AppendFile, SyncOwner {
     if (this.failure !== null) throw this.failure;
   }
 
-  /** Whether the append is lost or lands elsewhere; then it is done with. */
-  #goesAstray(bytes: Uint8Array): boolean {
+  /** Loses or misdirects the append if such a fault strikes, and returns whether one did. */
+  #isLostOrMisdirected(bytes: Uint8Array): boolean {
     const drive = this.#drive;
     const fault = drive.armed.take('append', this.path);
     if (fault === null) return false;
@@ -154,7 +154,7 @@ export class SimAppendFile implements AppendFile, SyncOwner {
     return true;
   }
 
-  /** Writes a drawn prefix, of at most `most` bytes, of what a failing append was given. */
+  /** Writes a random prefix of a failing append, of at most `most` bytes. */
   #writePart(bytes: Uint8Array, most: number): void {
     const part = bytes.subarray(0, this.#drive.drawPart(Math.max(0, most)));
     this.#drive.event(this.#life.labels.append, this.#file.number, this.#position, part);

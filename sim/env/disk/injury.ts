@@ -1,21 +1,18 @@
-/**
- * What a fault has done to a disk, told to the world at the moment in which it happens: a fault that was armed may
- * strike much later, or never.
- */
+/** Reports the effect of a disk fault when it strikes. An armed fault may strike much later, or never. */
 
 export type InjuryKind =
-  /** An operation failed with EIO; nothing that was durable is harmed. */
+  /** An operation failed with EIO. Durable data is unharmed. */
   | 'failed-read'
   | 'failed-write'
-  /** What the sync covered may be gone at the next crash, or is gone already, whatever later syncs say. */
+  /** The sync's data may be lost, now or at the next crash, even if later syncs succeed. */
   | 'failed-sync'
   /** An operation found no space; nothing is harmed. */
   | 'full'
   /** Bits of the range have changed. */
   | 'rot'
-  /** The range was written and synced, and holds what was there before, at the latest after the next crash. */
+  /** The range was written and synced, but reverts to its old bytes by the next crash. */
   | 'lost-write'
-  /** The range holds what belongs elsewhere. */
+  /** The range holds bytes that were meant for another place. */
   | 'overwritten'
   /** The range cannot be read. */
   | 'bad-sector'
@@ -26,7 +23,7 @@ export type InjuryKind =
 export interface Injury {
   readonly kind: InjuryKind;
   readonly path: string;
-  /** The range [start, end) of the file, in bytes; empty where the kind has none. */
+  /** The byte range [start, end) of the file. Empty for kinds that have no range. */
   readonly start: number;
   readonly end: number;
 }

@@ -1,6 +1,6 @@
 /**
- * One life of a process as its disk knows it: whether it still lasts, where the next crash inside an operation strikes,
- * and how completions find their way back.
+ * The disk's view of one life of a process. It checks that the life continues, injects crashes inside operations, and
+ * delivers completions.
  */
 import { DiskError } from '../../../src/base/errors.ts';
 import { type Holdings, SimCrash, type SimProcess } from '../process.ts';
@@ -9,7 +9,7 @@ import type { Flight, SimFile } from './file.ts';
 import { fileKindOf } from './file_kind.ts';
 import type { SyncKind } from './sickness.ts';
 
-/** How the process appears in the trace, put together once. */
+/** The process's trace labels, built once. */
 export interface Labels {
   readonly makeDirectory: string;
   readonly create: string;
@@ -27,9 +27,9 @@ export interface Labels {
   readonly syncDirectory: string;
 }
 
-/** Whose sync it is: an open file, that has to remember a failure. */
+/** An open file, which must remember a failed sync. */
 export interface SyncOwner {
-  /** Of the first sync that failed. */
+  /** The error of the first failed sync. */
   failure: DiskError | null;
 }
 
@@ -40,7 +40,7 @@ export class Life {
   readonly #process: SimProcess;
   readonly #generation: number;
   readonly #epoch: number;
-  /** Syncs under way, in the order in which they were asked for. */
+  /** The running syncs, oldest first. */
   readonly #flights = new Map<Flight, SimFile>();
 
   constructor(drive: Drive, process: SimProcess) {
@@ -76,13 +76,13 @@ export class Life {
     }
   }
 
-  /** Starts an operation that changes the disk; what it returns goes to `end`. */
+  /** Starts a modifying operation. Pass the result to `end`. */
   begin(): 'no' | 'after' {
     const crash = this.beginPartial();
     return crash === 'partly' ? this.crashInside() : crash;
   }
 
-  /** As `begin`, for an operation that can be done in part: the caller does so at `partly`, and calls `crashInside`. */
+  /** As `begin`, for an operation that can be half done. On `partly`, the caller does a part and calls `crashInside`. */
   beginPartial(): 'no' | Exclude<CrashPoint, 'before'> {
     this.check();
     const crash = this.#drive.drawCrashInside();
@@ -97,17 +97,17 @@ export class Life {
     this.#process.crashInside();
   }
 
-  /** Calls `done` in a later event of this time. */
+  /** Calls `done` in a later event at the same virtual time. */
   complete(done: Done, error: DiskError | null): void {
     this.#drive.scheduler.soon(() => this.arrive(done, error));
   }
 
-  /** Calls `done` now, if the process can take it. */
+  /** Calls `done` now, or as soon as the process can run. */
   arrive(done: Done, error: DiskError | null): void {
     this.#process.runAs(this.#generation, () => done(error));
   }
 
-  /** @param owner Remembers a failure, and shares in one of an earlier sync. */
+  /** @param owner Records a failure. If it already has one, this sync fails too. */
   startSync(file: SimFile, operation: string, path: string, owner: SyncOwner, done: Done): void {
     const drive = this.#drive;
     drive.event(this.labels.sync, file.number, file.size);
@@ -123,7 +123,7 @@ export class Life {
         owner.failure = new DiskError(operation, path, isFull ? 'EDQUOT' : 'EIO', 'the sync has failed');
       }
       const error = owner.failure;
-      // After a failure no other sync of the same open file is done: what it covered may be lost as well.
+      // After a failure, later syncs of the same open file fail too, and their data may be lost.
       if (error !== null) file.failSync(flight, lost ?? 'forgotten');
       else file.land(flight);
       drive.event(error === null ? this.labels.synced : this.labels.syncFailed, file.number, flight.size);
@@ -131,10 +131,7 @@ export class Life {
     });
   }
 
-  /**
-   * The process is dead and its machine may live on. A sync that the system had begun goes on to its end; one that had
-   * not come to its turn will never be asked for.
-   */
+  /** Called when the process dies. A sync that the kernel had started still finishes, and one that it had not is dropped. */
   #abandonSome(): void {
     for (const [flight, file] of this.#flights) if (this.#drive.drawAbandoned()) file.abandonSync(flight);
     this.#flights.clear();

@@ -1,19 +1,19 @@
 /**
- * The names of a simulated disk: which file each name of each directory means now, and which it means after a crash.
+ * The directories of a simulated disk: the file that each name refers to, now and after a crash.
  *
- * A change of names is an operation: one name set (create), one unset (remove), or both (rename). It is pending until a
- * sync of its directory lands that was started after it. At a crash each pending operation is kept or lost by itself,
- * in the order in which they were made; a rename that is torn leaves the file under both names, never under none.
- * Landing an operation settles the names it touches: older operations on them that are still pending are dropped.
+ * A name operation sets a name (create), unsets one (remove), or does both (rename). It stays pending until a later sync of
+ * its directory completes. A crash keeps or loses each pending operation independently, in order. A torn rename leaves the
+ * file under both names, never under neither. When an operation becomes durable, older pending operations on its names are
+ * dropped.
  *
- * A directory that was made is such an operation, too: a crash that undoes it takes all that is in it. One that was removed is
- * gone for good. Giving one another name is undone by a crash that loses that.
+ * Creating or renaming a directory is pending in the same way, and a crash that undoes a creation loses the directory's
+ * contents. Removing a directory is durable at once.
  */
 import type { SimRandom } from '../random.ts';
 import { type CrashShape, drawFates } from './crash_model.ts';
 import type { SimFile } from './file.ts';
 
-/** Where a name is and what it means after the operation; null: nothing. */
+/** A name and the file that it refers to after the operation. Null means that the name is removed. */
 interface NameChange {
   readonly directory: Directory;
   readonly name: string;
@@ -24,14 +24,14 @@ interface NameOperation {
   /** Position among all operations of the disk. */
   readonly order: number;
   readonly changes: readonly NameChange[];
-  /** A sync that covered it has failed: no later one does. */
+  /** Its sync failed, and no later sync covers it. */
   isForgotten: boolean;
 }
 
-/** One directory that was given another name. */
+/** A pending rename of a directory. */
 interface DirectoryRename {
   readonly order: number;
-  /** The one that both names are in. */
+  /** The directory that contains both names. */
   readonly parent: Directory;
   readonly from: string;
   readonly to: string;
@@ -39,8 +39,8 @@ interface DirectoryRename {
 }
 
 /**
- * A directory that was made, and may be gone after a crash. A later sync makes up for one that has failed: directories are in the
- * file system's journal, and one that cannot write that takes no more syncs until it has been mounted anew.
+ * A new directory that a crash may still undo. A later sync makes up for a failed one, because directories are journalled: a
+ * file system that cannot write its journal accepts no more syncs until it is remounted.
  */
 interface DirectoryMaking {
   readonly order: number;
@@ -55,7 +55,7 @@ export interface Directory {
   readonly subdirectories: Set<string>;
 }
 
-/** A path taken apart. */
+/** A path split into its directory and its name. */
 export interface Place {
   readonly directory: Directory;
   readonly name: string;
@@ -64,9 +64,9 @@ export interface Place {
 export class SimNamespace {
   #directories = new Map<string, Directory>();
   #pending: NameOperation[] = [];
-  /** In the order in which they were made; those that a sync has covered are not among them any more. */
+  /** The pending directory renames, oldest first. */
   #renames: DirectoryRename[] = [];
-  /** In the order in which they were made; those that a sync has covered are not among them any more. */
+  /** The pending directory creations, oldest first. */
   #makings: DirectoryMaking[] = [];
   #operations = 0;
 
@@ -79,7 +79,7 @@ export class SimNamespace {
     return this.#directories.get(normalize(path)) ?? null;
   }
 
-  /** Null: it is the root. */
+  /** Returns null for the root. */
   parentOf(path: string): string | null {
     const whole = normalize(path);
     return whole === '' ? null : whole.slice(0, whole.lastIndexOf('/'));
@@ -102,7 +102,7 @@ export class SimNamespace {
     }
   }
 
-  /** The place that a path means, or null when its directory is missing. The name need not exist. */
+  /** Splits a path, or returns null if its directory is missing. The name need not exist. */
   locate(path: string): Place | null {
     const whole = normalize(path);
     const slash = whole.lastIndexOf('/');
@@ -130,7 +130,7 @@ export class SimNamespace {
     ]);
   }
 
-  /** Both places are in one directory; what `to` names is a directory that does not exist. */
+  /** Both places must be in the same directory, and `to` must not exist. */
   renameDirectory(from: Place, to: Place): void {
     const parent = from.directory;
     this.#renames.push({
@@ -143,7 +143,7 @@ export class SimNamespace {
     this.#moveDirectory(parent, from.name, to.name);
   }
 
-  /** It is empty. What it held before a crash that has not come yet does not come back. */
+  /** The directory must be empty. A later crash does not bring back its old contents. */
   removeDirectory({ directory, name }: Place): void {
     const path = `${directory.path}/${name}`;
     directory.subdirectories.delete(name);
@@ -165,7 +165,7 @@ export class SimNamespace {
     this.#directories = moved;
   }
 
-  /** The name means nothing any more, durably, as if it had never been given. */
+  /** Removes the name durably, as if it had never existed. */
   lose({ directory, name }: Place): void {
     directory.files.delete(name);
     directory.durableFiles.delete(name);
@@ -183,12 +183,12 @@ export class SimNamespace {
     this.#makings = [];
   }
 
-  /** What a sync started now covers: pass it to `land` or `failSync`. */
+  /** Returns a mark for the operations that a sync starting now covers. Pass it to `land` or `failSync`. */
   startSync(): number {
     return this.#operations;
   }
 
-  /** A sync of the directory, started when `before` was the mark, has succeeded. */
+  /** Completes a directory sync that started at the mark `before`. */
   land(directory: Directory, before: number): void {
     const landed: NameOperation[] = [];
     const rest: NameOperation[] = [];
@@ -213,13 +213,13 @@ export class SimNamespace {
     }
   }
 
-  /** Names become what a crash may leave. */
+  /** Replaces the names with a possible result of a crash. */
   crash(shape: CrashShape, random: SimRandom): void {
     const fates = drawFates(this.#pending.length, shape, random);
     for (let i = 0; i < this.#pending.length; i++) {
       const { changes } = this.#pending[i];
       if (fates[i] === 'kept') apply(changes, 'durable');
-      // Half of a rename: the new name is there and the old one not gone yet.
+      // A torn rename: the new name exists and the old one remains.
       else if (fates[i] === 'torn' && changes.length > 1) apply(changes.slice(0, 1), 'durable');
     }
     this.#pending = [];
@@ -231,13 +231,13 @@ export class SimNamespace {
     }
   }
 
-  /** Of renames one after the other a crash keeps the first ones: the later name is never there without the earlier. */
+  /** A crash keeps a prefix of consecutive renames, so a later rename never survives without the earlier ones. */
   #crashRenames(shape: CrashShape, random: SimRandom): void {
     const fates = drawFates(this.#renames.length, shape, random);
     const firstLost = fates.indexOf('lost');
     const lost = firstLost < 0 ? [] : this.#renames.slice(firstLost);
     for (const { parent, from, to } of lost.reverse()) {
-      // Unless another one that is kept has the old name.
+      // Undo the rename, unless a surviving directory has taken the old name.
       if (!parent.subdirectories.has(from)) this.#moveDirectory(parent, to, from);
     }
     this.#renames = [];
@@ -249,7 +249,7 @@ export class SimNamespace {
     this.#makings = [];
   }
 
-  /** With all that is in it. */
+  /** Removes a directory and all its contents. */
   #loseDirectory({ path }: Directory): void {
     const slash = path.lastIndexOf('/');
     this.#directories.get(path.slice(0, slash))?.subdirectories.delete(path.slice(slash + 1));
@@ -258,7 +258,7 @@ export class SimNamespace {
     }
   }
 
-  /** Every path and its file, by directory in order of making, then by name. */
+  /** Every path and its file, sorted by the creation order of the directories and then by name. */
   *entries(): Generator<[string, SimFile]> {
     for (const { path, files } of this.#directories.values()) {
       for (const name of [...files.keys()].sort()) {
@@ -283,7 +283,7 @@ export class SimNamespace {
     return durable.map((path) => this.#durablePath(path));
   }
 
-  /** Neither the directory nor one above it would be undone. */
+  /** True if no crash can undo the directory or any of its ancestors. */
   #isDurable(path: string): boolean {
     return !this.#makings.some(({ made }) => path === made.path || path.startsWith(`${made.path}/`));
   }
@@ -326,7 +326,7 @@ function touches(operation: NameOperation, directory: Directory): boolean {
   return operation.changes.some((change) => change.directory === directory);
 }
 
-/** True when `later` decides what a name means that `earlier` also changes. */
+/** True if `later` overrides a name that `earlier` also changes. */
 function settles(later: NameOperation, earlier: NameOperation): boolean {
   if (later.order < earlier.order) return false;
   return later.changes.some((a) =>

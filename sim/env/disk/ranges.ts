@@ -1,18 +1,18 @@
-/** Sets of byte ranges [start, end), as lists. They are short: nothing here is clever. */
+/** Sets of byte ranges [start, end), kept as plain lists because they are short. */
 
 export interface Range {
   start: number;
   end: number;
 }
 
-/** What lies below `size`. */
+/** The parts of the ranges below `size`. */
 export function cutRanges(ranges: readonly Range[], size: number): Range[] {
   const kept: Range[] = [];
   for (const { start, end } of ranges) if (start < size) kept.push({ start, end: Math.min(end, size) });
   return kept;
 }
 
-/** What does not lie in [start, end). */
+/** The parts of the ranges outside [start, end). */
 export function withoutRange(ranges: readonly Range[], start: number, end: number): Range[] {
   const kept: Range[] = [];
   for (const range of ranges) {
@@ -22,7 +22,7 @@ export function withoutRange(ranges: readonly Range[], start: number, end: numbe
   return kept;
 }
 
-/** What lies in [start, end). */
+/** The parts of the ranges inside [start, end). */
 export function withinRange(ranges: readonly Range[], start: number, end: number): Range[] {
   const kept: Range[] = [];
   for (const range of ranges) {

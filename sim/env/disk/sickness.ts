@@ -1,13 +1,13 @@
-/** A disk that crawls or hangs: syncs take longer, or do not end before it recovers. Nothing is lost by that. */
+/** A disk whose syncs are slow, or hang until it recovers. No data is lost. */
 import type { FileKind } from './file_kind.ts';
 
-/** What a sync is of. */
+/** The target of a sync. */
 export type SyncKind = FileKind | 'directory';
 
 export interface Sickness {
-  /** Other syncs are as fast as ever. */
+  /** The syncs that are affected. Others run at normal speed. */
   readonly of: SyncKind | 'any';
-  /** Added to each sync that begins; infinity: it hangs. */
+  /** Added to the duration of each new sync. Infinity makes it hang. */
   readonly delayUs: number;
 }
 

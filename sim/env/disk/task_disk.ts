@@ -1,6 +1,6 @@
 /**
- * The disk as one task of a process sees it. A listener is told of each operation before it takes place, and may have it
- * fail: so one task meets an error while others on the same disk do not, and what it does can be counted.
+ * Wraps the disk for one task of a process. A listener sees each operation first and may fail it. This lets a trial count
+ * one task's operations and inject errors into that task alone.
  */
 import { DiskError } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/io/clock.ts';
@@ -8,7 +8,7 @@ import type { Access, AppendFile, Disk, ReadFile } from '../../../src/io/disk.ts
 
 type Done = (error: DiskError | null) => void;
 
-/** @param bytes Read or written. A DiskError that this throws is the outcome of the operation. */
+/** `bytes` is the amount read or written. If the listener throws a `DiskError`, the operation fails with it. */
 export type OnOperation = (operation: keyof Disk | keyof AppendFile, path: string, bytes: number) => void;
 
 export class TaskDisk implements Disk {
@@ -60,7 +60,7 @@ export class TaskDisk implements Disk {
   }
 
   preallocate(path: string, bytes: number, done: Done): void {
-    if (this.#goesOn('preallocate', path, done)) this.#disk.preallocate(path, bytes, done);
+    if (this.#succeeds('preallocate', path, done)) this.#disk.preallocate(path, bytes, done);
   }
 
   rename(from: string, to: string): void {
@@ -89,7 +89,7 @@ export class TaskDisk implements Disk {
   }
 
   syncDirectory(path: string, done: Done): void {
-    if (this.#goesOn('syncDirectory', path, done)) this.#disk.syncDirectory(path, done);
+    if (this.#succeeds('syncDirectory', path, done)) this.#disk.syncDirectory(path, done);
   }
 
   #appending(file: AppendFile): AppendFile {
@@ -107,7 +107,7 @@ export class TaskDisk implements Disk {
         file.append(bytes);
       },
       sync: (done) => {
-        if (this.#goesOn('sync', path, done)) file.sync(done);
+        if (this.#succeeds('sync', path, done)) file.sync(done);
       },
       truncate: (size) => {
         this.#tell('truncate', path, 0);
@@ -118,7 +118,7 @@ export class TaskDisk implements Disk {
     };
   }
 
-  /** Counts the file, once. */
+  /** Counts the file as open, and returns an idempotent function that closes it. */
   #closing(file: ReadFile | AppendFile): () => void {
     let isOpen = true;
     this.openFiles++;
@@ -129,8 +129,8 @@ export class TaskDisk implements Disk {
     };
   }
 
-  /** False: it has failed, and `done` is told later. */
-  #goesOn(operation: 'preallocate' | 'syncDirectory' | 'sync', path: string, done: Done): boolean {
+  /** Returns false if the operation fails. `done` then gets the error later. */
+  #succeeds(operation: 'preallocate' | 'syncDirectory' | 'sync', path: string, done: Done): boolean {
     try {
       this.#tell(operation, path, 0);
       return true;

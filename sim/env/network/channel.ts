@@ -1,10 +1,9 @@
 /**
- * One direction of a simulated connection: pieces on their way, first in first out. A piece has a time of arrival that
- * is never before that of the piece ahead, and only the first has an event planned, so that a busy connection costs the
- * scheduler one entry.
+ * One direction of a simulated connection: a FIFO queue of pieces in flight. No piece arrives before its predecessor. Only
+ * the first piece has a scheduled event, so a busy connection costs the scheduler one entry.
  *
- * A blocked channel keeps what it has. Unblocked, it delivers all of it in order; or its sender has given up by then
- * and it is empty but for a reset. So the receiver always sees a prefix of what was written.
+ * A blocked channel holds its pieces. When it is unblocked it delivers them in order, or only a reset if the sender has
+ * timed out. The receiver therefore always sees a prefix of the written bytes.
  */
 
 import { Queue } from '../../../src/base/queue.ts';
@@ -22,7 +21,7 @@ const NO_BYTES = new Uint8Array(0);
 export class Piece {
   readonly kind: PieceKind;
   readonly bytes: Uint8Array;
-  /** Of `bytes` when they were written; 0 unless mutation is checked. */
+  /** The checksum of `bytes` when they were written. 0 unless mutation is checked. */
   readonly checksum: number;
   arrivesAtUs = 0;
 
@@ -33,22 +32,22 @@ export class Piece {
   }
 }
 
-/** What a channel leads to and comes from. */
+/** The callbacks of the connection that owns a channel. */
 export interface ChannelEnds {
   /** A piece has arrived. */
   onArrive(channel: Channel, piece: Piece): void;
-  /** Bytes have been blocked for so long that the sender gives up. */
+  /** The channel has been blocked for so long that the sender times out. */
   onStalled(channel: Channel): void;
-  /** A piece isn't any more what was written. */
+  /** A piece's bytes have changed since they were written. */
   onMutated(channel: Channel, piece: Piece): void;
 }
 
 export class Channel {
   /** `from>to`, host names. */
   readonly route: string;
-  /** Bits may flip on this way. */
+  /** Bits may flip on this route. */
   readonly isNoisy: boolean;
-  /** Bytes on their way or arrived and not yet taken by the receiver. */
+  /** The bytes that are in flight, or have arrived but are unread. */
   outstandingBytes = 0;
   readonly #weather: PairWeather;
   readonly #ends: ChannelEnds;
@@ -58,9 +57,9 @@ export class Channel {
   #lastArrivalUs = 0;
   #isPlanned = false;
   #isBlocked: boolean;
-  /** Pieces go nowhere any more. */
+  /** The channel drops all pieces. */
   #isCut = false;
-  /** Times that bytes came to a standstill: tells an old stall timer that it isn't meant. */
+  /** Counts stalls, so that the timer of an earlier stall can be ignored. */
   #stalls = 0;
   #isStalled = false;
 
@@ -108,13 +107,13 @@ export class Channel {
     }
   }
 
-  /** Loses what is on its way. The sender must send nothing more but a reset. */
+  /** Drops all pieces in flight. The sender may only send a reset afterwards. */
   clear(): void {
     this.#pieces.clear();
     this.#tellLost();
   }
 
-  /** Loses a drawn number of the pieces sent last. The sender must send nothing more but a reset. */
+  /** Drops a random number of the newest pieces. The sender may only send a reset afterwards. */
   dropTail(): void {
     if (this.#pieces.size === 0) return;
     this.#pieces.truncate(this.#weather.faultRandom.between(0, this.#pieces.size));
@@ -159,7 +158,7 @@ export class Channel {
     return next !== null && next.kind === 'data' && next.arrivesAtUs <= this.#weather.scheduler.nowUs;
   }
 
-  /** Joins to a piece those that have arrived by now as well, if the draw says so: one read gives them all. */
+  /** Sometimes merges the piece with others that have also arrived, so that one read returns them all. */
   #mergeDue(piece: Piece): Piece {
     const { faults, faultRandom } = this.#weather;
     if (piece.kind !== 'data' || !faultRandom.chance(faults.mergePermille)) return piece;
@@ -196,7 +195,7 @@ export function makeSignal(kind: PieceKind): Piece {
   return new Piece(kind, NO_BYTES, 0);
 }
 
-/** Cuts what is written into the pieces in which it will arrive: one, unless it is large or the draw says otherwise. */
+/** Splits a write into the pieces that will arrive. Large writes are always split, and others sometimes. */
 export function makePieces(
   weather: PairWeather,
   channel: Channel,

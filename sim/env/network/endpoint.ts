@@ -1,10 +1,9 @@
 /**
- * One side of a simulated connection, as TCP in an operating system would hold it: it opens, takes bytes from the
- * process into a bounded window and a buffer behind it, keeps what has arrived until the process takes it, ends each
- * direction by itself, and closes.
+ * One side of a simulated connection, modelled on a kernel's TCP socket. It has a bounded send window with a buffer, holds
+ * received bytes until the process reads them, and closes each direction separately.
  *
- * The network's part of an event (a piece arrives, a window opens) happens even while the process is paused. The
- * process's part (a callback) goes through its gate, one callback an event, and never from inside a call.
+ * Network events, such as an arriving piece, happen even while the process is paused. Callbacks run through the process, one
+ * per event and never from inside a call.
  */
 import { AssertionError, EnvelopeError } from '../../../src/base/errors.ts';
 import { Queue } from '../../../src/base/queue.ts';
@@ -14,10 +13,10 @@ import type { Holdings, SimProcess } from '../process.ts';
 import { type Channel, makePieces, makeSignal, type Piece } from './channel.ts';
 import type { PairWeather } from './weather.ts';
 
-/** A connection that broke or did not come about; `code` is the system's error name. */
+/** A connection broke or could not be established. `code` is the system's error name. */
 export class SimNetworkError extends EnvelopeError {
   constructor(code: string, remote: string) {
-    // Where in the simulator it comes from helps nobody, and finding that out costs more than all the rest.
+    // A stack trace inside the simulator is useless, and capturing it is expensive.
     const limit = Error.stackTraceLimit;
     Error.stackTraceLimit = 0;
     super(code, `${code}: connection with ${remote}`);
@@ -25,7 +24,7 @@ export class SimNetworkError extends EnvelopeError {
   }
 }
 
-/** A closed connection takes and drops what still arrives, until the other side closes too or this has passed. */
+/** A closed connection discards incoming bytes until the peer closes too, or for this long. */
 const LINGER_US = 1_000_000;
 
 const UNSET_HANDLER: ConnectionHandler = {
@@ -35,7 +34,7 @@ const UNSET_HANDLER: ConnectionHandler = {
   onClose: () => {},
 };
 
-/** What the endpoint's connection wants to know of it. */
+/** The events that an endpoint reports to its connection. */
 export interface EndpointOwner {
   /** The endpoint has closed, whatever the reason. */
   onEndpointClosed(): void;
@@ -56,12 +55,12 @@ export class Endpoint implements Connection {
   #state: 'connecting' | 'open' | 'closed';
   /** The process has called `close`. */
   #wantsEnd = false;
-  /** It has called `endSending`. */
+  /** The process has called `endSending`. */
   #hasFinished = false;
   #hasSentEnd = false;
   #hasTakenEnd = false;
   #closeError: Error | null = null;
-  /** Written, and beyond the window. */
+  /** Written pieces that do not fit into the window yet. */
   readonly #outbox = new Queue<Piece>();
   #bufferedBytes = 0;
   /** `write` has returned false: `onDrain` is owed. */
@@ -114,7 +113,7 @@ export class Endpoint implements Connection {
   }
 
   write(bytes: Uint8Array): boolean {
-    // Ignored, and nothing to wait for.
+    // The write is ignored, so the caller need not wait for a drain.
     if (this.#state === 'closed' || this.#wantsEnd || this.#hasFinished || !this.#isCurrent()) return true;
     if (bytes.length > 0) {
       makePieces(this.#weather, this.#out, bytes, this.#putOut);
@@ -135,7 +134,7 @@ export class Endpoint implements Connection {
     this.#planTake();
   }
 
-  /** Sends what is buffered and then no more; what comes is still read, as by a client that pipes a file in. */
+  /** Half-closes the connection after the buffered bytes. Incoming bytes are still read. */
   endSending(): void {
     this.#hasFinished = true;
     this.#pump();
@@ -160,22 +159,22 @@ export class Endpoint implements Connection {
     scheduler.soon(this.#tellClosed);
   }
 
-  /** The connection breaks, as far as this side can see. */
+  /** Breaks the connection on this side. */
   fail(code: string): void {
     if (this.#state === 'closed') return;
     this.#shut(new SimNetworkError(code, this.remote));
     this.#tellClosed();
   }
 
-  /** As `fail`, when bytes could not be brought to the other side for too long. */
+  /** As `fail`, after a send has timed out. */
   onStalled(): void {
     if (this.#state === 'closed') return;
-    // Given up: the other side must not see a gap, so it sees nothing more, or a reset.
+    // The peer must not see a gap, so it sees either nothing more or a reset.
     this.#out.clear();
     this.fail('ETIMEDOUT');
   }
 
-  /** The process is gone. What it had handed to the operating system may still arrive. */
+  /** The process has died. Bytes that it had passed to the kernel may still arrive. */
   onProcessCrash(): void {
     if (this.#state === 'closed') return;
     const { faults, faultRandom } = this.#weather;
@@ -196,7 +195,7 @@ export class Endpoint implements Connection {
   /** The network has brought a piece to this side. */
   onArrive(piece: Piece): void {
     if (this.#state === 'closed') {
-      // Nobody is here: whoever sends is told so.
+      // This side is closed, so the sender gets a reset.
       if (piece.kind === 'data' || piece.kind === 'open') this.#out.send(makeSignal('reset'));
       return;
     }
@@ -214,7 +213,7 @@ export class Endpoint implements Connection {
     this.process.runAs(this.#generation, this.#take);
   }
 
-  /** Fills the window from the buffer; the end follows the last byte. */
+  /** Fills the window from the buffer. The end of the stream follows the last byte. */
   #pump(): void {
     if (this.#state !== 'open') return;
     const { windowBytes } = this.#weather.faults;
@@ -244,7 +243,7 @@ export class Endpoint implements Connection {
     return this.process.generation === this.#generation;
   }
 
-  /** True when the process does not want what comes next. */
+  /** True while the process is not ready for the next piece. */
   #isWithheld(): boolean {
     return this.#isReadPaused && this.#inbox.first?.kind !== 'open';
   }

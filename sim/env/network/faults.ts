@@ -1,40 +1,40 @@
-/** What a simulated network does wrong, and how slow it is. Everything is off unless switched on. */
+/** The fault rates and latencies of a simulated network. All faults are off by default. */
 import type { LatencyRange } from '../disk/faults.ts';
 
 export interface NetworkFaults {
-  /** How long bytes are on their way, in microseconds; drawn evenly for each piece, but order is kept. */
+  /** The latency in microseconds, drawn uniformly for each piece. Pieces stay in order. */
   readonly latencyUs: LatencyRange;
-  /** What the way from one host to another carries, shared by its connections in order of sending; 0: no limit. */
+  /** The bandwidth from one host to another, shared by their connections in sending order. 0 means unlimited. */
   readonly bytesPerMs: number;
-  /** Of a thousand pieces, how many take `longTailUs` instead. */
+  /** The share of pieces that take `longTailUs` instead. */
   readonly longTailPermille: number;
   readonly longTailUs: LatencyRange;
-  /** Of a thousand writes, how many are cut into several pieces at drawn places. */
+  /** The share of writes that are split at random places. */
   readonly fragmentPermille: number;
-  /** Of a thousand times that several pieces wait for a reader, how often they arrive as one. */
+  /** The chance that several waiting pieces are delivered as one. */
   readonly mergePermille: number;
-  /** Of a million pieces, how many have one bit flipped on the way, on routes that `mayFlip`. */
+  /** The share of pieces with one flipped bit, on the routes that `mayFlip` allows. */
   readonly bitFlipPerMillion: number;
-  /** Clients' bytes have no checksum: only what travels between hosts that can find a flipped bit is damaged. */
+  /** Selects the routes on which bits may flip. Client traffic has no checksums, so it must be excluded. */
   readonly mayFlip: (fromHost: string, toHost: string) => boolean;
-  /** Of a thousand attempts to connect, how many are refused although somebody listens. */
+  /** The share of connection attempts that are refused although the port has a listener. */
   readonly refusePermille: number;
   /** How long an attempt to connect goes unanswered before it fails. */
   readonly connectTimeoutUs: LatencyRange;
-  /** Of a thousand connections blocked with bytes on their way, how many the sender gives up after `stallUs`. */
+  /** The share of blocked connections with bytes in flight whose sender times out after `stallUs`. */
   readonly stallResetPermille: number;
   readonly stallUs: LatencyRange;
-  /** Of a thousand connections destroyed, how many are reset; the others end. */
+  /** The share of destroyed connections that are reset. The others close normally. */
   readonly destroyResetPermille: number;
-  /** Of a thousand connections of a crashed process, how many are reset; see `crashEndPermille`. */
+  /** The share of a crashed process's connections that are reset. See `crashEndPermille`. */
   readonly crashResetPermille: number;
-  /** How many are ended in order, as an operating system does that lives on. The rest say nothing until written to. */
+  /** The share that the surviving kernel closes normally. The rest stay silent until the peer writes. */
   readonly crashEndPermille: number;
-  /** Bytes on their way or unread at which a connection takes no more from its writer. */
+  /** A connection accepts no more from its writer once this many bytes are in flight or unread. */
   readonly windowBytes: number;
   /** Bytes buffered beyond the window above which `write` returns false. */
   readonly highWaterBytes: number;
-  /** Checks that nobody changes bytes between `write` and delivery; whoever does panics. */
+  /** Checks that bytes do not change between `write` and delivery. A process that changes them panics. */
   readonly checkMutation: boolean;
 }
 

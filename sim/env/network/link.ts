@@ -1,6 +1,6 @@
 /**
- * A simulated connection as the network holds it: two channels and the endpoints that they join, from the first attempt
- * to connect until both sides have closed.
+ * A whole simulated connection: two channels and two endpoints, from the first attempt to connect until both sides have
+ * closed.
  */
 import { AssertionError } from '../../../src/base/errors.ts';
 import type { ConnectionHandler } from '../../../src/io/network.ts';
@@ -17,7 +17,7 @@ export interface Acceptor {
   readonly onConnection: (connection: Endpoint) => void;
 }
 
-/** What a link asks of the network. */
+/** The services that a link needs from the network. */
 export interface LinkOwner {
   isBlocked(from: string, to: string): BlockedState;
   acceptor(host: string, port: number): Acceptor | null;
@@ -89,7 +89,7 @@ export class Link implements ChannelEnds, EndpointOwner {
     weather.scheduler.after(weather.drawLatencyUs(), this.#knock);
   }
 
-  /** Breaks the connection in the middle: what is on its way is lost, each side hears of it in its own time. */
+  /** Breaks the connection in the network. Bytes in flight are lost, and each side learns of it after its own delay. */
   reset(): void {
     const { weather, fromHost, toHost, number } = this.#parts;
     weather.event(`reset ${fromHost}>${toHost}`, number, 0);
@@ -148,7 +148,7 @@ export class Link implements ChannelEnds, EndpointOwner {
     return channel === this.#forward ? this.client : this.#server;
   }
 
-  /** An attempt to connect reaches the other host, or doesn't. */
+  /** Delivers one connection attempt to the other host, unless it is lost. */
   readonly #knock = (): void => {
     const { weather, owner, fromHost, toHost, toPort } = this.#parts;
     if (!this.client.isConnecting || this.#isReset) return;

@@ -1,7 +1,6 @@
 /**
- * What all parts of a simulated network share: time, the trace, the faults in force, and draws by purpose. Each pair of
- * hosts draws from streams of its own: traffic that is left out somewhere changes nothing elsewhere, which is what lets
- * the shrinker leave things out.
+ * The state that all parts of a simulated network share: time, trace, current faults and random streams. Each pair of hosts
+ * has its own streams, so the shrinker can remove traffic between two hosts without changing the rest.
  */
 
 import type { NetworkProbe } from '../../report/probe.ts';
@@ -17,7 +16,7 @@ export class Weather {
   faults: NetworkFaults;
   readonly #random: SimRandom;
   readonly #pairs = new Map<string, PairWeather>();
-  /** By route: when it has carried all that was sent. */
+  /** The time at which each route finishes sending its queued bytes. */
   readonly #busyUntilUs = new Map<string, number>();
 
   constructor(scheduler: Scheduler, random: SimRandom, trace: Trace, faults: Partial<NetworkFaults>) {
@@ -27,7 +26,7 @@ export class Weather {
     this.#random = random;
   }
 
-  /** For connections that the one host opens to the other. */
+  /** The random streams for connections that `fromHost` opens to `toHost`. */
   between(fromHost: string, toHost: string): PairWeather {
     const name = `${fromHost}>${toHost}`;
     let pair = this.#pairs.get(name);
@@ -38,7 +37,7 @@ export class Weather {
     return pair;
   }
 
-  /** When the last of these bytes leaves, after all that were sent on the route before. */
+  /** Queues bytes on a route, and returns the time at which the last of them is sent. */
   transmit(route: string, bytes: number): number {
     const { nowUs } = this.scheduler;
     const { bytesPerMs } = this.faults;

@@ -2,7 +2,7 @@
 import type { Cursor } from '../../../src/embedded/cursor.ts';
 import type { Moment } from '../../../src/embedded/engine.ts';
 import type { Range } from '../../../src/embedded/range.ts';
-import { expectEqual, isInRange, type Pair, textOf } from '../storage/ordered_model.ts';
+import { expectEqual, type Pair, textOf } from '../storage/ordered_model.ts';
 import type { EngineClient } from './engine_client.ts';
 import { refusalOf } from './promise_state.ts';
 import type { Subject } from './subject.ts';
@@ -12,13 +12,13 @@ const HELD_MAX = 4;
 /** Predicts the steps of a cursor. Its limit keeps counting across seeks. */
 class ExpectedWalk {
   readonly #pairs: readonly Pair[];
-  readonly #bound: 'gte' | 'lte';
+  readonly #isReverse: boolean;
   #left: number;
   #at = 0;
 
   constructor(pairs: readonly Pair[], { limit = Number.POSITIVE_INFINITY, reverse }: Range<unknown>) {
     this.#pairs = pairs;
-    this.#bound = reverse === true ? 'lte' : 'gte';
+    this.#isReverse = reverse === true;
     this.#left = limit;
   }
 
@@ -27,7 +27,7 @@ class ExpectedWalk {
   }
 
   seek(target: string): void {
-    const at = this.#pairs.findIndex(([key]) => isInRange(key, { [this.#bound]: target }));
+    const at = this.#pairs.findIndex(([key]) => (this.#isReverse ? key <= target : key >= target));
     this.#at = at < 0 ? this.#pairs.length : at;
   }
 }

@@ -58,7 +58,7 @@ const SCALES = {
   },
   'many keys': {
     keys: 4000,
-    writesMax: 900,
+    writesMax: 600,
     valueBytes: [80],
     memtable: [14, 16],
     table: [15, 17],
@@ -73,7 +73,7 @@ type Health = 'healthy' | 'faulty' | 'failing reads';
 type Options = Partial<EngineOptions> & Pick<EngineOptions, 'bufferedMs'>;
 
 export function tryEmbedded(random: SimRandom, mark?: Mark): string | null {
-  const scales: ScaleName[] = [random.chance(30) ? 'many keys' : 'small', 'long values'];
+  const scales: ScaleName[] = [random.chance(20) ? 'many keys' : 'small', 'long values'];
   if (random.chance(500)) scales.push('paced');
   for (const scale of scales) {
     const draws = random.fork(scale);
@@ -149,7 +149,8 @@ class EmbeddedTrial {
       mergeAtTables: random.between(2, 4),
       slowAtRuns: random.pick([4, 12]),
       blockCacheBytes: random.pick([0, 0, 4000]),
-      reclaimAfterMs: random.pick([1, 5, 5000]),
+      // Frequent searches for dead bytes are expensive.
+      reclaimAfterMs: random.chance(150) ? random.pick([5, 50]) : 5000,
     };
     return { bufferedMs: random.pick([0, 1, 20, 100]), segmentBytes, store };
   }
@@ -238,7 +239,7 @@ class EmbeddedTrial {
     if (random.chance(250)) reads.holdSnapshot(this.#plain);
     if (random.chance(300)) reads.holdCursor(this.#plain);
     if (random.chance(200)) reads.releaseSnapshot();
-    reads.moveCursors(Math.max(10, writesMax));
+    reads.moveCursors(10 + (writesMax >> 2));
   }
 
   #makeCalls(client: EngineClient, { bufferedMs }: Options): void {

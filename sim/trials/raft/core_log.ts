@@ -1,6 +1,6 @@
 /**
- * A log in memory for consensus cores on trial: what is appended becomes durable batch by batch, and a crash brings back
- * what was durable last, also a suffix whose replacement was not.
+ * An in-memory log for the core trial. Appends become durable in batches. A crash restores the last durable contents,
+ * including a suffix whose replacement was not yet durable.
  */
 import { assert } from '../../../src/base/assert.ts';
 import { type LogDamage, NO_DAMAGE } from '../../../src/log/damage.ts';
@@ -8,9 +8,9 @@ import type { Entry, Index, Term } from '../../../src/log/entry.ts';
 import type { RaftLog } from '../../../src/raft/raft_log.ts';
 
 interface Content {
-  /** Index and term of what stands before the first entry. */
+  /** The index and term of the entry before the first. */
   readonly base: { readonly index: Index; readonly term: Term };
-  /** The first `count` of these. What stands behind them is of later contents, which share the array. */
+  /** Only the first `count` entries belong to these contents. Later contents share the array. */
   readonly entries: Entry[];
   readonly count: number;
 }
@@ -33,7 +33,7 @@ export class CoreLog implements RaftLog {
     return this.termAt(this.lastIndex);
   }
 
-  /** Something is not durable yet. */
+  /** True if some entries are not durable yet. */
   get isDirty(): boolean {
     return this.#live !== this.#durable;
   }
@@ -68,21 +68,21 @@ export class CoreLog implements RaftLog {
     const { base, entries, count } = this.#live;
     const at = entry.index - base.index - 1;
     if (!(at >= 0 && at <= count)) assert(false, 'the log has no gaps', { index: entry.index });
-    // Copied only where something else stands behind: an entry costs no copy of the log.
+    // Copy the array only when replacing a suffix, so that a plain append stays cheap.
     const shared = at === entries.length ? entries : entries.slice(0, at);
     shared.push(entry);
     this.#live = { base, entries: shared, count: at + 1 };
     this.durableIndex = Math.min(this.durableIndex, entry.index - 1);
   }
 
-  /** Durable at once, as the file of a snapshot is by then. */
+  /** Takes effect durably at once, because the snapshot's file is already durable. */
   reset(index: Index, term: Term): void {
     this.#live = { base: { index, term }, entries: [], count: 0 };
     this.#durable = this.#live;
     this.durableIndex = index;
   }
 
-  /** Everything up to `index` is dropped, as far as it is durable. */
+  /** Drops the durable entries up to `index`. */
   compact(index: Index): void {
     const end = Math.min(index, this.durableIndex);
     if (end < this.firstIndex) return;
@@ -91,19 +91,19 @@ export class CoreLog implements RaftLog {
     this.#live = shortened(this.#live, base);
   }
 
-  /** What becomes durable when the write that begins now has ended. */
+  /** Starts a write, and returns the contents that it will make durable. */
   begin(): Content {
     return this.#live;
   }
 
   end(batch: Content): void {
-    // What a snapshot has replaced meanwhile is of no use any more.
+    // Ignore a batch that a snapshot has replaced in the meantime.
     if (batch.base.index + batch.count < this.#live.base.index) return;
     this.#durable = shortened(batch, this.#live.base);
     const { entries, count } = this.#durable;
     const { entries: live, base } = this.#live;
     const end = Math.min(count, this.#live.count);
-    // What is durable since an earlier write is in this one, too.
+    // Entries that were already durable need no comparison.
     let same = entries === live ? end : Math.max(0, this.durableIndex - base.index);
     while (same < end && entries[same] === live[same]) same++;
     this.durableIndex = Math.max(this.durableIndex, base.index + same);

@@ -1,4 +1,7 @@
-/** A consensus core on trial: its log and its hard state in memory, its clock, and what waits to be written or sent. */
+/**
+ * One node of the core trial: a Raft core with an in-memory log and hard state, a clock, and its pending writes and
+ * messages.
+ */
 import { EntryKind } from '../../../src/log/entry.ts';
 import { type Configuration, decodeConfiguration } from '../../../src/raft/configuration.ts';
 import type { FlowLimits } from '../../../src/raft/flow.ts';
@@ -25,27 +28,27 @@ export class CoreNode {
   readonly #options: CoreNodeOptions;
   readonly log = new CoreLog();
   readonly hardState: { durable: HardState } = { durable: { term: 0, vote: null } };
-  /** What a snapshot would hold: the state up to `index`, and who belonged to the group by then; null: the founders. */
+  /** Stands in for a raft snapshot: its index, term and configuration. A null configuration means the founders. */
   readonly snapshots: { index: number; term: number; configuration: Configuration | null } = {
     index: 0,
     term: 0,
     configuration: null,
   };
   proposals = new Proposals();
-  /** What a store would hold. */
+  /** Stands in for the store. */
   appliedIndex = 0;
   saves: HardState[] = [];
   heldBack: { readonly to: NodeId; readonly message: Message }[] = [];
   isSyncing = false;
-  /** The latest read that was let through in this life. */
+  /** The id of the last read that was confirmed since the node started. */
   lastRead = 0;
-  /** By its clock, in whatever life: when it last answered a heartbeat. */
+  /** When the node last answered a heartbeat, by its own clock. This survives restarts. */
   #promisedAtMs = Number.NEGATIVE_INFINITY;
   isUp = false;
-  /** It goes by a configuration in which nobody else votes. */
+  /** The node is the only voter in its configuration. */
   isLastVoter = false;
   life = 0;
-  /** The deadline at which the core is to be woken. */
+  /** The deadline for which a tick is scheduled. */
   watchedMs: number | null = null;
   raft: Raft;
   observed: FollowedNode;
@@ -77,14 +80,14 @@ export class CoreNode {
     this.lastRead = 0;
     this.proposals = new Proposals();
     this.appliedIndex = this.snapshots.index;
-    // As `finishInstall` in `src/replica/transfer/snapshots.ts`: a snapshot was installed before the log was durable up to it.
+    // A snapshot may be ahead of the durable log. The real node handles this in `finishInstall`.
     const { index, term } = this.snapshots;
     if (index > this.log.lastIndex) this.log.reset(index, term);
     this.raft = this.#make(nowMs);
     this.observed = this.#observe();
   }
 
-  /** Leases rest on it: for an election timeout after it has answered a leader, a node backs no other. */
+  /** Leases require that a node backs no other candidate for an election timeout after it answers a leader. */
   checkSent(message: Message, nowMs: number): void {
     if (this.#options.clockDriftPpmMax === null) return;
     if (message.type === 'heartbeat-reply' && message.sentAtMs !== null) this.#promisedAtMs = nowMs;
@@ -109,7 +112,7 @@ export class CoreNode {
     this.watchedMs = null;
   }
 
-  /** Shortens the log by all that is committed and durable here, but for `tail` entries. */
+  /** Compacts the committed and durable entries, except for the last `tail`. */
   compact(tail: number): void {
     if (!this.isUp) return;
     const index = Math.min(this.raft.commitIndex, this.log.durableIndex);

@@ -1,10 +1,9 @@
 /**
- * A schedule for five cores that chance hardly ever finds. A leader's writes reach one other node, the holder; a second
- * leader makes the first one forget them, and nobody else hears of it; the first one leads again and gives their places in
- * the log to other writes; then the holder comes to lead and commits what it holds. Whoever was told that such a write is
- * not executed has been told wrong.
+ * A scripted schedule for five cores that random faults almost never produce. A leader's writes reach only one other node,
+ * the holder. A second leader makes the first discard them. The first leads again and reuses their indices for other writes.
+ * Then the holder leads and commits the original writes, so reporting them as not executed would have been wrong.
  *
- * It only decides which links carry anything, and when the leader is asked to write; elections take their course.
+ * The script only controls the links and the proposals. Elections run normally.
  */
 import type { Term } from '../../../src/log/entry.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -14,9 +13,9 @@ import { TIMEOUT_US } from './core_weather.ts';
 export interface CorePlotOptions {
   readonly nodes: readonly CoreNode[];
   readonly random: SimRandom;
-  /** Only links between these pairs carry anything from now on; null: all do. */
+  /** Cuts all links except those between these pairs. Null restores all links. */
   readonly allow: (pairs: readonly (readonly [CoreNode, CoreNode])[] | null) => void;
-  /** Soon, outside of any turn. */
+  /** Proposes writes shortly afterwards, outside the current turn. */
   readonly propose: (leader: CoreNode, count: number) => void;
 }
 
@@ -28,7 +27,7 @@ type Scene =
   | { readonly at: 'first again'; readonly first: CoreNode; readonly holder: CoreNode }
   | { readonly at: 'holder leads'; readonly holder: CoreNode };
 
-/** A scene that takes longer has gone wrong. */
+/** The script restarts if a scene lasts more than this many election timeouts. */
 const SCENE_TIMEOUTS = 8;
 
 export class CorePlot {
@@ -41,7 +40,7 @@ export class CorePlot {
     this.#options = options;
   }
 
-  /** Before what `node` has just decided leaves it. */
+  /** Called before the node's output is sent. */
   onTurn(node: CoreNode, nowUs: number): void {
     if (nowUs > this.#sinceUs + SCENE_TIMEOUTS * TIMEOUT_US) this.#end(nowUs);
     const next = this.#next(node);

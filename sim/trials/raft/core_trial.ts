@@ -1,10 +1,10 @@
 /**
- * Consensus cores alone, in a storm that a cluster is seldom in: leaderships last a few heartbeats, nodes start anew in the
- * middle of an election, leadership is handed over again and again, logs are shortened at once, and everybody reads.
+ * Tests Raft cores alone, under harsher conditions than a cluster usually meets. Leaderships last a few heartbeats, nodes
+ * restart during elections, leadership is transferred repeatedly, logs are compacted at once, and every node reads.
  *
- * A core has its log in memory, which becomes durable after a while, and a clock that drifts as far as the declared bound
- * allows. What may not happen is told by `invariants.ts`; beside that, no read is let through at an index below what was
- * committed when it was asked for. In the end, when all is well, a leader must take and commit a proposal.
+ * Each core has an in-memory log that becomes durable after a delay, and a clock that drifts up to the declared bound.
+ * `invariants.ts` checks Raft's safety. A read index must also cover everything that was committed when the read was
+ * requested. After the faults end, a leader must commit a proposal.
  */
 import { assert } from '../../../src/base/assert.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
@@ -33,24 +33,23 @@ const MAYBES = ['short-append', 'equal-election-timeout', 'low-probe', 'needless
 const LINK_CHANGES_PERMILLE = 50;
 const SNAPSHOT_US_MAX = 50 * US_PER_MS;
 const KEY = utf8('k');
-/** Numbers of nodes are below it. */
+/** An upper bound on node ids. */
 const LINKS_MAX = 64;
 const TERMS_MAX = 2 ** 24;
-/** Its log is durable sooner. */
+/** The last voter crashes within this time, which is long enough for its log to become durable. */
 const LAST_VOTER_ENDS_US_MAX = 3 * US_PER_MS;
 const ENDS_AGAIN_US_MAX = 20 * US_PER_MS;
 const CALM_DELAY_US_MAX = US_PER_MS;
-/** In election timeouts, and longer where much is to be caught up with. */
+/** The length of the calm in election timeouts. A large backlog extends it. */
 const CALM_TIMEOUTS = 40;
-/** It lasts no longer once something was committed and read in it. */
+/** The calm ends after this many timeouts if a write and a read have succeeded. */
 const CALM_TIMEOUTS_MIN = 8;
 
-/** Beside those of any weather, one each; and the rare paths that are taken often in them. */
+/** Extra runs with special weather, and the `maybe` branches that they take often. */
 const OTHERS = [
   { name: 'readers', weather: drawReaders, often: [] },
   { name: 'grown apart', weather: drawGrownApart, often: ['low-probe'] },
 ];
-/** Runs some trials; what went wrong, or null. */
 export function tryCores(random: SimRandom, mark?: Mark): string | null {
   for (let trial = 0; trial < TRIALS; trial++) {
     const draws = random.fork(`trial ${trial}`);
@@ -72,15 +71,15 @@ class CoreTrial {
   readonly #invariants: Invariants;
   readonly #weather: Weather;
   readonly #founders: number;
-  /** Directed links that carry nothing, see `linkOf`. */
+  /** The directed links that are cut, by `linkOf`. */
   readonly #cut = new Set<number>();
   /** By directed link, in microseconds. */
   readonly #delays = new Map<number, number>();
-  /** By id of a read what was committed when it was asked for. */
+  /** The commit index at the time of each read request, by read id. */
   readonly #asked = new Map<number, number>();
-  /** Terms of what was applied, by index. */
+  /** The terms of the applied entries, by index. */
   readonly #applied: Term[] = [];
-  /** Writes of which it was said that they were not and will not be executed: see `placeOf`. */
+  /** The writes that were reported as never executed, by `placeOf`. */
   readonly #refused = new Set<number>();
   /** Heartbeats that have arrived: see `heartbeatOf`. */
   readonly #heard = new Set<string>();
@@ -94,7 +93,7 @@ class CoreTrial {
     this.#weather = weather;
     const founders = random.pick(this.#weather.founders);
     this.#founders = founders;
-    // The others wait to be added, each once: a number is never given twice.
+    // The other nodes wait to be added. Each joins at most once, because ids are never reused.
     const count = founders + (random.chance(this.#weather.joinersPermille) ? random.between(1, 4) : 0);
     const driftPpmMax = random.pick([0, 10_000, 100_000]);
     const clockDriftPpmMax = random.chance(900) ? driftPpmMax : null;
@@ -149,7 +148,7 @@ class CoreTrial {
       this.#complain(timeouts, 'no read was let through');
   }
 
-  /** A leader may have entries by the hundred that it alone holds, and the flow may let through one of them at a time. */
+  /** A leader may hold hundreds of unreplicated entries, and flow control may send only one at a time. */
   #backlogTimeouts(): number {
     const last = Math.max(...this.#nodes.map(({ log }) => log.lastIndex));
     const entryUs = this.#weather.saveUsMax + 2 * CALM_DELAY_US_MAX;
@@ -165,6 +164,18 @@ class CoreTrial {
     const id = ++this.#reads;
     this.#asked.set(id, this.#invariants.commitIndex);
     this.#act(node, (raft, nowMs) => raft.readIndex(id, basis, nowMs));
+    // A sole voter needs no answers, even if an earlier round began while others still voted.
+    const { role, configuration, commitIndex } = node.raft;
+    const { voters, outgoing } = configuration;
+    const isSoleVoter = voters.length === 1 && voters[0] === node.id && outgoing.length === 0;
+    if (
+      node.isUp &&
+      role === 'leader' &&
+      isSoleVoter &&
+      commitIndex === node.log.lastIndex &&
+      this.#asked.has(id)
+    )
+      throw new Error(`node ${node.id} is the only voter, but does not confirm read ${id}`);
   }
 
   #makePlot(): CorePlot {
@@ -191,10 +202,10 @@ class CoreTrial {
     }
   }
 
-  /** Who stays away in the calm: the others are enough. A leader may have just begun to hand over to that node. */
+  /** Picks a node that stays down during the calm. The leader may just have started a transfer to it. */
   #drawAbsent(): CoreNode | null {
     const random = this.#random;
-    // Who votes may change yet: then any of them may be needed.
+    // If the voters may still change, any node may be needed.
     if (this.#founders < 3 || this.#weather.memberPermille > 0 || random.chance(400)) return null;
     const absent = random.pick(this.#nodes.slice(0, this.#founders));
     if (random.chance(500)) {
@@ -205,7 +216,7 @@ class CoreTrial {
     return absent;
   }
 
-  /** Has a write ordered that is like no other. */
+  /** Proposes a unique write. */
   #propose(node: CoreNode): void {
     const value = utf8(`${++this.#writes}`);
     const payload = encodeWrite({ type: 'set', bucket: 'b', key: KEY, value }, 0);
@@ -236,7 +247,7 @@ class CoreTrial {
     });
   }
 
-  /** As `Replica` does with what is committed and durable. */
+  /** Applies the committed and durable entries, as `Replica` does. */
   #apply(node: CoreNode): void {
     const until = Math.min(node.raft.commitIndex, node.log.durableIndex);
     while (node.appliedIndex < until) {
@@ -250,7 +261,7 @@ class CoreTrial {
     }
   }
 
-  /** Something happens, over and over. */
+  /** Keeps scheduling random events until the calm. */
   #stir(): void {
     const random = this.#random;
     this.#scheduler.after(random.below(2 * this.#weather.everyUs), () => {
@@ -298,7 +309,7 @@ class CoreTrial {
     });
   }
 
-  /** One node is cut off, or a single link is, or all are whole again. */
+  /** Isolates one node, cuts a single link, or restores all links. */
   #cutLinks(): void {
     const random = this.#random;
     const wasWhole = this.#cut.size === 0;
@@ -324,7 +335,7 @@ class CoreTrial {
     const { crashLeaders, quickPermille } = this.#weather;
     if (!node.isUp || (node.raft.role === 'leader' && !crashLeaders)) return;
     node.crash();
-    // Some see at once that its connection has ended, some later or not at all.
+    // Only some peers notice the lost connection at once.
     for (const other of this.#nodes) {
       if (other !== node && this.#random.chance(500)) this.#act(other, (raft) => raft.onPeerLost(node.id));
     }
@@ -359,7 +370,7 @@ class CoreTrial {
     this.#turn(node);
   }
 
-  /** In the order of `src/replica/replica.ts`: no message leaves before the hard states of its turn and of earlier ones. */
+  /** Follows the order of `src/replica/replica.ts`: a message is only sent once all earlier hard states are durable. */
   #turn(node: CoreNode): void {
     if (!this.#isCalm) this.#plot?.onTurn(node, this.#scheduler.nowUs);
     const output = node.raft.takeOutput();
@@ -369,7 +380,7 @@ class CoreTrial {
       if (asked === undefined) throw new Error(`node ${node.id} answers read ${id}, which it was not asked`);
       if (index === null) continue;
       if (id < node.lastRead)
-        throw new Error(`node ${node.id} lets read ${id} through behind read ${node.lastRead}, asked later`);
+        throw new Error(`node ${node.id} lets read ${id} through after the later read ${node.lastRead}`);
       node.lastRead = id;
       if (index < asked)
         throw new Error(
@@ -392,7 +403,7 @@ class CoreTrial {
     if (output.isUnfinished && node.isUp) this.#turn(node);
   }
 
-  /** A lease rests on it: nobody is told that it was heard in a term in which it was not, nor at a time at which it was not. */
+  /** Leases require that a reply names the term and send time of a heartbeat that really arrived. */
   #checkPromise(id: NodeId, leader: NodeId, { term, sentAtMs }: Message & { type: 'heartbeat-reply' }): void {
     if (sentAtMs === null || this.#heard.has(heartbeatOf(leader, id, term, sentAtMs))) return;
     throw new Error(
@@ -400,7 +411,9 @@ class CoreTrial {
     );
   }
 
-  /** Who made it the only voter leads on until it hears that this is durable. */
+  /**
+   * Crashes a follower that has just become the only voter. The old leader leads until it hears that the change is durable.
+   */
   #watchLastVoter(node: CoreNode): void {
     const { raft, id } = node;
     const { voters, outgoing } = raft.configuration;
@@ -448,7 +461,7 @@ class CoreTrial {
     if (target === undefined) assert(false, 'the message is for a node that there is', { to });
     const { lossPermille, losesSent } = this.#weather;
     const isLost = !this.#isCalm && (this.#cut.has(linkOf(from, to)) || this.#random.chance(lossPermille));
-    // What is on its way to a node that ends, ends with its connection.
+    // A message to a crashed node is lost with its connection.
     if (isLost || !target.isUp) return;
     const sender = this.#nodes[from - 1];
     const { life } = sender;
@@ -469,7 +482,7 @@ class CoreTrial {
     return delayUs;
   }
 
-  /** A snapshot is installed some time after it was offered, as it is at the leader then. */
+  /** Installs the leader's then current snapshot some time after it was offered. */
   #fetch(node: CoreNode, from: NodeId): void {
     this.#later(node, SNAPSHOT_US_MAX, () => {
       const source = this.#nodes[from - 1];
@@ -488,7 +501,7 @@ class CoreTrial {
     });
   }
 
-  /** A task of this life of the node, within `us`; a turn follows it. */
+  /** Runs a task within `us` and then a turn, unless the node crashes first. */
   #later(node: CoreNode, us: number, task: () => void): void {
     const { life } = node;
     this.#scheduler.after(1 + this.#random.below(us), () => {
@@ -519,7 +532,7 @@ function heartbeatOf(from: NodeId, to: NodeId, term: Term, sentAtMs: number): st
   return `${linkOf(from, to)} ${term} ${sentAtMs}`;
 }
 
-/** Neither comes near the bound in a trial. */
+/** A unique number for an index and a term. Trials stay far below `TERMS_MAX`. */
 function placeOf(index: Index, term: Term): number {
   return index * TERMS_MAX + term;
 }

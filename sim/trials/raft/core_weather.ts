@@ -1,4 +1,4 @@
-/** What happens to consensus cores on trial, and how often. */
+/** The fault and workload rates ("weather") of a core trial. */
 import { DEFAULT_FLOW, type FlowLimits } from '../../../src/raft/flow.ts';
 import type { SimRandom } from '../../env/random.ts';
 
@@ -6,45 +6,45 @@ export const US_PER_MS = 1000;
 export const ELECTION_TIMEOUT_MS = 120;
 export const TIMEOUT_US = ELECTION_TIMEOUT_MS * US_PER_MS;
 
-/** What a trial draws once. */
+/** The rates that a trial draws once, at its start. */
 export interface Weather {
   /** In election timeouts. */
   readonly stormTimeouts: number;
-  /** How many nodes the group begins with, one of these. */
+  /** The possible sizes of the initial group. */
   readonly founders: readonly number[];
-  /** A link has one of these, for a while. */
+  /** The possible delays of a link. Each link keeps its delay for a while. */
   readonly delaysUs: readonly number[];
   readonly flow: FlowLimits;
   readonly proposePermille: number;
   readonly lossPermille: number;
   readonly saveUsMax: number;
-  /** Mean time between two things that happen to the cluster. */
+  /** The mean time between two random events. */
   readonly everyUs: number;
   readonly crashPermille: number;
   readonly crashLeaders: boolean;
-  /** Of a thousand crashes, how many are over within milliseconds. */
+  /** The share of crashed nodes that restart within milliseconds. */
   readonly quickPermille: number;
-  /** Of a thousand starts behind a crash, how many are followed by another crash within milliseconds. */
+  /** The share of restarts that are followed by another crash within milliseconds. */
   readonly againPermille: number;
-  /** What a node had sent when it ended is lost with its connections, as far as it was under way. */
+  /** A crash also loses the node's messages in flight. */
   readonly losesSent: boolean;
-  /** Of a thousand trials, in how many nodes wait to be added. */
+  /** The share of trials with spare nodes that can be added. */
   readonly joinersPermille: number;
   readonly transferPermille: number;
   readonly cutPermille: number;
-  /** Of a thousand cuts, how many are around a leader. */
+  /** The share of cuts that target a leader. */
   readonly cutLeaderPermille: number;
-  /** Of a thousand cuts, how many are between one node and all others. */
+  /** The share of cuts that isolate a node completely. */
   readonly wholePermille: number;
   readonly compactPermille: number;
   readonly memberPermille: number;
-  /** Of a thousand nodes that find themselves to be the only voter, how many end before they have told anybody. */
+  /** The chance that a node crashes right after it becomes the only voter, before it can reply. */
   readonly endLastVoterPermille: number;
-  /** Links are cut as `core_plot.ts` has it. */
+  /** `core_plot.ts` controls the links. */
   readonly isPlotted: boolean;
 }
 
-/** Any weather, or one in which what only seldom goes wrong has the best chances to. */
+/** Draws either general weather or one that is tuned to a rare kind of bug. */
 export function drawWeather(random: SimRandom): Weather {
   const any = drawAny(random);
   const quiet = quietened(any);
@@ -63,7 +63,7 @@ export function drawWeather(random: SimRandom): Weather {
     case 'silenced leaders':
       return { ...quiet, delaysUs: [1000, TIMEOUT_US >> 1], cutPermille: 100, wholePermille: 1000 };
     case 'promises':
-      // The leader loses sight of one follower and goes on with the others, who forget what they can.
+      // The leader loses one follower and continues with the others, which keep restarting.
       return {
         ...quiet,
         delaysUs: [1000, TIMEOUT_US >> 1],
@@ -91,7 +91,7 @@ export function drawWeather(random: SimRandom): Weather {
         crashPermille: random.pick([0, 50, 150]),
       };
     case 'last voters':
-      // Groups shrink to one voter, who starts anew before the leader that leaves knows that it has left.
+      // The group shrinks to one voter, which restarts before the departing leader learns that its removal is committed.
       return {
         ...quiet,
         founders: [2],
@@ -106,7 +106,7 @@ export function drawWeather(random: SimRandom): Weather {
         cutPermille: 0,
       };
     case 'rivals':
-      // Leaders come and go and come back, and what each has written reaches but a few.
+      // Leaders alternate, and each one's writes reach only a few nodes.
       return {
         ...quiet,
         founders: [5],
@@ -122,8 +122,8 @@ export function drawWeather(random: SimRandom): Weather {
 }
 
 /**
- * Followers that ask for a read start anew within milliseconds and ask again, while the answer to their earlier life waits
- * for others that are far away, and more is committed meanwhile.
+ * A follower requests a read, restarts within milliseconds and requests another. Meanwhile the answer to the first waits for
+ * distant nodes, and more entries are committed.
  */
 export function drawReaders(random: SimRandom): Weather {
   return {
@@ -140,7 +140,7 @@ export function drawReaders(random: SimRandom): Weather {
   };
 }
 
-/** A leader that is cut off takes writes that come to nothing, and is sent what the others have committed, bit by bit. */
+/** An isolated leader accepts writes that never commit. It then receives the others' committed entries in small steps. */
 export function drawGrownApart(random: SimRandom): Weather {
   return {
     ...quietened(drawAny(random)),
@@ -153,13 +153,13 @@ export function drawGrownApart(random: SimRandom): Weather {
     cutPermille: 25,
     wholePermille: 1000,
     cutLeaderPermille: 1000,
-    // The next leader but one has to find out where the logs part.
+    // A later leader must then find the point where the logs diverge.
     transferPermille: 60,
     joinersPermille: 0,
   };
 }
 
-/** An entry in each append, and some of them under way. */
+/** One entry per append, with a random limit on appends in flight. */
 function drawSmallFlow(random: SimRandom): FlowLimits {
   return {
     ...DEFAULT_FLOW,
@@ -197,7 +197,7 @@ function drawAny(random: SimRandom): Weather {
   };
 }
 
-/** Logs stay alike, so that anybody can win. */
+/** Few writes keep the logs similar, so that any node can win an election. */
 function quietened(any: Weather): Weather {
   return {
     ...any,

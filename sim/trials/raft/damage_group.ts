@@ -1,7 +1,6 @@
 /**
- * Consensus cores over real logs on simulated disks: what it takes to damage a log and see what becomes of the group.
- * There are no tables; each life of a node applies its log from the start. What is applied is compared over all nodes and
- * lives: an index has one entry, for ever.
+ * A group of Raft cores over real logs on simulated disks, for trials that damage a log. There are no tables, so a node
+ * applies its whole log after each start. All nodes must always apply the same entry at each index.
  */
 import { assert } from '../../../src/base/assert.ts';
 import { CorruptionError } from '../../../src/base/errors.ts';
@@ -45,15 +44,15 @@ export interface DamageNode {
   groupLog: GroupLog | null;
   raft: Raft | null;
   applied: Index;
-  /** It was started; it takes part once it has a core. */
+  /** The node has been started. It joins the group once its core exists. */
   isUp: boolean;
-  /** What the last life could read and had durable; 0: its log has rotted since. */
+  /** The last index that was readable and durable before the restart. 0 if the log was corrupted since. */
   kept: Index;
-  /** Its log has rotted in this life. */
+  /** The log was corrupted since the node started. */
   hasRotted: boolean;
-  /** A segment that somebody has moved away. */
+  /** A segment that has been moved away. */
   lost: { readonly path: string; readonly bytes: Uint8Array } | null;
-  /** When its core is to be woken. */
+  /** The deadline for which a tick is scheduled. */
   watchedMs: number;
 }
 
@@ -61,12 +60,12 @@ export class DamageGroup {
   readonly scheduler = new Scheduler();
   readonly nodes: readonly DamageNode[];
   readonly #options: DamageGroupOptions;
-  /** Directed links that carry nothing, as `from>to`. */
+  /** The directed links that are cut, as `from>to`. */
   readonly cut = new Set<string>();
-  /** What was applied anywhere, by index: term and checksum. */
+  /** The term and checksum of each entry that any node has applied, by index. */
   readonly #applied: string[] = [];
   failure: string | null = null;
-  /** A node is about to do something. */
+  /** Called before a node acts. */
   onAct: (node: DamageNode) => void = () => {};
 
   constructor(options: DamageGroupOptions) {
@@ -121,7 +120,7 @@ export class DamageGroup {
     this.failure ??= what;
   }
 
-  /** What the log of a node holds before anything happens; durable. `term`: the one that the node is in. */
+  /** Writes a node's initial log durably. `term` is the node's current term. */
   write(node: DamageNode, entries: readonly Entry[], term: number): void {
     this.openLog(node, (log) => {
       for (const entry of entries) log.group(GROUP).append(entry);
@@ -133,7 +132,7 @@ export class DamageGroup {
     this.end(node);
   }
 
-  /** Starts the node, if it is not up; it takes part once its log is open. */
+  /** Starts the node unless it is up. It joins the group once its log is open. */
   start(node: DamageNode): void {
     if (node.isUp) return;
     node.isUp = true;
@@ -191,13 +190,13 @@ export class DamageGroup {
     );
   }
 
-  /** The file of a segment is gone from a node that is down: somebody has moved it away. */
+  /** Moves a segment file away from a node that is down. */
   loseSegment(node: DamageNode, path: string): void {
     node.lost = { path, bytes: node.disk.readRaw(path).slice() };
     node.disk.loseName(path);
   }
 
-  /** An operator does what the error says, and starts the node again. */
+  /** Acts as an operator who restores the segment that the error names, and restarts the node. */
   #putBack(node: DamageNode, error: Error): boolean {
     const { lost, process, disk } = node;
     const isToldSo = lost !== null && error instanceof CorruptionError && error.path === lost.path;
@@ -217,7 +216,7 @@ export class DamageGroup {
     return true;
   }
 
-  /** Its process ends; `power`: so does its machine. */
+  /** Kills the node's process. With `power`, its machine also loses power. */
   end(node: DamageNode, how: 'process' | 'power' = 'process'): void {
     node.kept = node.hasRotted ? 0 : (node.groupLog?.durableIndex ?? 0);
     node.hasRotted = false;
@@ -245,7 +244,7 @@ export class DamageGroup {
     });
   }
 
-  /** In the order of `src/replica/replica.ts`. A hard state is durable at once. */
+  /** Follows the order of `src/replica/replica.ts`. Hard states are durable at once. */
   #turn(node: DamageNode, raft: Raft): void {
     const { log, groupLog, clock } = node;
     assert(log !== null && groupLog !== null, 'who takes part has a log');
@@ -262,7 +261,7 @@ export class DamageGroup {
     const until = Math.min(raft.commitIndex, groupLog.durableIndex);
     while (node.applied < until) {
       const [entry] = groupLog.entries(node.applied + 1, node.applied + 2, 0);
-      // It has turned out to be damaged.
+      // The entry turned out to be damaged.
       if (entry === undefined) break;
       node.applied++;
       this.#apply(node, entry);
@@ -290,7 +289,7 @@ export class DamageGroup {
     });
   }
 
-  /** A copy that can't be read is none: no commit may rest on it. Nothing is compacted here. */
+  /** A node must not acknowledge an entry that it cannot read. These logs are never compacted. */
   #checkPromise({ id, groupLog }: DamageNode, message: Message): void {
     if (message.type !== 'append-accepted') return;
     const damaged = groupLog?.damagedFrom(1) ?? 1;
@@ -309,7 +308,7 @@ export class DamageGroup {
     const { deadlineMs } = raft;
     if (node.watchedMs === deadlineMs) return;
     node.watchedMs = deadlineMs;
-    // Later than now: rounded, it may show a moment before the deadline.
+    // Schedule strictly after now, because rounding may leave the clock just before the deadline.
     const us = Math.max(this.scheduler.nowUs + 1, Math.ceil(deadlineMs * US_PER_MS));
     this.scheduler.at(us, () => {
       if (node.raft !== raft || node.watchedMs !== deadlineMs) return;
@@ -319,7 +318,7 @@ export class DamageGroup {
   }
 }
 
-/** Why it does not know whether the group has entries. */
+/** The error of a log that cannot tell whether the group has entries, or null. */
 function refusalOf(log: Log): CorruptionError | null {
   try {
     log.group(GROUP);

@@ -1,14 +1,13 @@
 /**
- * The lattice of the CTRL paper (Alagappan et al., FAST '18, section 4.1 and figure 5): a leader has written some entries
- * and is gone; of each entry each node holds a copy that is intact, damaged or missing, or the node is down. What must
- * come of it follows from what committed means:
- * - an entry may have been committed unless a majority is up and never had it. Such an entry must not be lost;
- * - if one of these has no intact copy on a node that is up, the group must wait: it cannot go on without it, nor serve;
- * - otherwise it must serve, with every entry that may have been committed. An entry that was certainly not committed may
- *   come back, or be discarded, in particular when nobody who is up can read it.
+ * The lattice of the CTRL paper (Alagappan et al., FAST '18, section 4.1 and figure 5). A leader wrote some entries and
+ * died. Each node is down, or holds each entry intact, damaged or not at all. The required outcome follows from the meaning
+ * of commit:
+ * - An entry may have been committed unless a majority is up and never had it. Such an entry must not be lost.
+ * - If no running node has an intact copy of such an entry, the group must wait and must not serve.
+ * - Otherwise the group must serve. It may keep or discard entries that were certainly not committed.
  *
- * Beyond the paper a node may have forgotten entries, their names included. It is fenced, and does not count as one that
- * never had them. The group may wait as long as no majority is up of those who know what they hold.
+ * Beyond the paper, a node may have lost entries together with their headers. It is then fenced, and does not count as never
+ * having had them. The group may wait until a majority of unfenced nodes is up.
  */
 
 import { utf8 } from '../../../src/codec/bytes.ts';
@@ -18,19 +17,19 @@ import { rotEntry, rotName } from '../storage/log_rot.ts';
 import { ELECTION_TIMEOUT_MS, US_PER_MS } from './core_weather.ts';
 import { DamageGroup, type DamageNode } from './damage_group.ts';
 
-/** Null: down. */
+/** Null means that the node is down. */
 export type NodeState = {
-  /** How long its log is, as far as it knows. */
+  /** The length of its log, as far as the node knows. */
   readonly length: number;
   /** Which of its entries are damaged. */
   readonly damaged: ReadonlySet<number>;
-  /** It had the other entries as well: what it has acknowledged it can't name any more. */
+  /** The node also had the remaining entries, but has lost even their indices and terms. */
   readonly forgets?: true;
 } | null;
 
 export type Expected =
   | { readonly outcome: 'waits' }
-  /** Up to here the entries must be recovered. */
+  /** The entries up to `recovered` must survive. */
   | { readonly outcome: 'serves'; readonly recovered: number };
 
 export type Outcome = 'recovered' | 'discarded' | 'waiting';
@@ -66,28 +65,28 @@ export function expectedOf(states: readonly NodeState[], entries: number): Expec
   return { outcome: 'serves', recovered };
 }
 
-/** Who is up and never had the entry. */
+/** Counts the running nodes that never had the entry. */
 function countWithout(states: readonly NodeState[], index: number): number {
   return states.filter((state) => state !== null && state.forgets !== true && state.length < index).length;
 }
 
-/** Whether so many know what they hold that the group need not wait for those who have forgotten. */
+/** Whether enough nodes know their logs that the group need not wait for the fenced ones. */
 function areEnoughSure(states: readonly NodeState[]): boolean {
   return 2 * states.filter((state) => state !== null && state.forgets !== true).length > states.length;
 }
 
-/** Terms of the entries, ascending; the group starts one election later. */
+/** `terms` holds the entries' terms in ascending order. The group starts one election later. */
 export interface Lattice {
   readonly states: readonly NodeState[];
   readonly terms: readonly number[];
   /**
-   * `of-the-longest`: at first the others reach only the node with the longest log, so that it leads before anybody else
-   * can, with all that is damaged there. Default: all reach each other.
+   * With `of-the-longest`, the others at first reach only the node with the longest log, so that it leads despite its
+   * damage. By default all nodes are connected.
    */
   readonly links?: 'all' | 'of-the-longest';
 }
 
-/** What became of it; throws when that is not what must come of it. */
+/** Runs one point of the lattice and returns its outcome. Throws if the outcome is wrong. */
 export function tryLattice({ states, terms, links = 'all' }: Lattice, random: SimRandom): Outcome {
   const group = new DamageGroup({
     random,
@@ -140,7 +139,7 @@ function cutAroundLongest(
   group.scheduler.after(CUT_US, () => group.cut.clear());
 }
 
-/** Whether all nodes that run come to apply a write that is ordered now. */
+/** Proposes a write, and returns whether all running nodes apply it. */
 function runUntilItServes(group: DamageGroup, running: readonly DamageNode[]): boolean {
   const end = group.scheduler.nowUs + WAIT_US;
   let wanted: number | null = null;
@@ -178,7 +177,7 @@ function checkContent(running: readonly DamageNode[], entries: readonly Entry[],
   }
 }
 
-/** As long as it cannot be known whether it was committed, nobody forgets an entry. */
+/** No node may drop an entry that might have been committed. */
 function checkNothingIsDropped(
   running: readonly DamageNode[],
   states: readonly NodeState[],
@@ -197,7 +196,7 @@ function checkNothingIsDropped(
   }
 }
 
-/** By its identity: the entry may be damaged. */
+/** Compares only the index and term, because the payload may be damaged. */
 function holds({ groupLog }: DamageNode, index: number, term: number): boolean {
   return groupLog !== null && groupLog.lastIndex >= index && groupLog.termAt(index) === term;
 }

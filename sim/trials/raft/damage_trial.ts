@@ -1,10 +1,9 @@
 /**
- * Logs that rot: consensus cores over real logs, whose machines lose power and whose logs are damaged, while they are down
- * and while they run, in payloads, headers and whole sectors. In half of the trials only a minority of the machines is ever damaged: then all
- * must be whole again in the end, nothing that was applied anywhere lost. In the others any machine is: then nothing may be
- * lost or contradicted, and the group may have to wait.
+ * Tests Raft cores over real logs, with power losses and corrupt payloads, headers and sectors, both on stopped and on
+ * running nodes. In half of the trials only a minority is damaged, and every log must be repaired in the end. In the others
+ * any node may be damaged, and the group may have to wait. No applied entry may ever be lost or contradicted.
  *
- * Each trial also puts one point of the lattice of damaged copies to the test (`damage_lattice.ts`).
+ * Each trial also tests one point of `damage_lattice.ts`.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -23,7 +22,6 @@ const MENDING_CRASH_PERMILLE = 100;
 const DISASTER_PERMILLE = 100;
 const STRIKE_TIMEOUTS = 3;
 
-/** What went wrong, or null. */
 export function tryDamage(random: SimRandom, mark?: Mark): string | null {
   return (
     runTrial(random, mark, ['short-append', 'low-probe'], () =>
@@ -53,7 +51,7 @@ function tryPoint(random: SimRandom): void {
   tryLattice({ states: drawn, terms }, random);
 }
 
-/** The last entries were written by one node alone, and are damaged there: nobody can give them back to it. */
+/** Only one node has the last entries, and they are damaged there, so no peer can resend them. */
 function soleStates(nodes: number, random: SimRandom): NodeState[] {
   const others = random.below(ENTRIES);
   const length = random.between(others + 1, ENTRIES);
@@ -68,7 +66,7 @@ class DamageTrial {
   readonly #random: SimRandom;
   readonly #group: DamageGroup;
   readonly #mode: 'minority' | 'any';
-  /** Whose logs may rot. */
+  /** The nodes whose logs may be corrupted. */
   readonly #rotten: readonly DamageNode[];
   readonly #everyUs: number;
   readonly #syncUsMax: number;
@@ -100,7 +98,7 @@ class DamageTrial {
   run(): void {
     const group = this.#group;
     for (const node of group.nodes) group.start(node);
-    group.onAct = (node) => this.#strikeMending(node);
+    group.onAct = (node) => this.#interruptRefetch(node);
     this.#stir();
     this.#runFor(STORM_TIMEOUTS);
     this.#isCalm = true;
@@ -119,7 +117,7 @@ class DamageTrial {
     throw new Error(`the group is not whole again:\n${lines.join('\n')}`);
   }
 
-  /** Everybody can read all that there is, and has applied what anybody ever has, and more. */
+  /** True when every log is readable, and every node has applied more than any had before the calm. */
   #isWell(): boolean {
     const { nodes, appliedIndex } = this.#group;
     return nodes.every(
@@ -154,8 +152,8 @@ class DamageTrial {
   }
 
   /**
-   * A minority is cut off while the others go on. Then all links are whole again, but of those who hold what the minority
-   * has not, one forgets its last entries, and another one cannot read one of them.
+   * Isolates a minority while the others commit, then restores the links. Of the nodes that hold the new entries, one loses
+   * its log's tail and another gets a corrupt entry.
    */
   #strikeTwo(): void {
     const group = this.#group;
@@ -183,8 +181,8 @@ class DamageTrial {
     });
   }
 
-  /** Who mends may lose its power in the middle of it. */
-  #strikeMending(node: DamageNode): void {
+  /** Sometimes cuts a node's power while it refetches damaged entries. */
+  #interruptRefetch(node: DamageNode): void {
     if (this.#isCalm || node.groupLog?.damagedCount === 0 || !this.#random.chance(MENDING_CRASH_PERMILLE))
       return;
     const { raft } = node;
@@ -193,7 +191,7 @@ class DamageTrial {
     });
   }
 
-  /** While it runs: it meets that when it reads what it gives to others, or applies. */
+  /** Corrupts a running node's log. The node notices when it next sends or applies the entry. */
   #rot(node: DamageNode): void {
     if (node.raft === null || !this.#rotten.includes(node)) return;
     if (rotLog(node.disk, this.#random, node.groupLog?.durableIndex ?? 0)) node.hasRotted = true;
@@ -223,7 +221,7 @@ class DamageTrial {
     });
   }
 
-  /** Not the last: that there was one behind the others nobody knows. */
+  /** Spares the last segment, because its loss cannot be detected. */
   #loseSegment(node: DamageNode): void {
     const paths = segmentsOf(node.disk).slice(1, -1);
     if (paths.length === 0 || node.lost !== null) return;
@@ -231,7 +229,7 @@ class DamageTrial {
     node.kept = 0;
   }
 
-  /** One node is cut off, or all links are whole again. */
+  /** Isolates one node, or restores all links. */
   #cutLinks(node: DamageNode): void {
     const { cut } = this.#group;
     if (cut.size > 0) {

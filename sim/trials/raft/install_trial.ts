@@ -1,11 +1,10 @@
 /**
- * What a node does with the snapshots that it is sent, alone: the store and the log of one node, what fetches and installs,
- * and what applies entries, over a group that only says what a group may say. Snapshots are offered at any time, also where
- * nobody needs one; entries go on coming and being committed while one is fetched, and while it is installed, which may
- * take long; chunks come late; power fails.
+ * Tests how one node fetches and installs raft snapshots, with a real store, log and applier over a fake group. Snapshots
+ * are offered at any time, even needlessly. Entries keep arriving during the fetch and the install, chunks arrive late, and
+ * the power fails.
  *
- * At each moment the store holds what a map says of the entry up to which it has applied, and that only grows; and so does
- * a copy that is kept by the change feed. When all is well again, everything is applied.
+ * The store must always match the model at its applied index, which never falls. So must a copy kept through the change
+ * feed. After the faults end, every entry must be applied.
  */
 import type { Outcome } from '../../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -27,35 +26,34 @@ import { FeedCopy } from '../storage/feed_copy.ts';
 import { type Seams, StoreMachine } from '../storage/store_machine.ts';
 import { type Mark, runTrial } from '../trial.ts';
 
-/** Tried one after the other: what goes wrong here goes wrong rarely, and a node costs little. */
+/** A trial runs several nodes in turn, because each is cheap and these bugs are rare. */
 const NODES = 3;
 const LIVES_MAX = 4;
 const ROUNDS_MAX = 40;
-/** A round takes as long as so many syncs at most. */
+/** The maximum length of a round, in syncs. */
 const ROUND_SYNCS_MAX = 2;
 const BATCH_MAX = 4;
 const KEYS = 6;
-/** A slow one takes longer than the way of a message and back. */
+/** A slow sync takes longer than a network round trip. */
 const SYNC_MIN_US = 50;
 const SYNC_US_MAX = [2000, 20_000];
 const STRIKE_PERMILLE = 30;
 const WORST_STRIKE_PERMILLE = 500;
 const STRIKE_US_MAX = 1000;
-/** An installation may be put off by half a second; and what is left to apply takes a round an entry at most (seed 1801798). */
+/** An install may be delayed by half a second. Each remaining entry adds at most one round. */
 const CALM_US = 3_000_000;
 const MESSAGE_US_MAX = 2000;
 const NODE = '/node';
 const SOURCE = '/source';
 const BUCKET = 'b';
 const GROUP = 1;
-/** All entries are of one leader. */
+/** All entries come from one leader. */
 const TERM: Term = 1;
 const LEADER = 2;
 const FOLLOWER = 1;
 const CHUNK_BYTES = [64, 1024];
 const LIMITS = { logTailEntries: 4, bytesPerSecondMax: 10_000_000 };
 
-/** What went wrong, or null. */
 export function tryInstalls(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, ['slow-install'], () => {
     for (let nodes = NODES; nodes > 0; nodes--) new InstallTrial(random).run();
@@ -70,7 +68,7 @@ interface Live {
   readonly snapshots: Snapshots;
   readonly applier: Applier;
   readonly raft: { commitIndex: Index };
-  /** Of another node. */
+  /** The store of the node that sends snapshots. */
   readonly source: Store;
   readonly sourceMachine: StateMachine;
   readonly copy: FeedCopy;
@@ -84,15 +82,15 @@ class InstallTrial {
   readonly #appendPermille: number;
   readonly #roundUsMax: number;
   readonly #chunkBytes: number;
-  /** What the group has committed: entry `i` is at `i - 1`; and what the keys hold behind each, behind none at first. */
+  /** The committed entries, with entry `i` at `i - 1`. `#states[i]` is the state after entry `i`. */
   readonly #entries: Write[] = [];
   readonly #states: ReadonlyMap<string, string>[] = [new Map()];
   #applied: Index = 0;
   #offered: Index = 0;
   #isTurnPlanned = false;
-  /** A snapshot has come since the state was last looked at. */
+  /** A snapshot was installed since the last check. */
   #isRestored = false;
-  /** Power fails then, in the middle of a life. */
+  /** The time of the next power loss. */
   #powerFailsAtUs = Number.POSITIVE_INFINITY;
 
   constructor(random: SimRandom) {
@@ -116,7 +114,7 @@ class InstallTrial {
       const live = this.#open();
       for (let rounds = random.between(1, ROUNDS_MAX); rounds > 0 && this.#hasPower; rounds--) {
         process.run(() => this.#round(live));
-        this.#goOn(scheduler.nowUs + random.below(this.#roundUsMax));
+        this.#runUntil(scheduler.nowUs + random.below(this.#roundUsMax));
         process.run(() => this.#check(live));
       }
       if (lives === 1 && this.#hasPower) this.#settle(live);
@@ -130,10 +128,10 @@ class InstallTrial {
     }
   }
 
-  #goOn(untilUs: number): void {
+  #runUntil(untilUs: number): void {
     const { scheduler } = this.#machine;
     while (this.#hasPower && scheduler.stepUntil(Math.min(untilUs, this.#powerFailsAtUs))) {
-      // Until then, or until power fails.
+      // Each step runs one event.
     }
   }
 
@@ -157,7 +155,7 @@ class InstallTrial {
     return opened;
   }
 
-  /** As a node does that starts (`src/server/node.ts`). */
+  /** Starts the components in the same order as a real node. */
   #open(): Live {
     const { process, disk } = this.#machine;
     const source = this.#openStore(SOURCE);
@@ -248,7 +246,7 @@ class InstallTrial {
     return snapshots;
   }
 
-  /** A message on its way; what is under way to a process that ends is lost. */
+  /** Delivers a message after a delay, unless the process ends first. */
   #later(task: () => void): void {
     const { process, scheduler } = this.#machine;
     const { generation } = process;
@@ -257,11 +255,11 @@ class InstallTrial {
     });
   }
 
-  /** As `Raft.restore` has it, and what goes with it (`src/replica/maintenance.ts`). */
+  /** Mirrors `Raft.restore` and the steps that a replica takes with it. */
   #onInstalled(live: Live | null, index: Index, term: Term): void {
     if (live === null) return;
     const { group, log, machine, raft, store } = live;
-    // Another leader may have sent by now what this one did not have any more.
+    // Another leader may meanwhile have sent the entries that this one had compacted.
     if (index > group.lastIndex && this.#random.chance(300)) {
       this.#deliver(live, index - group.lastIndex + this.#random.between(0, BATCH_MAX));
     }
@@ -276,7 +274,7 @@ class InstallTrial {
     else this.#strike(store, group);
   }
 
-  /** Power may fail in the middle of what is done with a file, and most of all where the log does not go on behind it yet. */
+  /** Sometimes schedules a power loss, most often while the log lags behind the installed tables. */
   #strike(store: Store, group: GroupLog): void {
     const random = this.#random;
     const permille = isLogBehind(store, group) ? WORST_STRIKE_PERMILLE : STRIKE_PERMILLE;
@@ -295,7 +293,7 @@ class InstallTrial {
     this.#turn(live);
   }
 
-  /** Who needs a snapshot is sent nothing else, unless another leader comes whose log reaches back: while one is installed, say. */
+  /** A node that needs a snapshot gets no entries, unless a new leader with a longer log takes over. */
   #appendPermilleOf({ snapshots }: Live): number {
     if (snapshots.isInstalling) return 900;
     return snapshots.isBusy ? this.#appendPermille / 8 : this.#appendPermille;
@@ -323,7 +321,7 @@ class InstallTrial {
     }
   }
 
-  /** Some more entries come, and with them what is committed. */
+  /** Appends more entries and advances the commit index. */
   #deliver({ group, log, raft }: Live, count: number): void {
     const last = Math.min(group.lastIndex + count, this.#entries.length);
     for (let index = group.lastIndex + 1; index <= last; index++) {
@@ -373,7 +371,7 @@ class InstallTrial {
     this.#isRestored = false;
   }
 
-  /** A crash may leave the tables of what was installed and a log that does not reach there. */
+  /** A crash may leave installed tables with a log that ends before them. The snapshot file must then still exist. */
   #checkFile(store: Store, group: GroupLog): void {
     if (!isLogBehind(store, group)) return;
     const { disk, process } = this.#machine;
@@ -405,7 +403,7 @@ class InstallTrial {
   }
 }
 
-/** What is durable of it does not reach the tables yet. */
+/** True if the durable log ends before the tables. */
 function isLogBehind({ flushedIndex }: Store, { isResetDurable, durableIndex }: GroupLog): boolean {
   return !isResetDurable || durableIndex < flushedIndex;
 }

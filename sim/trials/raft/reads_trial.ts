@@ -1,9 +1,9 @@
 /**
- * The reads of one replica alone, linearizable and stale, over a group that only says what a group may say: entries are
- * committed all the time, what this node has applied lags behind by a lot, and who is asked to vouch for an index does so
- * soon, late, or not at all. What was committed at each moment is known here, so each answer can be judged: it shows
- * at least what was committed when it was asked for, or so long before as its age allows, and the revision that was asked
- * for. When all is well again, everything is answered.
+ * Tests the linearizable and stale reads of one replica, over a fake group that behaves as Raft allows. Entries commit
+ * constantly, the replica applies them late, and read index requests are answered soon, late or never.
+ *
+ * Each answer must include everything that was committed when the read was requested, less its allowed staleness, and must
+ * reach the requested revision. After the faults end, every read must be answered.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { silentLogger } from '../../../src/io/logger.ts';
@@ -23,7 +23,7 @@ const US_PER_MS = 1000;
 const STORM_MS = 300;
 const ANSWER_MS = 120;
 const STALE_WAIT_MS = 40;
-/** What was asked in the storm is answered or refused within it. */
+/** Every read from the storm is answered or refused within this time. */
 const CALM_MS = 2 * ANSWER_MS;
 const EVERY_US_MAX = 3 * US_PER_MS;
 const MAX_AGES_MS: readonly number[] = [1, 3, 20, 100];
@@ -32,15 +32,14 @@ const REQUEST = { type: 'get', bucket: 'b', key: utf8('k') } as const;
 const EXPIRING = { ...REQUEST };
 const TICK_MS_MAX = 5;
 
-/** What went wrong, or null. */
 export function tryReads(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => new ReadsTrial(random).run());
 }
 
-/** An index that is asked for. */
+/** A read index request. */
 interface Question {
   readonly id: number;
-  /** What was committed then. */
+  /** The commit index at the time of the request. */
   readonly committed: Index;
 }
 
@@ -52,11 +51,11 @@ class ReadsTrial {
   readonly #reads: ReplicaReads;
   /** When each entry was committed, in milliseconds; entry `i` is at `i - 1`. */
   readonly #committedAtMs: number[] = [];
-  /** Of this node. */
+  /** The applied index of this replica. */
   #applied: Index = 0;
   #known: Index = 0;
   #leader: number | null = 1;
-  /** Not answered, oldest first: answers come in the order of the questions. */
+  /** The unanswered requests, oldest first. They are answered in order. */
   #questions: Question[] = [];
   #vouched: Index = 0;
   #answers: ReadState[] = [];
@@ -64,7 +63,7 @@ class ReadsTrial {
   #open = 0;
   #refused = 0;
   #isCalm = false;
-  /** Of a thousand events. */
+  /** The share of events that commit an entry. */
   readonly #commitPermille: number;
   readonly #applyPermille: number;
   readonly #vouchPermille: number;
@@ -188,7 +187,7 @@ class ReadsTrial {
       this.#committedAtMs.push(this.#clock.monotonicMs());
   }
 
-  /** Of what is committed it hears only late. */
+  /** The replica learns of commits late. */
   #apply(): void {
     const random = this.#random;
     this.#known = random.between(this.#known, this.#committed);
@@ -196,7 +195,7 @@ class ReadsTrial {
     this.#planTurn();
   }
 
-  /** The oldest question is answered: with what was committed at some time since. */
+  /** Answers the oldest request with a commit index from some time after it was made. */
   #vouch(): void {
     const question = this.#questions.shift();
     if (question === undefined) return;
@@ -206,7 +205,7 @@ class ReadsTrial {
     this.#planTurn();
   }
 
-  /** Whoever is known or not known to lead: what was asked comes to nothing. */
+  /** A change of leader fails all pending requests. */
   #loseLeader(): void {
     this.#leader = this.#random.pick([null, 1, 2]);
     for (const { id } of this.#questions.splice(0)) this.#answers.push({ id, index: null });
@@ -257,7 +256,7 @@ class ReadsTrial {
     });
   }
 
-  /** The last entry that was. */
+  /** The last entry that was committed before `ms`. */
   #committedBefore(ms: number): Index {
     let index = this.#committed;
     while (index > 0 && this.#committedAtMs[index - 1] >= ms) index--;
@@ -273,7 +272,7 @@ class ReadsTrial {
     });
   }
 
-  /** In the order of `src/replica/replica.ts`. */
+  /** Follows the order of `src/replica/replica.ts`. */
   #turn(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#reads.expire(nowMs);

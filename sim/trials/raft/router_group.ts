@@ -1,7 +1,7 @@
 /**
- * A group without consensus, for routers on trial: it decides by chance what becomes of a request, within what a real
- * group may do, and remembers it. A leader executes what it has taken in order; one that has been deposed may still have
- * executed a prefix of it, and refuses the rest. One that stops in order answers all that it has taken before it is gone.
+ * A fake group for the router trial. It draws the outcome of each request from those that Raft allows, and records it. A
+ * leader executes accepted requests in order. A deposed leader may execute a prefix and refuses the rest. A leader that
+ * shuts down gracefully first answers everything that it accepted.
  */
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { isWrite, type Request } from '../../../src/kv/request.ts';
@@ -15,7 +15,7 @@ const REFUSED = errorResult('unavailable', 'this node does not lead');
 const ROTTEN = errorResult('corruption', 'a table of this node is damaged');
 const OPEN = errorResult('unknown', 'not decided in time');
 
-/** Who asks for one run after the other. */
+/** A client sends one run of requests at a time. */
 export type Client = object;
 
 interface Asked {
@@ -32,7 +32,7 @@ interface Taken {
 }
 
 interface FakeNode {
-  /** What it will do about what it has taken, oldest first. */
+  /** The pending actions for its accepted requests, oldest first. */
   readonly pending: Set<() => void>;
   believed: number | null;
   taken: Taken[];
@@ -42,16 +42,16 @@ export class UnansweredGroup {
   readonly #random: SimRandom;
   readonly #scheduler: Scheduler;
   readonly #delayUsMax: number;
-  /** Of a thousand requests that a leader had taken when it was deposed, of how many it learns what became of them. */
+  /** The share of a deposed leader's requests whose outcome it learns. */
   readonly #knownPermille: number;
-  /** Of a thousand reads, how many meet damage on the node that was to answer them. */
+  /** The share of reads that meet damage on the answering node. */
   readonly #rotPermille: number;
   readonly #nodes: FakeNode[];
   readonly #asked = new Map<number, Asked>();
   readonly #lastOfClient = new Map<Client, number>();
-  /** What the reads of each client have seen that were answered. */
+  /** The revisions that each client's answered reads have seen. */
   readonly #seenByClient = new Map<Client, { readonly id: number; readonly revision: number }[]>();
-  /** Writes that were executed. */
+  /** The number of executed writes. */
   #revision = 0;
   #leader: number | null = null;
 
@@ -84,7 +84,7 @@ export class UnansweredGroup {
       throw new Error(`write ${id} is acknowledged, but was not executed`);
   }
 
-  /** Of one client, no read sees less than one that was asked before it. */
+  /** A client's read must not see an older revision than its earlier reads. */
   onRead(id: number, revision: number): void {
     const { client } = this.#of(id);
     const seen = this.#seenByClient.get(client) ?? [];
@@ -97,7 +97,7 @@ export class UnansweredGroup {
     seen.push({ id, revision });
   }
 
-  /** @returns How many requests its clients will not get an answer to. */
+  /** @returns The number of requests that its clients will never get an answer to. */
   onCrash(id: number): number {
     const node = this.#nodes[id - 1];
     if (this.#leader === id) this.#depose();
@@ -113,7 +113,7 @@ export class UnansweredGroup {
     return open;
   }
 
-  /** Answers what it has taken, some of it after it has handed leadership over. It leads no more. */
+  /** The node steps down and answers its accepted requests, some of them after the leadership transfer. */
   onLeave(id: number): void {
     const node = this.#nodes[id - 1];
     if (this.#leader === id && this.#random.chance(500)) this.#depose();
@@ -126,20 +126,20 @@ export class UnansweredGroup {
     }
   }
 
-  /** One of these leads, or nobody. */
+  /** Makes one of the rivals the leader, or leaves the group without one. */
   move(rivals: readonly number[]): void {
     this.#depose();
     this.#leader = this.#random.chance(200) ? null : this.#random.pick(rivals);
   }
 
-  /** Everybody knows the leader from now on. */
+  /** From now on every node knows the leader. */
   settle(): void {
     this.#depose();
     this.#leader = 1;
     for (const node of this.#nodes) node.believed = 1;
   }
 
-  /** The node hears who leads. */
+  /** Tells the node who the leader is. */
   learn(id: number): void {
     this.#nodes[id - 1].believed = this.#leader;
   }
@@ -162,7 +162,7 @@ export class UnansweredGroup {
     };
   }
 
-  /** Answers when each write is decided, with those in front of the first one that was refused. */
+  /** Answers once every write is decided, with the results of those before the first refusal. */
   #write(id: number, run: Run, done: RunDone): void {
     const results: Result[] = [];
     let open = run.length;
@@ -176,7 +176,7 @@ export class UnansweredGroup {
     }
   }
 
-  /** As of the time at which it is answered: all of the run, or as much of it as is long enough. */
+  /** Reads at the time of the answer. It may answer only a prefix of a long run. */
   #read(id: number, run: Run, done: RunDone): void {
     const node = this.#nodes[id - 1];
     if (node.believed !== id) {
@@ -208,7 +208,7 @@ export class UnansweredGroup {
     const isReal = this.#leader === id;
     if (isReal) node.taken.push(taken);
     this.#later(node, afterUs, () => {
-      // Taken while it no longer led: it comes to nothing.
+      // A request that a deposed leader accepted has no effect.
       if (!isReal) done(REFUSED);
       else if (this.#leader === id) this.#executeUpTo(node, taken);
     });
@@ -246,7 +246,7 @@ export class UnansweredGroup {
     asked.isExecuted = true;
     this.#revision++;
     const before = this.#lastOfClient.get(asked.client) ?? 0;
-    // Whoever was told that it may yet take effect knows that.
+    // A write whose outcome was reported as unknown may take effect late.
     if (before > id && asked.answer !== 'open')
       throw new Error(`write ${id} is executed behind ${before}, which was asked later`);
     this.#lastOfClient.set(asked.client, id);

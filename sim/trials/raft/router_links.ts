@@ -1,9 +1,10 @@
 /**
- * The connections between routers on trial: each node has one to each other node, by which it sends. One that breaks
- * loses what is on its way, and its sender sees it at once. A node that stops in order reads nothing more and says on each
- * connection up to where it has read; until that has arrived the sender goes on sending, to nobody. What such a node has
- * sent itself still arrives. An answer goes back by the connection of its request; by the own one of who answers where that
- * has ended, or where one of the two is of a version that knows no other way.
+ * The connections of the router trial. Each node sends over its own connection to each peer. A broken connection loses its
+ * frames in flight, and the sender notices at once.
+ *
+ * A node that shuts down gracefully stops reading, and tells each sender the last request that it read. Frames sent before
+ * that goodbye arrives are lost, but the node's own frames still arrive. An answer returns over its request's connection. If
+ * that has closed, or either node runs an older version, it uses the answering node's own connection.
  */
 
 import { lastReadOf, ReadRequests } from '../../../src/server/last_read.ts';
@@ -20,28 +21,28 @@ export interface RouterLinksOptions {
   readonly random: SimRandom;
   readonly delayUsMax: number;
   readonly isRunning: (node: number) => boolean;
-  /** Answers go back by the connection of the request. */
+  /** Answers return over the connection of their request. */
   readonly answersThere: boolean;
-  /** A frame has arrived. @param answer Takes the answer to a request. */
+  /** Called when a frame arrives. `answer` sends the reply to a request. */
   readonly onFrame: (from: number, to: number, frame: PeerFrame, answer: Answer) => void;
-  /** The sender of a connection sees its end; see `Router.onPeerDown`. */
+  /** Called when a sender sees its connection close. See `Router.onPeerDown`. */
   readonly onDown: (from: number, to: number, lastRead: number | null) => void;
 }
 
 class Line {
-  /** What was read at its end. */
+  /** The requests that the receiver has read. */
   readonly requests = new ReadRequests();
-  /** What is sent arrives. */
+  /** Sent frames still arrive. */
   isWhole = true;
-  /** What was sent back arrives, even where nothing is read any more. */
+  /** Until the line breaks, answers arrive even if the receiver has stopped reading. */
   isBroken = false;
-  /** When the last of that arrives. */
+  /** The arrival time of the last answer. */
   backUs = 0;
 }
 
-/** From one node to another. */
+/** The path from one node to another. */
 interface Route {
-  /** The connection by which is sent now, as far as the sender knows. */
+  /** The connection that the sender currently uses. */
   line: Line;
   /** When the last frame arrives. */
   lastUs: number;
@@ -58,7 +59,7 @@ export class RouterLinks {
     this.#options = options;
   }
 
-  /** False: certainly not sent. */
+  /** Returns false if the frame was certainly not sent. */
   send(from: number, to: number, frame: PeerFrame): boolean {
     const { scheduler, isRunning } = this.#options;
     const route = this.#routeOf(from, to);
@@ -95,7 +96,7 @@ export class RouterLinks {
     scheduler.after(1, () => onDown(from, to, null));
   }
 
-  /** A node stops in order; those who send to it learn up to where it has read, or only that it is gone. */
+  /** Shuts a node down gracefully. Each sender learns the last request that it read, or only that it is gone. */
   leave(node: number, saysGoodbye: (to: number) => boolean): void {
     const { scheduler, group, onDown } = this.#options;
     for (const other of this.#others(node)) {
@@ -104,7 +105,7 @@ export class RouterLinks {
       line.isWhole = false;
       const lastRead = saysGoodbye(other) ? lastReadOf(line.requests.last, group) : null;
       scheduler.at(Math.max(line.backUs, scheduler.nowUs) + this.#delayUs(), () => {
-        // It broke meanwhile, or its sender is gone as well.
+        // The connection broke in the meantime, or its sender stopped too.
         if (route.line !== line) return;
         this.#renew(other, node);
         onDown(other, node, lastRead);
@@ -113,7 +114,7 @@ export class RouterLinks {
     }
   }
 
-  /** @returns The connection of before. */
+  /** @returns The previous connection. */
   #renew(from: number, to: number): Line {
     const route = this.#routeOf(from, to);
     const { line } = route;

@@ -1,10 +1,10 @@
 /**
- * Routers alone, over a group that only says what a group may say: leadership moves on, old leaders take requests that
- * come to nothing, connections break, and nodes crash or stop in order and start anew within milliseconds, while answers to
- * their earlier life are under way. What a request did is known here, so each answer can be judged: it belongs to this
- * request; a write that was refused never takes effect, one that was acknowledged has, none does twice, and those of a client
- * do in order; no read sees less than one before it of its client. Where all that happens is orderly, of no write the outcome
- * is told to be unknown.
+ * Tests routers alone, over a fake group that behaves as Raft allows. Leadership moves, deposed leaders accept requests,
+ * connections break, and nodes restart within milliseconds while answers to them are still in flight.
+ *
+ * Each answer must belong to its request. An acknowledged write takes effect exactly once, a refused write never does, and a
+ * client's writes keep their order. A client's reads never go back in time. If all stops are graceful, no write may end with
+ * an unknown outcome.
  */
 
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -31,23 +31,23 @@ const RUN_MAX = 4;
 const US_PER_MS = 1000;
 const STORM_US = 1500 * US_PER_MS;
 const TIMEOUTS = { noLeaderMs: 150, answerMs: 250 };
-/** No request is open for longer, with what the sweeps of two nodes add. */
+/** Every request ends within this time, which allows for the timeout sweeps of two nodes. */
 const CALM_US = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs) * US_PER_MS;
 const WAITING_MAX = 16;
-/** Of a thousand trials: leadership moves between two nodes, back and forth while requests are on their way. */
+/** The share of trials in which leadership flaps between two nodes while requests are in flight. */
 const FLAPPING_PERMILLE = 350;
 const FLAPPING_EVERY_US = 2 * US_PER_MS;
-/** Of a thousand of the others: leadership moves and nodes stop, and all of that in order. */
+/** The share of the other trials in which all leader changes and stops are graceful. */
 const ORDERLY_PERMILLE = 250;
 /** Connections break just before these stops, so the goodbye arrives on a newer connection than the requests used. */
 const BREAK_BEFORE_STOP_PERMILLE = 300;
 const DRAIN_LOOK_US = US_PER_MS;
-/** A node that stops in order waits no longer for what it has asked others; by then everything has been answered. */
-const DRAIN_LOOKS_MAX = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs);
-/** Of a thousand requests that a deposed leader has taken, of how many it learns their fate. */
+/** A graceful stop waits at most this long for its forwarded requests, which have all timed out by then. */
+const DRAIN_POLLS_MAX = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs);
+/** The share of a deposed leader's requests whose outcome it learns. */
 const KNOWN_PERMILLE = 700;
 
-/** As `src/server/session.ts` does, it has one run under way at a time. */
+/** Like a real session, a connection has one run in flight at a time. */
 interface Connection {
   isAsking: boolean;
 }
@@ -61,7 +61,6 @@ interface RouterNode {
   connections: Connection[];
 }
 
-/** Runs some trials; what went wrong, or null. */
 export function tryRouters(random: SimRandom, mark?: Mark): string | null {
   for (let trial = 0; trial < TRIALS; trial++) {
     const draws = random.fork(`trial ${trial}`);
@@ -77,11 +76,11 @@ class RouterTrial {
   readonly #nodes: RouterNode[];
   readonly #group: UnansweredGroup;
   readonly #links: RouterLinks;
-  /** What is drawn about nodes that stop in order. */
+  /** The random stream for graceful stops. */
   readonly #leaving: SimRandom;
   readonly #isOrderly: boolean;
   readonly #leavePermille: number;
-  /** Of a thousand goodbyes, how many are lost; and of as many nodes, how many stop before all is answered. */
+  /** The share of goodbyes that are lost, and of nodes that stop before all their requests are answered. */
   readonly #lostGoodbyePermille: number;
   readonly #impatientPermille: number;
   readonly #everyUs: number;
@@ -89,7 +88,7 @@ class RouterTrial {
   readonly #crashPermille: number;
   readonly #resetPermille: number;
   readonly #movePermille: number;
-  /** A node of before the time of runs; 0: there is none. */
+  /** The id of a node whose older version does not support runs, or 0. */
   readonly #earlier: number;
   /** Nodes that may lead. */
   readonly #rivals: readonly number[];
@@ -194,10 +193,10 @@ class RouterTrial {
       send: (to, frame) => this.#links.send(id, to, frame),
       revisionOf: (peer) => (peer === this.#earlier ? 2 : PEER_REVISION),
       earliestMember: () => null,
-      // Nobody hangs here: see `hang_trial.ts`.
+      // No node hangs in this trial.
       doubt: () => {},
     });
-    // Whoever leads lets itself be heard.
+    // The leader soon makes itself known.
     this.#scheduler.after(1 + this.#random.below(this.#delayUsMax), () => {
       this.#group.learn(id);
       this.#run(id, (router) => router.onLeaderChange());
@@ -221,7 +220,7 @@ class RouterTrial {
     if (this.#leaving.chance(this.#leavePermille)) this.#leave(this.#leaving.pick(this.#nodes));
     if (random.chance(this.#resetPermille)) {
       const other = random.pick(this.#nodes);
-      // Each has a connection to the other: the answers to what was asked by the one come by the other one.
+      // Each node has its own connection to the other, and an answer may use the opposite one from its request.
       if (random.chance(500)) this.#lose(node, other);
       else if (node !== other) this.#links.break(node.id, other.id);
     }
@@ -231,7 +230,7 @@ class RouterTrial {
   #move(): void {
     this.#group.move(this.#rivals);
     for (const { id } of this.#nodes) {
-      // Everybody hears of it in their own time.
+      // Each node learns of the change after its own delay.
       this.#scheduler.after(1 + this.#random.below(this.#delayUsMax), () => {
         this.#group.learn(id);
         this.#run(id, (router) => router.onLeaderChange());
@@ -250,14 +249,14 @@ class RouterTrial {
 
   #startSoon(node: RouterNode, random: SimRandom): void {
     const quick = random.chance(700);
-    // An answer to its next life that leaves by the connection to this one is lost: in order is what comes behind the goodbyes.
+    // An answer sent over the old connection would be lost, so a graceful restart waits until the goodbyes have arrived.
     const leastUs = this.#isOrderly ? this.#delayUsMax : 0;
     this.#scheduler.after(leastUs + 1 + random.below((quick ? 3 : 100) * US_PER_MS), () => {
       if (node.router === null) this.#start(node);
     });
   }
 
-  /** Stops in order, as `src/server/shutdown.ts` does it: now, or once nothing that was asked here is open any more. */
+  /** Stops gracefully, as `src/server/shutdown.ts` does: either now, or once all its requests are answered. */
   #leave(node: RouterNode): void {
     const { router } = node;
     if (router === null || node.isLeaving) return;
@@ -267,11 +266,11 @@ class RouterTrial {
       for (const other of this.#nodes) this.#lose(node, other);
     }
     if (this.#leaving.chance(this.#impatientPermille)) this.#close(node);
-    else this.#closeWhenIdle(node, router, DRAIN_LOOKS_MAX);
+    else this.#closeWhenIdle(node, router, DRAIN_POLLS_MAX);
   }
 
   #closeWhenIdle(node: RouterNode, router: Router, looks: number): void {
-    // It has crashed meanwhile.
+    // The node has crashed in the meantime.
     if (node.router !== router) return;
     if (router.isIdle || looks === 0) this.#close(node);
     else this.#scheduler.after(DRAIN_LOOK_US, () => this.#closeWhenIdle(node, router, looks - 1));
@@ -288,7 +287,7 @@ class RouterTrial {
     this.#startSoon(node, this.#leaving);
   }
 
-  /** What is under way between two nodes is lost, and both see that. */
+  /** Breaks the connection between two nodes. Its frames in flight are lost, and both nodes notice. */
   #lose(a: RouterNode, b: RouterNode): void {
     if (a === b) return;
     this.#links.break(a.id, b.id);
@@ -347,7 +346,7 @@ class RouterTrial {
   }
 }
 
-/** Which request it answers and, if that is a read, how many writes that saw. */
+/** The id of the request that a result answers and, for a read, the number of writes that it saw. */
 function saidBy(result: Result): number[] {
   if (result.type === 'count') return [result.count];
   return result.type === 'value' && result.value !== null

@@ -1,4 +1,4 @@
-/** Damages a log where it is known to have been durable: nowhere else can damage be told from what a crash leaves. */
+/** Corrupts a log only where it is known to be durable. Elsewhere, corruption is indistinguishable from a torn write. */
 import { RECORD_HEADER_BYTES, RecordKind } from '../../../src/log/record.ts';
 import { RecordReader } from '../../../src/log/record_reader.ts';
 import { SEGMENT_HEADER_BYTES } from '../../../src/log/segment_header.ts';
@@ -9,7 +9,7 @@ import { LOG_DIRECTORY } from '../raft/damage_group.ts';
 const SECTOR_BYTES = 512;
 const LATE_ENTRIES = 12;
 const TAIL_SECTORS = 6;
-/** How often all that was durable from there on in a segment is lost. */
+/** The chance of losing all durable bytes from a point to the end of its segment. */
 const FROM_HERE_PERMILLE = 150;
 
 interface FoundRecord {
@@ -20,7 +20,7 @@ interface FoundRecord {
   readonly payloadBytes: number;
 }
 
-/** The records of each segment up to the first whose header is not intact: behind it nothing is known. */
+/** The records of each segment, up to the first damaged header. */
 function recordsIn(disk: SimDisk): FoundRecord[] {
   const found: FoundRecord[] = [];
   for (const path of segmentsOf(disk)) {
@@ -42,17 +42,17 @@ export function rotEntry(disk: SimDisk, index: number): boolean {
   return true;
 }
 
-/** As `rotEntry`, in its header: what stood there can't be told any more. */
+/** As `rotEntry`, but corrupts the header, so the entry's index and term are lost too. */
 export function rotName(disk: SimDisk, index: number): void {
-  // From back to front: behind a header that is damaged nothing is found.
+  // Callers must go from the last entry to the first, because a damaged header hides the records after it.
   const record = recordsIn(disk).findLast((one) => one.kind === RecordKind.Entry && one.index === index);
   if (record !== undefined) disk.flipByte(record.path, record.offset + RECORD_HEADER_BYTES - 1);
 }
 
 /**
- * Damages up to three places before the last marker; returns whether it has done anything.
- * @param durableIndex Of a log that is in use: a crash may take back what attests anything, unless something stands behind
- * that is durable, an entry up to this one. Infinity: its process has ended.
+ * Corrupts up to three places before the last marker, and returns whether it changed anything.
+ * @param durableIndex The durable index of an open log, or infinity for a closed one. A crash may undo a marker unless a
+ * durable entry follows it.
  */
 export function rotLog(
   disk: SimDisk,
@@ -74,7 +74,7 @@ export function rotLog(
   return done;
 }
 
-/** The last whole sectors before the last marker are lost: the log knows that there was more, and not what. */
+/** Zeroes the last whole sectors before the last marker. The log then knows that entries are missing, but not which. */
 export function loseTail(disk: SimDisk, random: SimRandom): void {
   const last = durablePlaces(disk).at(-1);
   if (last !== undefined && last.limit > 0) {
@@ -116,14 +116,14 @@ function durablePlaces(
   return places;
 }
 
-/** The names of what stood there are lost as well. */
+/** Zeroes whole sectors, including the record headers in them. */
 function loseBetween(disk: SimDisk, path: string, at: number, limit: number): void {
   for (let sector = at - (at % SECTOR_BYTES); sector + SECTOR_BYTES <= limit; sector += SECTOR_BYTES) {
     disk.loseSector(path, sector);
   }
 }
 
-/** Their paths, ascending. */
+/** The paths of the log's segments, in order. */
 export function segmentsOf(disk: SimDisk): string[] {
   return disk
     .files()

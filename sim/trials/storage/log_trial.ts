@@ -61,6 +61,8 @@ class LogTrial {
   #compacted = 0;
   /** By index and term. */
   #known = new Map<string, Known>();
+  /** Some logs only start compacting once they were replaced from their first entry, which leaves stale segments. */
+  #mayCompact: boolean;
   #term = 1;
   #words = 0;
 
@@ -68,8 +70,9 @@ class LogTrial {
     this.#random = random;
     this.#machine = new StoreMachine(random, { syncUs: SYNC_US });
     this.#payloadBytes = random.pick([8, 8, 100, 300, 1100]);
-    this.#segmentBytes = 1 << random.between(10, 16);
+    this.#segmentBytes = 1 << random.pick([10, 10, 11, 12, 13, 14, 16]);
     this.#compactPermille = random.pick([0, 100, 400]);
+    this.#mayCompact = random.chance(500);
   }
 
   run(): string | null {
@@ -225,7 +228,8 @@ class LogTrial {
     const least = this.#compacted + 1;
     if (group.lastIndex < least) return;
     this.#term++;
-    const isWhole = random.chance(300);
+    const isWhole = random.chance(this.#mayCompact ? 300 : 600);
+    this.#mayCompact ||= isWhole && group.storedBytes > this.#segmentBytes;
     this.#append(
       group,
       isWhole ? least : random.between(Math.max(least, group.lastIndex - 5), group.lastIndex),
@@ -233,7 +237,7 @@ class LogTrial {
   }
 
   #compact(group: GroupLog): void {
-    if (group.durableIndex <= this.#compacted) return;
+    if (!this.#mayCompact || group.durableIndex <= this.#compacted) return;
     this.#compacted = this.#random.between(this.#compacted + 1, group.durableIndex);
     group.compact(this.#compacted);
   }

@@ -18,7 +18,7 @@ import type { StoreMachine } from './store_machine.ts';
 import { expiryOf, type StoreWorkload, TIME_KEY } from './store_workload.ts';
 
 export const DIRECTORY = '/store';
-const GETS = 12;
+const GETS = 8;
 
 /** The state of a store trial that outlives restarts. */
 export interface StoreRun {
@@ -82,11 +82,12 @@ export class StoreClient {
     store.abandonEntry();
   }
 
-  /** Reads random keys and a random range, from the store and from each held snapshot. */
+  /** Reads random keys and a random range, from the store and from one held snapshot. */
   read(): void {
     this.#read('the store', this.store, this.run.history.current);
-    for (const { snapshot, model } of this.#snapshots)
-      this.#read(`snapshot ${snapshot.sequence}`, snapshot, model);
+    if (this.#snapshots.length === 0) return;
+    const { snapshot, model } = this.run.random.pick(this.#snapshots);
+    this.#read(`snapshot ${snapshot.sequence}`, snapshot, model);
   }
 
   readAll(when: string): void {

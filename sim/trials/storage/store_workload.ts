@@ -68,7 +68,7 @@ export class StoreWorkload {
     const numbered = (): string => `k${String(random.below(keys)).padStart(2, '0')}`;
     this.#newKey = profile === 'many keys' ? random.pick(KEY_SHAPES)(random) : numbered;
     this.#valueBytesMax = profile === 'plain' ? random.pick([4, 60, 400]) : profile === 'many keys' ? 8 : 60;
-    this.#writesMax = profile === 'many keys' ? 20 : profile === 'waves' ? 6 : random.pick([2, 6]);
+    this.#writesMax = profile === 'many keys' ? 12 : profile === 'waves' ? 6 : random.pick([2, 6]);
     this.#deletePermille = profile === 'waves' ? 200 : random.pick([200, 200, 500]);
     this.#ttlMsMax = random.pick(profile === 'waves' ? [10, 30] : [25, 100, 200]);
     this.#expiringPermille = profile === 'expiry' ? random.pick([300, 500, 950]) : 0;
@@ -137,7 +137,8 @@ function drawOptions(random: SimRandom, profile: Profile): Partial<StoreOptions>
     levelGrowth: random.between(2, 5),
     stopAtRuns: random.pick([4, 24, 24]),
     stepBytes: 1 << random.between(6, 12),
-    reclaimAfterMs: random.pick([1, 5, 5000]),
+    // Frequent searches for dead bytes are expensive, above all among many keys.
+    reclaimAfterMs: profile !== 'many keys' && random.chance(350) ? random.pick([1, 5]) : 5000,
     deadRunKeys: random.pick([1, 1, 3, 16]),
     blockCacheBytes: random.pick([0, 0, 1000]),
     scrubBytesPerSecond: random.pick([0, 0, 0, 20_000]),

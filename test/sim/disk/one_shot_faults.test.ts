@@ -90,7 +90,7 @@ function inSeeds(test: (machine: Machine, run: number) => void): void {
 }
 
 describe('a failed sync', () => {
-  it('takes what it covered at the next crash although later syncs succeed, and nothing else', () => {
+  it('loses exactly its own data at the next crash, although later syncs succeed', () => {
     inSeeds((machine) => {
       const file = machine.make('/d/f', pattern(512));
       file.append(pattern(512, 512));
@@ -109,7 +109,7 @@ describe('a failed sync', () => {
     });
   });
 
-  it('takes it at once where the old pages are brought back', () => {
+  it('loses its data at once if the old pages are read back', () => {
     const machine = new Machine('at once');
     const file = machine.make('/d/f', pattern(700));
     file.append(pattern(300, 700));
@@ -119,7 +119,7 @@ describe('a failed sync', () => {
     expect(machine.content('/d/f').subarray(700)).toEqual(new Uint8Array(300));
   });
 
-  it('leaves what was appended to the same sector since: the next sync takes all of the sector along', () => {
+  it('loses nothing in a sector that is written and synced again', () => {
     inSeeds((machine) => {
       const file = machine.make('/d/f', pattern(100));
       file.append(pattern(100, 100));
@@ -133,7 +133,7 @@ describe('a failed sync', () => {
     });
   });
 
-  it('is final for the open file: it writes nothing more, and vouches for nothing more', () => {
+  it('makes the open file refuse all later writes and syncs', () => {
     const machine = new Machine('final');
     const file = machine.make('/d/f', pattern(10));
     const outcomes: string[] = [];
@@ -165,7 +165,7 @@ describe('a failed sync', () => {
     expect(machine.injuries).toEqual(['failed-sync /d/000001.log 0-10']);
   });
 
-  it('of a directory leaves its new names to the next crash, whatever a later one says', () => {
+  it('of a directory lets a crash lose its new names, even after a later sync', () => {
     let lost = 0;
     inSeeds((machine) => {
       machine.make('/d/old', pattern(10));
@@ -181,7 +181,7 @@ describe('a failed sync', () => {
 });
 
 describe('a read or a write that fails', () => {
-  it('is one: the next read of the same bytes succeeds', () => {
+  it('fails only once, so a retry of the read succeeds', () => {
     const machine = new Machine('read');
     const file = machine.make('/d/table-1', pattern(1000));
     machine.sim.failRead({ after: 2, kind: 'table' });
@@ -190,7 +190,7 @@ describe('a read or a write that fails', () => {
     expect(machine.injuries).toEqual(['failed-read /d/table-1 0-1000']);
   });
 
-  it('leaves a part of what it was given and the position as it was', () => {
+  it('writes a prefix and leaves the position unchanged', () => {
     const written = new Set<string>();
     inSeeds((machine) => {
       const file = machine.make('/d/f', pattern(10));
@@ -232,7 +232,7 @@ describe('a full disk', () => {
     expect(machine.injuries).toEqual(Array(3).fill('full /d/f 0-0'));
   });
 
-  it('that is filled again is not emptied by the end of the first time', () => {
+  it('stays full if it is filled again before the first period ends', () => {
     const machine = new Machine('full twice');
     const file = machine.make('/d/f', pattern(100));
     machine.sim.fullFor(10_000, 0);
@@ -267,7 +267,7 @@ describe('a slow disk', () => {
 });
 
 describe('a lost write', () => {
-  it('is in memory and not on the platter, whatever syncs say', () => {
+  it('is readable but not durable, even after a sync', () => {
     inSeeds((machine) => {
       const file = machine.make('/d/f', pattern(512));
       machine.sim.loseWrite({ seen: 'at-crash' });
@@ -287,7 +287,7 @@ describe('a lost write', () => {
     });
   });
 
-  it('leaves what was there before, also where it is seen at once', () => {
+  it('leaves the old bytes, also when the loss shows at once', () => {
     const machine = new Machine('stale');
     machine.make('/d/f', pattern(1000));
     const file = machine.disk.openAppend('/d/f', 0);
@@ -298,7 +298,7 @@ describe('a lost write', () => {
     expect(machine.content('/d/f').subarray(1000)).toEqual(new Uint8Array(100));
   });
 
-  it('survives the death of the process: only the machine forgets', () => {
+  it('stays readable after a kill, and only a power loss reveals it', () => {
     const machine = new Machine('killed');
     const file = machine.make('/d/f', pattern(512));
     machine.sim.loseWrite({ seen: 'at-crash' });
@@ -316,7 +316,7 @@ describe('a lost write', () => {
 });
 
 describe('a misdirected write', () => {
-  it('leaves the place that it was for as it was, and overwrites sectors before it in its file', () => {
+  it('leaves its target unchanged and overwrites earlier sectors of its file', () => {
     inSeeds((machine) => {
       const file = machine.make('/d/f', pattern(5 * 512));
       const other = machine.make('/d/g', pattern(5 * 512));
@@ -356,7 +356,7 @@ describe('a misdirected write', () => {
 });
 
 describe('a lost disk', () => {
-  it('holds nothing any more, and whoever worked on it finds that the machine has gone', () => {
+  it('is empty, and a process that still uses it sees a crash', () => {
     const machine = new Machine('wiped');
     const file = machine.make('/d/f', pattern(10));
     let calls = 0;
@@ -405,7 +405,7 @@ describe('a crash of a given shape', () => {
 });
 
 describe('a crash inside an operation', () => {
-  it('comes where it is asked for', () => {
+  it('happens at the requested point', () => {
     const lengths = new Map<string, Set<number>>();
     for (const at of ['before', 'partly', 'after'] as const) {
       const seen = new Set<number>();
@@ -427,8 +427,8 @@ describe('a crash inside an operation', () => {
   });
 });
 
-describe('what is armed', () => {
-  it('does nothing any more when the disk is healed', () => {
+describe('an armed fault', () => {
+  it('is cancelled when the disk is healed', () => {
     const machine = new Machine('healed');
     const file = machine.make('/d/f', pattern(10));
     machine.sim.failSync({ seen: 'at-crash' });
@@ -443,7 +443,7 @@ describe('what is armed', () => {
     expect(machine.content('/d/f')).toEqual(pattern(20));
   });
 
-  it('takes nothing of what was synced before, wherever and whatever it strikes', () => {
+  it('never loses data that was synced earlier', () => {
     const fault = fc.constantFrom<(disk: SimDisk, after: number) => void>(
       (disk, after) => disk.failSync({ seen: 'at-crash', after }),
       (disk, after) => disk.failSync({ seen: 'at-once', after }),

@@ -10,8 +10,8 @@ function terms(log: CoreLog): number[] {
   return log.entries(log.firstIndex, log.lastIndex + 1, 1000).map(({ term }) => term);
 }
 
-describe('the log of a core on trial', () => {
-  it('loses in a crash what was appended behind the write that ended last', () => {
+describe('the in-memory log of the core trial', () => {
+  it('loses the entries appended after the last completed write in a crash', () => {
     const log = new CoreLog();
     log.append(entry(1, 1));
     const batch = log.begin();
@@ -35,7 +35,7 @@ describe('the log of a core on trial', () => {
     expect(log.durableIndex).toBe(3);
   });
 
-  it('does not take a write for durable that began before its suffix was replaced', () => {
+  it('does not count a replaced suffix as durable when an older write completes', () => {
     const log = new CoreLog();
     for (const index of [1, 2]) log.append(entry(index, 1));
     const batch = log.begin();
@@ -46,7 +46,7 @@ describe('the log of a core on trial', () => {
     expect(log.durableIndex).toBe(2);
   });
 
-  it('keeps what follows where it is shortened, and begins anew behind a snapshot', () => {
+  it('keeps later entries when it is compacted, and restarts after a snapshot', () => {
     const log = new CoreLog();
     for (const index of [1, 2, 3]) log.append(entry(index, index));
     log.end(log.begin());

@@ -64,8 +64,8 @@ describe('the lattice of damaged copies', () => {
   );
 });
 
-describe('the lattice with a node that has forgotten what it held', () => {
-  it('loses nothing by its word', { timeout: limitMs(60_000) }, () => {
+describe('the lattice with a fenced node', () => {
+  it('never discards an entry because the fenced node lacks it', { timeout: limitMs(60_000) }, () => {
     const random = new SimRandom('forgetful lattice');
     const known = nodeStates(ENTRIES);
     const counts: Record<Outcome, number> = { recovered: 0, discarded: 0, waiting: 0 };
