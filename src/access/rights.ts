@@ -2,30 +2,20 @@
  * Decides what a user may do. Commands are checked by their entries of the table; keys and buckets by the request, whatever command
  * made it. Connections, transactions and scripts all ask here. No answer depends on what is stored.
  */
-import { unreachable } from '../base/assert.ts';
+
 import { utf8 } from '../codec/bytes.ts';
 import { matchesAnything } from '../kv/glob.ts';
-import {
-  isAdministration,
-  isLongRead,
-  isPoint,
-  isPointWrite,
-  keysOf,
-  type OfKey,
-  type Point,
-  type Request,
-} from '../kv/request.ts';
+import { isAdministration, isLongRead, isPoint, isPointWrite, keysOf, operationOf } from '../kv/operation.ts';
+import type { OfKey, Point, Request } from '../kv/request.ts';
+import type { Denial } from '../kv/result.ts';
 import { Visibility } from '../kv/visibility.ts';
 import { printable } from '../protocol/arguments.ts';
 import type { ClientCommand, FoundCommand } from '../protocol/command.ts';
-import { databaseOfBucket } from '../protocol/key_commands.ts';
+import { databaseOfBucket } from '../protocol/databases.ts';
 import { allows } from './command_rules.ts';
 import { DEFAULT_USER, rightsRules, type User } from './user.ts';
 
-export interface Denial {
-  readonly reason: 'command' | 'key' | 'bucket';
-  readonly object: string;
-}
+export type { Denial } from '../kv/result.ts'; // FORWARD
 
 /** They end or change a login, or choose how answers look: no rule forbids them. */
 const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors']);
@@ -81,7 +71,7 @@ export class Rights {
     return {
       ...request,
       ...(visible && { visible }),
-      ...((type === 'list-buckets' || type.startsWith('index-')) && buckets && { buckets }),
+      ...(buckets && operationOf(request).fields.some(([name]) => name === 'buckets') && { buckets }),
     };
   }
 
@@ -98,8 +88,7 @@ export class Rights {
   #checkRequest(request: Request): Denial | null {
     if (isPoint(request)) return this.#checkPoint(request);
     if ('key' in request) return this.#checkKey(request, this.#readable);
-    // It counts keys that the user may not see.
-    if (request.type === 'index-info' && !this.#readable.isAll) return { reason: 'key', object: '*' };
+    if (operationOf(request).countsAllKeys && !this.#readable.isAll) return { reason: 'key', object: '*' };
     if (isLongRead(request)) return 'bucket' in request ? this.#checkBucket(request.bucket) : null;
     if (isAdministration(request)) return null;
     switch (request.type) {
@@ -122,21 +111,17 @@ export class Rights {
       case 'drop-bucket':
       case 'delete-range':
         return this.#checkBucket(request.bucket) ?? this.#checkAllKeys();
-      case 'drop-all':
-      case 'batch':
-      case 'vector-batch':
-      case 'index-create':
-      case 'index-drop':
-        return this.#buckets.isAll ? this.#checkAllKeys() : { reason: 'bucket', object: '*' };
+      // Any other write may touch every key of every bucket.
       default:
-        return unreachable(request);
+        return this.#buckets.isAll ? this.#checkAllKeys() : { reason: 'bucket', object: '*' };
     }
   }
 
   #checkPoint(point: Point): Denial | null {
     const keys = keysOf(point);
+    const { isBlind, onlyReadsFirstKey } = operationOf(point);
     const read = isBlind(point) ? [] : keys;
-    const written = isPointWrite(point) ? keys.slice(point.type === 'copy' ? 1 : 0) : [];
+    const written = isPointWrite(point) ? keys.slice(onlyReadsFirstKey ? 1 : 0) : [];
     return (
       first(read, (key) => this.#checkKey(key, this.#readable)) ??
       first(written, (key) => this.#checkKey(key, this.#writable))
@@ -164,12 +149,6 @@ export class Rights {
 function namedArgument(command: ClientCommand): string | undefined {
   if (command.verb === 'use') return databaseOfBucket(command.bucket)?.toString();
   return command.verb === 'say' ? command.subcommand : undefined;
-}
-
-/** Its answer tells nothing of what was stored, not even whether there was a key. */
-function isBlind(point: Point): boolean {
-  if (point.type === 'set-if') return point.condition.type === 'always' && point.answer !== 'old';
-  return point.type === 'set' || (point.type === 'set-many' && point.condition === 'always');
 }
 
 function patternsOf(texts: readonly string[]): Uint8Array[] | undefined {

@@ -8,19 +8,18 @@
  * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one cannot pause
  * in time there, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a fork.
  */
+
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import { nameOf } from './draft.ts';
+import { isLongRead, isPointWrite, keysOf, operationOf } from './operation.ts';
 import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,
   type Evaluated,
   type Guard,
-  isLongRead,
-  isPointWrite,
-  keysOf,
   type LongRead,
   type Point,
   type Script,
@@ -262,8 +261,8 @@ class Evaluation implements ScriptStore {
     const walk = this.#machine.walk(read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
-      // A search of an index must not pause: all searches share its working memory. The limit on records bounds it.
-      const mayPause = read.type !== 'vector-search' && read.type !== 'vector-links';
+      // The limit on records bounds a scan that cannot pause.
+      const mayPause = !operationOf(read).cannotPause;
       const before = this.#records;
       while (this.#records < SCANNED_RECORDS_MAX) {
         this.#records += LOT_RECORDS * weight;

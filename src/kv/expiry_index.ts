@@ -4,10 +4,10 @@
  * Writes only add to the index. An entry is stale when its key was deleted, dropped or given another expiry, and the sweep
  * would keep it until it is due, perhaps for years. An idle leader has the index pruned (`replica/expiry_pruner.ts`).
  */
+
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
-import { keysIn } from '../kinds/vector_set/collection.ts';
-import { keyAfter } from '../kinds/vector_set/records.ts';
+import { keyAfter, keysIn } from './collections.ts';
 import { expiryRange, isUserKey, parseExpiryKey, sessionRange, userRange } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import type { LiveKeys } from './live_keys.ts';

@@ -8,15 +8,16 @@
  */
 
 import type { Index } from '../log/entry.ts';
+import { NO_VALUE } from './answers.ts';
 import { nameOf } from './draft.ts';
 import { type Change, ChangeKind, type Journal } from './journal.ts';
 import { bucketPrefix } from './key_space.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from './request.ts';
 import { errorResult, type Result } from './result.ts';
+import { PLAIN } from './stored_value.ts';
 import { Visibility } from './visibility.ts';
 
-const NO_VALUE: Result = { type: 'value', value: null };
 const DROP: Result = { type: 'value', value: new TextEncoder().encode('drop') };
 const SET: Result = { type: 'value', value: new TextEncoder().encode('set') };
 const DELETE: Result = { type: 'value', value: new TextEncoder().encode('delete') };
@@ -118,7 +119,7 @@ function answer(keys: LiveKeys, bucket: string, changes: readonly Found[], whole
         { type: 'count', count: found?.revision ?? revision },
         word,
         kind === ChangeKind.Drop ? NO_VALUE : { type: 'value', value: key },
-        found?.vectorSet !== 0 ? NO_VALUE : { type: 'value', value: found.copy() },
+        found?.tag !== PLAIN.tag ? NO_VALUE : { type: 'value', value: found.copy() },
       ],
     });
   }

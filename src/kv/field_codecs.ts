@@ -12,14 +12,15 @@ export interface UnionCodec<Union> extends Codec<Union> {
   readonly encode: (value: Union) => unknown[];
 }
 
-/** What a union of `{ type, ...fields }` is written as. */
+/** The codecs of each variant of a union of `{ type, ...fields }`. */
 export type Table<Union extends { readonly type: string }> = {
   readonly [Type in Union['type']]: FieldCodecs<Extract<Union, { readonly type: Type }>>;
 };
-type FieldCodecs<Variant> = {
-  // What a read is content with stays on the node that was asked: the leader may always promise more.
+export type FieldCodecs<Variant> = {
+  // The consistency level of a read is not forwarded: the leader may always give a stronger one.
   readonly [Name in Exclude<keyof Variant, 'type' | 'terms'>]-?: Codec<Variant[Name]>;
 };
+export type FieldList = readonly (readonly [name: string, codec: Codec<unknown>])[];
 
 export const text: Codec<string> = { encode: same, decode: decodeText };
 export const bytes: Codec<Uint8Array> = { encode: same, decode: decodeBytes };
@@ -40,35 +41,49 @@ export const bigInteger: Codec<bigint> = {
   },
 };
 
-/** @param name What one of them is called in an error. */
+export const ofKey = { bucket: text, key: bytes };
+export const ofKeys = { bucket: text, keys: list(bytes) };
+/** An optional list of glob patterns. */
+export const patterns = optional(list(bytes));
+
+export function fieldList(codecs: object): FieldList {
+  return Object.entries(codecs);
+}
+
+export function encodeFields(value: { readonly type: string }, fields: FieldList): unknown[] {
+  const array: unknown[] = [value.type];
+  const record = value as Record<string, unknown>;
+  for (const [name, codec] of fields) array.push(codec.encode(record[name]));
+  // Optional fields come last, and take no room where they are missing.
+  while (array[array.length - 1] === undefined) array.pop();
+  return array;
+}
+
+export function decodeFields(type: unknown, fields: FieldList, array: readonly unknown[]): object {
+  const record: Record<string, unknown> = { type };
+  for (let at = 0; at < fields.length; at++) {
+    const [name, codec] = fields[at];
+    const decoded = codec.decode(array[at + 1]);
+    if (decoded !== undefined) record[name] = decoded;
+  }
+  return record;
+}
+
+/** @param name Names the union in error messages. */
 export function union<Union extends { readonly type: string }>(
   table: Table<Union>,
   name: string,
 ): UnionCodec<Union> {
-  type Fields = readonly (readonly [string, Codec<unknown>])[];
-  const fieldsOf = new Map<unknown, Fields>(
-    Object.entries(table).map(([type, codecs]) => [type, Object.entries(codecs as object) as Fields]),
+  const fieldsOf = new Map<unknown, FieldList>(
+    Object.entries<object>(table).map(([type, codecs]) => [type, fieldList(codecs)]),
   );
   return {
-    encode: (value) => {
-      const array: unknown[] = [value.type];
-      const record = value as Record<string, unknown>;
-      for (const [field, codec] of fieldsOf.get(value.type) ?? []) array.push(codec.encode(record[field]));
-      // Optional fields come last, and take no room where they are missing.
-      while (array[array.length - 1] === undefined) array.pop();
-      return array;
-    },
+    encode: (value) => encodeFields(value, fieldsOf.get(value.type) ?? []),
     decode: (raw) => {
       const array = decodeList(raw);
       const fields = fieldsOf.get(array[0]);
       if (fields === undefined) throw malformed(`unknown ${name} ${String(array[0]).slice(0, 64)}`);
-      const record: Record<string, unknown> = { type: array[0] };
-      for (let at = 0; at < fields.length; at++) {
-        const [field, codec] = fields[at];
-        const decoded = codec.decode(array[at + 1]);
-        if (decoded !== undefined) record[field] = decoded;
-      }
-      return record as unknown as Union;
+      return decodeFields(array[0], fields, array) as Union;
     },
   };
 }

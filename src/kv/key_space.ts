@@ -10,7 +10,7 @@
  * - `00 'd' bucket`: a bucket was dropped and its remains are still being swept;
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
- * - `00 'u'`, `00 'v'`, `00 'w'`: vectors, see `vectors/records.ts`;
+ * - `00 'u'`, `00 'v'`, `00 'w'`: collections, see `collections.ts`;
  * - `00 'x' time key`: the store key `key` expires then.
  */
 
@@ -129,7 +129,8 @@ export const Owner = {
   Session: 0x73,
   Time: 0x74,
   Collection: 0x75,
-  Vectors: 0x76,
+  Members: 0x76,
+  Vectors: 0x76, // FORWARD (Members)
   Catalogue: 0x77,
   Expiry: 0x78,
 } as const;

@@ -7,18 +7,19 @@
  * stays gone. A read hands in the group's time only to find out whether it meets a key that should be gone by
  * now (`metDue`); the leader then moves the time on by a log entry before it answers.
  */
+
 import { EnvelopeError } from '../base/errors.ts';
-import type { Catalogue } from '../kinds/vector_set/catalogue.ts';
 import type { Index } from '../log/entry.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
-import { errorResult, type Result } from './result.ts';
+import type { Result } from './result.ts';
+import { FAILURES, failure } from './result.ts';
 import {
   decodeStored,
-  encodeStored,
   encodeStoredRange,
-  encodeStoredSet,
+  encodeWithHead,
   NEVER,
+  PLAIN,
   type StoredValue,
 } from './stored_value.ts';
 
@@ -30,10 +31,16 @@ export interface MachineState {
   readonly drops: Map<string, Index>;
   /** No key expires before this; for leaders only, to know when a tick is worth its while. */
   nextDueMs: number;
-  vectors: Catalogue;
+  catalogue: Catalogue;
 }
 
-export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
+/** Facts that every write needs. They are stored as one record and cached in memory. A kind may add fields by declaration merging. */
+export interface Catalogue {
+  /** The number of keys that hold a collection. */
+  readonly sets: number;
+}
+
+export const WRONG_TYPE = FAILURES['wrong-type'][1];
 
 /** A command for values has met a vector set, or the reverse. It has written nothing. */
 export class WrongType extends EnvelopeError {
@@ -44,7 +51,7 @@ export class WrongType extends EnvelopeError {
 
 /** @throws the error, unless it is a `WrongType`. */
 export function wrongTypeResult(error: unknown): Result {
-  if (error instanceof WrongType) return errorResult('invalid', WRONG_TYPE);
+  if (error instanceof WrongType) return failure('wrong-type');
   throw error;
 }
 
@@ -75,10 +82,10 @@ export class LiveKeys {
     return this.live(bucket, bytes);
   }
 
-  /** As `find`, for a command that uses the value. @throws WrongType */
-  findValue(bucket: string, key: Uint8Array): StoredValue | null {
+  /** As `find`, for a command that works on one kind only. @throws WrongType */
+  findValue(bucket: string, key: Uint8Array, tag = PLAIN.tag): StoredValue | null {
     const found = this.find(bucket, key);
-    if (found !== null && found.vectorSet !== 0) throw new WrongType();
+    if (found !== null && found.tag !== tag) throw new WrongType();
     return found;
   }
 
@@ -94,16 +101,10 @@ export class LiveKeys {
     return stored;
   }
 
-  /**
-   * @param expiresAtMs `NEVER` or a point in time; when that has passed, the key is gone at once.
-   * @param vectorSet See `StoredValue`.
-   */
-  put(bucket: string, key: Uint8Array, value: Uint8Array, expiresAtMs: number, vectorSet = 0): void {
+  /** @param expiresAtMs `NEVER` or a point in time. A time in the past deletes the key. */
+  put(bucket: string, key: Uint8Array, value: Uint8Array, expiresAtMs: number, head = PLAIN): void {
     const name = lentStoreKey(bucket, key, 0, key.length);
-    const stored =
-      vectorSet === 0
-        ? encodeStored(value, this.revision, expiresAtMs)
-        : encodeStoredSet(vectorSet, this.revision, expiresAtMs);
+    const stored = encodeWithHead(head, value, this.revision, expiresAtMs);
     if (expiresAtMs === NEVER) {
       this.cells.put(name, stored);
     } else if (expiresAtMs <= this.state.nowMs) {

@@ -8,41 +8,31 @@
  * the leader asks for when there is something to do (`isTickDue`).
  */
 
+import { emptyCatalogue } from './collections.ts';
+import type { Applying } from './operation.ts';
+import { isCollectionScan, operationOf, runPoint, runWrite } from './operation.ts';
+import type { DerivedIndexes } from './reading.ts';
+import { Reading, SteppedReading } from './reading.ts';
+import type { DamageGuard } from './stepped_reads.ts';
+import { scanCollection } from './stepped_reads.ts';
+import { Upkeep } from './upkeep.ts';
+import '../kinds/index.ts'; // FORWARD
 import { assert } from '../base/assert.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
-import { EMPTY_CATALOGUE } from '../kinds/vector_set/catalogue.ts';
-import type { VectorIndexes } from '../kinds/vector_set/indexes.ts';
-import { Reading, SteppedReading } from '../kinds/vector_set/reading.ts';
-import { scanVectors } from '../kinds/vector_set/scans.ts';
-import { VectorUpkeep } from '../kinds/vector_set/upkeep.ts';
 import type { Index } from '../log/entry.ts';
+import { OK } from './answers.ts';
 import { expires } from './batch.ts';
-import { applyEdits } from './batch_apply.ts';
 import { DraftStore } from './draft_store.ts';
-import { eraseBuckets } from './erase.ts';
-import { isWorthPruning, pruneExpiryIndex } from './expiry_index.ts';
+import { isWorthPruning } from './expiry_index.ts';
 import { readFeed } from './feed.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
-import {
-  bucketPrefix,
-  bucketRange,
-  configurationKey,
-  lentStoreKey,
-  storeKey,
-  timeKey,
-  userRange,
-} from './key_space.ts';
+import { configurationKey, lentStoreKey, timeKey } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
-import { type SteppedRead, startLongRead } from './long_reads.ts';
-import { readPoint } from './point_reads.ts';
-import { writePoint } from './point_writes.ts';
+import type { SteppedRead } from './long_reads.ts';
 import {
-  isPointWrite,
-  isVectorScan,
   type LongRead,
-  type OnceWrite,
   type Point,
   type PointRead,
   SYSTEM_BUCKET,
@@ -50,17 +40,15 @@ import {
   type Write,
 } from './request.ts';
 import { errorResult, type Result } from './result.ts';
-import { closeSession, openSession, writeOnce } from './sessions.ts';
 import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
-import { type Guard, GuardedRead, PinnedRead } from './stepped_reads.ts';
+import { GuardedRead, PinnedRead } from './stepped_reads.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
-import { dropBucket, loadState, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './sweep.ts';
-import { bytesToChange, runTransaction } from './transaction.ts';
+import { loadState } from './sweep.ts';
+import { runTransaction } from './transaction.ts';
 import { finish, type Work } from './work.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
-const OK: Result = { type: 'ok' };
 const EMPTY = new Uint8Array(0);
 const NO_DROPS: ReadonlyMap<string, Index> = new Map();
 /** They do the same at any time. */
@@ -74,8 +62,8 @@ type Started = Result | null | Work<Result | null>;
 export class StateMachine {
   /** The store as it was handed in, and as writes reach it. */
   readonly #base: KeyValueStore;
-  readonly #store: VectorUpkeep;
-  #indexes: VectorIndexes | null = null;
+  readonly #store: Upkeep;
+  #indexes: DerivedIndexes | null = null;
   #state: MachineState;
   #keys: LiveKeys;
   #journal: Journal;
@@ -84,7 +72,7 @@ export class StateMachine {
   /** Of the state, as before the entry that was begun last. */
   #timeBeforeMs = 0;
   #dueBeforeMs = 0;
-  #vectorsBefore = EMPTY_CATALOGUE;
+  #catalogueBefore = emptyCatalogue();
   #dropsBefore: ReadonlyMap<string, Index> = NO_DROPS;
   /** The state and keys of the suspended entry. Meanwhile `#state` and `#keys` show the state before it. */
   #suspended: LiveKeys | null = null;
@@ -122,9 +110,9 @@ export class StateMachine {
       nowMs: 0,
       drops: new Map(),
       nextDueMs: Number.POSITIVE_INFINITY,
-      vectors: EMPTY_CATALOGUE,
+      catalogue: emptyCatalogue(),
     };
-    this.#store = new VectorUpkeep(digest === null ? store : new DigestedStore(store, digest), this.#state);
+    this.#store = new Upkeep(digest === null ? store : new DigestedStore(store, digest), this.#state);
     this.#journal = new Journal(store.appliedIndex, journalLimits);
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
   }
@@ -152,9 +140,9 @@ export class StateMachine {
   }
 
   /** Without indexes every search of vectors is exact. */
-  useIndexes(indexes: VectorIndexes): void {
+  useIndexes(indexes: DerivedIndexes): void {
     this.#indexes = indexes;
-    this.#store.onChange = (id) => indexes.wake(id);
+    this.#store.onCollectionChanged = (id) => indexes.wake(id);
   }
 
   /** Pins the state for a read of vectors. */
@@ -168,21 +156,20 @@ export class StateMachine {
     keys.revision = index;
     keys.touchedBytes = 0;
     this.#state.nowMs = Math.max(this.#state.nowMs, timeMs);
-    return request.type === 'transaction' || isPointWrite(request)
-      ? this.#carryOut(request)
-      : readPoint(keys, request);
+    return request.type === 'transaction' ? runTransaction(keys, request) : runPoint(keys, request);
   }
 
   /** See `TRANSACTION_VALUE_BYTES_MAX`. @throws CorruptionError, DiskError */
   bytesToChange(point: Point): number {
-    return bytesToChange(this.#keys, point);
+    return operationOf(point).wholeValueBytes(this.#keys, point);
   }
 
   /** As `readLong` at the state machine's own time, but it and its steps throw the damage that they meet. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
-    if (!isVectorScan(request)) return startLongRead(this.#store, this.#state, request);
+    if (!isCollectionScan(request))
+      return operationOf(request).start({ store: this.#store, state: this.#state }, request);
     const reading = this.reading();
-    return new SteppedReading(reading, scanVectors(reading, request));
+    return new SteppedReading(reading, scanCollection(reading, request));
   }
 
   /** Milliseconds since the epoch; 0 as long as no entry needed it. */
@@ -211,7 +198,7 @@ export class StateMachine {
 
   /** Whether a tick would have older keys to add to a vector index. */
   get isIndexing(): boolean {
-    return this.#store.hasBacklog;
+    return this.#store.followers.some((follower) => follower.hasBacklog);
   }
 
   /**
@@ -255,7 +242,7 @@ export class StateMachine {
       const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
       store.put(key, encodeStored(write.value, index, NEVER));
       this.#journal.add(index, ChangeKind.Key, key);
-      if (!store.hasNotes) return result === 'wanted' ? OK : null;
+      if (!store.needsSettling) return result === 'wanted' ? OK : null;
     }
     return this.#finishEntry(write, result);
   }
@@ -264,7 +251,7 @@ export class StateMachine {
     let answer = OK;
     if (write.type === 'delete') answer = yield* this.#delete(write, result);
     else if (write.type !== 'set') answer = yield* this.#write(write);
-    if (this.#store.hasNotes) yield* this.#store.settle();
+    if (this.#store.needsSettling) yield* this.#store.settle();
     if (write.type === 'set-if' && write.bucket === SYSTEM_BUCKET) this.onSystemChange();
     return result === 'wanted' ? answer : null;
   }
@@ -275,7 +262,7 @@ export class StateMachine {
     this.#state = {
       nowMs: this.#timeBeforeMs,
       nextDueMs: this.#dueBeforeMs,
-      vectors: this.#vectorsBefore,
+      catalogue: this.#catalogueBefore,
       drops: new Map(this.#dropsBefore),
     };
     this.#keys = new LiveKeys(this.#keys.cells, this.#state);
@@ -304,11 +291,11 @@ export class StateMachine {
     const { drops } = this.#state;
     this.#state.nowMs = this.#timeBeforeMs;
     this.#state.nextDueMs = this.#dueBeforeMs;
-    this.#state.vectors = this.#vectorsBefore;
+    this.#state.catalogue = this.#catalogueBefore;
     drops.clear();
     for (const [bucket, revision] of this.#dropsBefore) drops.set(bucket, revision);
     this.#keys.revision = this.#store.appliedIndex;
-    this.#forgetChanges();
+    this.#restartJournal();
   }
 
   /** Who belongs to the group, as the last entry that said so; null: none has. The bytes are not looked at. @throws as `get` of the store */
@@ -354,7 +341,7 @@ export class StateMachine {
     keys.metDue = false;
     keys.touchedBytes = 0;
     const result = this.#guarded(() => {
-      const started = readPoint(keys, request);
+      const started = runPoint(keys, request);
       return isWork(started) ? run(started) : started;
     });
     return keys.metDue ? 'due' : result;
@@ -381,94 +368,24 @@ export class StateMachine {
     return new GuardedRead(read, this.#guarded);
   }
 
-  *#write(write: Exclude<Write, { type: 'set' | 'delete' }>): Work<Result> {
-    const keys = this.#keys;
-    switch (write.type) {
-      case 'tick':
-        return yield* this.#tick(write.pruneFrom);
-      case 'delete-range': {
-        const { bucket, from, to } = write;
-        const end = to === null ? bucketRange(bucket).lt : storeKey(bucket, to);
-        this.#store.deleteRange(storeKey(bucket, from), end);
-        this.#forgetChanges();
-        return OK;
-      }
-      case 'batch':
-        applyEdits(keys, write.edits);
-        return OK;
-      case 'vector-batch': {
-        const result = yield* runTransaction(keys, {
-          type: 'transaction',
-          guards: [],
-          success: write.writes,
-          failure: [],
-        });
-        if (result.type !== 'error') applyEdits(keys, write.edits);
-        return result;
-      }
-      case 'session-open':
-        return openSession(keys, write.idleMs, write.owner);
-      case 'session-close':
-        return closeSession(keys, write.session, write.owner);
-      case 'session-write':
-        return yield* writeOnce(keys, write, (once) => this.#carryOut(once));
-      default:
-        return yield* this.#carryOut(write);
-    }
-  }
-
-  *#tick(pruneFrom: Uint8Array | undefined): Work<Result> {
-    const prunes = this.#isErasing && pruneFrom !== undefined;
-    const result: Result = prunes
-      ? { type: 'value', value: pruneExpiryIndex(this.#store, this.#keys, pruneFrom) }
-      : OK;
-    sweep(this.#store, this.#keys, this.#isErasing ? SWEPT_BYTES_PER_KEY : undefined);
-    yield* this.#store.catchUp();
-    return result;
-  }
-
-  /** @param bucket Null: all. */
-  #erase(bucket: string | null): Result {
-    eraseBuckets(this.#store, this.#keys, bucket);
-    this.#journal.add(
-      this.#keys.revision,
-      ChangeKind.Drop,
-      bucket === null ? userRange.gte : bucketPrefix(bucket),
-    );
-    return OK;
-  }
-
-  *#carryOut(write: OnceWrite): Work<Result> {
-    switch (write.type) {
-      case 'transaction':
-        return yield* runTransaction(this.#keys, write);
-      case 'index-create':
-      case 'index-drop':
-        return this.#store.define(write);
-      case 'drop-all':
-        if (this.#isErasing) return this.#erase(null);
-        for (const bucket of storedBuckets(this.#store))
-          yield* this.#carryOut({ type: 'drop-bucket', bucket });
-        return OK;
-      case 'drop-bucket':
-        if (this.#isErasing) return this.#erase(write.bucket);
-        dropBucket(this.#keys, write.bucket);
-        this.#journal.add(this.#keys.revision, ChangeKind.Drop, bucketPrefix(write.bucket));
-        return OK;
-      default: {
-        const started = writePoint(this.#keys, write);
-        return isWork(started) ? yield* started : started;
-      }
-    }
+  #write(write: Write): Work<Result> {
+    const applying: Applying = {
+      keys: this.#keys,
+      store: this.#store,
+      journal: this.#journal,
+      isErasing: this.#isErasing,
+      restartJournal: this.#restartJournal,
+    };
+    return runWrite(applying, write);
   }
 
   /** A feed cannot name the keys of a range: whoever follows one is told to read them anew. */
-  #forgetChanges(): void {
+  readonly #restartJournal = (): void => {
     const { revision } = this.#keys;
     this.#journal = new Journal(revision, this.#journalLimits);
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
     this.#keys.revision = revision;
-  }
+  };
 
   #moveTime(timeMs: number, write: Write): void {
     const state = this.#state;
@@ -484,12 +401,12 @@ export class StateMachine {
     const { nowMs, nextDueMs, drops } = this.#state;
     this.#timeBeforeMs = nowMs;
     this.#dueBeforeMs = nextDueMs;
-    this.#vectorsBefore = this.#state.vectors;
+    this.#catalogueBefore = this.#state.catalogue;
     this.#dropsBefore = drops.size === 0 ? NO_DROPS : new Map(drops);
   }
 
   /** Turns damage and failed disks into answers. */
-  readonly #guarded: Guard = (task) => {
+  readonly #guarded: DamageGuard = (task) => {
     try {
       return task();
     } catch (error) {

@@ -1,10 +1,16 @@
 /** Wrappers that make a `SteppedRead`: of a long read of named keys, and of a read that may meet damage. */
 
-import type { Reading } from '../kinds/vector_set/reading.ts';
+import { EnvelopeError } from '../base/errors.ts';
+import { answerTooLong } from './answers.ts';
+import { wrongTypeResult } from './live_keys.ts';
 import type { SteppedRead } from './long_reads.ts';
-import { readPoint } from './point_reads.ts';
-import type { PointRead } from './request.ts';
+import { operationOf, runPoint } from './operation.ts';
+import type { Reading, Steps } from './reading.ts';
+import type { CollectionScan, PointRead } from './request.ts';
+import { ANSWER_BYTES_MAX } from './request.ts';
 import type { Result } from './result.ts';
+import { errorResult } from './result.ts';
+import { answerBytes } from './run.ts';
 import { isWork, Slices } from './slices.ts';
 import type { Work } from './work.ts';
 
@@ -30,20 +36,20 @@ export class PinnedRead implements SteppedRead {
   }
 
   *#read(request: PointRead): Work<Result> {
-    const started = readPoint(this.#reading.keys, request);
+    const started = runPoint(this.#reading.keys, request);
     return isWork(started) ? yield* started : started;
   }
 }
 
 /** Turns damage and failed disks into answers. */
-export type Guard = <T extends Result | null>(task: () => T) => T | Result;
+export type DamageGuard = <T extends Result | null>(task: () => T) => T | Result;
 
 /** Damage that is met on the way is the answer. */
 export class GuardedRead implements SteppedRead {
   readonly #read: SteppedRead;
-  readonly #guarded: Guard;
+  readonly #guarded: DamageGuard;
 
-  constructor(read: SteppedRead, guarded: Guard) {
+  constructor(read: SteppedRead, guarded: DamageGuard) {
     this.#read = read;
     this.#guarded = guarded;
   }
@@ -60,5 +66,18 @@ export class GuardedRead implements SteppedRead {
 
   cancel(): void {
     this.#read.cancel();
+  }
+}
+
+/** Runs the scan of a collection. Its errors and an answer that is too long become error results. */
+export function* scanCollection(reading: Reading, read: CollectionScan): Steps<Result> {
+  try {
+    const result = yield* operationOf(read).scan(reading, read);
+    return answerBytes(result) > ANSWER_BYTES_MAX ? answerTooLong() : result;
+  } catch (error) {
+    // For example, a filter that does not compile.
+    if (error instanceof EnvelopeError && error.code === 'INVALID')
+      return errorResult('invalid', error.message);
+    return wrongTypeResult(error);
   }
 }

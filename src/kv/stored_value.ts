@@ -1,23 +1,24 @@
 /**
- * What the store keeps for a key: a small header, then the user's bytes.
+ * The record of a key: a small header, then the value.
  *
- * | bytes  | field                                                        |
- * | 1      | 1: the value never expires; 2: it does                       |
- * | varint | revision: index of the log entry that wrote the value        |
- * | varint | only after 2: when it expires, in milliseconds since the epoch |
- * | rest   | the value                                                    |
- *
- * The key of a vector set has 4 added to its first byte. Its rest is the number of the set as a varint, and its value is empty.
+ * | bytes  | field                                                             |
+ * | 1      | bits 0-1: 1 if it never expires, 2 if it does; bits 2-7: the kind's tag |
+ * | varint | revision: the index of the log entry that wrote it                |
+ * | varint | only if it expires: when, in milliseconds since the epoch         |
+ * | varint | only if the tag is not 0: the id of its collection, or 0 for none |
+ * | rest   | the value. For a tag other than 0, the kind decides what it means |
  */
 
 import { CorruptionError } from '../base/errors.ts';
 import { copyRange, copyWords, WORDS_BYTES_MAX } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
-import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
+import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
 
 const Form = { Lasting: 1, Expiring: 2 } as const;
-const VECTOR_SET = 4;
+const FORM_MASK = 3;
+const TAG_SHIFT = 2;
+export const TAG_MAX = 0xff >> TAG_SHIFT;
 const HEADER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 
 /** What most values fit into: writing one then allocates nothing. The store copies what it is given. */
@@ -29,7 +30,17 @@ let lent = scratch.subarray(0, 0);
 
 export const NEVER = 0;
 
-export class StoredValue {
+/** The kind of a value, and where its members are. */
+export interface Head {
+  readonly tag: number;
+  /** The id of the collection that holds the members; 0: the value has none outside its record. */
+  readonly collection: number;
+}
+
+/** The head of a value that is only bytes. */
+export const PLAIN: Head = { tag: 0, collection: 0 };
+
+export class StoredValue implements Head {
   readonly revision: Index;
   /** `NEVER` or a point in time. */
   readonly expiresAtMs: number;
@@ -37,8 +48,8 @@ export class StoredValue {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
-  /** The number of the vector set that the key holds; 0: it holds a value. */
-  readonly vectorSet: number;
+  readonly tag: number;
+  readonly collection: number;
 
   constructor(
     bytes: Uint8Array,
@@ -46,14 +57,21 @@ export class StoredValue {
     end: number,
     revision: Index,
     expiresAtMs: number,
-    vectorSet: number,
+    tag: number,
+    collection: number,
   ) {
-    this.vectorSet = vectorSet;
+    this.tag = tag;
+    this.collection = collection;
     this.bytes = bytes;
     this.start = start;
     this.end = end;
     this.revision = revision;
     this.expiresAtMs = expiresAtMs;
+  }
+
+  // FORWARD (collection)
+  get vectorSet(): number {
+    return this.collection;
   }
 
   get length(): number {
@@ -105,16 +123,24 @@ export function encodeStoredRange(
   return lent;
 }
 
-/** As `encodeStored`, for the key of a vector set. */
-export function encodeStoredSet(vectorSet: number, revision: Index, expiresAtMs: number): Uint8Array {
-  const number = new Uint8Array(VARINT_BYTES_MAX);
-  const bytes = encodeStoredRange(number, 0, writeVarint(number, 0, vectorSet), revision, expiresAtMs);
-  bytes[0] |= VECTOR_SET;
+/** As `encodeStored`, for a value of any kind. */
+export function encodeWithHead(
+  head: Head,
+  value: Uint8Array,
+  revision: Index,
+  expiresAtMs: number,
+): Uint8Array {
+  if (head.tag === PLAIN.tag) return encodeStored(value, revision, expiresAtMs);
+  const rest = new Uint8Array(varintSize(head.collection) + value.length);
+  rest.set(value, writeVarint(rest, 0, head.collection));
+  const bytes = encodeStored(rest, revision, expiresAtMs);
+  bytes[0] |= head.tag << TAG_SHIFT;
   return bytes;
 }
 
-export function holdsSet(bytes: Uint8Array): boolean {
-  return (bytes[0] & VECTOR_SET) !== 0;
+/** False: the record holds a plain value. */
+export function isTagged(bytes: Uint8Array): boolean {
+  return bytes[0] > FORM_MASK;
 }
 
 /** False: what the bytes stand for never expires. */
@@ -132,7 +158,7 @@ export function decodeStored(bytes: Uint8Array): StoredValue {
  * here.
  */
 export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): StoredValue {
-  const form = start < end ? bytes[start] & ~VECTOR_SET : 0;
+  const form = start < end ? bytes[start] & FORM_MASK : 0;
   const headerEnd = Math.min(end, start + HEADER_BYTES_MAX);
   let at = start + 1;
   let revision = 0;
@@ -158,6 +184,9 @@ export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): S
   if (!isWhole || !Number.isSafeInteger(revision) || !Number.isSafeInteger(expiresAtMs)) {
     throw new CorruptionError('a stored value', 0, 'it has no valid header');
   }
-  const vectorSet = form === bytes[start] ? 0 : new VarintReader(bytes, at).read();
-  return new StoredValue(bytes, vectorSet === 0 ? at : end, end, revision, expiresAtMs, vectorSet);
+  const tag = bytes[start] >> TAG_SHIFT;
+  if (tag === 0) return new StoredValue(bytes, at, end, revision, expiresAtMs, 0, 0);
+  const reader = new VarintReader(bytes, at);
+  const collection = reader.read();
+  return new StoredValue(bytes, Math.min(reader.offset, end), end, revision, expiresAtMs, tag, collection);
 }

@@ -6,8 +6,8 @@
  * behind. So the sweep looks at the key itself and removes it only if that says the same.
  */
 
-import { loadCatalogue } from '../kinds/vector_set/catalogue.ts';
 import type { Index } from '../log/entry.ts';
+import { loadCatalogue } from './collections.ts';
 import {
   bucketOf,
   bucketOfDropKey,
@@ -24,11 +24,11 @@ import type { KeyValueStore } from './key_value_store.ts';
 import type { LiveKeys, MachineState } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
-import { decodeStored, encodeStored, holdsSet, NEVER } from './stored_value.ts';
+import { decodeStored, encodeStored, isTagged, NEVER } from './stored_value.ts';
 
 const SWEPT_KEYS_MAX = 256;
-/** A vector set counts as so many keys: its records go in the same entry. */
-const SET_KEYS = 64;
+/** A value with members counts as this many keys, because its members are freed in the same entry. */
+const COLLECTION_KEYS = 64;
 /** In an erasing entry a value counts once more for so many bytes, since each is read. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
@@ -45,7 +45,7 @@ export function loadState(store: KeyValueStore): MachineState {
     iterator.close();
   }
   const nowMs = time === null ? 0 : decodeStored(time).expiresAtMs;
-  return { nowMs, drops, nextDueMs: firstExpiry(store), vectors: loadCatalogue(store) };
+  return { nowMs, drops, nextDueMs: firstExpiry(store), catalogue: loadCatalogue(store) };
 }
 
 /** Marks a bucket as dropped: what it holds up to this entry is gone, and swept from its first key on. */
@@ -94,7 +94,7 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
     if (left <= 0) break;
     const { key } = parseExpiryKey(entry);
     const bytes = store.get(key);
-    left -= bytes !== null && holdsSet(bytes) ? SET_KEYS : 1;
+    left -= bytes !== null && isTagged(bytes) ? COLLECTION_KEYS : 1;
     left -= Math.floor((bytes?.length ?? 0) / bytesPerKey);
     keys.touchedBytes += bytes?.length ?? 0;
     store.delete(entry);
@@ -137,7 +137,7 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
       seen += 1 + Math.floor(iterator.value().length / bytesPerKey);
       last = iterator.key().slice();
       if (decodeStored(iterator.value()).revision <= dropped) gone.push(last);
-      if (gone.at(-1) === last && holdsSet(iterator.value())) seen += SET_KEYS - 1;
+      if (gone.at(-1) === last && isTagged(iterator.value())) seen += COLLECTION_KEYS - 1;
     }
   } finally {
     iterator.close();

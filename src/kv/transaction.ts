@@ -1,14 +1,13 @@
 /** Compares, then does one of two lists of commands: all of it at one revision, or, if one fails, none. */
 
 import { equalBytes } from '../codec/bytes.ts';
+import { answerTooLong, tooMuchMet } from './answers.ts';
 import { Draft } from './draft.ts';
 import { LiveKeys } from './live_keys.ts';
-import { answerTooLong, readPoint, tooMuchMet } from './point_reads.ts';
-import { writePoint } from './point_writes.ts';
+import { operationOf, runPoint } from './operation.ts';
 import {
   ANSWER_BYTES_MAX,
   type Guard,
-  isPointWrite,
   MET_BYTES_MAX,
   type Point,
   TRANSACTION_VALUE_BYTES_MAX,
@@ -17,6 +16,7 @@ import {
 import { errorResult, type Result } from './result.ts';
 import { answerBytes } from './run.ts';
 import { isWork, recordCost } from './slices.ts';
+import { PLAIN } from './stored_value.ts';
 import type { Work } from './work.ts';
 
 /** @throws CorruptionError, DiskError as writes do. */
@@ -47,9 +47,9 @@ function* carryOut(keys: LiveKeys, points: readonly Point[]): Work<Result[] | Re
   let changedBytes = 0;
   for (const [at, point] of points.entries()) {
     const before = keys.touchedBytes;
-    changedBytes += bytesToChange(keys, point);
+    changedBytes += operationOf(point).wholeValueBytes(keys, point);
     if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return aborted(at, TOO_MUCH);
-    const started = isPointWrite(point) ? writePoint(keys, point) : readPoint(keys, point);
+    const started = runPoint(keys, point);
     let result = isWork(started) ? yield* started : started;
     bytes += answerBytes(result);
     if (bytes > ANSWER_BYTES_MAX) result = answerTooLong();
@@ -68,31 +68,10 @@ export function aborted(at: number, why: string): Result {
   return errorResult('aborted', `command ${at + 1} of the transaction failed: ${why}`);
 }
 
-/** Of the value that a command has to go through from end to end, whatever the part that it is about. */
-export function bytesToChange(keys: LiveKeys, point: Point): number {
-  switch (point.type) {
-    case 'set-range':
-      return Math.max(point.offset, keys.find(point.bucket, point.key)?.length ?? 0);
-    case 'rename':
-    case 'copy':
-    case 'json-get':
-    case 'json-set':
-    case 'json-delete':
-    case 'json-add':
-    case 'append':
-    case 'expire':
-    case 'get-expire':
-    case 'persist':
-      return keys.find(point.bucket, point.key)?.length ?? 0;
-    default:
-      return 0;
-  }
-}
-
 function holds(keys: LiveKeys, guard: Guard): boolean {
   const found = keys.find(guard.bucket, guard.key);
   if (guard.type === 'value') {
-    const isEqual = found?.vectorSet === 0 && equalBytes(found.value, guard.value);
+    const isEqual = found?.tag === PLAIN.tag && equalBytes(found.value, guard.value);
     return guard.is === '=' ? isEqual : !isEqual;
   }
   const difference = (found?.revision ?? 0) - guard.revision;

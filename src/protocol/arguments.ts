@@ -108,3 +108,11 @@ export function integerIn(bytes: Uint8Array, min: number, max: number): number |
 export function isInvalid(value: object): value is Invalid {
   return 'verb' in value && value.verb === 'invalid';
 }
+
+export function badRevision(argument: Uint8Array): Invalid {
+  return invalid(`revision '${printable(argument)}' is not a whole number from 0 on`);
+}
+
+export function badTime(verb: string, argument: Uint8Array): Invalid {
+  return invalid(`invalid expire time '${printable(argument)}' in '${verb}'`);
+}

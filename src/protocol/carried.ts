@@ -2,7 +2,10 @@
  * Commands that carry another one: READ, TXN, SESSION DO. Which of them may carry which is decided before the carried one is
  * read: nested without end, each would cost a level of the stack, and a single line could stop a node.
  */
+
 import { type Invalid, invalid, isWord, printable } from './arguments.ts';
+import type { ClientCommand, CommandContext } from './command.ts';
+import { makeCommand } from './command_table.ts';
 
 type Carrier = 'READ' | 'TXN' | 'SESSION DO';
 
@@ -12,7 +15,16 @@ const REFUSED = {
   'SESSION DO': ['READ', 'SESSION'],
 } as const;
 
-/** Null: `carrier` may carry a command of this verb, as far as it depends on that. */
+/** Parses the command that `carrier` carries. `words` begins with its verb. */
+export function parseCarried(
+  carrier: Carrier,
+  words: readonly Uint8Array[],
+  context: CommandContext,
+): ClientCommand {
+  return refuseCarried(carrier, words[0]) ?? makeCommand(words[0], words.slice(1), context);
+}
+
+/** Null: the verb does not rule the command out. */
 export function refuseCarried(carrier: Carrier, verb: Uint8Array): Invalid | null {
   if (!REFUSED[carrier].some((word) => isWord(verb, word))) return null;
   const name = printable(verb).toLowerCase();

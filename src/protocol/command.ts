@@ -1,3 +1,4 @@
+import { operationOf } from '../kv/operation.ts';
 import type { ReadTerms, Request, Script } from '../kv/request.ts';
 import type { FailureCode, Reply } from './reply.ts';
 
@@ -89,8 +90,13 @@ export type AnswerForm = 'plain' | 'deleted' | 'page';
 
 export type Ask = Extract<ClientCommand, { verb: 'ask' }>;
 
+export type Help = readonly [usage: string, summary: string];
+
 /** An entry of the command table. */
 export interface Description {
+  /** Its group in the prompt's HELP. HELP takes a group or a verb, so no group may be named like a command. */
+  readonly group?: string;
+  readonly help?: Help;
   /** `write`: it may change what is stored. `connection`: it touches nothing but its connection. */
   readonly access: 'read' | 'write' | 'admin' | 'connection';
   /** Which arguments are keys. `pairs`: every other one; `carried`: those of the commands that it carries. */
@@ -116,7 +122,8 @@ export type TextForm =
   /** See `text_phrases.ts`. */
   | { readonly phrases: readonly (string | number)[] };
 
-export interface FoundCommand extends Omit<Description, 'subcommands'> {
+export interface FoundCommand extends Omit<Description, 'subcommands' | 'group'> {
+  readonly help: Help;
   /** As rules name it: `get`, `client|list`. */
   readonly name: string;
   readonly categories: readonly string[];
@@ -167,7 +174,5 @@ export function nameOf(command: ClientCommand): string {
   if ('name' in command) return command.name;
   if (command.verb !== 'ask' && command.verb !== 'scan-on') return command.verb;
   if ('terms' in command.request) return 'read';
-  if (command.request.type.startsWith('index-'))
-    return command.request.type === 'index-search' ? 'vsearch' : 'vindex';
-  return command.verb === 'scan-on' || command.form === 'page' ? 'scan' : command.request.type;
+  return command.verb === 'scan-on' || command.form === 'page' ? 'scan' : operationOf(command.request).label;
 }

@@ -1,11 +1,10 @@
 /** COMMAND: the command table in the form of Redis 6, by which clients learn arities and where keys are; DOCS as in Redis 7. */
-import { isPoint, keysOf, type Request } from '../kv/request.ts';
+import { isPoint, keysOf } from '../kv/operation.ts';
+import type { Request } from '../kv/request.ts';
 import { isWord } from './arguments.ts';
 import type { CommandContext, FoundCommand } from './command.ts';
 import { makeCommand } from './command_table.ts';
 import { bulkReply, errorReply, type Plain, type Reply, replyOf } from './reply.ts';
-
-export type Help = Readonly<Record<string, readonly [usage: string, summary: string]>>;
 
 const FLAGS = { read: ['readonly'], write: ['write'], admin: ['admin'], connection: [] } as const;
 /** First key, last key and step; the verb is at 0, and -1 is the last argument. */
@@ -22,11 +21,7 @@ const KEY_POSITIONS = {
 const NAMES_MAX = 1024;
 
 /** Other subcommands get an empty list: clients send them when they connect, and go on. */
-export function commandInfo(
-  [what, ...names]: readonly Uint8Array[],
-  context: CommandContext,
-  help: Help,
-): Reply {
+export function commandInfo([what, ...names]: readonly Uint8Array[], context: CommandContext): Reply {
   const { commands } = context;
   const is = (word: string): boolean => what !== undefined && isWord(what, word);
   if (is('COUNT')) return replyOf(commands.all.length);
@@ -34,9 +29,7 @@ export function commandInfo(
   if (names.length > NAMES_MAX) return errorReply(`COMMAND takes at most ${NAMES_MAX} names`);
   const asked = names.length === 0 ? commands.all : names.map((name) => commands.find(name));
   if (is('DOCS'))
-    return replyOf(
-      Object.fromEntries(asked.flatMap((one) => (one === null ? [] : [[one.name, docs(one, help)]]))),
-    );
+    return replyOf(Object.fromEntries(asked.flatMap((one) => (one === null ? [] : [[one.name, docs(one)]]))));
   if (what !== undefined && !is('INFO')) return replyOf([]);
   return {
     type: 'array',
@@ -60,8 +53,8 @@ function describe({ name, access, categories, keys, args: [least, most] }: Found
   return { type: 'array', items };
 }
 
-function docs({ verb, categories }: FoundCommand, help: Help): Plain {
-  const [usage, summary] = help[verb] ?? ['', ''];
+function docs({ help, categories }: FoundCommand): Plain {
+  const [usage, summary] = help;
   const words = usage.match(/\[.*?\]|\S+/g) ?? [];
   const group = ['string', 'scripting', 'connection'].find((name) => categories.includes(name)) ?? 'generic';
   return {

@@ -1,9 +1,10 @@
 /**
- * The lookup of commands by verb, for both dialects. `commands.ts` has the entries.
+ * Looks commands up by verb, for both dialects. `kinds/index.ts` fills the table.
  *
- * `parse` turns arguments into a request. Whether that may travel with its neighbours, join a transaction or answer with long
- * values follows from the request (`kv/request.ts`), so a new command has nothing to say about it.
+ * `parse` turns arguments into a request. The request's operation (`kv/operation.ts`) then decides whether it may be pipelined with
+ * its neighbours or join a transaction.
  */
+import { assert } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { invalid, printable, unwatched, wrongCount } from './arguments.ts';
 import type { ClientCommand, CommandContext, Commands, Description, FoundCommand } from './command.ts';
@@ -11,7 +12,7 @@ import type { ClientCommand, CommandContext, Commands, Description, FoundCommand
 const TO_UPPER = 0xdf;
 
 export class CommandTable implements Commands {
-  readonly all: readonly FoundCommand[];
+  readonly all: FoundCommand[] = [];
   /** By length of the verb, so that a lookup compares with few. */
   readonly #byLength: FoundCommand[][] = [];
 
@@ -20,28 +21,41 @@ export class CommandTable implements Commands {
    * @param parent The verb that these are subcommands of.
    */
   constructor(descriptions: Readonly<Record<string, Description>>, parent: string | null = null) {
-    // All of one shape: they are looked at for each command.
-    this.all = Object.entries(descriptions).map(([word, description]) => {
-      const { access, keys, args, parse, text, categories = [access], subcommands } = description;
-      const verb = parent === null ? word : `${parent} ${word}`;
-      const hasSpeed = categories.includes('fast') || categories.includes('slow');
-      return {
-        verb,
-        name: verb.toLowerCase().replace(' ', '|'),
-        bytes: utf8(word).map((byte) => byte & TO_UPPER),
-        access,
-        keys,
-        args,
-        parse,
-        text,
-        categories: hasSpeed ? categories : [...categories, 'slow'],
-        subcommands: subcommands === undefined ? null : new CommandTable(subcommands, word),
-      };
-    });
-    for (const command of this.all) {
-      while (this.#byLength.length <= command.bytes.length) this.#byLength.push([]);
-      this.#byLength[command.bytes.length].push(command);
-    }
+    for (const [word, description] of Object.entries(descriptions)) this.add(word, description, parent);
+  }
+
+  add(word: string, description: Description, parent: string | null = null): void {
+    const {
+      access,
+      keys,
+      args,
+      parse,
+      text,
+      help = ['', ''],
+      categories = [access],
+      subcommands,
+    } = description;
+    const verb = parent === null ? word : `${parent} ${word}`;
+    const bytes = utf8(word).map((byte) => byte & TO_UPPER);
+    assert(this.find(bytes) === null, 'each verb has one entry', { verb });
+    const hasSpeed = categories.includes('fast') || categories.includes('slow');
+    // All entries get one shape, since every command reads one.
+    const command: FoundCommand = {
+      verb,
+      name: verb.toLowerCase().replace(' ', '|'),
+      bytes,
+      access,
+      keys,
+      args,
+      parse,
+      text,
+      help,
+      categories: hasSpeed ? categories : [...categories, 'slow'],
+      subcommands: subcommands === undefined ? null : new CommandTable(subcommands, word),
+    };
+    this.all.push(command);
+    while (this.#byLength.length <= bytes.length) this.#byLength.push([]);
+    this.#byLength[bytes.length].push(command);
   }
 
   find(verb: Uint8Array): FoundCommand | null {

@@ -1,13 +1,25 @@
 /** `FEED revision|$ [PREFIX prefix] [LIMIT n] [WAIT ms]`: what has changed behind a revision; `$` is the last. */
+
 import { checkKeys, integerIn, invalid, isWord, printable, syntaxError } from './arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
+import { commandsOnly, readsKey } from './entry.ts';
 
 const LIMIT = 100;
 const LIMIT_MAX = 10_000;
 const WAIT_MS_MAX = 60_000;
 const LAST = '$';
 
-export function feed(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+export const FEED_COMMAND = commandsOnly({
+  FEED: {
+    ...readsKey('keyspace', 'keyspace'),
+    help: ['revision [PREFIX prefix] [LIMIT n] [WAIT ms]', 'The changes after a revision'],
+    keys: 'none',
+    args: [1, 7],
+    parse: feed,
+  },
+});
+
+function feed(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [first, ...options] = args;
   const since = printable(first) === LAST ? null : integerIn(first, 0, Number.MAX_SAFE_INTEGER);
   if (since === null && printable(first) !== LAST) {

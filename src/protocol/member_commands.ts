@@ -5,14 +5,28 @@
  * - `MEMBER ADD host:port [identity]`: a new node, which first learns; `identity`: of its data directory
  * - `MEMBER REMOVE id`, `MEMBER PROMOTE id`, `MEMBER TRANSFER id`
  */
+
 import { parseAddress, storedAddress } from '../base/address.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { integerIn, invalid, isWord, printable, wrongCount } from './arguments.ts';
 import { ask, type ClientCommand } from './command.ts';
+import { commandsOnly } from './entry.ts';
 
 const ADDRESS_BYTES_MAX = 255 + 6;
 
-export function member(args: readonly Uint8Array[]): ClientCommand {
+export const MEMBER_COMMAND = commandsOnly({
+  MEMBER: {
+    group: 'replication',
+    help: ['LIST|ADD|REMOVE|PROMOTE|TRANSFER [argument...]', 'The members of the cluster'],
+    access: 'admin',
+    keys: 'none',
+    categories: ['admin', 'dangerous'],
+    args: [1, 3],
+    parse: member,
+  },
+});
+
+function member(args: readonly Uint8Array[]): ClientCommand {
   const [subcommand, first, second] = args;
   if (isWord(subcommand, 'LIST')) {
     return args.length === 1 ? ask({ type: 'member-list' }) : wrongCount('MEMBER LIST');

@@ -1,102 +1,207 @@
-/** The part of the command table that a node answers from what it knows of itself, its connections and its users. */
-import { invalid, printable } from './arguments.ts';
-import type { Description, NodeCommandName, TaskName } from './command.ts';
+/** The commands that a node answers from what it knows about itself, its connections and its users. */
 
-const ANY = Number.POSITIVE_INFINITY;
-/** Each is held against all settings, or all clients. */
+import { integerIn, invalid, isWord, printable } from './arguments.ts';
+import type { ClientCommand, Description, NodeCommandName, TaskName } from './command.ts';
+import { commandInfo } from './command_info.ts';
+import { ANY, commandsOnly, family, fast } from './entry.ts';
+import { bulkReply, OK, PONG, type Reply } from './reply.ts';
+
+/** Bounds the work of one command, since each pattern is matched against all settings or all clients. */
 const PATTERNS_MAX = 256;
-type Kind = Pick<Description, 'access' | 'categories'>;
+const GROUP_MAX = 2 ** 32 - 1;
+type Access = Pick<Description, 'access' | 'categories'>;
 
-const OWN: Kind = { access: 'connection' };
-const ADMIN: Kind = { access: 'admin', categories: ['admin', 'dangerous'] };
-const OTHER_CLIENTS: Kind = { access: 'admin', categories: ['admin', 'dangerous', 'connection'] };
+const OWN: Access = { access: 'connection' };
+const ADMIN: Access = { access: 'admin', categories: ['admin', 'dangerous'] };
+const OTHER_CLIENTS: Access = { access: 'admin', categories: ['admin', 'dangerous', 'connection'] };
 /** Redis has these in no category but that of their speed. */
-const PLAIN: Kind = { access: 'connection', categories: [] };
-const SCRIPTING: Kind = { access: 'connection', categories: ['scripting'] };
+const PLAIN: Access = { access: 'connection', categories: [] };
+const SCRIPTING: Access = { access: 'connection', categories: ['scripting'] };
 
-/** Puts a command into the category `fast`. */
-export function fast<Entry extends Kind>(entry: Entry): Omit<Entry, 'categories'> & Pick<Kind, 'categories'> {
-  return { ...entry, categories: [...(entry.categories ?? [entry.access]), 'fast'] };
+const CONNECTION = { group: 'connection', ...fast(OWN), keys: 'none' } as const;
+/** Clients of Redis Cluster send these to ask for behaviour that is the default here. */
+const NO_EFFECT = {
+  ...CONNECTION,
+  group: 'replication',
+  args: [0, 0],
+  parse: (_none, _context, verb) => say(verb.toLowerCase(), OK),
+} as const satisfies Description;
+
+function atOnce(name: NodeCommandName, access: Access, least = 0, most = least): Description {
+  return { ...access, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'node', name, args }) };
 }
 
-function atOnce(name: NodeCommandName, kind: Kind, least = 0, most = least): Description {
-  return { ...kind, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'node', name, args }) };
+function task(name: TaskName, access: Access, least = 0, most = least): Description {
+  return { ...access, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'task', name, args }) };
 }
 
-function task(name: TaskName, kind: Kind, least = 0, most = least): Description {
-  return { ...kind, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'task', name, args }) };
-}
-
-/** A verb that means nothing without a subcommand. */
-export function family(
-  access: Description['access'],
-  subcommands: Readonly<Record<string, Description>>,
-): Description {
-  return {
-    access,
-    categories: [],
+export const NODE_COMMANDS = commandsOnly({
+  SCRIPT: {
+    group: 'scripts',
+    help: ['LOAD|EXISTS|FLUSH [argument...]', 'The scripts that this node knows'],
+    ...family('connection', {
+      LOAD: task('script|load', SCRIPTING, 1),
+      EXISTS: atOnce('script|exists', SCRIPTING, 1, ANY),
+      FLUSH: atOnce('script|flush', SCRIPTING, 0, 1),
+    }),
+  },
+  ERRORS: {
+    ...CONNECTION,
+    help: ['CODES|PLAIN', 'Whether errors begin with a code'],
+    args: [1, 1],
+    parse: ([form]) => errors(form),
+  },
+  GROUP: {
+    ...CONNECTION,
+    help: ['n', 'Chooses the group'],
+    args: [1, 1],
+    parse: ([number]) => group(number),
+  },
+  PING: {
+    ...CONNECTION,
+    help: ['[message]', 'PONG, or the message'],
+    args: [0, 1],
+    parse: ([message]) => say('ping', message === undefined ? PONG : bulkReply(message)),
+  },
+  ECHO: {
+    ...CONNECTION,
+    help: ['message', 'The message'],
+    args: [1, 1],
+    parse: ([message]) => say('echo', bulkReply(message)),
+  },
+  HELLO: {
+    group: 'connection',
+    help: ['[2|3] [AUTH user password] [SETNAME name]', 'Chooses the protocol'],
+    ...task('hello', fast(OWN), 0, ANY),
+  },
+  AUTH: { group: 'connection', help: ['[user] password', 'Logs in'], ...task('auth', fast(OWN), 1, 2) },
+  CLIENT: {
+    group: 'connection',
+    help: ['subcommand [argument...]', 'The connections of this node'],
+    ...family('connection', {
+      ID: atOnce('client|id', OWN),
+      GETNAME: atOnce('client|getname', OWN),
+      SETNAME: atOnce('client|setname', OWN, 1),
+      SETINFO: atOnce('client|setinfo', OWN, 2),
+      INFO: atOnce('client|info', OWN),
+      LIST: atOnce('client|list', OTHER_CLIENTS, 0, ANY),
+      KILL: atOnce('client|kill', OTHER_CLIENTS, 1, PATTERNS_MAX),
+      'NO-EVICT': atOnce('client|no-evict', OTHER_CLIENTS, 1),
+    }),
+  },
+  RESET: {
+    ...CONNECTION,
+    help: ['', 'Makes the connection as new'],
+    args: [0, 0],
+    parse: () => ({ verb: 'reset' }),
+  },
+  QUIT: { ...CONNECTION, help: ['', 'Closes the connection'], args: [0, 0], parse: () => ({ verb: 'quit' }) },
+  CLUSTER: {
+    group: 'replication',
+    help: ['subcommand [argument...]', 'The cluster as one shard of a Redis Cluster'],
+    ...family('connection', {
+      SLOTS: atOnce('cluster|slots', PLAIN),
+      SHARDS: atOnce('cluster|shards', PLAIN),
+      NODES: atOnce('cluster|nodes', PLAIN),
+      INFO: atOnce('cluster|info', PLAIN),
+      KEYSLOT: atOnce('cluster|keyslot', PLAIN, 1),
+      MYID: atOnce('cluster|myid', PLAIN),
+    }),
+  },
+  WAIT: {
+    group: 'replication',
+    help: ['replicas ms', 'How many followers hold each acknowledged write at least'],
+    ...atOnce('wait', OWN, 2),
+  },
+  READONLY: { ...NO_EFFECT, help: ['', 'Changes nothing; every node serves reads'] },
+  READWRITE: { ...NO_EFFECT, help: ['', 'Changes nothing; every node takes writes'] },
+  ASKING: { ...NO_EFFECT, help: ['', 'Changes nothing; no slot moves'] },
+  INFO: {
+    group: 'server',
+    help: ['[section...]', 'The state of this node'],
+    ...atOnce('info', { access: 'admin', categories: ['dangerous'] }, 0, ANY),
+  },
+  ROLE: {
+    group: 'server',
+    help: ['', 'This node as a master, and the others as its replicas'],
+    ...atOnce('role', fast(ADMIN)),
+  },
+  SLOWLOG: {
+    group: 'server',
+    help: ['GET|LEN|RESET [count]', 'The latest slow commands of this node'],
+    ...family('admin', {
+      GET: atOnce('slowlog|get', ADMIN, 0, 1),
+      LEN: atOnce('slowlog|len', ADMIN),
+      RESET: atOnce('slowlog|reset', ADMIN),
+    }),
+  },
+  CONFIG: {
+    group: 'server',
+    help: ['GET|SET argument...', 'Settings of this node'],
+    ...family('admin', {
+      GET: atOnce('config|get', ADMIN, 1, PATTERNS_MAX),
+      SET: atOnce('config|set', ADMIN, 2, ANY),
+    }),
+  },
+  ACL: {
+    group: 'server',
+    help: ['subcommand [argument...]', 'Users and their rights'],
+    ...family('admin', {
+      SETUSER: task('acl|setuser', ADMIN, 1, ANY),
+      DELUSER: task('acl|deluser', ADMIN, 1, ANY),
+      GETUSER: task('acl|getuser', ADMIN, 1),
+      LIST: task('acl|list', ADMIN),
+      USERS: task('acl|users', ADMIN),
+      LOG: atOnce('acl|log', ADMIN, 0, 1),
+      WHOAMI: atOnce('acl|whoami', PLAIN),
+      CAT: atOnce('acl|cat', PLAIN, 0, 1),
+      GENPASS: atOnce('acl|genpass', PLAIN, 0, 1),
+    }),
+  },
+  MERGE: { group: 'server', help: ['', 'Merges the tables of this node'], ...task('merge', ADMIN) },
+  FLUSH: { group: 'server', help: ['', 'Flushes the memtable of this node'], ...task('flush', ADMIN) },
+  BACKUP: {
+    group: 'server',
+    help: ['OPEN|READ|DIGEST [argument...]', 'The tables of this node, for envelopedb backup'],
+    ...family('admin', {
+      OPEN: task('backup|open', ADMIN),
+      READ: task('backup|read', ADMIN, 3),
+      DIGEST: task('backup|digest', ADMIN, 3),
+    }),
+  },
+  TIME: { group: 'server', help: ['', 'The wall clock of this node'], ...atOnce('time', fast(PLAIN)) },
+  COMMAND: {
+    group: 'server',
+    help: ['[INFO|COUNT|DOCS|GETKEYS] [argument...]', 'Describes commands'],
+    ...OWN,
     keys: 'none',
-    args: [1, ANY],
-    subcommands,
-    parse: ([word]) => invalid(`unknown subcommand '${printable(word)}'`),
-  };
+    args: [0, ANY],
+    // The reply is long, so it is built only after the client's rights are checked.
+    parse: (args, context) => ({
+      verb: 'say',
+      name: 'command',
+      subcommand: args.length === 0 ? undefined : printable(args[0]).toLowerCase(),
+      get reply() {
+        return commandInfo(args, context);
+      },
+    }),
+  },
+});
+
+function say(name: string, reply: Reply): ClientCommand {
+  return { verb: 'say', name, reply };
 }
 
-export const NODE_COMMANDS = {
-  HELLO: task('hello', fast(OWN), 0, ANY),
-  AUTH: task('auth', fast(OWN), 1, 2),
-  MERGE: task('merge', ADMIN),
-  FLUSH: task('flush', ADMIN),
-  INFO: atOnce('info', { access: 'admin', categories: ['dangerous'] }, 0, ANY),
-  ROLE: atOnce('role', fast(ADMIN)),
-  TIME: atOnce('time', fast(PLAIN)),
-  WAIT: atOnce('wait', OWN, 2),
-  CONFIG: family('admin', {
-    GET: atOnce('config|get', ADMIN, 1, PATTERNS_MAX),
-    SET: atOnce('config|set', ADMIN, 2, ANY),
-  }),
-  SLOWLOG: family('admin', {
-    GET: atOnce('slowlog|get', ADMIN, 0, 1),
-    LEN: atOnce('slowlog|len', ADMIN),
-    RESET: atOnce('slowlog|reset', ADMIN),
-  }),
-  BACKUP: family('admin', {
-    OPEN: task('backup|open', ADMIN),
-    READ: task('backup|read', ADMIN, 3),
-    DIGEST: task('backup|digest', ADMIN, 3),
-  }),
-  CLIENT: family('connection', {
-    ID: atOnce('client|id', OWN),
-    GETNAME: atOnce('client|getname', OWN),
-    SETNAME: atOnce('client|setname', OWN, 1),
-    SETINFO: atOnce('client|setinfo', OWN, 2),
-    INFO: atOnce('client|info', OWN),
-    LIST: atOnce('client|list', OTHER_CLIENTS, 0, ANY),
-    KILL: atOnce('client|kill', OTHER_CLIENTS, 1, PATTERNS_MAX),
-    'NO-EVICT': atOnce('client|no-evict', OTHER_CLIENTS, 1),
-  }),
-  CLUSTER: family('connection', {
-    SLOTS: atOnce('cluster|slots', PLAIN),
-    SHARDS: atOnce('cluster|shards', PLAIN),
-    NODES: atOnce('cluster|nodes', PLAIN),
-    INFO: atOnce('cluster|info', PLAIN),
-    KEYSLOT: atOnce('cluster|keyslot', PLAIN, 1),
-    MYID: atOnce('cluster|myid', PLAIN),
-  }),
-  SCRIPT: family('connection', {
-    LOAD: task('script|load', SCRIPTING, 1),
-    EXISTS: atOnce('script|exists', SCRIPTING, 1, ANY),
-    FLUSH: atOnce('script|flush', SCRIPTING, 0, 1),
-  }),
-  ACL: family('admin', {
-    SETUSER: task('acl|setuser', ADMIN, 1, ANY),
-    DELUSER: task('acl|deluser', ADMIN, 1, ANY),
-    GETUSER: task('acl|getuser', ADMIN, 1),
-    LIST: task('acl|list', ADMIN),
-    USERS: task('acl|users', ADMIN),
-    LOG: atOnce('acl|log', ADMIN, 0, 1),
-    WHOAMI: atOnce('acl|whoami', PLAIN),
-    CAT: atOnce('acl|cat', PLAIN, 0, 1),
-    GENPASS: atOnce('acl|genpass', PLAIN, 0, 1),
-  }),
-} as const;
+function errors(form: Uint8Array): ClientCommand {
+  if (isWord(form, 'CODES')) return { verb: 'errors', form: 'codes' };
+  return isWord(form, 'PLAIN')
+    ? { verb: 'errors', form: 'plain' }
+    : invalid(`'${printable(form)}' is not CODES or PLAIN`);
+}
+
+function group(word: Uint8Array): ClientCommand {
+  const number = integerIn(word, 1, GROUP_MAX);
+  if (number === null)
+    return invalid(`group '${printable(word)}' is not a whole number from 1 to ${GROUP_MAX}`);
+  return { verb: 'group', group: number };
+}

@@ -2,16 +2,20 @@
  * What a read may rest on, chosen for a connection (`CONSISTENCY terms`) or for one command (`READ terms command`).
  * Terms are `LINEARIZABLE`, `LEASE`, or `STALE [MAXAGE ms] [MINREV revision] [REV]`.
  */
+
+import { isWrite } from '../kv/operation.ts';
 import {
   DEFAULT_MAX_AGE_MS,
-  isWrite,
   type Read,
   type ReadTerms,
   type StaleTerms,
   TIME_MS_MAX,
 } from '../kv/request.ts';
 import { type Invalid, integerIn, invalid, isInvalid, isWord, printable, syntaxError } from './arguments.ts';
+import { parseCarried } from './carried.ts';
+import type { CommandContext } from './command.ts';
 import { type ClientCommand, nameOf } from './command.ts';
+import { ANY, commandsOnly, fast } from './entry.ts';
 
 interface ParsedTerms {
   readonly terms: ReadTerms;
@@ -19,8 +23,27 @@ interface ParsedTerms {
   readonly rest: readonly Uint8Array[];
 }
 
-/** `CONSISTENCY` alone asks which terms are in force. */
-export function consistency(args: readonly Uint8Array[]): ClientCommand {
+export const READ_COMMANDS = commandsOnly({
+  READ: {
+    group: 'connection',
+    help: ['LINEARIZABLE|LEASE|STALE command...', 'A read with a consistency of its own'],
+    access: 'read',
+    keys: 'carried',
+    args: [2, ANY],
+    parse: read,
+  },
+  CONSISTENCY: {
+    group: 'connection',
+    help: ['[LINEARIZABLE|LEASE|STALE]', 'The consistency of the reads of this connection'],
+    ...fast({ access: 'connection' }),
+    keys: 'none',
+    args: [0, 6],
+    parse: consistency,
+  },
+});
+
+/** Without arguments it asks for the current level. */
+function consistency(args: readonly Uint8Array[]): ClientCommand {
   if (args.length === 0) return { verb: 'consistency', terms: null };
   const parsed = parseTerms('CONSISTENCY', args);
   if (isInvalid(parsed)) return parsed;
@@ -29,16 +52,12 @@ export function consistency(args: readonly Uint8Array[]): ClientCommand {
     : syntaxError('CONSISTENCY', parsed.rest[0]);
 }
 
-/** @param parse What a verb and its arguments mean. */
-export function read(
-  args: readonly Uint8Array[],
-  parse: (words: readonly Uint8Array[]) => ClientCommand,
-): ClientCommand {
+function read(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const parsed = parseTerms('READ', args);
   if (isInvalid(parsed)) return parsed;
   if (parsed.rest.length === 0) return syntaxError('READ', undefined);
   const { terms } = parsed;
-  const command = parse(parsed.rest);
+  const command = parseCarried('READ', parsed.rest, context);
   if (command.verb === 'invalid') return command;
   if (command.verb === 'scan-on') return { ...command, request: keepTo(terms, command.request) };
   if (command.verb === 'ask' && !isWrite(command.request))

@@ -1,10 +1,39 @@
 /** `EVAL script numkeys [key...] [argument...]`, and its forms by digest and for reading only. */
+
 import { checkKeys, type Invalid, integerIn, invalid, NOT_AN_INTEGER } from './arguments.ts';
 import type { ClientCommand, CommandContext } from './command.ts';
+import { ANY, commandsOnly } from './entry.ts';
 
 const SCRIPT_BYTES_MAX = 256 * 1024;
 
-export function evaluate(
+const EVAL = {
+  group: 'scripts',
+  access: 'write',
+  keys: 'carried',
+  categories: ['scripting'],
+  args: [2, ANY],
+  parse: parseScript,
+} as const;
+
+export const SCRIPT_COMMANDS = commandsOnly({
+  EVAL: { ...EVAL, help: ['script numkeys [key...] [argument...]', 'Runs a Lua script, all or nothing'] },
+  EVALSHA: {
+    ...EVAL,
+    help: ['digest numkeys [key...] [argument...]', 'Runs a script that this node has seen'],
+  },
+  EVAL_RO: {
+    ...EVAL,
+    access: 'read',
+    help: ['script numkeys [key...] [argument...]', 'Runs a script that may not write'],
+  },
+  EVALSHA_RO: {
+    ...EVAL,
+    access: 'read',
+    help: ['digest numkeys [key...] [argument...]', 'Runs a known script that may not write'],
+  },
+});
+
+function parseScript(
   [source, count, ...rest]: readonly Uint8Array[],
   context: CommandContext,
   verb: string,

@@ -1,16 +1,28 @@
 /** `SESSION`: writes that are carried out once, whatever happens to the connection. */
-import { isOnceWrite, TIME_MS_MAX } from '../kv/request.ts';
+
+import { isOnceWrite } from '../kv/operation.ts';
+import { TIME_MS_MAX } from '../kv/request.ts';
 import { integerIn, invalid, isWord, printable, syntaxError, wrongCount } from './arguments.ts';
+import { parseCarried } from './carried.ts';
+import type { CommandContext } from './command.ts';
 import { ask, type ClientCommand, nameOf } from './command.ts';
+import { ANY, commandsOnly } from './entry.ts';
 
 const IDLE_MS = 60 * 60 * 1000;
 const IDLE_MS_MIN = 1000;
 
-/** @param parse What a verb and its arguments mean. */
-export function session(
-  args: readonly Uint8Array[],
-  parse: (words: readonly Uint8Array[]) => ClientCommand,
-): ClientCommand {
+export const SESSION_COMMAND = commandsOnly({
+  SESSION: {
+    group: 'transactions',
+    help: ['OPEN|DO|CLOSE argument...', 'Writes that take effect exactly once'],
+    access: 'write',
+    keys: 'carried',
+    args: [1, ANY],
+    parse: session,
+  },
+});
+
+function session(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [subcommand, id] = args;
   if (isWord(subcommand, 'OPEN')) return open(args.slice(1));
   if (isWord(subcommand, 'CLOSE')) {
@@ -19,7 +31,9 @@ export function session(
     return number === null ? badNumber('session', id) : ask({ type: 'session-close', session: number });
   }
   if (!isWord(subcommand, 'DO')) return invalid(`unknown subcommand '${printable(subcommand)}'`);
-  return args.length < 4 ? wrongCount('SESSION DO') : once(id, args[2], parse(args.slice(3)));
+  return args.length < 4
+    ? wrongCount('SESSION DO')
+    : once(id, args[2], parseCarried('SESSION DO', args.slice(3), context));
 }
 
 /** `SESSION DO id number` before a command. */

@@ -9,6 +9,7 @@ const BACKSLASH = 0x5c;
 const QUOTES = [0x22, 0x27];
 const OPENING = [0x28, 0x5b, 0x7b];
 const CLOSING = [0x29, 0x5d, 0x7d];
+const OPTIONS_WITH_ARGUMENT = ['EX', 'PX', 'EXAT', 'PXAT', 'IFEQ', 'IFREV'];
 
 /** @param phrases The options that a phrase follows, or its positions among the arguments. */
 export function cutPhrases(
@@ -62,4 +63,9 @@ function unquote(word: Uint8Array): Uint8Array {
     bytes[length++] = word[at];
   }
   return bytes.subarray(0, length);
+}
+
+/** Whether an option before the word VALUE is followed by an argument, which may itself be the word VALUE. */
+export function takesArgument(option: Uint8Array): boolean {
+  return OPTIONS_WITH_ARGUMENT.some((word) => isWord(option, word));
 }

@@ -7,9 +7,12 @@
  * `EXISTS key` or `ABSENT key`. A command is preceded by the number of its words, so that a value may hold anything. IF
  * may be left out, as may ELSE, and both lists may be empty.
  */
+
 import { fromUtf8 } from '../codec/bytes.ts';
-import { type Guard, isPoint, type Point } from '../kv/request.ts';
+import { isPoint } from '../kv/operation.ts';
+import type { Guard, Point } from '../kv/request.ts';
 import {
+  badRevision,
   checkKeys,
   checkValue,
   type Invalid,
@@ -20,20 +23,62 @@ import {
   printable,
   syntaxError,
 } from './arguments.ts';
+import { parseCarried } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
-import { badRevision } from './point_commands.ts';
+import { ANY, commandsOnly, fast, onlyKeys } from './entry.ts';
 
 /** Commands and comparisons of one transaction. */
 export const TRANSACTION_COMMANDS_MAX = 1024;
 
 type ParseCommand = (words: readonly Uint8Array[]) => ClientCommand;
 
-/** @param parse What a verb and its arguments mean. */
-export function transaction(
-  args: readonly Uint8Array[],
-  context: CommandContext,
-  parse: ParseCommand,
-): ClientCommand {
+const TRANSACTION = {
+  group: 'transactions',
+  access: 'connection',
+  keys: 'none',
+  args: [0, 0],
+  categories: ['transaction'],
+} as const;
+
+export const TRANSACTION_COMMANDS = commandsOnly({
+  MULTI: { ...fast(TRANSACTION), help: ['', 'Begins a transaction'], parse: () => ({ verb: 'multi' }) },
+  EXEC: {
+    ...TRANSACTION,
+    help: ['', 'Carries out the transaction'],
+    access: 'write',
+    parse: () => ({ verb: 'exec', once: null }),
+  },
+  DISCARD: {
+    ...fast(TRANSACTION),
+    help: ['', 'Forgets the transaction'],
+    parse: () => ({ verb: 'discard' }),
+  },
+  WATCH: {
+    ...fast(TRANSACTION),
+    help: ['key...', 'Makes EXEC depend on keys staying as they are'],
+    access: 'read',
+    keys: 'all',
+    args: [1, ANY],
+    parse: onlyKeys((keys, bucket) => ({ verb: 'watch', request: { type: 'revisions', bucket, keys } })),
+  },
+  UNWATCH: {
+    ...fast(TRANSACTION),
+    help: ['', 'Forgets the watched keys'],
+    parse: () => ({ verb: 'unwatch' }),
+  },
+  TXN: {
+    ...TRANSACTION,
+    help: ['[IF comparisons] THEN commands [ELSE commands]', 'Compares and writes in one step'],
+    categories: ['write', 'transaction'],
+    access: 'write',
+    keys: 'carried',
+    args: [1, ANY],
+    parse: transaction,
+  },
+});
+
+function transaction(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const parse: ParseCommand = (carried) => parseCarried('TXN', carried, context);
   const words = new Words(args);
   const guards = words.takeWord('IF') ? parseGuards(words, context) : [];
   if (!Array.isArray(guards)) return guards;

@@ -1,7 +1,5 @@
-/** The facts about vectors that every write has to know. They are one record of MessagePack, and are kept in memory too. */
-import { decode, encode } from '@msgpack/msgpack';
-import type { Cells, KeyRange, StoreView } from '../../kv/key_value_store.ts';
-import { catalogueKey } from './records.ts';
+/** The definitions of the vector indexes. They are part of the catalogue, because every write must know them. */
+import type { KeyRange } from '../../kv/key_value_store.ts';
 
 export interface IndexDefinition {
   readonly name: string;
@@ -16,18 +14,10 @@ export interface IndexDefinition {
   readonly scanned: number;
 }
 
-export interface Catalogue {
-  readonly sets: number;
-  readonly indexes: readonly IndexDefinition[];
+declare module '../../kv/live_keys.ts' {
+  interface Catalogue {
+    readonly indexes: readonly IndexDefinition[];
+  }
 }
 
-export const EMPTY_CATALOGUE: Catalogue = { sets: 0, indexes: [] };
-
-export function loadCatalogue(store: StoreView): Catalogue {
-  const bytes = store.get(catalogueKey);
-  return bytes === null ? EMPTY_CATALOGUE : (decode(new Uint8Array(bytes)) as Catalogue);
-}
-
-export function saveCatalogue(cells: Cells, catalogue: Catalogue): void {
-  cells.put(catalogueKey, encode(catalogue, { sortKeys: true }));
-}
+export { loadCatalogue } from '../../kv/collections.ts'; // FORWARD

@@ -5,10 +5,12 @@
  * is a function of the store alone, and a replica builds the same one from its log, from a raft snapshot or from a backup. When
  * removals pile up, a new generation begins with the live vectors only: its history is erased, and its index is built anew.
  */
+
 import { equalBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import type { Cells, KeyRange, KeyValueStore, StoreView } from '../../kv/key_value_store.ts';
+import { eraseRecords, newCollectionId, numberIn, pack } from '../../kv/collections.ts';
+import type { Cells, KeyValueStore, StoreView } from '../../kv/key_value_store.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { scramble } from '../../vector/floats.ts';
@@ -19,11 +21,8 @@ import {
   headerKey,
   historyKey,
   historyRange,
-  lastIdKey,
   liveKey,
   nameKey,
-  numberIn,
-  pack,
   packAddition,
   packRemoval,
   StoredChange,
@@ -38,8 +37,6 @@ const SPARE_REMOVALS = 32;
 /** `pq` is trained on the vectors at the start of a generation: first on so many, then whenever they have multiplied. */
 const TRAINED_FROM = 64;
 const TRAINED_GROWTH = 4;
-/** Fewer records than this are deleted one by one: many range tombstones slow every read. */
-export const RANGE_RECORDS = 1024;
 /** They follow the settings in the header, as varints. */
 const COUNTERS = [
   'inputDimensions',
@@ -90,8 +87,7 @@ export class Collection {
 
   /** Like every change, it needs `save`. */
   static create(cells: Cells, spec: VectorSpec): Collection {
-    const collection = new Collection(numberIn(cells.get(lastIdKey)) + 1, spec);
-    cells.put(lastIdKey, pack([collection.id]));
+    const collection = new Collection(newCollectionId(cells), spec);
     collection.chain = crc32(collection.#header());
     return collection;
   }
@@ -183,7 +179,7 @@ export class Collection {
         ? this.size >= Math.max(TRAINED_FROM, TRAINED_GROWTH * this.baseSize)
         : this.size > graphCapacity(this.spec);
     if (!isOutgrown && this.removals < this.size / 2 + SPARE_REMOVALS) return;
-    yield* erase(store, historyRange(this.id, this.base, 0), 2 * this.removals);
+    yield* eraseRecords(store, historyRange(this.id, this.base, 0), 2 * this.removals);
     this.beginGeneration();
     this.save(store);
   }
@@ -204,7 +200,7 @@ export class Collection {
       yield recordCost(0, 0);
       records += 2 * sequence;
       if (sorted[at + 1]?.id === id + 1) continue;
-      yield* erase(
+      yield* eraseRecords(
         store,
         { gte: collectionRange(sorted[first].id).gte, lt: collectionRange(id).lt },
         records,
@@ -236,36 +232,4 @@ export class Collection {
   }
 }
 
-export function* erase(store: KeyValueStore, range: Required<KeyRange>, recordsMax: number): Work<void> {
-  if (recordsMax >= RANGE_RECORDS) {
-    store.deleteRange(range.gte, range.lt);
-    return;
-  }
-  const keys: Uint8Array[] = [];
-  const iterator = store.iterator(range);
-  try {
-    while (iterator.next()) {
-      keys.push(new Uint8Array(iterator.key()));
-      yield 2 * recordCost(iterator.key().length, iterator.value().length);
-    }
-  } finally {
-    iterator.close();
-  }
-  for (const key of keys) store.delete(key);
-}
-
-/** Copies. */
-export function keysIn(
-  store: StoreView,
-  range: Parameters<StoreView['iterator']>[0],
-  countMax = Number.POSITIVE_INFINITY,
-): Uint8Array[] {
-  const keys: Uint8Array[] = [];
-  const iterator = store.iterator(range);
-  try {
-    while (keys.length < countMax && iterator.next()) keys.push(new Uint8Array(iterator.key()));
-  } finally {
-    iterator.close();
-  }
-  return keys;
-}
+export { keysIn } from '../../kv/collections.ts'; // FORWARD

@@ -1,32 +1,85 @@
 /** VINDEX and VSEARCH: vector indexes over the JSON values of a bucket. */
+
+import * as field from '../../kv/field_codecs.ts';
 import type { Request } from '../../kv/request.ts';
-import type { Description } from '../../protocol/command.ts';
-import { family } from '../../protocol/node_commands.ts';
+import { commandsOnly, entry, family } from '../../protocol/entry.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
+import { scanIndex } from './index_scans.ts';
+import { searchFields, settingsFields, VECTORS_REVISION } from './requests.ts';
+import { defineIndex } from './upkeep.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
 
-const READS = { access: 'read', keys: 'none', categories: ['read', 'search'] } as const;
-const WRITES = { access: 'write', keys: 'none', categories: ['write', 'search'] } as const;
+const READS = { group: 'vectors', access: 'read', keys: 'none', categories: ['read', 'search'] } as const;
+const WRITES = { group: 'vectors', access: 'write', keys: 'none', categories: ['write', 'search'] } as const;
 const PATH_BYTES_MAX = 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-export const INDEX_COMMANDS = {
-  VINDEX: family('write', {
-    CREATE: { ...WRITES, args: [1, ANY], parse: parser(create) },
-    DROP: {
-      ...WRITES,
-      args: [1, 1],
-      parse: parser((args) => ({ type: 'index-drop', index: args.name('index') })),
+const WRITE = { is: 'large-write', revision: VECTORS_REVISION, label: 'vindex', apply: defineIndex } as const;
+const SCAN = { is: 'collection-scan', revision: VECTORS_REVISION, label: 'vindex', scan: scanIndex } as const;
+const restrictions = { visible: field.patterns, buckets: field.patterns };
+
+export const INDEX_COMMANDS = [
+  commandsOnly({
+    VINDEX: {
+      group: 'vectors',
+      help: [
+        'CREATE|DROP|INFO|LIST [name] [ON bucket] [PREFIX prefix] [PATH path] [DIM n] [METRIC cosine|l2|ip] [NOQUANT|Q8|BIN|PQ] [M n] [EF n]',
+        'Vector indexes over JSON values',
+      ],
+      ...family('write', {
+        CREATE: { ...WRITES, args: [1, ANY], parse: parser(create) },
+        DROP: {
+          ...WRITES,
+          args: [1, 1],
+          parse: parser((args) => ({ type: 'index-drop', index: args.name('index') })),
+        },
+        INFO: {
+          ...READS,
+          args: [1, 1],
+          parse: parser((args) => ({ type: 'index-info', index: args.name('index') })),
+        },
+        LIST: { ...READS, args: [0, 0], parse: parser(() => ({ type: 'index-list' })) },
+      }),
     },
-    INFO: {
-      ...READS,
-      args: [1, 1],
-      parse: parser((args) => ({ type: 'index-info', index: args.name('index') })),
-    },
-    LIST: { ...READS, args: [0, 0], parse: parser(() => ({ type: 'index-list' })) },
   }),
-  VSEARCH: { ...READS, args: [3, ANY], parse: parser(search), text: { phrases: ['VECTOR', 'FILTER'] } },
-} as const satisfies Record<string, Description>;
+  entry('index-create', {
+    ...WRITE,
+    fields: {
+      index: field.text,
+      bucket: field.text,
+      prefix: field.bytes,
+      path: field.text,
+      dimensions: field.number,
+      ...settingsFields,
+    },
+  }),
+  entry('index-drop', { ...WRITE, fields: { index: field.text } }),
+  entry('index-info', {
+    ...SCAN,
+    answersValues: true,
+    countsAllKeys: true,
+    fields: { index: field.text, ...restrictions },
+  }),
+  entry('index-list', { ...SCAN, fields: restrictions }),
+  entry('index-search', {
+    commands: {
+      VSEARCH: {
+        ...READS,
+        help: [
+          'index [K n] VECTOR vector... [FILTER expression] [FILTER-EF n] [EF n] [TRUTH] [NOCONTENT]',
+          'The nearest keys of a vector index, with scores and values',
+        ],
+        args: [3, ANY],
+        parse: parser(search),
+        text: { phrases: ['VECTOR', 'FILTER'] },
+      },
+    },
+    ...SCAN,
+    label: 'vsearch',
+    answersValues: true,
+    fields: { index: field.text, ...searchFields, answer: field.oneOf('values', 'keys'), ...restrictions },
+  }),
+];
 
 function create(args: VectorArguments): Request {
   const index = args.name('index');

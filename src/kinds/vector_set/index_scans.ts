@@ -1,7 +1,9 @@
 /** The reads of indexes over JSON values. */
+
 import { assert } from '../../base/assert.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { bucketPrefix } from '../../kv/key_space.ts';
+import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { decodeStored } from '../../kv/stored_value.ts';
@@ -11,7 +13,6 @@ import type { Steps } from '../../vector/structure.ts';
 import type { IndexDefinition } from './catalogue.ts';
 import { Collection } from './collection.ts';
 import { vectorIn } from './document.ts';
-import type { Reading } from './reading.ts';
 import type { IndexScan } from './requests.ts';
 import { type Accepts, LOOKUP_WORK, Search } from './search.ts';
 import { vectorProblem } from './set_points.ts';
@@ -23,7 +24,7 @@ type IndexSearch = Extract<Read, { type: 'index-search' }>;
 
 export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
   const buckets = new Visibility(read.buckets);
-  const known = reading.keys.state.vectors.indexes.filter(
+  const known = reading.keys.state.catalogue.indexes.filter(
     ({ bucket }) => buckets.isAll || buckets.shows(utf8(bucket)),
   );
   if (read.type === 'index-list') return { type: 'names', names: known.map(({ name }) => name).sort() };

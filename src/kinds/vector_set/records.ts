@@ -1,34 +1,23 @@
 /**
- * How collections of vectors lie in the store. A number in a key is a byte with its length, then its bytes, the most significant
- * first: short keys are found faster.
+ * The records of a collection of vectors. `kv/collections.ts` has the layout that all kinds share.
  *
  * | key                           | value                                                       |
- * | `00 'u'`                      | the last collection number handed out                       |
  * | `00 'u' id`                   | the header of a collection, see `collection.ts`             |
  * | `00 'v' id 'h' base sequence` | history: a removal, or an addition that was removed since   |
  * | `00 'v' id 'n' name`          | the sequence number of a live element                       |
  * | `00 'v' id 'r' sequence`      | the addition of a live element                              |
- * | `00 'w'`                      | the catalogue, see `catalogue.ts`                           |
- * | `00 'w' key`                  | the number of the set that this store key holds             |
  *
  * A change is four varints (chain, target, bytes of the name, bytes of the attributes), the name, the attributes and the vector.
  */
-import { concatBytes } from '../../codec/bytes.ts';
-import { slabBytes } from '../../codec/slab.ts';
-import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
+
+import { VarintReader } from '../../codec/varint.ts';
+import { blankMemberKey, numberBytes, pack, writeNumber } from '../../kv/collections.ts';
 import { Owner, systemKey } from '../../kv/key_space.ts';
 import type { KeyRange } from '../../kv/key_value_store.ts';
 
+export const VECTOR_SET_TAG = 1;
+
 const Part = { History: 0x68, Names: 0x6e, Live: 0x72 } as const;
-
-export const lastIdKey = systemKey(Owner.Collection, 0);
-export const catalogueKey = systemKey(Owner.Catalogue, 0);
-
-export function ownerKey(key: Uint8Array): Uint8Array {
-  const whole = systemKey(Owner.Catalogue, key.length);
-  whole.set(key, 2);
-  return whole;
-}
 
 export function headerKey(id: number): Uint8Array {
   const key = systemKey(Owner.Collection, numberBytes(id));
@@ -92,54 +81,14 @@ export function headerRange(after: number): Required<KeyRange> {
   return { gte: headerKey(after + 1), lt: systemKey(Owner.Collection + 1, 0) };
 }
 
-/** The lowest key above this one. */
-export function keyAfter(key: Uint8Array): Uint8Array {
-  return concatBytes([key, new Uint8Array(1)]);
-}
-
 function partKey(id: number, part: number, bytes: number): Uint8Array {
-  const key = systemKey(Owner.Vectors, numberBytes(id) + 1 + bytes);
-  key[writeNumber(key, 2, id)] = part;
+  const key = blankMemberKey(id, 1 + bytes);
+  key[key.length - bytes - 1] = part;
   return key;
 }
 
 function partEnd(key: Uint8Array): number {
   return 4 + key[2];
-}
-
-function numberBytes(number: number): number {
-  let bytes = 1;
-  // Bounded, since a damaged checkpoint may name any number.
-  for (let above = 1; number >= above && bytes < 8; above *= 256) bytes++;
-  return bytes;
-}
-
-/** Returns where it ends. */
-function writeNumber(key: Uint8Array, start: number, number: number): number {
-  const end = start + numberBytes(number);
-  key[start] = end - start - 1;
-  for (let at = end - 1, rest = number; at > start; at--, rest = Math.floor(rest / 256)) key[at] = rest;
-  return end;
-}
-
-/** Varints, then bytes. */
-export function pack(numbers: readonly number[], ...parts: readonly Uint8Array[]): Uint8Array {
-  let length = 0;
-  for (const number of numbers) length += varintSize(number);
-  for (const part of parts) length += part.length;
-  const bytes = slabBytes(length);
-  let at = 0;
-  for (const number of numbers) at = writeVarint(bytes, at, number);
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
-  }
-  return bytes;
-}
-
-/** 0: there is no record. */
-export function numberIn(bytes: Uint8Array | null): number {
-  return bytes === null ? 0 : new VarintReader(bytes, 0).read();
 }
 
 export function packAddition(
@@ -194,3 +143,5 @@ export class StoredChange {
     return this.#bytes.subarray(this.#vectorAt);
   }
 }
+
+export { catalogueKey } from '../../kv/collections.ts'; // FORWARD

@@ -2,28 +2,37 @@
  * Makes the records of vectors agree with each other again, after a repair has lost some or brought older ones back. The live
  * records of a set are taken as the truth, and everything else is derived from them. An index over JSON values starts anew.
  */
+
+import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import {
+  eraseUncounted,
+  keysIn,
+  lastIdKey,
+  loadCatalogue,
+  numberIn,
+  ownerKey,
+  pack,
+  saveCatalogue,
+} from '../../kv/collections.ts';
 import { prefixRange, userRange } from '../../kv/key_space.ts';
-import type { KeyRange, KeyValueStore } from '../../kv/key_value_store.ts';
-import { decodeStored, encodeStoredSet, holdsSet, NEVER } from '../../kv/stored_value.ts';
+import type { KeyValueStore } from '../../kv/key_value_store.ts';
+import { decodeStored, encodeWithHead, isTagged, NEVER } from '../../kv/stored_value.ts';
 import { finish } from '../../kv/work.ts';
 import { FLOAT_BYTES } from '../../vector/floats.ts';
-import { type IndexDefinition, loadCatalogue, saveCatalogue } from './catalogue.ts';
-import { Collection, erase, keysIn, RANGE_RECORDS, specOf } from './collection.ts';
+import type { IndexDefinition } from './catalogue.ts';
+import { Collection, specOf } from './collection.ts';
 import {
   collectionRange,
   headerRange,
-  lastIdKey,
   lastNumberOf,
   liveKey,
   liveRange,
   nameIn,
   nameKey,
   nameRange,
-  numberIn,
-  ownerKey,
-  pack,
   StoredChange,
+  VECTOR_SET_TAG,
 } from './records.ts';
 
 const EMPTY = new Uint8Array(0);
@@ -55,10 +64,10 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Mended
   // All but the names and live records of those sets goes.
   let from = collectionRange(0).gte;
   for (const { id } of kept.toSorted((a, b) => a.id - b.id)) {
-    eraseIfAny(store, { gte: from, lt: nameKey(id, EMPTY) });
+    finish(eraseUncounted(store, { gte: from, lt: nameKey(id, EMPTY) }));
     from = collectionRange(id).lt;
   }
-  eraseIfAny(store, { gte: from, lt: collectionRange(Number.MAX_SAFE_INTEGER).gte });
+  finish(eraseUncounted(store, { gte: from, lt: collectionRange(Number.MAX_SAFE_INTEGER).gte }));
   const indexes = loadCatalogue(store).indexes.flatMap((index): IndexDefinition[] => {
     const old = Collection.find(store, index.id);
     if (old === null) return [];
@@ -79,10 +88,13 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Mended
 function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Array> {
   const owners = new Map<number, Uint8Array>();
   for (const [key, value] of recordsIn(store, userRange)) {
-    if (!holdsSet(value)) continue;
-    const { vectorSet } = decodeStored(value);
-    if (owners.has(vectorSet)) store.delete(key);
-    else owners.set(vectorSet, key);
+    if (!isTagged(value)) continue;
+    const { tag, collection } = decodeStored(value);
+    // The caller erases all members that belong to no vector set.
+    assert(tag === VECTOR_SET_TAG || collection === 0, 'repair knows every kind that has members', { tag });
+    if (collection === 0) continue;
+    if (owners.has(collection)) store.delete(key);
+    else owners.set(collection, key);
   }
   for (const [record, value] of recordsIn(store, {
     gte: ownerKey(userRange.gte),
@@ -91,7 +103,7 @@ function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Ar
     const [id, key] = [numberIn(value), record.subarray(2)];
     store.delete(record);
     if (owners.has(id) || store.has(key)) continue;
-    store.put(key, encodeStoredSet(id, revision, NEVER));
+    store.put(key, encodeWithHead({ tag: VECTOR_SET_TAG, collection: id }, EMPTY, revision, NEVER));
     owners.set(id, key);
   }
   return owners;
@@ -125,11 +137,6 @@ function recount(store: KeyValueStore, id: number): Collection | null {
   set.inputDimensions = old?.inputDimensions ?? 0;
   set.beginGeneration();
   return set;
-}
-
-/** Key by key where they are few: see `RANGE_RECORDS`. */
-function eraseIfAny(store: KeyValueStore, range: Required<KeyRange>): void {
-  finish(erase(store, range, keysIn(store, range, RANGE_RECORDS).length));
 }
 
 /** Copies. */

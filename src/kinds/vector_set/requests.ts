@@ -1,5 +1,7 @@
-/** The requests about vectors; `../request.ts` joins them to the others. Vectors travel as little-endian 32-bit floats. */
-import type { Metric, Quantization } from '../../vector/spec.ts';
+/** The requests about vectors; `set_commands.ts` and `index_commands.ts` have their entries. Vectors travel as little-endian 32-bit floats. */
+
+import * as field from '../../kv/field_codecs.ts';
+import { METRICS, type Metric, QUANTIZATIONS, type Quantization } from '../../vector/spec.ts';
 
 export const SET_SIZE_MAX = 20_000_000;
 export const INDEXES_MAX = 256;
@@ -103,8 +105,38 @@ export type IndexScan = (
   | { readonly type: 'index-list' }
 ) & { readonly buckets?: readonly Uint8Array[] };
 
-/** The most items that the answer may list. */
-export function itemsAsked(scan: SetScan | IndexScan): number {
-  if ('limit' in scan) return scan.limit;
-  return 'count' in scan ? Math.abs(scan.count ?? 1) : 1;
+type ByType<Union extends { readonly type: string }> = {
+  [Variant in Union as Variant['type']]: Omit<Variant, 'type'>;
+};
+
+declare module '../../kv/request.ts' {
+  interface PointWrites extends ByType<VectorWrite> {}
+  interface PointReads extends ByType<VectorRead> {}
+  interface CollectionScans extends ByType<SetScan | IndexScan> {}
+  interface LargeWrites extends ByType<IndexWrite> {}
+  interface OtherWrites {
+    /** A batch of an embedded store. The writes of vector sets are applied before the edits. */
+    'vector-batch': { readonly writes: readonly Point[]; readonly edits: Uint8Array };
+  }
 }
+
+/** The peer revision that introduced vectors. */
+export const VECTORS_REVISION = 5;
+
+export const settingsFields = {
+  metric: field.optional(field.oneOf(...METRICS)),
+  quantization: field.optional(field.oneOf(...QUANTIZATIONS)),
+  links: field.optional(field.number),
+  buildEffort: field.optional(field.number),
+};
+
+export const searchFields = {
+  query: field.bytes,
+  count: field.number,
+  effort: field.number,
+  method: field.oneOf('index', 'exact', 'estimate'),
+  filter: field.nullable(field.text),
+  filterEffort: field.number,
+};
+
+export { itemsAsked } from '../../kv/operation.ts'; // FORWARD

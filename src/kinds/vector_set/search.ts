@@ -6,8 +6,10 @@
  * If many candidates are refused, by a filter for one, the index is asked again for more. Once that would cost as much as reading
  * all vectors, they are read, once.
  */
+
 import { EnvelopeError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
+import type { Reading } from '../../kv/reading.ts';
 import { clamped, distance, lendFloats } from '../../vector/floats.ts';
 import { STEP_WORK } from '../../vector/lane.ts';
 import { CANDIDATES_MAX } from '../../vector/spec.ts';
@@ -15,8 +17,7 @@ import type { Numbers, Steps, Structure } from '../../vector/structure.ts';
 import { perform, type Task } from '../../vector/tasks.ts';
 import type { Collection } from './collection.ts';
 import type { Generation } from './generation.ts';
-import type { VectorIndexes } from './indexes.ts';
-import type { Reading } from './reading.ts';
+import { VectorIndexes } from './indexes.ts';
 import { lastNumberOf, liveRange, StoredChange } from './records.ts';
 import type { SearchTerms } from './requests.ts';
 
@@ -74,7 +75,7 @@ export class Search {
 
   /** Must begin in the turn in which the store was pinned. */
   *run(): Steps<readonly Hit[]> {
-    const { indexes } = this.#reading;
+    const indexes = vectorIndexesOf(this.#reading);
     const { id, sequence } = this.#collection;
     const generation = this.#terms.method === 'exact' ? null : indexes?.best(this.#collection);
     const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation) : 0;
@@ -241,4 +242,8 @@ export class Search {
 
 function bytesOf(hit: Hit | undefined): number {
   return hit === undefined ? 0 : hit.name.length + hit.attributes.length;
+}
+
+export function vectorIndexesOf({ indexes }: Reading): VectorIndexes | null {
+  return indexes instanceof VectorIndexes ? indexes : null;
 }

@@ -1,35 +1,232 @@
-/** The commands of Redis 8's vector sets. `command_help.ts` has their syntax. */
+/** The commands of Redis 8's vector sets. `set_points.ts` and `set_scans.ts` execute them. */
+
 import { concatBytes } from '../../codec/bytes.ts';
+import { applyEdits } from '../../kv/batch_apply.ts';
+import { pointsField } from '../../kv/core_operations.ts';
+import * as field from '../../kv/field_codecs.ts';
 import type { Request } from '../../kv/request.ts';
+import { editsField } from '../../kv/request_codec.ts';
+import type { Result } from '../../kv/result.ts';
+import { runTransaction } from '../../kv/transaction.ts';
+import type { Work } from '../../kv/work.ts';
 import type { Description } from '../../protocol/command.ts';
+import { entry, readsKey, writesKey } from '../../protocol/entry.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { parseDouble } from './components.ts';
+import type { Element } from './requests.ts';
+import { searchFields, settingsFields, VECTORS_REVISION } from './requests.ts';
+import { readSet, writeSet } from './set_points.ts';
+import { scanSet } from './set_scans.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
 
-const READS = { access: 'read', keys: 'first', categories: ['read', 'vectorset'] } as const;
+const READS = readsKey('vectors', 'vectorset');
 const SCANS = { ...READS, categories: ['read', 'vectorset', 'slow'] } as const;
-const WRITES = { access: 'write', keys: 'first', categories: ['write', 'vectorset'] } as const;
+const WRITES = writesKey('vectors', 'vectorset');
 const EMPTY = new Uint8Array(0);
 
-export const SET_COMMANDS = {
-  VADD: { ...WRITES, args: [4, ANY], parse: parser(add), text: { phrases: ['SETATTR'] } },
-  VREM: {
-    ...WRITES,
-    args: [2, 2],
-    parse: parser((args) => ({ type: 'vector-remove', ...args.set(), name: args.key() })),
+const WRITE = { is: 'point-write', revision: VECTORS_REVISION, run: writeSet } as const;
+const READ = { is: 'point-read', revision: VECTORS_REVISION, run: readSet } as const;
+const SCAN = {
+  is: 'collection-scan',
+  revision: VECTORS_REVISION,
+  scan: scanSet,
+  answersValues: true,
+} as const;
+
+const visible = field.patterns;
+const elementFields = { ...field.ofKey, name: field.bytes };
+const element: field.Codec<Element> = {
+  encode: ({ name, vector, attributes }) => [name, vector, attributes],
+  decode: (raw) => {
+    const [name, vector, attributes] = field.decodeList(raw);
+    return {
+      name: field.decodeBytes(name),
+      vector: field.decodeBytes(vector),
+      attributes: field.bytesOrNull.decode(attributes),
+    };
   },
-  VSETATTR: { ...WRITES, args: [3, 3], parse: parser(setAttributes), text: { phrases: [2] } },
-  VSIM: { ...SCANS, args: [3, ANY], parse: parser(search), text: { phrases: ['FILTER'] } },
-  VCARD: { ...READS, args: [1, 1], parse: ofSet('size') },
-  VDIM: { ...READS, args: [1, 1], parse: ofSet('dimensions') },
-  VEMB: { ...READS, args: [2, 3], parse: ofElement('vector') },
-  VGETATTR: { ...READS, args: [2, 2], parse: ofElement('attributes') },
-  VISMEMBER: { ...READS, args: [2, 2], parse: ofElement('exists') },
-  VINFO: { ...READS, args: [1, 1], parse: parser((args) => ({ type: 'vector-info', ...args.set() })) },
-  VLINKS: { ...SCANS, args: [2, 3], parse: parser(links) },
-  VRANDMEMBER: { ...SCANS, args: [1, 2], parse: parser(random) },
-  VRANGE: { ...SCANS, args: [3, 4], parse: parser(range) },
-} as const satisfies Record<string, Description>;
+};
+
+export const SET_COMMANDS = [
+  entry('vector-add', {
+    commands: {
+      VADD: {
+        ...WRITES,
+        help: [
+          'key [REDUCE n] FP32|VALUES vector... element [SETATTR json] [NOQUANT|Q8|BIN|PQ] [METRIC cosine|l2|ip] [M n] [EF n] [CAS]',
+          'Adds or replaces an element of a vector set',
+        ],
+        args: [4, ANY],
+        parse: parser(add),
+        text: { phrases: ['SETATTR'] },
+      },
+    },
+    ...WRITE,
+    fields: {
+      ...field.ofKey,
+      elements: field.list(element),
+      ...settingsFields,
+      reduce: field.optional(field.number),
+    },
+  }),
+  entry('vector-remove', {
+    commands: {
+      VREM: {
+        ...WRITES,
+        help: ['key element', 'Removes an element of a vector set'],
+        args: [2, 2],
+        parse: parser((args) => ({ type: 'vector-remove', ...args.set(), name: args.key() })),
+      },
+    },
+    ...WRITE,
+    fields: elementFields,
+  }),
+  entry('vector-set-attributes', {
+    commands: {
+      VSETATTR: {
+        ...WRITES,
+        help: ['key element json', 'Replaces the attributes of an element'],
+        args: [3, 3],
+        parse: parser(setAttributes),
+        text: { phrases: [2] },
+      },
+    },
+    ...WRITE,
+    fields: { ...elementFields, attributes: field.bytes },
+  }),
+  entry('vector-search', {
+    commands: {
+      VSIM: {
+        ...SCANS,
+        help: [
+          'key ELE|FP32|VALUES query... [WITHSCORES] [WITHATTRIBS] [COUNT n] [NORERANK] [EPSILON d] [EF n] [FILTER expression] [FILTER-EF n] [TRUTH] [NOTHREAD]',
+          'The nearest elements of a vector set',
+        ],
+        args: [3, ANY],
+        parse: parser(search),
+        text: { phrases: ['FILTER'] },
+      },
+    },
+    ...SCAN,
+    cannotPause: true,
+    fields: {
+      ...field.ofKey,
+      ...searchFields,
+      by: field.oneOf('vector', 'element'),
+      epsilon: field.nullable(field.double),
+      answer: field.oneOf('names', 'scores', 'attributes', 'both'),
+      visible,
+    },
+  }),
+  entry('vector-set', {
+    commands: {
+      VCARD: {
+        ...READS,
+        help: ['key', 'Counts the elements of a vector set'],
+        args: [1, 1],
+        parse: ofSet('size'),
+      },
+      VDIM: {
+        ...READS,
+        help: ['key', 'The dimensions of a vector set'],
+        args: [1, 1],
+        parse: ofSet('dimensions'),
+      },
+    },
+    ...READ,
+    fields: { ...field.ofKey, aspect: field.oneOf('size', 'dimensions') },
+  }),
+  entry('vector-element', {
+    commands: {
+      VEMB: {
+        ...READS,
+        help: ['key element [RAW]', 'The vector of an element'],
+        args: [2, 3],
+        parse: ofElement('vector'),
+      },
+      VGETATTR: {
+        ...READS,
+        help: ['key element', 'The attributes of an element'],
+        args: [2, 2],
+        parse: ofElement('attributes'),
+      },
+      VISMEMBER: {
+        ...READS,
+        help: ['key element', 'Whether a vector set has an element'],
+        args: [2, 2],
+        parse: ofElement('exists'),
+      },
+    },
+    ...READ,
+    answersValues: true,
+    fields: { ...elementFields, aspect: field.oneOf('exists', 'attributes', 'vector', 'raw') },
+  }),
+  entry('vector-info', {
+    commands: {
+      VINFO: {
+        ...READS,
+        help: ['key', 'Settings and state of a vector set'],
+        args: [1, 1],
+        parse: parser((args) => ({ type: 'vector-info', ...args.set() })),
+      },
+    },
+    ...SCAN,
+    answersValues: false,
+    fields: { ...field.ofKey, visible },
+  }),
+  entry('vector-links', {
+    commands: {
+      VLINKS: {
+        ...SCANS,
+        help: ['key element [WITHSCORES]', 'The neighbours of an element on each level of the graph'],
+        args: [2, 3],
+        parse: parser(links),
+      },
+    },
+    ...SCAN,
+    cannotPause: true,
+    fields: { ...elementFields, answer: field.oneOf('names', 'scores'), visible },
+  }),
+  entry('vector-random', {
+    commands: {
+      VRANDMEMBER: {
+        ...SCANS,
+        help: ['key [count]', 'Random elements of a vector set'],
+        args: [1, 2],
+        parse: parser(random),
+      },
+    },
+    ...SCAN,
+    fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number, visible },
+  }),
+  entry('vector-range', {
+    commands: {
+      VRANGE: {
+        ...SCANS,
+        help: ['key start end [count]', 'Elements of a vector set, ordered by name'],
+        args: [3, 4],
+        parse: parser(range),
+      },
+    },
+    ...SCAN,
+    fields: { ...field.ofKey, from: field.bytes, to: field.bytesOrNull, limit: field.number, visible },
+  }),
+  entry('vector-batch', {
+    is: 'other-write',
+    revision: VECTORS_REVISION,
+    fields: { writes: pointsField, edits: editsField },
+    *apply({ keys }, { writes, edits }): Work<Result> {
+      const result = yield* runTransaction(keys, {
+        type: 'transaction',
+        guards: [],
+        success: writes,
+        failure: [],
+      });
+      if (result.type !== 'error') applyEdits(keys, edits);
+      return result;
+    },
+  }),
+];
 
 function ofSet(aspect: 'size' | 'dimensions'): Description['parse'] {
   return parser((args) => ({ type: 'vector-set', ...args.set(), aspect }));

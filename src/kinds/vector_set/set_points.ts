@@ -1,6 +1,8 @@
 /** The writes and the short reads of vector sets. As all writes, they decide first: one that fails has written nothing. */
+
 import { assert } from '../../base/assert.ts';
-import { type LiveKeys, WrongType } from '../../kv/live_keys.ts';
+import { NO_VALUE } from '../../kv/answers.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
 import type { OfKey } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { NEVER } from '../../kv/stored_value.ts';
@@ -15,19 +17,18 @@ import {
 } from '../../vector/floats.ts';
 import { type Quantization, specProblem, type VectorSpec } from '../../vector/spec.ts';
 import { Collection, specOf } from './collection.ts';
+import { VECTOR_SET_TAG } from './records.ts';
 import { SET_SIZE_MAX, type Settings, type VectorRead, type VectorWrite } from './requests.ts';
 
 type Add = Extract<VectorWrite, { type: 'vector-add' }>;
 
-const NO_VALUE: Result = { type: 'value', value: null };
 const EMPTY = new Uint8Array(0);
 
 /** @throws WrongType */
 export function findSet(keys: LiveKeys, { bucket, key }: OfKey): Collection | null {
-  const found = keys.find(bucket, key);
+  const found = keys.findValue(bucket, key, VECTOR_SET_TAG);
   if (found === null) return null;
-  if (found.vectorSet === 0) throw new WrongType();
-  const collection = Collection.find(keys.cells, found.vectorSet);
+  const collection = Collection.find(keys.cells, found.collection);
   assert(collection !== null, 'a vector set has a header');
   return collection;
 }
@@ -145,5 +146,9 @@ function add(keys: LiveKeys, found: Collection | null, write: Add): Result {
 function save(keys: LiveKeys, { bucket, key }: OfKey, set: Collection): void {
   set.save(keys.cells);
   if (set.size === 0) keys.delete(bucket, key);
-  else keys.put(bucket, key, EMPTY, keys.find(bucket, key)?.expiresAtMs ?? NEVER, set.id);
+  else
+    keys.put(bucket, key, EMPTY, keys.find(bucket, key)?.expiresAtMs ?? NEVER, {
+      tag: VECTOR_SET_TAG,
+      collection: set.id,
+    });
 }

@@ -1,5 +1,9 @@
 /** The reads of a vector set that may take several steps. */
+
 import { equalBytes } from '../../codec/bytes.ts';
+import { NO_VALUE } from '../../kv/answers.ts';
+import { keysIn } from '../../kv/collections.ts';
+import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { compileFilter, selectorsOf } from '../../vector/filter.ts';
@@ -14,12 +18,11 @@ import {
 } from '../../vector/floats.ts';
 import { COUNT_MAX, DEFAULT_EFFORT, type Metric } from '../../vector/spec.ts';
 import type { Steps } from '../../vector/structure.ts';
-import { type Collection, keysIn } from './collection.ts';
+import type { Collection } from './collection.ts';
 import { parseFields, parseJson } from './document.ts';
-import type { Reading } from './reading.ts';
 import { lastNumberOf, liveRange, nameIn, nameRange } from './records.ts';
 import type { SetScan } from './requests.ts';
-import { type Accepts, type Hit, LOOKUP_WORK, Search } from './search.ts';
+import { type Accepts, type Hit, LOOKUP_WORK, Search, vectorIndexesOf } from './search.ts';
 import { attributesResult, findSet, vectorProblem } from './set_points.ts';
 
 type Of<Type extends SetScan['type']> = Extract<SetScan, { readonly type: Type }>;
@@ -27,7 +30,6 @@ type Of<Type extends SetScan['type']> = Extract<SetScan, { readonly type: Type }
 /** Of longer JSON, a filter parses only the fields that it selects. */
 const PARSED_WHOLE_BYTES_MAX = 256 * 1024;
 const EMPTY = new Uint8Array(0);
-const NO_VALUE: Result = { type: 'value', value: null };
 const NO_ITEMS: Result = { type: 'list', items: [] };
 /** As Redis names them. */
 const QUANTIZATION_NAMES = { int8: 'int8', none: 'f32', binary: 'bin', pq: 'pq' } as const;
@@ -70,7 +72,8 @@ export function byAttributes(reading: Reading, filter: string | null): Accepts {
 }
 
 /** Redis' fields first. */
-export function describe({ indexes }: Reading, set: Collection): Record<string, string | number> {
+export function describe(reading: Reading, set: Collection): Record<string, string | number> {
+  const indexes = vectorIndexesOf(reading);
   indexes?.best(set);
   const { levels = 0, pending = 0, memoryBytes = 0, built = 0, digest = 0 } = indexes?.statusOf(set) ?? {};
   return {
@@ -172,7 +175,7 @@ function* links(reading: Reading, set: Collection, { name, answer }: Of<'vector-
     filter: null,
     filterEffort: 0,
   } as const;
-  const levels = reading.indexes
+  const levels = vectorIndexesOf(reading)
     ?.best(set)
     ?.structure?.linksOf(sequence)
     ?.map((level) => level.flatMap(hitsAt)) ?? [

@@ -2,7 +2,7 @@
  * The arithmetic of INCRBYFLOAT. Redis adds in C's `long double`, which differs between machines, and prints 17 places. Here the
  * sum is exact in decimal and rounded to 17 places, so that every replica stores the same text.
  */
-import { fromUtf8 } from '../codec/bytes.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
 
 const PLACES = 17;
 const TEXT_BYTES_MAX = 400;

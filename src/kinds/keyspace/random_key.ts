@@ -2,10 +2,10 @@
  * RANDOMKEY without counting: halves the bucket at the first byte in which its ends differ, takes one half by chance, and picks
  * from what is left once that fits into a page. Every key can come, though not equally often.
  */
-import { fractions } from '../base/fractions.ts';
-import { sharedBytes } from '../codec/bytes.ts';
-import type { LongRead } from './request.ts';
-import type { Result } from './result.ts';
+import { fractions } from '../../base/fractions.ts';
+import { sharedBytes } from '../../codec/bytes.ts';
+import type { LongRead } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
 
 type Range = Extract<LongRead, { type: 'range' }>;
 

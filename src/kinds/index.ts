@@ -1,0 +1,90 @@
+/**
+ * The list of kinds, and the command table made from it. Loading this module installs the kinds and their operations into `kv`, so
+ * every program that applies, encodes or routes requests must import it. One that does not fails at its first request.
+ *
+ * To add a kind, give it a folder and add it to `BUILT_IN`. `test/kinds/tally.ts` is a small example.
+ */
+
+import { assert } from '../base/assert.ts';
+import { CORE_OPERATIONS } from '../kv/core_operations.ts';
+import { installValueKind } from '../kv/kind.ts';
+import { installOperation } from '../kv/operation.ts';
+import type { Help } from '../protocol/command.ts';
+import { CommandTable } from '../protocol/command_table.ts';
+import type { Documented, Kind, VerbOf } from '../protocol/entry.ts';
+import { FEED_COMMAND } from '../protocol/feed_command.ts';
+import { MEMBER_COMMAND } from '../protocol/member_commands.ts';
+import { NODE_COMMANDS } from '../protocol/node_commands.ts';
+import { READ_COMMANDS } from '../protocol/read_terms.ts';
+import { SCRIPT_COMMANDS } from '../protocol/script_commands.ts';
+import { SESSION_COMMAND } from '../protocol/session_commands.ts';
+import { TRANSACTION_COMMANDS } from '../protocol/transaction_commands.ts';
+import { JSON_DOCUMENT } from './json/index.ts';
+import { BUCKETS } from './keyspace/buckets.ts';
+import { EXPIRY } from './keyspace/expiry.ts';
+import { KEYS } from './keyspace/keys.ts';
+import { SCANS } from './keyspace/scans.ts';
+import { STRING } from './string/index.ts';
+import { VECTOR_SET } from './vector_set/index.ts';
+
+const BUILT_IN = [
+  STRING,
+  { entries: [...KEYS, ...SCANS, FEED_COMMAND, ...EXPIRY] },
+  JSON_DOCUMENT,
+  VECTOR_SET,
+  { entries: [...BUCKETS, TRANSACTION_COMMANDS, SESSION_COMMAND, SCRIPT_COMMANDS] },
+  { entries: [READ_COMMANDS, MEMBER_COMMAND, NODE_COMMANDS] },
+] satisfies Kind[];
+
+export type Verb = VerbOf<(typeof BUILT_IN)[number]>;
+
+/** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */
+const LISTED_FIRST = `
+  GET SET SETX SETNX GETSET SETEX PSETEX GETDEL GETEX GETREV APPEND STRLEN TYPE GETRANGE SETRANGE DEL UNLINK
+  EXISTS TOUCH RENAME RENAMENX COPY OBJECT MEMORY INCRBYFLOAT INCR DECR INCRBY DECRBY MGET MSET MSETNX
+  EXPIRE PEXPIRE EXPIREAT PEXPIREAT TTL PTTL EXPIRETIME PEXPIRETIME PERSIST JGET JSET JDEL JINCR VADD VREM
+  VSETATTR VSIM VCARD VDIM VEMB VGETATTR VISMEMBER VINFO VLINKS VRANDMEMBER VRANGE VINDEX VSEARCH SCAN KEYS
+  RANDOMKEY RANGE FEED DBSIZE LIST DROP FLUSHDB FLUSHALL EVAL EVALSHA EVAL_RO EVALSHA_RO READ CONSISTENCY
+  ERRORS MULTI EXEC DISCARD WATCH UNWATCH TXN SESSION USE SELECT GROUP MEMBER HELLO AUTH MERGE FLUSH INFO
+  ROLE TIME WAIT CONFIG SLOWLOG BACKUP CLIENT CLUSTER SCRIPT ACL READONLY READWRITE ASKING PING ECHO COMMAND
+  RESET QUIT`
+  .trim()
+  .split(/\s+/);
+
+const described = BUILT_IN.flatMap((kind: Kind) => kind.entries.flatMap(({ commands }) => commands));
+const byVerb = Object.fromEntries(described);
+assert(Object.keys(byVerb).length === described.length, 'each verb has one entry');
+
+/** The built-in commands. */
+export const COMMANDS = {
+  ...Object.fromEntries(LISTED_FIRST.map((verb) => [verb, byVerb[verb]])),
+  ...byVerb,
+} as Readonly<Record<Verb, Documented>>;
+
+export const COMMAND_TABLE = new CommandTable(COMMANDS);
+
+/** The usage and summary of each built-in command: by verb, and by group and verb. */
+export const HELP: Record<string, Help> = {};
+export const HELP_GROUPS: Record<string, Record<string, Help>> = {};
+for (const [verb, { group, help }] of described) {
+  HELP[verb] = help;
+  HELP_GROUPS[group] = { ...HELP_GROUPS[group], [verb]: help };
+}
+
+export const KINDS: Kind[] = [];
+
+for (const core of CORE_OPERATIONS) installOperation(core);
+for (const kind of BUILT_IN) install(kind);
+
+/** Adds a kind that is not built in. Call it before the first store is opened. */
+export function addKind(kind: Kind): void {
+  install(kind);
+  for (const [verb, command] of kind.entries.flatMap(({ commands }) => commands))
+    COMMAND_TABLE.add(verb, command);
+}
+
+function install(kind: Kind): void {
+  if (kind.value !== undefined) installValueKind(kind.value);
+  for (const { operation } of kind.entries) if (operation !== null) installOperation(operation);
+  KINDS.push(kind);
+}

@@ -1,0 +1,174 @@
+/** Commands on parts of JSON documents. A document is stored as a string, so this kind has no tag and no records of its own. */
+
+import { fromUtf8, strictUtf8, utf8 } from '../../codec/bytes.ts';
+import { NO_VALUE, OK, ONE, valueWouldBeTooLong, ZERO } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { OfKey, Point } from '../../kv/request.ts';
+import { VALUE_BYTES_MAX } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { errorResult } from '../../kv/result.ts';
+import { NEVER } from '../../kv/stored_value.ts';
+import type { Work } from '../../kv/work.ts';
+import type { Invalid } from '../../protocol/arguments.ts';
+import { checkKeys, checkValue, invalid } from '../../protocol/arguments.ts';
+import type { ClientCommand, CommandContext, Description } from '../../protocol/command.ts';
+import { ask } from '../../protocol/command.ts';
+import type { Kind } from '../../protocol/entry.ts';
+import { entry, readsKey, valueLength, writesKey } from '../../protocol/entry.ts';
+import type { Edit } from './json_edit.ts';
+import { jsonAdd, jsonDelete, jsonSet } from './json_edit.ts';
+import { jsonGet } from './json_path.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    'json-get': OfPath;
+  }
+  interface PointWrites {
+    'json-set': OfPath & { readonly json: string };
+    'json-delete': OfPath;
+    /** `by` is a JSON number. */
+    'json-add': OfPath & { readonly by: string };
+  }
+}
+
+interface OfPath extends OfKey {
+  readonly path: string;
+}
+
+/** A document that is not UTF-8 is refused, because decoding would change its bytes. */
+const NOT_UTF8 = 'invalid JSON: not UTF-8';
+const READS = readsKey('json', 'string');
+const WRITES = writesKey('json', 'string');
+const ofPath = { ...field.ofKey, path: field.text };
+
+export const JSON_DOCUMENT = {
+  entries: [
+    entry('json-get', {
+      commands: {
+        JGET: {
+          ...READS,
+          help: ['key path', 'A part of a JSON value'],
+          args: [2, 2],
+          parse: withPath((place) => ({ type: 'json-get', ...place })),
+        },
+      },
+      is: 'point-read',
+      fields: ofPath,
+      answersValues: true,
+      parsesValue: true,
+      wholeValueBytes: valueLength,
+      run(keys, read) {
+        const document = documentOf(keys, read);
+        if (document.type === 'absent') return NO_VALUE;
+        return document.type === 'error'
+          ? errorResult('invalid', document.message)
+          : jsonGet(document.text, read.path);
+      },
+    }),
+    entry('json-set', {
+      commands: {
+        JSET: {
+          ...WRITES,
+          help: ['key path json', 'Replaces or adds a part of a JSON value'],
+          args: [3, 3],
+          parse: parseSet,
+          text: { valueBehind: 2 },
+        },
+      },
+      is: 'point-write',
+      fields: { ...ofPath, json: field.text },
+      wholeValueBytes: valueLength,
+      run: (keys, write) => edit(keys, write, jsonSet(documentOf(keys, write), write.path, write.json), OK),
+    }),
+    entry('json-delete', {
+      commands: {
+        JDEL: {
+          ...WRITES,
+          help: ['key path', 'Deletes a part of a JSON value'],
+          args: [2, 2],
+          parse: withPath((place) => ({ type: 'json-delete', ...place })),
+        },
+      },
+      is: 'point-write',
+      fields: ofPath,
+      wholeValueBytes: valueLength,
+      run(keys, write) {
+        const document = documentOf(keys, write);
+        return document.type === 'absent' ? ZERO : edit(keys, write, jsonDelete(document, write.path), ONE);
+      },
+    }),
+    entry('json-add', {
+      // `jsonAdd` checks that the amount is a number.
+      commands: {
+        JINCR: {
+          ...WRITES,
+          help: ['key path n', 'Adds to a number in a JSON value'],
+          args: [3, 3],
+          parse: withPath((place, by) => ({ type: 'json-add', ...place, by: fromUtf8(by) })),
+        },
+      },
+      is: 'point-write',
+      fields: { ...ofPath, by: field.text },
+      wholeValueBytes: valueLength,
+      run(keys, write) {
+        const document = documentOf(keys, write);
+        return document.type === 'absent'
+          ? NO_VALUE
+          : edit(keys, write, jsonAdd(document, write.path, write.by), null);
+      },
+    }),
+  ],
+} satisfies Kind;
+
+/** The parser of `key path [operand]`. */
+function withPath(request: (place: OfPath, operand: Uint8Array) => Point): Description['parse'] {
+  return ([key, bytes, operand], context) => {
+    const path = strictUtf8(bytes);
+    if (path === null) return badPath();
+    return checkKeys([key], context) ?? ask(request({ bucket: context.bucket, key, path }, operand));
+  };
+}
+
+function parseSet(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, bytes, value] = args;
+  const { bucket } = context;
+  const path = strictUtf8(bytes);
+  if (path === null) return badPath();
+  const json = strictUtf8(value);
+  if (json === null) return invalid('invalid JSON value: not UTF-8');
+  return (
+    checkKeys([key], context) ??
+    checkValue(value, context) ??
+    ask({ type: 'json-set', bucket, key, path, json })
+  );
+}
+
+function badPath(): Invalid {
+  return invalid('invalid path: not UTF-8');
+}
+
+function documentOf(keys: LiveKeys, { bucket, key }: OfKey): Edit {
+  const found = keys.findValue(bucket, key);
+  if (found === null) return { type: 'absent' };
+  const text = strictUtf8(found.copy());
+  return text === null ? { type: 'error', message: NOT_UTF8 } : { type: 'document', text };
+}
+
+/** Stores the edited document. @param answer Null: answer with the edited part. */
+function* edit(
+  keys: LiveKeys,
+  write: OfKey,
+  editing: Work<Edit | null>,
+  answer: Result | null,
+): Work<Result> {
+  const done = yield* editing;
+  if (done === null) return ZERO;
+  if (done.type === 'error') return errorResult('invalid', done.message);
+  if (done.type === 'absent') return NO_VALUE;
+  const value = utf8(done.text);
+  if (value.length > VALUE_BYTES_MAX) return valueWouldBeTooLong(value.length);
+  const found = keys.find(write.bucket, write.key);
+  keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
+  return answer ?? { type: 'value', value: utf8(done.part ?? '') };
+}

@@ -1,0 +1,194 @@
+/** Commands that choose, count, list and empty buckets. */
+
+import { compareBytes, utf8 } from '../../codec/bytes.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { bucketOf, prefixRange, userRange } from '../../kv/key_space.ts';
+import type { KeyValueIterator } from '../../kv/key_value_store.ts';
+import type { Gatherer } from '../../kv/long_reads.ts';
+import { Walk } from '../../kv/long_reads.ts';
+import { DEFAULT_BUCKET, SYSTEM_BUCKET } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { StoredValue } from '../../kv/stored_value.ts';
+import { NEVER } from '../../kv/stored_value.ts';
+import { Visibility } from '../../kv/visibility.ts';
+import type { Invalid } from '../../protocol/arguments.ts';
+import { invalid, isWord, parseName, syntaxError } from '../../protocol/arguments.ts';
+import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
+import { ask } from '../../protocol/command.ts';
+import { parseDatabase } from '../../protocol/databases.ts';
+import { commandsOnly, entry, fast, readsKey } from '../../protocol/entry.ts';
+
+declare module '../../kv/request.ts' {
+  interface KeyScans {
+    /** Counts the keys of a bucket. */
+    count: { readonly bucket: string };
+    /** With `buckets`, lists only the buckets that match one of these patterns. */
+    'list-buckets': { readonly buckets?: readonly Uint8Array[] };
+    /** Answers a list for each bucket: its name, the number of its keys, and how many of them expire. */
+    census: unknown;
+  }
+}
+
+const CHOOSES = fast({ group: 'buckets', access: 'connection', keys: 'none', args: [1, 1] } as const);
+const READS = { ...readsKey('buckets', 'keyspace'), keys: 'none' } as const;
+const EMPTIES = {
+  group: 'buckets',
+  access: 'write',
+  keys: 'none',
+  categories: ['write', 'keyspace', 'dangerous'],
+} as const;
+
+export const BUCKETS = [
+  commandsOnly({
+    USE: {
+      ...CHOOSES,
+      help: ['bucket', 'Chooses the bucket'],
+      parse: ([name]) => use(parseName('bucket', name)),
+    },
+    SELECT: {
+      ...CHOOSES,
+      help: ['n', 'Chooses the bucket by number'],
+      parse: ([index]) => use(parseDatabase(index)),
+    },
+  }),
+  entry('count', {
+    commands: {
+      DBSIZE: {
+        ...fast(READS),
+        help: ['', 'Counts the keys of the bucket'],
+        args: [0, 0],
+        parse: (_none, { bucket }) => ask({ type: 'count', bucket }),
+      },
+    },
+    is: 'key-scan',
+    fields: { bucket: field.text, visible: field.patterns },
+    start(scanning, { bucket, visible }) {
+      const visibility = new Visibility(visible);
+      const range = prefixRange(bucket, visibility.narrow(new Uint8Array(0)));
+      return new Walk(scanning, range, visibility, new Count(bucket));
+    },
+  }),
+  entry('list-buckets', {
+    commands: {
+      LIST: { ...READS, help: ['BUCKETS', 'The buckets that hold a key'], args: [1, 1], parse: parseList },
+    },
+    is: 'key-scan',
+    fields: { visible: field.patterns, buckets: field.patterns },
+    start: (scanning, { visible, buckets }) =>
+      new Walk(scanning, userRange, new Visibility(visible), new BucketNames(new Visibility(buckets))),
+  }),
+  // INFO uses it.
+  entry('census', {
+    is: 'key-scan',
+    fields: { visible: field.patterns },
+    start: (scanning, { visible }) => new Walk(scanning, userRange, new Visibility(visible), new Census()),
+  }),
+  commandsOnly({
+    DROP: { ...EMPTIES, help: ['BUCKET name', 'Empties a bucket'], args: [2, 2], parse: parseDrop },
+    FLUSHDB: {
+      ...EMPTIES,
+      help: ['[ASYNC|SYNC]', 'Empties the bucket in use'],
+      args: [0, 1],
+      parse: parseFlush,
+    },
+    FLUSHALL: { ...EMPTIES, help: ['[ASYNC|SYNC]', 'Empties all buckets'], args: [0, 1], parse: parseFlush },
+  }),
+];
+
+function use(bucket: string | Invalid): ClientCommand {
+  return typeof bucket === 'string' ? { verb: 'use', bucket } : bucket;
+}
+
+function parseList([what]: readonly Uint8Array[]): ClientCommand {
+  return isWord(what, 'BUCKETS') ? ask({ type: 'list-buckets' }) : invalid('syntax error');
+}
+
+function parseDrop([what, name]: readonly Uint8Array[]): ClientCommand {
+  if (!isWord(what, 'BUCKET')) return invalid('syntax error');
+  const bucket = parseName('bucket', name);
+  return typeof bucket === 'string' ? ask({ type: 'drop-bucket', bucket }) : bucket;
+}
+
+/** ASYNC and SYNC do the same: the keys disappear at once, and their disk space is freed later. */
+function parseFlush([how]: readonly Uint8Array[], { bucket }: CommandContext, verb: string): ClientCommand {
+  if (how !== undefined && !isWord(how, 'ASYNC') && !isWord(how, 'SYNC')) return syntaxError(verb, how);
+  return ask(verb === 'FLUSHALL' ? { type: 'drop-all' } : { type: 'drop-bucket', bucket });
+}
+
+class Count implements Gatherer {
+  readonly #bucket: string;
+  #count = 0;
+
+  constructor(bucket: string) {
+    this.#bucket = bucket;
+  }
+
+  bucketAt(): string {
+    return this.#bucket;
+  }
+
+  take(): 'more' {
+    this.#count++;
+    return 'more';
+  }
+
+  result(): Result {
+    return { type: 'count', count: this.#count };
+  }
+}
+
+/** Skips to the next bucket as soon as it has found one live key. */
+class BucketNames implements Gatherer {
+  readonly #names = new Set([DEFAULT_BUCKET]);
+  readonly #visibility: Visibility;
+
+  constructor(visibility: Visibility) {
+    this.#visibility = visibility;
+  }
+
+  bucketAt(key: Uint8Array): string {
+    return bucketOf(key).bucket;
+  }
+
+  take(key: Uint8Array, _found: StoredValue, iterator: KeyValueIterator): 'more' {
+    const { bucket, end } = bucketOf(key);
+    this.#names.add(bucket);
+    iterator.seek(end);
+    return 'more';
+  }
+
+  result(): Result {
+    const names = [...this.#names].filter(
+      (name) => name !== SYSTEM_BUCKET && this.#visibility.shows(utf8(name)),
+    );
+    return { type: 'names', names: names.sort() };
+  }
+}
+
+class Census implements Gatherer {
+  readonly #counts = new Map<string, [keys: number, expiring: number]>();
+  #bucket = '';
+  /** The first key after that bucket. */
+  #end: Uint8Array = userRange.gte;
+
+  bucketAt(key: Uint8Array): string {
+    if (compareBytes(key, this.#end) >= 0) ({ bucket: this.#bucket, end: this.#end } = bucketOf(key));
+    return this.#bucket;
+  }
+
+  take(_key: Uint8Array, found: StoredValue): 'more' {
+    const [keys, expiring] = this.#counts.get(this.#bucket) ?? [0, 0];
+    this.#counts.set(this.#bucket, [keys + 1, found.expiresAtMs === NEVER ? expiring : expiring + 1]);
+    return 'more';
+  }
+
+  result(): Result {
+    const items = [...this.#counts].map(
+      ([word, counts]): Result => ({
+        type: 'list',
+        items: [{ type: 'word', word }, ...counts.map((count): Result => ({ type: 'count', count }))],
+      }),
+    );
+    return { type: 'list', items };
+  }
+}

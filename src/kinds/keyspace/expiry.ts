@@ -1,0 +1,151 @@
+/** Commands that set, read and remove the expiry of a key of any kind. */
+
+import { ONE, ZERO } from '../../kv/answers.ts';
+import { expiryTimeField, resolveExpiry } from '../../kv/conditions.ts';
+import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { ExpiryTime, RequestOf } from '../../kv/request.ts';
+import { TIME_MS_MAX } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { NEVER } from '../../kv/stored_value.ts';
+import { badTime, checkKeys, integerIn, invalid, isWord, syntaxError } from '../../protocol/arguments.ts';
+import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
+import { ask } from '../../protocol/command.ts';
+import type { Documented } from '../../protocol/entry.ts';
+import { ANY, entry, fast, oneKey, readsKey, valueLength, writesKey } from '../../protocol/entry.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    /** When a key expires. The answer is -1 if it never does, and -2 if it is missing. */
+    expiry: OfKey & { readonly from: 'now' | 'epoch'; readonly unit: 's' | 'ms' };
+  }
+  interface PointWrites {
+    expire: OfKey & { readonly expiry: ExpiryTime; readonly when: When };
+    persist: OfKey;
+  }
+}
+
+type When = 'always' | 'never-expires' | 'expires' | 'later' | 'sooner' | 'expires-and-sooner';
+
+const MS_PER_SECOND = 1000;
+const WRITES = fast(writesKey('expiry', 'keyspace'));
+const EXPIRES = { ...WRITES, args: [2, ANY], parse: parseExpire } as const;
+const EXPIRE_OPTIONS = ['NX', 'XX', 'GT', 'LT'];
+/** By the given options, in the order above. GT implies XX, because no expiry is later than never. */
+const WHENS: Readonly<Partial<Record<string, When>>> = {
+  '': 'always',
+  NX: 'never-expires',
+  XX: 'expires',
+  GT: 'later',
+  LT: 'sooner',
+  'XX GT': 'later',
+  'XX LT': 'expires-and-sooner',
+};
+
+export const EXPIRY = [
+  entry('expire', {
+    commands: {
+      EXPIRE: { ...EXPIRES, help: ['key seconds [NX|XX|GT|LT]', 'Lets a key expire'] },
+      PEXPIRE: { ...EXPIRES, help: ['key ms [NX|XX|GT|LT]', 'Lets a key expire'] },
+      EXPIREAT: { ...EXPIRES, help: ['key seconds [NX|XX|GT|LT]', 'Lets a key expire at a time since 1970'] },
+      PEXPIREAT: { ...EXPIRES, help: ['key ms [NX|XX|GT|LT]', 'Lets a key expire at a time since 1970'] },
+    },
+    is: 'point-write',
+    fields: {
+      ...field.ofKey,
+      expiry: expiryTimeField,
+      when: field.oneOf('always', 'never-expires', 'expires', 'later', 'sooner', 'expires-and-sooner'),
+    },
+    revision: ({ when }) => (when === 'expires-and-sooner' ? 4 : 0),
+    wholeValueBytes: valueLength,
+    run: expire,
+  }),
+  entry('expiry', {
+    commands: {
+      TTL: { ...readsExpiry('now', 's'), help: ['key', 'Seconds until a key expires'] },
+      PTTL: { ...readsExpiry('now', 'ms'), help: ['key', 'Milliseconds until a key expires'] },
+      EXPIRETIME: {
+        ...readsExpiry('epoch', 's'),
+        help: ['key', 'When a key expires, in seconds since 1970'],
+      },
+      PEXPIRETIME: {
+        ...readsExpiry('epoch', 'ms'),
+        help: ['key', 'When a key expires, in milliseconds since 1970'],
+      },
+    },
+    is: 'point-read',
+    fields: { ...field.ofKey, from: field.oneOf('now', 'epoch'), unit: field.oneOf('s', 'ms') },
+    run: (keys, read) => ({ type: 'count', count: expiryOf(keys, read) }),
+  }),
+  entry('persist', {
+    commands: {
+      PERSIST: {
+        ...WRITES,
+        help: ['key', 'Removes the expiry of a key'],
+        args: [1, 1],
+        parse: oneKey((key, bucket) => ({ type: 'persist', bucket, key })),
+      },
+    },
+    is: 'point-write',
+    fields: field.ofKey,
+    wholeValueBytes: valueLength,
+    run(keys, { bucket, key }) {
+      const found = keys.find(bucket, key);
+      if (found === null || found.expiresAtMs === NEVER) return ZERO;
+      keys.put(bucket, key, found.value, NEVER, found);
+      return ONE;
+    },
+  }),
+];
+
+function parseExpire(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const [key, time, ...options] = args;
+  const { bucket } = context;
+  const unit = verb.startsWith('P') ? 1 : MS_PER_SECOND;
+  const amount = integerIn(time, -TIME_MS_MAX / unit, TIME_MS_MAX / unit);
+  if (amount === null) return badTime(verb, time);
+  const unknown = options.find((option) => !EXPIRE_OPTIONS.some((word) => isWord(option, word)));
+  if (unknown !== undefined) return syntaxError(verb, unknown);
+  const given = EXPIRE_OPTIONS.filter((word) => options.some((option) => isWord(option, word)));
+  const when = WHENS[given.join(' ')];
+  if (when === undefined)
+    return invalid(
+      `${given[0] === 'NX' ? 'NX and XX, GT or LT' : 'GT and LT'} options at the same time are not compatible`,
+    );
+  const expiry: ExpiryTime = { type: verb.endsWith('AT') ? 'at' : 'after', ms: amount * unit };
+  return checkKeys([key], context) ?? ask({ type: 'expire', bucket, key, expiry, when });
+}
+
+function expire(keys: LiveKeys, write: RequestOf<'expire'>): Result {
+  const found = keys.find(write.bucket, write.key);
+  if (found === null) return ZERO;
+  const expiresAtMs = resolveExpiry(write.expiry, keys.state.nowMs, found);
+  // A key that never expires counts as one that does so at the end of time.
+  const before = found.expiresAtMs === NEVER ? Number.POSITIVE_INFINITY : found.expiresAtMs;
+  const mayChange =
+    write.when === 'always' ||
+    (write.when === 'never-expires' && found.expiresAtMs === NEVER) ||
+    (write.when === 'expires' && found.expiresAtMs !== NEVER) ||
+    (write.when === 'expires-and-sooner' && expiresAtMs < found.expiresAtMs) ||
+    (write.when === 'later' && expiresAtMs > before) ||
+    (write.when === 'sooner' && expiresAtMs < before);
+  if (!mayChange) return ZERO;
+  keys.put(write.bucket, write.key, found.copy(), expiresAtMs, found);
+  return ONE;
+}
+
+function readsExpiry(from: 'now' | 'epoch', unit: 's' | 'ms'): Omit<Documented, 'help'> {
+  const parse = oneKey((key, bucket) => ({ type: 'expiry', bucket, key, from, unit }));
+  return { ...fast(readsKey('expiry', 'keyspace')), args: [1, 1], parse };
+}
+
+function expiryOf(keys: LiveKeys, read: RequestOf<'expiry'>): number {
+  const found = keys.find(read.bucket, read.key);
+  if (found === null) return -2;
+  if (found.expiresAtMs === NEVER) return -1;
+  // What is left is counted from the leader's time, which may be ahead of the state machine's.
+  const nowMs = Math.max(keys.state.nowMs, Math.floor(keys.asOfMs));
+  const ms = read.from === 'epoch' ? found.expiresAtMs : Math.max(0, found.expiresAtMs - nowMs);
+  // Rounded as Redis does it: a key that was just given 10 s has 10 s.
+  return read.unit === 'ms' ? ms : Math.floor((ms + MS_PER_SECOND / 2) / MS_PER_SECOND);
+}

@@ -1,0 +1,254 @@
+/** Commands on named keys of any kind. They ask the value's `ValueKind` for whatever differs between kinds. */
+
+import { equalBytes, utf8 } from '../../codec/bytes.ts';
+import { NO_VALUE, OK, ONE, tooMuchMet, ZERO } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { parseInteger } from '../../kv/integer.ts';
+import { kindOfValue } from '../../kv/kind.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import { MET_BYTES_MAX } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { errorResult } from '../../kv/result.ts';
+import { eachKey } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, invalid, isWord, NOT_AN_INTEGER, syntaxError } from '../../protocol/arguments.ts';
+import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
+import { ask } from '../../protocol/command.ts';
+import { parseDatabase } from '../../protocol/databases.ts';
+import {
+  ANY,
+  entry,
+  family,
+  fast,
+  oneKey,
+  onlyKeys,
+  readsKey,
+  valueLength,
+  writesKey,
+} from '../../protocol/entry.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    /** The name of the value's kind, or `none`. */
+    kind: OfKey;
+    /** Counts the given keys that exist. A key named twice counts twice, as in Redis. */
+    exists: OfKeys;
+    /** The encoding that Redis would choose, or the bytes of key and value. Null if the key is missing. */
+    describe: OfKey & { readonly aspect: 'encoding' | 'bytes' };
+  }
+  interface PointWrites {
+    /** The key `to` gets the value and the expiry. */
+    rename: OfKey & Target;
+    copy: OfKey & Target & { readonly toBucket: string };
+  }
+}
+
+interface Target {
+  readonly to: Uint8Array;
+  readonly target: 'any' | 'absent';
+}
+
+const READS = readsKey('keyspace', 'keyspace');
+const WRITES = writesKey('keyspace', 'keyspace');
+const DELETES = {
+  ...WRITES,
+  help: ['key...', 'Deletes keys'],
+  keys: 'all',
+  args: [1, ANY],
+  parse: onlyKeys((keys, bucket) => ask({ type: 'delete', bucket, keys }, 'deleted')),
+  text: { argsMax: 1 },
+} as const;
+const COUNTS = {
+  ...fast(READS),
+  help: ['key...', 'Counts the keys that are there'],
+  keys: 'all',
+  args: [1, ANY],
+  parse: onlyKeys((keys, bucket) => ask({ type: 'exists', bucket, keys })),
+  text: { argsMax: 1 },
+} as const;
+const RENAMES = { ...WRITES, keys: 'two', args: [2, 2], parse: parseRename } as const;
+const targetFields = { to: field.bytes, target: field.oneOf('any', 'absent') };
+
+export const KEYS = [
+  entry('kind', {
+    commands: {
+      TYPE: {
+        ...fast(READS),
+        help: ['key', 'string, vectorset, or none'],
+        args: [1, 1],
+        parse: oneKey((key, bucket) => ({ type: 'kind', bucket, key })),
+      },
+    },
+    is: 'point-read',
+    fields: field.ofKey,
+    run(keys, { bucket, key }) {
+      const found = keys.find(bucket, key);
+      return { type: 'word', word: found === null ? 'none' : kindOfValue(found).name };
+    },
+  }),
+  // Outside a transaction, `write_codec.ts` and `state_machine.ts` have a fast path for it.
+  entry('delete', {
+    commands: { DEL: DELETES, UNLINK: fast(DELETES) },
+    is: 'point-write',
+    fields: field.ofKeys,
+    run: remove,
+  }),
+  entry('exists', {
+    commands: { EXISTS: COUNTS, TOUCH: COUNTS },
+    is: 'point-read',
+    fields: field.ofKeys,
+    run: (keys, read) => countExisting(keys, read.bucket, read.keys),
+  }),
+  // WATCH and scripts use it.
+  entry('revisions', {
+    is: 'point-read',
+    fields: field.ofKeys,
+    run: (keys, read) => revisionsOf(keys, read.bucket, read.keys),
+  }),
+  entry('rename', {
+    commands: {
+      RENAME: { ...RENAMES, help: ['key to', 'Moves a value and its expiry to another key'] },
+      RENAMENX: { ...fast(RENAMES), help: ['key to', 'Moves a value to a key that is not there'] },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, ...targetFields },
+    revision: 4,
+    keys: (write) => [write, { bucket: write.bucket, key: write.to }],
+    wholeValueBytes: valueLength,
+    run: rename,
+  }),
+  entry('copy', {
+    commands: {
+      COPY: {
+        ...WRITES,
+        help: ['key to [DB n] [REPLACE]', 'Copies a value and its expiry'],
+        keys: 'two',
+        args: [2, ANY],
+        parse: parseCopy,
+      },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, toBucket: field.text, ...targetFields },
+    revision: 4,
+    keys: (write) => [write, { bucket: write.toBucket, key: write.to }],
+    onlyReadsFirstKey: true,
+    wholeValueBytes: valueLength,
+    run(keys, write) {
+      const found = keys.find(write.bucket, write.key);
+      if (found === null) return ZERO;
+      const { copy } = kindOfValue(found);
+      if (typeof copy === 'string') return errorResult('invalid', copy);
+      const value = found.copy();
+      if (write.target === 'absent' && keys.find(write.toBucket, write.to) !== null) return ZERO;
+      keys.put(write.toBucket, write.to, value, found.expiresAtMs, copy(keys, found));
+      return ONE;
+    },
+  }),
+  entry('describe', {
+    commands: {
+      OBJECT: {
+        group: 'keyspace',
+        help: ['ENCODING key', 'The encoding that Redis would choose'],
+        ...family('read', {
+          ENCODING: {
+            ...READS,
+            args: [1, 1],
+            parse: oneKey((key, bucket) => ({ type: 'describe', bucket, key, aspect: 'encoding' })),
+          },
+        }),
+        keys: 'second',
+      },
+      MEMORY: {
+        group: 'keyspace',
+        help: ['USAGE key', 'Bytes of a key and its value'],
+        ...family('read', { USAGE: { ...READS, categories: ['read'], args: [1, 3], parse: parseUsage } }),
+        keys: 'second',
+      },
+    },
+    is: 'point-read',
+    fields: { ...field.ofKey, aspect: field.oneOf('encoding', 'bytes') },
+    revision: 4,
+    run(keys, read) {
+      const found = keys.find(read.bucket, read.key);
+      if (found === null) return NO_VALUE;
+      const kind = kindOfValue(found);
+      return read.aspect === 'bytes'
+        ? { type: 'count', count: read.key.length + kind.size(keys, read, found) }
+        : { type: 'value', value: utf8(kind.encoding(found)) };
+    },
+  }),
+];
+
+/** Deletes missing keys too, so that it writes the same records as the fast path, which may skip the lookups. */
+function* remove(keys: LiveKeys, write: RequestOf<'delete'>): Work<Result> {
+  let count = 0;
+  yield* eachKey(keys, write.keys, (key) => {
+    if (keys.find(write.bucket, key) !== null) count++;
+    keys.delete(write.bucket, key);
+    return null;
+  });
+  return { type: 'count', count };
+}
+
+function* countExisting(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Work<Result> {
+  const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
+  let count = 0;
+  const refusal = yield* eachKey(keys, names, (key) => {
+    if (keys.find(bucket, key) !== null) count++;
+    return keys.touchedBytes > bytesMax ? tooMuchMet() : null;
+  });
+  return refusal ?? { type: 'count', count };
+}
+
+function* revisionsOf(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Work<Result> {
+  const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
+  const items: Result[] = [];
+  const refusal = yield* eachKey(keys, names, (key) => {
+    items.push({ type: 'count', count: keys.find(bucket, key)?.revision ?? 0 });
+    return keys.touchedBytes > bytesMax ? tooMuchMet() : null;
+  });
+  return refusal ?? { type: 'list', items };
+}
+
+function parseRename([key, to]: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const target = verb === 'RENAME' ? 'any' : 'absent';
+  return checkKeys([key, to], context) ?? ask({ type: 'rename', bucket: context.bucket, key, to, target });
+}
+
+function rename(keys: LiveKeys, { bucket, key, to, target }: RequestOf<'rename'>): Result {
+  const found = keys.find(bucket, key);
+  if (found === null) return errorResult('invalid', 'no such key');
+  const value = found.copy();
+  if (target === 'absent' && keys.find(bucket, to) !== null) return ZERO;
+  if (!equalBytes(key, to)) {
+    keys.delete(bucket, key);
+    keys.put(bucket, to, value, found.expiresAtMs, found);
+  }
+  return target === 'absent' ? ONE : OK;
+}
+
+function parseCopy([key, to, ...options]: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const { bucket } = context;
+  let toBucket = bucket;
+  let target: 'any' | 'absent' = 'absent';
+  for (let at = 0; at < options.length; at++) {
+    if (isWord(options[at], 'REPLACE')) target = 'any';
+    else if (isWord(options[at], 'DB') && at + 1 < options.length) {
+      const named = parseDatabase(options[++at]);
+      if (typeof named !== 'string') return named;
+      toBucket = named;
+    } else return syntaxError('COPY', options[at]);
+  }
+  if (toBucket === bucket && equalBytes(key, to))
+    return invalid('source and destination objects are the same');
+  return checkKeys([key, to], context) ?? ask({ type: 'copy', bucket, key, toBucket, to, target });
+}
+
+/** SAMPLES is checked and ignored, since no kind samples its size. */
+function parseUsage([key, option, count]: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  if (option !== undefined && (!isWord(option, 'SAMPLES') || count === undefined))
+    return syntaxError('MEMORY USAGE', option);
+  if (count !== undefined && parseInteger(count) === null) return NOT_AN_INTEGER;
+  return checkKeys([key], context) ?? ask({ type: 'describe', bucket: context.bucket, key, aspect: 'bytes' });
+}

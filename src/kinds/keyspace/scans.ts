@@ -1,0 +1,338 @@
+/** Commands that list the keys of a bucket, of any kind: SCAN, KEYS, RANDOMKEY and RANGE. */
+
+import { equalBytes } from '../../codec/bytes.ts';
+import { answerTooLong } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/glob.ts';
+import { prefixRange, storeKey } from '../../kv/key_space.ts';
+import { kindOfValue, valueKinds } from '../../kv/kind.ts';
+import type { Gatherer, SteppedRead } from '../../kv/long_reads.ts';
+import { storeRange, Walk } from '../../kv/long_reads.ts';
+import type { Scanning } from '../../kv/operation.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { StoredValue } from '../../kv/stored_value.ts';
+import { PLAIN } from '../../kv/stored_value.ts';
+import { Visibility } from '../../kv/visibility.ts';
+import type { Invalid } from '../../protocol/arguments.ts';
+import {
+  checkKeys,
+  integerIn,
+  invalid,
+  isInvalid,
+  isWord,
+  printable,
+  syntaxError,
+} from '../../protocol/arguments.ts';
+import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
+import { ask } from '../../protocol/command.ts';
+import { ANY, entry, readsKey } from '../../protocol/entry.ts';
+import { parseCursor } from '../../protocol/scan_cursor.ts';
+import { drawKey } from './random_key.ts';
+
+declare module '../../kv/request.ts' {
+  interface KeyScans {
+    /** The node that takes the command draws the seed. */
+    'random-key': { readonly bucket: string; readonly seed: number };
+  }
+}
+
+const SCAN_COUNT = 10;
+const RANGE_LIMIT = 100;
+const PAGE_KEYS_MAX = 10_000;
+/** A page ends after this many bytes of keys and values, whatever its limit. It has at least one entry. */
+const PAGE_BYTES = 1024 * 1024;
+const EMPTY: Uint8Array = new Uint8Array(0);
+const FIRST = new Uint8Array([0x2d]);
+const LAST = new Uint8Array([0x2b]);
+const READS = { ...readsKey('keyspace', 'keyspace'), keys: 'none' } as const;
+
+const kindName: field.Codec<string> = {
+  encode: (name) => name,
+  decode: (raw) => field.oneOf(...valueKinds().map(({ name }) => name)).decode(raw),
+};
+
+export const SCANS = [
+  entry('range', {
+    commands: {
+      SCAN: {
+        ...READS,
+        help: ['cursor [MATCH pattern] [COUNT n] [TYPE type]', 'A page of keys'],
+        args: [1, ANY],
+        parse: parseScan,
+      },
+      RANGE: {
+        ...READS,
+        help: ['from to [LIMIT n] [REVERSE]', 'A page of keys and values'],
+        args: [2, 5],
+        parse: parseRange,
+      },
+    },
+    is: 'key-scan',
+    fields: {
+      bucket: field.text,
+      from: field.bytes,
+      to: field.bytesOrNull,
+      prefix: field.bytes,
+      limit: field.number,
+      answer: field.oneOf('keys', 'entries'),
+      order: field.oneOf('ascending', 'descending'),
+      match: field.optional(field.bytes),
+      visible: field.patterns,
+      kind: field.optional(kindName),
+    },
+    // A node that does not know the kind would ignore the filter.
+    revision: ({ kind }) => valueKinds().find(({ name }) => name === kind)?.revision ?? 0,
+    start: startPage,
+  }),
+  entry('keys', {
+    commands: {
+      KEYS: {
+        ...READS,
+        help: ['pattern', 'All keys that match'],
+        categories: ['read', 'keyspace', 'dangerous'],
+        args: [1, 1],
+        parse: parseKeys,
+      },
+    },
+    is: 'key-scan',
+    fields: {
+      bucket: field.text,
+      prefix: field.bytes,
+      match: field.optional(field.bytes),
+      visible: field.patterns,
+    },
+    start(scanning, read) {
+      const visibility = new Visibility(read.visible);
+      const range = prefixRange(read.bucket, visibility.narrow(read.prefix));
+      return new Walk(scanning, range, visibility, new KeyNames(read));
+    },
+  }),
+  entry('random-key', {
+    commands: {
+      RANDOMKEY: {
+        ...READS,
+        help: ['', 'Some key of the bucket'],
+        args: [0, 0],
+        parse: (_none, { bucket }) => ask({ type: 'random-key', bucket, seed: 0 }),
+      },
+    },
+    is: 'key-scan',
+    fields: { bucket: field.text, seed: field.number, visible: field.patterns },
+    revision: 4,
+    start: (scanning, read) => inTurn(drawKey(read), (page) => startPage(scanning, page)),
+  }),
+];
+
+function startPage(scanning: Scanning, read: RequestOf<'range'>): SteppedRead {
+  const visibility = new Visibility(read.visible);
+  const range = storeRange(read.bucket, visibility.narrow(read.prefix), read.from, read.to);
+  return new Walk(scanning, { ...range, reverse: read.order === 'descending' }, visibility, new Page(read));
+}
+
+function parseScan(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const cursor = parseCursor(args[0], context);
+  if (cursor === null) return invalid(`invalid cursor '${printable(args[0])}'`);
+  let pattern: Pattern = { prefix: EMPTY };
+  let to: Uint8Array | null = null;
+  let kind: string | undefined;
+  let limit = SCAN_COUNT;
+  for (let at = 1; at < args.length; at += 2) {
+    const argument = args[at + 1];
+    if (argument === undefined) return syntaxError('SCAN', undefined);
+    if (isWord(args[at], 'MATCH')) {
+      const parsed = parsePattern(argument, context);
+      if (isInvalid(parsed)) return parsed;
+      pattern = parsed;
+    } else if (isWord(args[at], 'TYPE')) {
+      kind = valueKinds().find(({ name }) => isWord(argument, name.toUpperCase()))?.name;
+      // An unknown type matches no key.
+      to = kind === undefined ? EMPTY : null;
+    } else if (isWord(args[at], 'COUNT')) {
+      const count = integerIn(argument, 1, Number.MAX_SAFE_INTEGER);
+      if (count === null) return invalid(`COUNT '${printable(argument)}' is not a whole number from 1 on`);
+      limit = Math.min(count, PAGE_KEYS_MAX);
+    } else return syntaxError('SCAN', args[at]);
+  }
+  const { bucket } = context;
+  const isRemembered = typeof cursor === 'bigint';
+  const from = isRemembered ? EMPTY : cursor;
+  const request = {
+    type: 'range',
+    bucket,
+    from,
+    to,
+    ...pattern,
+    ...(kind && { kind }),
+    limit,
+    answer: 'keys',
+    order: 'ascending',
+  } as const;
+  return isRemembered ? { verb: 'scan-on', cursor, request } : ask(request, 'page');
+}
+
+function parseKeys([word]: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const pattern = parsePattern(word, context);
+  return isInvalid(pattern) ? pattern : ask({ type: 'keys', bucket: context.bucket, ...pattern });
+}
+
+/** `from` is inclusive and `to` exclusive; `-` and `+` are the ends. REVERSE changes the order, not the bounds. */
+function parseRange(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [first, last] = args;
+  const bad = checkKeys([first, last], context);
+  if (bad !== null) return bad;
+  let limit: number | null = null;
+  let order: 'ascending' | 'descending' = 'ascending';
+  for (let at = 2; at < args.length; at++) {
+    if (isWord(args[at], 'REVERSE') && order === 'ascending') order = 'descending';
+    else if (isWord(args[at], 'LIMIT') && limit === null) {
+      const parsed = parseLimit(args[++at]);
+      if (typeof parsed !== 'number') return parsed;
+      limit = parsed;
+    } else return syntaxError('RANGE', args[at]);
+  }
+  const from = equalBytes(first, FIRST) ? EMPTY : first;
+  const to = equalBytes(last, LAST) ? null : last;
+  return ask({
+    type: 'range',
+    bucket: context.bucket,
+    from,
+    to,
+    prefix: EMPTY,
+    limit: limit ?? RANGE_LIMIT,
+    answer: 'entries',
+    order,
+  });
+}
+
+function parseLimit(argument: Uint8Array | undefined): number | Invalid {
+  if (argument === undefined) return syntaxError('RANGE', undefined);
+  const number = integerIn(argument, 1, Number.MAX_SAFE_INTEGER);
+  if (number === null) return invalid(`LIMIT '${printable(argument)}' is not a whole number from 1 on`);
+  if (number > PAGE_KEYS_MAX) {
+    return invalid(`LIMIT is ${number}, the limit is ${PAGE_KEYS_MAX} (max range entries)`);
+  }
+  return number;
+}
+
+/** The prefix limits the keys that are read. `match` is left out if the prefix alone is equivalent. */
+interface Pattern {
+  readonly prefix: Uint8Array;
+  readonly match?: Uint8Array;
+}
+
+function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Invalid {
+  const { prefix, rest } = splitGlob(match);
+  if (rest.length > GLOB_REST_BYTES_MAX) {
+    return invalid(
+      `the pattern has ${rest.length} bytes from its first wildcard on, the limit is ${GLOB_REST_BYTES_MAX} (max pattern bytes)`,
+    );
+  }
+  return checkKeys([prefix], context) ?? (matchesAnything(rest) ? { prefix } : { prefix, match });
+}
+
+class KeyNames implements Gatherer {
+  readonly #match: Glob | null;
+  readonly #bucket: string;
+  readonly #prefixBytes: number;
+  readonly #items: Result[] = [];
+  #bytes = 0;
+
+  constructor(read: RequestOf<'keys'>) {
+    this.#bucket = read.bucket;
+    this.#match = read.match === undefined ? null : new Glob(read.match);
+    this.#prefixBytes = storeKey(read.bucket, new Uint8Array(0)).length;
+  }
+
+  bucketAt(): string {
+    return this.#bucket;
+  }
+
+  take(key: Uint8Array): 'more' | 'end' {
+    if (this.#match?.matches(key.subarray(this.#prefixBytes)) === false) return 'more';
+    this.#items.push({ type: 'value', value: key.slice(this.#prefixBytes) });
+    this.#bytes += ITEM_BYTES + key.length;
+    return this.#bytes > ANSWER_BYTES_MAX ? 'end' : 'more';
+  }
+
+  result(): Result {
+    return this.#bytes > ANSWER_BYTES_MAX ? answerTooLong() : { type: 'list', items: this.#items };
+  }
+}
+
+class Page implements Gatherer {
+  readonly #match: Glob | null;
+  readonly #read: RequestOf<'range'>;
+  readonly #prefixBytes: number;
+  readonly #items: Result[] = [];
+  #keys = 0;
+  #bytes = 0;
+  /** The last key of the page so far. */
+  #last: Uint8Array | null = null;
+  #next: Uint8Array | null = null;
+
+  constructor(read: RequestOf<'range'>) {
+    this.#read = read;
+    this.#match = read.match === undefined ? null : new Glob(read.match);
+    this.#prefixBytes = storeKey(read.bucket, new Uint8Array(0)).length;
+  }
+
+  bucketAt(): string {
+    return this.#read.bucket;
+  }
+
+  take(key: Uint8Array, found: StoredValue): 'more' | 'end' {
+    const name = key.slice(this.#prefixBytes);
+    if (this.#keys >= this.#read.limit || this.#bytes >= PAGE_BYTES) {
+      this.#next = this.#read.order === 'ascending' ? name : this.#last;
+      return 'end';
+    }
+    this.#keys++;
+    this.#last = name;
+    this.#bytes += name.length;
+    if (this.#match?.matches(name) === false) return 'more';
+    if (this.#read.kind !== undefined && this.#read.kind !== kindOfValue(found).name) return 'more';
+    this.#items.push({ type: 'value', value: name });
+    if (this.#read.answer === 'entries') {
+      this.#bytes += found.length;
+      this.#items.push({ type: 'value', value: found.tag === PLAIN.tag ? found.copy() : null });
+    }
+    return 'more';
+  }
+
+  result(): Result {
+    return {
+      type: 'list',
+      items: [
+        { type: 'value', value: this.#next },
+        { type: 'list', items: this.#items },
+      ],
+    };
+  }
+}
+
+/** Runs several reads as one. Each starts when the one before it has its result. */
+function inTurn<Part>(
+  parts: Generator<Part, Result, Result>,
+  start: (part: Part) => SteppedRead,
+): SteppedRead {
+  let next = parts.next();
+  let current: SteppedRead | null = null;
+  return {
+    step: (records) => {
+      while (next.done !== true) {
+        current ??= start(next.value);
+        const result = current.step(records);
+        if (result === null) return null;
+        current = null;
+        next = parts.next(result);
+      }
+      return next.value;
+    },
+    get unspent() {
+      return current?.unspent ?? 0;
+    },
+    cancel: () => current?.cancel(),
+  };
+}

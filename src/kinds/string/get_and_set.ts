@@ -1,0 +1,358 @@
+/** GET, SET and their variants: commands that read or replace a whole value. */
+
+import { NO_VALUE, OK, ONE, ZERO } from '../../kv/answers.ts';
+import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/conditions.ts';
+import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { Condition, Expiry, RequestOf } from '../../kv/request.ts';
+import { SYSTEM_BUCKET, TIME_MS_MAX } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { NEVER } from '../../kv/stored_value.ts';
+import type { Invalid } from '../../protocol/arguments.ts';
+import {
+  badRevision,
+  badTime,
+  checkKeys,
+  checkValue,
+  integerIn,
+  invalid,
+  isInvalid,
+  isWord,
+  printable,
+  syntaxError,
+  wrongCount,
+} from '../../protocol/arguments.ts';
+import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
+import { ask } from '../../protocol/command.ts';
+import { ANY, entry, fast, oneKey, valueLength } from '../../protocol/entry.ts';
+import { takesArgument } from '../../protocol/text_phrases.ts';
+import { READS, WRITES } from './categories.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    get: OfKey;
+    /** Answers the revision and the value, or nothing if the key is missing. */
+    'get-revision': OfKey;
+  }
+  interface PointWrites {
+    'get-delete': OfKey;
+    /** Reads a value and changes its expiry. */
+    'get-expire': OfKey & { readonly expiry: Expiry };
+  }
+}
+
+const SECOND = 1000;
+const NO_EXPIRY: Expiry = { type: 'never' };
+const ALWAYS: Condition = { type: 'always' };
+const NOTHING: Result = { type: 'nothing' };
+const EXPIRY_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'] as const;
+
+export const GET_AND_SET = [
+  entry('get', {
+    commands: {
+      GET: {
+        ...fast(READS),
+        help: ['key', 'The value of a key'],
+        args: [1, 1],
+        parse: oneKey((key, bucket) => ({ type: 'get', bucket, key })),
+      },
+    },
+    is: 'point-read',
+    fields: field.ofKey,
+    answersValues: true,
+    run(keys, { bucket, key }) {
+      const found = keys.findValue(bucket, key);
+      return found === null ? NO_VALUE : { type: 'value', value: found.copy() };
+    },
+  }),
+  // Outside a transaction, `write_codec.ts` and `state_machine.ts` have a fast path for it.
+  entry('set', {
+    commands: {
+      SET: {
+        ...WRITES,
+        help: [
+          'key value [NX|XX|IFEQ value|IFREV n] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL] [GET|REV]',
+          'Writes a key',
+        ],
+        args: [2, ANY],
+        parse: set,
+        text: { valueBehind: 1 },
+      },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, value: field.bytes },
+    isBlind: () => true,
+    run(keys, { bucket, key, value }) {
+      keys.put(bucket, key, value, NEVER);
+      return OK;
+    },
+  }),
+  entry('set-if', {
+    commands: {
+      SETX: {
+        ...WRITES,
+        help: ['key [options] VALUE value', 'SET with its options first, for lines of text'],
+        args: [3, ANY],
+        parse: setOptionsFirst,
+        text: { valueBehind: 'VALUE' },
+      },
+      SETNX: {
+        ...fast(WRITES),
+        help: ['key value', 'Writes a key that is not there'],
+        args: [2, 2],
+        parse: setAnswering,
+        text: { valueBehind: 1 },
+      },
+      GETSET: {
+        ...fast(WRITES),
+        help: ['key value', 'Writes a key, and answers its old value'],
+        args: [2, 2],
+        parse: setAnswering,
+        text: { valueBehind: 1 },
+      },
+      SETEX: {
+        ...WRITES,
+        help: ['key seconds value', 'Writes a key that expires'],
+        args: [3, 3],
+        parse: setExpiring,
+        text: { valueBehind: 2 },
+      },
+      PSETEX: {
+        ...WRITES,
+        help: ['key ms value', 'Writes a key that expires'],
+        args: [3, 3],
+        parse: setExpiring,
+        text: { valueBehind: 2 },
+      },
+    },
+    is: 'point-write',
+    fields: {
+      ...field.ofKey,
+      value: field.bytes,
+      condition: conditionField,
+      expiry: expiryField,
+      answer: field.oneOf('status', 'flag', 'old', 'revision'),
+    },
+    revision: ({ bucket }) => (bucket === SYSTEM_BUCKET ? 4 : 0),
+    answersValues: ({ answer }) => answer === 'old',
+    isBlind: ({ condition, answer }) => condition.type === 'always' && answer !== 'old',
+    run: setIf,
+  }),
+  entry('get-delete', {
+    commands: {
+      GETDEL: {
+        ...fast(WRITES),
+        help: ['key', 'Deletes a key, and answers its value'],
+        args: [1, 1],
+        parse: oneKey((key, bucket) => ({ type: 'get-delete', bucket, key })),
+      },
+    },
+    is: 'point-write',
+    fields: field.ofKey,
+    answersValues: true,
+    run(keys, { bucket, key }) {
+      const found = keys.findValue(bucket, key);
+      if (found === null) return NO_VALUE;
+      const value = found.copy();
+      keys.delete(bucket, key);
+      return { type: 'value', value };
+    },
+  }),
+  entry('get-expire', {
+    commands: {
+      GETEX: {
+        ...fast(WRITES),
+        help: ['key [EX s|PX ms|EXAT s|PXAT ms|PERSIST]', 'Reads a key, and changes its expiry'],
+        args: [1, ANY],
+        parse: getExpiring,
+      },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, expiry: expiryField },
+    answersValues: true,
+    wholeValueBytes: valueLength,
+    run: getExpire,
+  }),
+  entry('get-revision', {
+    commands: {
+      GETREV: {
+        ...fast(READS),
+        help: ['key', 'Revision and value of a key'],
+        args: [1, 1],
+        parse: oneKey((key, bucket) => ({ type: 'get-revision', bucket, key })),
+      },
+    },
+    is: 'point-read',
+    fields: field.ofKey,
+    answersValues: true,
+    run(keys, { bucket, key }) {
+      const found = keys.findValue(bucket, key);
+      if (found === null) return NOTHING;
+      const revision: Result = { type: 'count', count: found.revision };
+      return { type: 'list', items: [revision, { type: 'value', value: found.copy() }] };
+    },
+  }),
+];
+
+function setIf(keys: LiveKeys, write: RequestOf<'set-if'>): Result {
+  const usesValue = write.answer === 'old' || write.condition.type === 'value';
+  const found = usesValue ? keys.findValue(write.bucket, write.key) : keys.find(write.bucket, write.key);
+  const isMet = holds(write.condition, found);
+  const old = write.answer === 'old' ? (found?.copy() ?? null) : null;
+  if (isMet) {
+    keys.put(write.bucket, write.key, write.value, resolveExpiry(write.expiry, keys.state.nowMs, found));
+  }
+  switch (write.answer) {
+    case 'status':
+      return isMet ? OK : NO_VALUE;
+    case 'flag':
+      return isMet ? ONE : ZERO;
+    case 'old':
+      return { type: 'value', value: old };
+    case 'revision':
+      return isMet ? { type: 'count', count: keys.revision } : NO_VALUE;
+  }
+}
+
+function getExpire(keys: LiveKeys, write: RequestOf<'get-expire'>): Result {
+  const found = keys.findValue(write.bucket, write.key);
+  if (found === null) return NO_VALUE;
+  const value = found.copy();
+  const expiresAtMs = resolveExpiry(write.expiry, keys.state.nowMs, found);
+  if (expiresAtMs !== found.expiresAtMs) keys.put(write.bucket, write.key, value, expiresAtMs);
+  return { type: 'value', value };
+}
+
+/** `SET key value [options]` */
+function set(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, value] = args;
+  const { bucket } = context;
+  const bad = checkKeys([key], context) ?? checkValue(value, context);
+  if (bad !== null) return bad;
+  return args.length === 2
+    ? ask({ type: 'set', bucket, key, value })
+    : setWithOptions(key, value, args.slice(2), context);
+}
+
+function setWithOptions(
+  key: Uint8Array,
+  value: Uint8Array,
+  options: readonly Uint8Array[],
+  context: CommandContext,
+): ClientCommand {
+  let condition: Condition = ALWAYS;
+  let expiry: Expiry = NO_EXPIRY;
+  /** As in Redis an option may be repeated, and the last one counts. */
+  let expiryName = '';
+  let answer: RequestOf<'set-if'>['answer'] = 'status';
+  for (let at = 0; at < options.length; at++) {
+    const option = options[at];
+    const argument = takesArgument(option) ? options[++at] : undefined;
+    if (takesArgument(option) && argument === undefined) return syntaxError('SET', undefined);
+    const nextCondition = conditionOf(option, argument, context);
+    const nextExpiry = expiryOption('SET', option, argument);
+    if (nextCondition !== null) {
+      if (isInvalid(nextCondition)) return nextCondition;
+      if (condition !== ALWAYS && (condition.type !== nextCondition.type || argument !== undefined))
+        return invalid('SET takes one condition: NX, XX, IFEQ or IFREV');
+      condition = nextCondition;
+    } else if (nextExpiry !== null) {
+      if (isInvalid(nextExpiry)) return nextExpiry;
+      if (expiry !== NO_EXPIRY && !isWord(option, expiryName))
+        return invalid('SET takes one expiry: EX, PX, EXAT, PXAT or KEEPTTL');
+      expiry = nextExpiry;
+      expiryName = printable(option).toUpperCase();
+    } else if (isWord(option, 'GET') && answer !== 'revision') answer = 'old';
+    else if (isWord(option, 'REV') && answer !== 'old') answer = 'revision';
+    else return syntaxError('SET', option);
+  }
+  return ask({ type: 'set-if', bucket: context.bucket, key, value, condition, expiry, answer });
+}
+
+/** `SETX key [options] VALUE value`: for the text dialect, where a value is the rest of the line. */
+function setOptionsFirst(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  let at = 1;
+  while (at < args.length && !isWord(args[at], 'VALUE')) at += takesArgument(args[at]) ? 2 : 1;
+  if (at >= args.length) return invalid("'SETX' ends in VALUE and the value");
+  if (at !== args.length - 2) return wrongCount('SETX');
+  const [key] = args;
+  const value = args[at + 1];
+  return (
+    checkKeys([key], context) ??
+    checkValue(value, context) ??
+    setWithOptions(key, value, args.slice(1, at), context)
+  );
+}
+
+/** Null: the option is not a condition. */
+function conditionOf(
+  option: Uint8Array,
+  argument: Uint8Array | undefined,
+  context: CommandContext,
+): Condition | Invalid | null {
+  if (isWord(option, 'NX')) return { type: 'absent' };
+  if (isWord(option, 'XX')) return { type: 'present' };
+  if (argument === undefined) return null;
+  if (isWord(option, 'IFEQ')) return checkValue(argument, context) ?? { type: 'value', value: argument };
+  if (!isWord(option, 'IFREV')) return null;
+  const revision = integerIn(argument, 0, Number.MAX_SAFE_INTEGER);
+  return revision === null ? badRevision(argument) : { type: 'revision', revision };
+}
+
+/** Null: the option is not an expiry. */
+function expiryOption(
+  verb: string,
+  option: Uint8Array,
+  argument: Uint8Array | undefined,
+): Expiry | Invalid | null {
+  if (isWord(option, 'KEEPTTL')) return { type: 'keep' };
+  const name = EXPIRY_OPTIONS.find((word) => isWord(option, word));
+  if (name === undefined || argument === undefined) return null;
+  const unit = name.startsWith('P') ? 1 : SECOND;
+  const amount = integerIn(argument, 1, TIME_MS_MAX / unit);
+  if (amount === null) return badTime(verb, argument);
+  return { type: name.endsWith('AT') ? 'at' : 'after', ms: amount * unit };
+}
+
+/** SETEX and PSETEX. */
+function setExpiring(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const [key, time, value] = args;
+  const { bucket } = context;
+  const unit = verb === 'SETEX' ? SECOND : 1;
+  const amount = integerIn(time, 1, TIME_MS_MAX / unit);
+  if (amount === null) return badTime(verb, time);
+  const expiry: Expiry = { type: 'after', ms: amount * unit };
+  return (
+    checkKeys([key], context) ??
+    checkValue(value, context) ??
+    ask({ type: 'set-if', bucket, key, value, condition: ALWAYS, expiry, answer: 'status' })
+  );
+}
+
+/** SETNX and GETSET. */
+function setAnswering(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const [key, value] = args;
+  const { bucket } = context;
+  const answer = verb === 'SETNX' ? 'flag' : 'old';
+  const condition: Condition = verb === 'SETNX' ? { type: 'absent' } : ALWAYS;
+  return (
+    checkKeys([key], context) ??
+    checkValue(value, context) ??
+    ask({ type: 'set-if', bucket, key, value, condition, expiry: NO_EXPIRY, answer })
+  );
+}
+
+/** `GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]` */
+function getExpiring(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, first] = args;
+  let expiry: Expiry = { type: 'keep' };
+  for (let at = 1; at < args.length; at++) {
+    const option = args[at];
+    const next = isWord(option, 'PERSIST') ? NO_EXPIRY : expiryOption('GETEX', option, args[++at]);
+    if (next !== null && isInvalid(next)) return next;
+    if (next === null || next.type === 'keep' || !isWord(option, printable(first).toUpperCase()))
+      return syntaxError('GETEX', option);
+    expiry = next;
+  }
+  return checkKeys([key], context) ?? ask({ type: 'get-expire', bucket: context.bucket, key, expiry });
+}

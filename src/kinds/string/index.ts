@@ -1,0 +1,27 @@
+/** Strings: values that are only bytes, and live in the record of their key. */
+
+import { parseInteger } from '../../kv/integer.ts';
+import { PLAIN } from '../../kv/stored_value.ts';
+import type { Kind } from '../../protocol/entry.ts';
+import { COUNTERS } from './counters.ts';
+import { GET_AND_SET } from './get_and_set.ts';
+import { MANY_KEYS } from './many_keys.ts';
+import { SUBSTRINGS } from './substrings.ts';
+
+/** Redis calls the encoding of a string up to this length `embstr`. */
+const EMBEDDED_BYTES_MAX = 44;
+
+export const STRING = {
+  value: {
+    tag: PLAIN.tag,
+    name: 'string',
+    revision: 0,
+    size: (_keys, _key, found) => found.length,
+    encoding: (found) => {
+      if (parseInteger(found.value) !== null) return 'int';
+      return found.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
+    },
+    copy: () => PLAIN,
+  },
+  entries: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS],
+} satisfies Kind;

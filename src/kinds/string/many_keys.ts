@@ -1,0 +1,106 @@
+/** Commands that read or write the strings of several keys. */
+
+import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { eachKey } from '../../kv/slices.ts';
+import { NEVER, PLAIN } from '../../kv/stored_value.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
+import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
+import { ask } from '../../protocol/command.ts';
+import { ANY, entry, fast, onlyKeys } from '../../protocol/entry.ts';
+import { READS, WRITES } from './categories.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    /** A key of another kind reads as missing. */
+    'get-many': OfKeys;
+  }
+  interface PointWrites {
+    /** `keys[i]` gets `values[i]`. */
+    'set-many': OfKeys & {
+      readonly values: readonly Uint8Array[];
+      readonly condition: 'always' | 'all-absent';
+    };
+  }
+}
+
+const PAIRS = { ...WRITES, keys: 'pairs', args: [2, ANY], parse: parseSetMany } as const;
+
+export const MANY_KEYS = [
+  entry('get-many', {
+    commands: {
+      MGET: {
+        ...fast(READS),
+        help: ['key...', 'The values of keys'],
+        keys: 'all',
+        args: [1, ANY],
+        parse: onlyKeys((keys, bucket) => ask({ type: 'get-many', bucket, keys })),
+      },
+    },
+    is: 'point-read',
+    fields: field.ofKeys,
+    answersValues: true,
+    run: (keys, read) => getMany(keys, read.bucket, read.keys),
+  }),
+  entry('set-many', {
+    commands: {
+      MSET: { ...PAIRS, help: ['key value...', 'Writes keys'] },
+      MSETNX: { ...PAIRS, help: ['key value...', 'Writes keys if none of them is there'] },
+    },
+    is: 'point-write',
+    fields: {
+      ...field.ofKeys,
+      values: field.list(field.bytes),
+      condition: field.oneOf('always', 'all-absent'),
+    },
+    isBlind: ({ condition }) => condition === 'always',
+    run: setMany,
+  }),
+];
+
+function* getMany(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Work<Result> {
+  const items: Result[] = [];
+  let bytes = 0;
+  const refusal = yield* eachKey(keys, names, (key) => {
+    const found = keys.find(bucket, key);
+    bytes += ITEM_BYTES + (found?.length ?? 0);
+    if (bytes > ANSWER_BYTES_MAX) return answerTooLong();
+    items.push(found?.tag !== PLAIN.tag ? NO_VALUE : { type: 'value', value: found.copy() });
+    return null;
+  });
+  return refusal ?? { type: 'list', items };
+}
+
+function parseSetMany(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  if (args.length % 2 !== 0) return wrongCount(verb);
+  const keys = args.filter((_arg, at) => at % 2 === 0);
+  const values = args.filter((_arg, at) => at % 2 === 1);
+  const bad = checkKeys(keys, context);
+  if (bad !== null) return bad;
+  for (const value of values) {
+    const badValue = checkValue(value, context);
+    if (badValue !== null) return badValue;
+  }
+  const condition = verb === 'MSET' ? 'always' : 'all-absent';
+  return ask({ type: 'set-many', bucket: context.bucket, keys, values, condition });
+}
+
+function* setMany(
+  keys: LiveKeys,
+  { bucket, keys: names, values, condition }: RequestOf<'set-many'>,
+): Work<Result> {
+  if (condition === 'all-absent') {
+    const refusal = yield* eachKey(keys, names, (key) => (keys.find(bucket, key) === null ? null : ZERO));
+    if (refusal !== null) return refusal;
+  }
+  yield* eachKey(keys, names, (key, at) => {
+    keys.put(bucket, key, values[at], NEVER);
+    return null;
+  });
+  return condition === 'all-absent' ? ONE : OK;
+}

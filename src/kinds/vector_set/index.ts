@@ -1,0 +1,22 @@
+/** Vector sets, and vector indexes over JSON values. The key of a set holds only the id of its collection (`collection.ts`). */
+import type { Kind } from '../../protocol/entry.ts';
+import { INDEX_COMMANDS } from './index_commands.ts';
+import { VECTOR_SET_TAG } from './records.ts';
+import { VECTORS_REVISION } from './requests.ts';
+import { SET_COMMANDS } from './set_commands.ts';
+import { vectorBytes } from './set_points.ts';
+import { VectorUpkeep } from './upkeep.ts';
+
+export const VECTOR_SET = {
+  value: {
+    tag: VECTOR_SET_TAG,
+    name: 'vectorset',
+    revision: VECTORS_REVISION,
+    size: vectorBytes,
+    encoding: () => 'raw',
+    copy: 'a vector set cannot be copied',
+    catalogue: { indexes: [] },
+    follow: (host) => new VectorUpkeep(host),
+  },
+  entries: [...SET_COMMANDS, ...INDEX_COMMANDS],
+} satisfies Kind;

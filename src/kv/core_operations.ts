@@ -1,0 +1,166 @@
+/** The operations that belong to no kind: transactions, sessions, batches, drops, ticks, feeds, scripts and membership. */
+
+import { OK } from './answers.ts';
+import { applyEdits } from './batch_apply.ts';
+import { eraseBuckets } from './erase.ts';
+import { pruneExpiryIndex } from './expiry_index.ts';
+import * as field from './field_codecs.ts';
+import { ChangeKind } from './journal.ts';
+import { bucketPrefix, bucketRange, storeKey, userRange } from './key_space.ts';
+import type { Applying, Operation } from './operation.ts';
+import {
+  answersValues,
+  isOnceWrite,
+  isPoint,
+  isStep,
+  operation,
+  revisionNeeded,
+  runWrite,
+} from './operation.ts';
+import type { Guard, Request } from './request.ts';
+import { editsField, nested } from './request_codec.ts';
+import type { Result } from './result.ts';
+import { closeSession, openSession, writeOnce } from './sessions.ts';
+import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './sweep.ts';
+import { runTransaction } from './transaction.ts';
+import type { Work } from './work.ts';
+
+const guards = field.list(
+  field.union<Guard>(
+    {
+      value: { ...field.ofKey, is: field.oneOf('=', '!='), value: field.bytes },
+      revision: { ...field.ofKey, is: field.oneOf('=', '!=', '<', '>'), revision: field.number },
+    },
+    'guard',
+  ),
+);
+export const pointsField = field.list(nested(isPoint, 'a transaction'));
+const owner = field.optional(field.text);
+const cursor: field.Codec<{ readonly cursor: number; readonly key: Uint8Array }> = {
+  encode: ({ cursor, key }) => [cursor, key],
+  decode: (raw) => {
+    const [cursor, key] = field.decodeList(raw);
+    return { cursor: field.decodeNumber(cursor), key: field.decodeBytes(key) };
+  },
+};
+
+export const CORE_OPERATIONS: readonly Operation[] = [
+  operation('transaction', {
+    is: 'large-write',
+    fields: { guards, success: pointsField, failure: pointsField },
+    revision: ({ success, failure }) => Math.max(highestRevision(success), highestRevision(failure)),
+    answersValues: true,
+    apply: ({ keys }, transaction) => runTransaction(keys, transaction),
+  }),
+  operation('drop-bucket', {
+    is: 'large-write',
+    fields: { bucket: field.text },
+    apply: (applying, { bucket }) => drop(applying, bucket),
+  }),
+  operation('drop-all', {
+    is: 'large-write',
+    fields: {},
+    revision: 4,
+    apply: (applying) => {
+      const { store, keys, journal } = applying;
+      if (applying.isErasing) {
+        eraseBuckets(store, keys, null);
+        journal.add(keys.revision, ChangeKind.Drop, userRange.gte);
+      } else for (const bucket of storedBuckets(store)) drop(applying, bucket);
+      return OK;
+    },
+  }),
+  operation('session-open', {
+    is: 'other-write',
+    fields: { idleMs: field.number, owner },
+    apply: ({ keys }, write) => openSession(keys, write.idleMs, write.owner),
+  }),
+  operation('session-close', {
+    is: 'other-write',
+    fields: { session: field.number, owner },
+    apply: ({ keys }, write) => closeSession(keys, write.session, write.owner),
+  }),
+  operation('session-write', {
+    is: 'other-write',
+    fields: { session: field.number, number: field.number, write: nested(isOnceWrite, 'a session'), owner },
+    revision: ({ write }) => revisionNeeded(write),
+    answersValues: ({ write }) => answersValues(write),
+    apply: (applying, write) => writeOnce(applying.keys, write, (once) => runWrite(applying, once)),
+  }),
+  operation('delete-range', {
+    is: 'other-write',
+    fields: { bucket: field.text, from: field.bytes, to: field.bytesOrNull },
+    apply: (applying, { bucket, from, to }) => {
+      const end = to === null ? bucketRange(bucket).lt : storeKey(bucket, to);
+      applying.store.deleteRange(storeKey(bucket, from), end);
+      applying.restartJournal();
+      return OK;
+    },
+  }),
+  operation('batch', {
+    is: 'other-write',
+    fields: { edits: editsField },
+    apply: ({ keys }, { edits }) => {
+      applyEdits(keys, edits);
+      return OK;
+    },
+  }),
+  operation('tick', {
+    is: 'other-write',
+    fields: { pruneFrom: field.optional(field.bytes) },
+    *apply({ store, keys, isErasing }, { pruneFrom }): Work<Result> {
+      const prunes = isErasing && pruneFrom !== undefined;
+      const result: Result = prunes ? { type: 'value', value: pruneExpiryIndex(store, keys, pruneFrom) } : OK;
+      sweep(store, keys, isErasing ? SWEPT_BYTES_PER_KEY : undefined);
+      for (const follower of store.followers) yield* follower.catchUp();
+      return result;
+    },
+  }),
+  // The state machine answers a feed from its journal, and the replica executes the requests below.
+  operation('feed', {
+    is: 'key-scan',
+    fields: {
+      bucket: field.text,
+      since: field.numberOrNull,
+      prefix: field.bytes,
+      limit: field.number,
+      visible: field.patterns,
+    },
+  }),
+  operation('script', {
+    is: 'evaluated',
+    fields: {
+      ...field.ofKeys,
+      source: field.bytes,
+      args: field.list(field.bytes),
+      mode: field.oneOf('read', 'write'),
+      rules: field.optional(field.list(field.text)),
+      user: field.optional(field.text),
+      cursors: field.optional(field.list(cursor)),
+    },
+    revision: 4,
+    answersValues: true,
+  }),
+  operation('program', {
+    is: 'evaluated',
+    fields: { guards, steps: field.list(nested(isStep, 'a program')) },
+    revision: ({ steps }) => Math.max(4, highestRevision(steps)),
+    answersValues: true,
+  }),
+  operation('member-list', { is: 'administration', fields: {} }),
+  operation('member-add', { is: 'administration', fields: { address: field.text, identity: field.number } }),
+  operation('member-remove', { is: 'administration', fields: { id: field.number } }),
+  operation('member-promote', { is: 'administration', fields: { id: field.number } }),
+  operation('member-transfer', { is: 'administration', fields: { id: field.number } }),
+];
+
+function highestRevision(parts: readonly Request[]): number {
+  return parts.reduce((highest, part) => Math.max(highest, revisionNeeded(part)), 0);
+}
+
+function drop({ store, keys, journal, isErasing }: Applying, bucket: string): Result {
+  if (isErasing) eraseBuckets(store, keys, bucket);
+  else dropBucket(keys, bucket);
+  journal.add(keys.revision, ChangeKind.Drop, bucketPrefix(bucket));
+  return OK;
+}

@@ -1,0 +1,90 @@
+/**
+ * The questions that generic code asks about a stored value of any kind. The first byte of the value holds the kind's tag
+ * (`stored_value.ts`). `kinds/index.ts` installs the kinds when it is loaded.
+ */
+
+import { assert } from '../base/assert.ts';
+import { CorruptionError } from '../base/errors.ts';
+import type { KeyValueStore } from './key_value_store.ts';
+import type { Catalogue, LiveKeys, MachineState } from './live_keys.ts';
+import type { OfKey } from './request.ts';
+import type { Head, StoredValue } from './stored_value.ts';
+import { TAG_MAX } from './stored_value.ts';
+import type { Work } from './work.ts';
+
+export interface ValueKind {
+  /** Stored with each value, from 0 to `TAG_MAX`. Never reuse a tag. */
+  readonly tag: number;
+  /** The answer of TYPE. */
+  readonly name: string;
+  /** The first peer revision whose nodes know the kind. */
+  readonly revision: number;
+  /** The bytes that MEMORY USAGE reports, without those of the key. */
+  size(keys: LiveKeys, key: OfKey, found: StoredValue): number;
+  /** The answer of OBJECT ENCODING. */
+  encoding(found: StoredValue): string;
+  /** For COPY: duplicates the members, if any, and returns the head of the copy. A string is the error that COPY answers instead. */
+  readonly copy: ((keys: LiveKeys, found: StoredValue) => Head) | string;
+  /** The initial values of the fields that the kind adds to `Catalogue`. */
+  readonly catalogue?: Partial<Catalogue>;
+  /** Only for a kind that needs more than having its members deleted with their key. Called once for each state machine. */
+  readonly follow?: (host: FollowerHost) => Follower;
+}
+
+/** Keeps a kind's own records consistent with the keys, within the entry that changes those. See `upkeep.ts`. */
+export interface Follower {
+  /** Whether `settle` must see a write of this user key. Called for every write, so it must be cheap. */
+  watches(key: Uint8Array): boolean;
+  /** A record outside the user keys was written. */
+  onRecordWritten(key: Uint8Array): void;
+  /** A key has stopped holding this collection of the follower's kind. Another key may hold it now. */
+  onReleased(collection: number): void;
+  /** All keys of the bucket (null: of all buckets) were erased by a range tombstone. */
+  onErased(bucket: string | null): void;
+  /**
+   * Ends an entry. The follower frees its own collections.
+   * @param held The collections that the written keys hold. The follower adds those that it has dealt with.
+   */
+  settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void>;
+  /** Forgets what it has noted during the previous entry. */
+  reset(): void;
+  /** Whether `catchUp` has work. */
+  readonly hasBacklog: boolean;
+  /** Does a bounded part of the backlog. Each tick calls it. */
+  catchUp(): Work<void>;
+}
+
+/** The store as a follower sees it. */
+export interface FollowerHost extends KeyValueStore {
+  readonly state: MachineState;
+  /** Set it to have `settle` called when the entry ends. */
+  needsSettling: boolean;
+  updateCatalogue(change: Partial<Catalogue>): void;
+  /** Reports a changed or freed collection to the derived indexes. */
+  onCollectionChanged(collection: number): void;
+}
+
+const KINDS: ValueKind[] = [];
+
+export function installValueKind(kind: ValueKind): void {
+  const { tag, name } = kind;
+  assert(tag >= 0 && tag <= TAG_MAX, 'the tag of a kind fits into the first byte of a value', { tag });
+  assert(
+    !KINDS.some((other) => other.tag === tag || other.name === name),
+    'each kind has its own tag and name',
+    { tag, name },
+  );
+  KINDS.push(kind);
+}
+
+export function valueKinds(): readonly ValueKind[] {
+  assert(KINDS.length > 0, 'the program has imported kinds/index.ts');
+  return KINDS;
+}
+
+/** @throws CorruptionError when no kind has the value's tag. */
+export function kindOfValue({ tag }: Head): ValueKind {
+  const kind = valueKinds().find((known) => known.tag === tag);
+  if (kind === undefined) throw new CorruptionError('a stored value', 0, `it has the unknown kind ${tag}`);
+  return kind;
+}

@@ -1,0 +1,243 @@
+/**
+ * An operation is all that generic code knows about one type of request: its fields in the log and between nodes, its traits, and
+ * how to execute it. Operations are defined next to their commands, and `kinds/index.ts` installs them when it is loaded. The
+ * table is one for the process, as the log format is.
+ */
+
+import { assert } from '../base/assert.ts';
+import type { FieldCodecs, FieldList } from './field_codecs.ts';
+import { fieldList } from './field_codecs.ts';
+import type { Journal } from './journal.ts';
+import type { KeyValueStore } from './key_value_store.ts';
+import type { LiveKeys, MachineState } from './live_keys.ts';
+import { wrongTypeResult } from './live_keys.ts';
+import type { SteppedRead } from './long_reads.ts';
+import type { Reading, Steps } from './reading.ts';
+import type {
+  Administration,
+  CollectionScan,
+  Evaluated,
+  KeyScan,
+  LargeWrite,
+  LongRead,
+  OfKey,
+  OnceWrite,
+  Point,
+  PointRead,
+  PointWrite,
+  Request,
+  RequestOf,
+  Script,
+  Step,
+  Write,
+} from './request.ts';
+import type { Result } from './result.ts';
+import type { ResultOrWork } from './slices.ts';
+import { isWork } from './slices.ts';
+import type { Upkeep } from './upkeep.ts';
+import type { Work } from './work.ts';
+
+/** The parts of the state machine that a write of many keys works with. */
+export interface Applying {
+  readonly keys: LiveKeys;
+  readonly store: Upkeep;
+  readonly journal: Journal;
+  /** The entry is an erasing one: see `write_codec.ts`. */
+  readonly isErasing: boolean;
+  /** Makes all feeds start over, after a change whose keys the journal cannot list. */
+  restartJournal(): void;
+}
+
+/** The state that a scan of keys reads. */
+export interface Scanning {
+  readonly store: KeyValueStore;
+  readonly state: MachineState;
+}
+
+/** A point request must decide before it writes, so that an error leaves nothing written. It may throw `WrongType`. */
+export type Execution<R> = R extends PointRead
+  ? { readonly is: 'point-read'; run(keys: LiveKeys, read: R): ResultOrWork }
+  : R extends PointWrite
+    ? { readonly is: 'point-write'; run(keys: LiveKeys, write: R): ResultOrWork }
+    : R extends Write
+      ? {
+          readonly is: R extends LargeWrite ? 'large-write' : 'other-write';
+          apply(applying: Applying, write: R): ResultOrWork;
+        }
+      : R extends CollectionScan
+        ? { readonly is: 'collection-scan'; scan(reading: Reading, read: R): Steps<Result> }
+        : R extends Exclude<KeyScan, { type: 'feed' }>
+          ? { readonly is: 'key-scan'; start(scanning: Scanning, read: R): SteppedRead }
+          : {
+              readonly is: R extends KeyScan
+                ? 'key-scan'
+                : R extends Evaluated
+                  ? 'evaluated'
+                  : 'administration';
+            };
+
+export interface Traits<R> {
+  /** The first peer revision that understands the request. */
+  readonly revision?: number | ((request: R) => number);
+  /** The answer may be as long as a value, or longer. */
+  readonly answersValues?: boolean | ((request: R) => boolean);
+  /** The keys that the request names, if they are not just its `key` or `keys`. */
+  readonly keys?: (request: R) => OfKey[];
+  /** The write only reads its first key, so that key needs no write permission. */
+  readonly onlyReadsFirstKey?: boolean;
+  /** The answer reveals nothing about stored data, so the write needs no read permission. */
+  readonly isBlind?: (request: R) => boolean;
+  /** The answer counts keys that a user may not see, so the read needs permission for all keys. */
+  readonly countsAllKeys?: boolean;
+  /** Bytes of the value that the request rewrites or parses as a whole: see `TRANSACTION_VALUE_BYTES_MAX`. */
+  readonly wholeValueBytes?: (keys: LiveKeys, request: R) => number;
+  /** The read parses the value, which costs much more than copying it. */
+  readonly parsesValue?: boolean;
+  /** In a script the scan must not pause, because it uses working memory that all such scans share. */
+  readonly cannotPause?: boolean;
+  /** Its name in error messages, if that is not its type. */
+  readonly label?: string;
+}
+
+/** The order of `fields` is their order in the log and between nodes. Optional fields come last. */
+export type OperationSpec<R> = { readonly fields: FieldCodecs<R> } & Traits<R> & Execution<R>;
+
+const DEFAULTS = {
+  is: 'administration' as Execution<Request>['is'],
+  revision: 0 as Required<Traits<Request>>['revision'],
+  answersValues: false as Required<Traits<Request>>['answersValues'],
+  keys: (request: Point | Script): OfKey[] =>
+    'keys' in request ? request.keys.map((key) => ({ bucket: request.bucket, key })) : [request],
+  onlyReadsFirstKey: false,
+  isBlind: (_point: Point): boolean => false,
+  countsAllKeys: false,
+  wholeValueBytes: (_keys: LiveKeys, _point: Point): number => 0,
+  parsesValue: false,
+  cannotPause: false,
+  run: wrongClass as (keys: LiveKeys, point: Point) => ResultOrWork,
+  apply: wrongClass as (applying: Applying, write: Write) => ResultOrWork,
+  scan: wrongClass as (reading: Reading, read: CollectionScan) => Steps<Result>,
+  start: wrongClass as (scanning: Scanning, read: KeyScan) => SteppedRead,
+};
+
+function wrongClass(_context: unknown, { type }: Request): never {
+  throw new TypeError(`the request '${type}' cannot be executed this way`);
+}
+
+export type Operation = Readonly<
+  typeof DEFAULTS & { type: Request['type']; label: string; fields: FieldList }
+>;
+
+/** Fills in the defaults. All operations get one shape, since each request looks several traits up. */
+export function operation<Type extends Request['type']>(
+  type: Type,
+  spec: OperationSpec<RequestOf<Type>>,
+): Operation {
+  const traits: object = spec;
+  return { type, label: type, ...DEFAULTS, ...traits, fields: fieldList(spec.fields) };
+}
+
+const OPERATIONS = new Map<unknown, Operation>();
+
+export function installOperation(added: Operation): void {
+  assert(!OPERATIONS.has(added.type), 'each request type has one operation', { type: added.type });
+  OPERATIONS.set(added.type, added);
+}
+
+/** For a type that comes from outside the process. Undefined: there is no such operation. */
+export function findOperation(type: unknown): Operation | undefined {
+  assert(OPERATIONS.size > 0, 'the program has imported kinds/index.ts');
+  return OPERATIONS.get(type);
+}
+
+export function operationOf({ type }: Request): Operation {
+  const found = OPERATIONS.get(type);
+  if (found === undefined) throw new TypeError(`no operation '${type}' is installed: import kinds/index.ts`);
+  return found;
+}
+
+export function isRequestType(type: string): type is Request['type'] {
+  return findOperation(type) !== undefined;
+}
+
+/** Whether the request may change something, so that its outcome is unknown if the answer is lost. */
+export function isWrite(request: Request): request is Write | Administration | Evaluated {
+  const { is } = operationOf(request);
+  return is !== 'point-read' && is !== 'key-scan' && is !== 'collection-scan';
+}
+
+export function isAdministration(request: Request): request is Administration {
+  return operationOf(request).is === 'administration';
+}
+
+export function isLongRead(request: Request): request is LongRead {
+  const { is } = operationOf(request);
+  return is === 'key-scan' || is === 'collection-scan';
+}
+
+export function isCollectionScan(request: Request): request is CollectionScan {
+  return operationOf(request).is === 'collection-scan';
+}
+
+export function isPoint(request: Request): request is Point {
+  const { is } = operationOf(request);
+  return is === 'point-read' || is === 'point-write';
+}
+
+export function isPointWrite(request: Request): request is PointWrite {
+  return operationOf(request).is === 'point-write';
+}
+
+export function isOnceWrite(request: Request): request is OnceWrite {
+  const { is } = operationOf(request);
+  return is === 'point-write' || is === 'large-write';
+}
+
+export function isStep(request: Request): request is Step {
+  // A scan without a key reads an index. Indexes are updated when an entry ends, so the scan would miss the earlier steps.
+  if (isCollectionScan(request)) return 'key' in request;
+  if (isLongRead(request)) return request.type !== 'feed';
+  return isPoint(request) || request.type === 'script' || request.type === 'drop-bucket';
+}
+
+/** Whether the answer may be as long as a value, or longer. */
+export function answersValues(request: Request): boolean {
+  const trait = operationOf(request).answersValues;
+  return typeof trait === 'boolean' ? trait : trait(request);
+}
+
+/** A node with a lower peer revision would refuse the request, or ignore a part of it. */
+export function revisionNeeded(request: Request): number {
+  const { revision } = operationOf(request);
+  const hasLaterField =
+    'visible' in request || 'buckets' in request || 'match' in request || 'owner' in request;
+  return Math.max(hasLaterField ? 4 : 0, typeof revision === 'number' ? revision : revision(request));
+}
+
+/** All keys that a request names. */
+export function keysOf(request: Point | Script): OfKey[] {
+  return operationOf(request).keys(request);
+}
+
+/** The most items that the answer to a scan can have. */
+export function itemsAsked(scan: CollectionScan): number {
+  if ('limit' in scan) return scan.limit;
+  return 'count' in scan ? Math.abs(scan.count ?? 1) : 1;
+}
+
+/** Executes a point request. @throws CorruptionError, DiskError: a replica that cannot read a key must not continue. */
+export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
+  try {
+    return operationOf(point).run(keys, point);
+  } catch (error) {
+    return wrongTypeResult(error);
+  }
+}
+
+/** Executes any write. @throws as `runPoint` */
+export function* runWrite(applying: Applying, write: Write): Work<Result> {
+  const started = isPointWrite(write)
+    ? runPoint(applying.keys, write)
+    : operationOf(write).apply(applying, write);
+  return isWork(started) ? yield* started : started;
+}

@@ -1,0 +1,133 @@
+/** Runs a long read, written as a generator, in steps. All steps see the store as it was when the read began. */
+import type { Outcome } from '../base/errors.ts';
+import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './key_value_store.ts';
+import { LiveKeys, type MachineState } from './live_keys.ts';
+import type { Work } from './work.ts';
+
+/** A read as a generator. It yields to end the current step. */
+export type Steps<T> = Generator<void, T, void>;
+
+/** Indexes that follow the collections in the background. They are derived state and can be rebuilt from the store. */
+export interface DerivedIndexes {
+  /** The collection has changed or was freed. */
+  wake(collection: number): void;
+  /** A raft snapshot has replaced the store. */
+  reload(): void;
+}
+
+/** The nanoseconds that a record of a step's allowance stands for. */
+const RECORD_WORK = 400;
+const SKIPPED_AT_ONCE = 256;
+
+export class Reading {
+  readonly view: PinnedView;
+  readonly keys: LiveKeys;
+  readonly indexes: DerivedIndexes | null;
+  /** False in a script or transaction, which waits for no worker. */
+  readonly mayWait: boolean;
+  /** Nanoseconds left in this step. */
+  allowance = 0;
+  /** While a worker is waited for: called when it has answered. */
+  onAnswer: (() => void) | null = null;
+
+  constructor(store: KeyValueStore, state: MachineState, indexes: DerivedIndexes | null) {
+    const view = store.pin?.() ?? {
+      get: (key) => store.get(key),
+      iterator: (range) => store.iterator(range),
+      release: () => {},
+    };
+    this.view = view;
+    this.mayWait = store.pin !== undefined;
+    this.indexes = indexes;
+    this.keys = new LiveKeys(
+      { get: (key) => view.get(key), put: refuse, delete: refuse },
+      { ...state, drops: new Map(state.drops) },
+    );
+  }
+
+  /** True: the read has to pause. Bytes from the store do not outlast that. */
+  spend(work: number): boolean {
+    this.allowance -= work;
+    return this.allowance < 0;
+  }
+
+  /** `start` calls back later. */
+  *wait<T>(start: (done: (outcome: Outcome<T>) => void) => void): Steps<Outcome<T>> {
+    let answer: Outcome<T> | null = null;
+    this.onAnswer = () => {};
+    start((outcome) => {
+      const { onAnswer } = this;
+      answer = outcome;
+      this.onAnswer = null;
+      onAnswer?.();
+    });
+    while (answer === null) yield;
+    return answer;
+  }
+
+  /** Runs work at the read's cost. */
+  *run<T>(work: Work<T>): Steps<T> {
+    for (;;) {
+      const next = work.next();
+      if (next.done === true) return next.value;
+      if (next.value === 'wait' || this.spend(1000 * next.value)) yield;
+    }
+  }
+
+  /** A visit that takes long returns its remaining steps. */
+  *each(range: KeyRange, visit: (at: KeyValueIterator) => 'more' | 'end' | Steps<unknown>): Steps<void> {
+    const iterator = this.view.iterator(range);
+    try {
+      for (;;) {
+        const before = iterator.records;
+        const next = iterator.nextWithin(SKIPPED_AT_ONCE);
+        const visited = next === 'key' ? visit(iterator) : next;
+        if (visited === 'end') return;
+        if (visited !== 'more') yield* visited;
+        if (this.spend(RECORD_WORK * (iterator.records - before))) yield;
+      }
+    } finally {
+      iterator.close();
+    }
+  }
+}
+
+/** A `SteppedRead` of any outcome. */
+export class SteppedReading<T> {
+  readonly #reading: Reading;
+  readonly #steps: Steps<T | null>;
+
+  constructor(reading: Reading, steps: Steps<T>) {
+    this.#reading = reading;
+    this.#steps = steps;
+  }
+
+  step(records: number): T | null {
+    const reading = this.#reading;
+    // In a script a debt counts against the limit on scans.
+    reading.allowance = (reading.mayWait ? 0 : reading.allowance) + records * RECORD_WORK;
+    if (reading.allowance < 0) return null;
+    let next: IteratorResult<void, T | null> | null = null;
+    try {
+      next = this.#steps.next();
+      return next.done === true ? next.value : null;
+    } finally {
+      if (next?.done !== false) reading.view.release();
+    }
+  }
+
+  waits(resume: () => void): boolean {
+    if (this.#reading.onAnswer === null) return false;
+    this.#reading.onAnswer = resume;
+    return true;
+  }
+
+  cancel(): void {
+    this.#steps.return(null);
+    this.#reading.view.release();
+  }
+}
+
+function refuse(): never {
+  throw new TypeError('a read writes nothing');
+}

@@ -1,0 +1,62 @@
+/**
+ * The cursor of SCAN. It is the key to continue at, as a decimal number, because Redis clients expect a number: the byte 01 and
+ * the key's bytes, read as one big integer. So a scan keeps no state on the server, and can continue at any node or after a restart.
+ *
+ * Redis clients also assume that the number fits a double. So in RESP a node remembers a long key, and returns a short number for it.
+ */
+import type { CommandContext } from './command.ts';
+
+const CURSOR_MARK = '01';
+/** Keys up to this length make cursors below 2^53. */
+export const RESP_KEY_BYTES = 6;
+/** Keys up to this length make cursors of at most 14 digits, which is as many as Lua prints. */
+export const SCRIPT_KEY_BYTES = 5;
+/** The numbers from this one to twice this one stand for remembered keys. No key encodes to such a number. */
+export const REMEMBERED_CURSORS = 2n ** 52n;
+/** The first number of a remembered key in a script. These numbers have 14 digits. */
+export const SCRIPT_CURSORS = 2n ** 45n;
+/** The first number of a remembered key at nodes of earlier versions. */
+const EARLIER_CURSORS = 2n ** 62n;
+/** Decimal digits that a byte takes, rounded up. */
+const DIGITS_PER_BYTE = 2.5;
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+export function unknownCursor(cursor: bigint): string {
+  return `cursor ${cursor} is not known here: begin the scan again`;
+}
+
+/**
+ * `0` stands for the beginning and the end.
+ * @param remember Gives a number to a key of more than `keyBytesMax`; null: any length will do.
+ */
+export function formatCursor(
+  next: Uint8Array | null,
+  remember: ((key: Uint8Array) => bigint) | null,
+  keyBytesMax = RESP_KEY_BYTES,
+): string {
+  if (next === null) return '0';
+  if (remember !== null && next.length > keyBytesMax) return remember(next).toString();
+  let hex = CURSOR_MARK;
+  for (const byte of next) hex += byte.toString(16).padStart(2, '0');
+  return BigInt(`0x${hex}`).toString();
+}
+
+/** Returns the key, or the number under which a node remembers it. Null: the text is no cursor. */
+export function parseCursor(text: Uint8Array, context: CommandContext): Uint8Array | bigint | null {
+  const digitsMax = (context.keyBytes + 1) * DIGITS_PER_BYTE;
+  if (text.length === 0 || text.length > digitsMax) return null;
+  let digits = '';
+  for (const byte of text) {
+    if (byte < 0x30 || byte > 0x39) return null;
+    digits += String.fromCharCode(byte);
+  }
+  if (digits === '0') return EMPTY;
+  const number = BigInt(digits);
+  if ([REMEMBERED_CURSORS, SCRIPT_CURSORS, EARLIER_CURSORS].some((first) => number / first === 1n))
+    return number;
+  const hex = number.toString(16);
+  if (hex.length % 2 === 0 || hex[0] !== '1') return null;
+  return Uint8Array.from({ length: (hex.length - 1) / 2 }, (_none, at) =>
+    Number.parseInt(hex.slice(1 + 2 * at, 3 + 2 * at), 16),
+  );
+}
