@@ -85,7 +85,7 @@ function expectSame({ rig }: Pick<Group, 'rig'>): void {
 }
 
 /** Runs until the node knows that it has diverged. */
-function writeUntilOdd(rig: ServerRig, id: number): void {
+function writeUntilDiverged(rig: ServerRig, id: number): void {
   const client = rig.connect(rig.leader());
   for (let n = 0; n < 2 * WINDOW; n++) {
     client.send('INCR counter\r\n');
@@ -132,7 +132,7 @@ function lagging(limits: Partial<SnapshotLimits> = {}): Lagging {
 }
 
 /** Reproduces the files of a node that has detected its own divergence. */
-function writeOdd(rig: ServerRig, id: number, sources: readonly number[]): void {
+function markDiverged(rig: ServerRig, id: number, sources: readonly number[]): void {
   const { disk, process } = rig.machine(id);
   const file = disk.attach(process).create('/data/odd');
   file.append(writeFrame(Uint8Array.of(sources.length, ...sources)));
@@ -271,7 +271,7 @@ describe('a diverged node', () => {
     const { rig, leader, follower, third } = group();
     write(rig, 10);
     falsify(rig, follower);
-    writeUntilOdd(rig, follower);
+    writeUntilDiverged(rig, follower);
     const applied = info(rig, follower, 'applied_index');
     // No node is left to fetch from.
     rig.kill(leader);
@@ -312,7 +312,7 @@ describe('a diverged node', () => {
     // It fetches from the first node of the majority.
     for (const odd of [1, 2]) {
       rig.kill(odd);
-      writeOdd(rig, odd, [3, 4, 5]);
+      markDiverged(rig, odd, [3, 4, 5]);
       rig.boot(odd);
       rig.run(3000);
     }
@@ -332,7 +332,7 @@ describe('a diverged node', () => {
     write(rig, 10);
     falsify(rig, follower);
     makeDurable(rig, leader, follower);
-    writeUntilOdd(rig, follower);
+    writeUntilDiverged(rig, follower);
     rig.kill(leader);
     rig.kill(third);
     rig.run(1000);
@@ -353,7 +353,7 @@ describe('a diverged node', () => {
 
   it('does not wait for a snapshot from a leader that is down', () => {
     const { rig, id, leader, others, source } = lagging();
-    writeOdd(rig, id, [leader, source]);
+    markDiverged(rig, id, [leader, source]);
     rig.boot(id);
     // Part of the state has arrived.
     for (let ms = 0; ms < 500 && !rig.machine(id).disk.files().includes('/data/snapshot'); ms++) rig.run(1);
@@ -372,7 +372,7 @@ describe('a diverged node', () => {
 
   it('fetches only from nodes of the majority, even when its own state is unreadable', () => {
     const { rig, id, leader, source } = lagging();
-    writeOdd(rig, id, [source]);
+    markDiverged(rig, id, [source]);
     const { disk } = rig.machine(id);
     for (const path of disk.files()) {
       if (path.includes('/table-')) for (let at = 0; at < disk.sizeOf(path); at += 8) disk.flipByte(path, at);

@@ -368,9 +368,9 @@ describe('a response', () => {
 
 describe('an acceptor', () => {
   /** Feeds these bytes to an acceptor. Returns what it writes, and how it closes the connection. */
-  function told(...pieces: Uint8Array[]): { frames: PeerFrame[]; handed: number[]; end: string } {
+  function feedAcceptor(...pieces: Uint8Array[]): { frames: PeerFrame[]; delivered: number[]; end: string } {
     const reader = new FrameReader(1024);
-    const handed: number[] = [];
+    const delivered: number[] = [];
     const ends: string[] = [];
     const scheduler = new Scheduler();
     const process = new SimProcess('node2', scheduler);
@@ -399,7 +399,7 @@ describe('an acceptor', () => {
       logger: silentLogger,
       onHeard: () => {},
       onFrame: (_from, frame) => {
-        if (frame.kind === 'request') handed.push(frame.id);
+        if (frame.kind === 'request') delivered.push(frame.id);
       },
       answerByLink: () => {},
       onClose: () => {},
@@ -410,14 +410,14 @@ describe('an acceptor', () => {
     acceptor.onData(encodePeerFrame(request(1, 2 ** 40)));
     const frames: PeerFrame[] = [];
     for (let body = reader.next(); body !== null; body = reader.next()) frames.push(decodePeerFrame(body));
-    return { frames, handed, end: ends[0] };
+    return { frames, delivered, end: ends[0] };
   }
 
   const OPENING = concatBytes([PREAMBLE, encodePeerFrame(HELLO)]);
 
   it('sends the goodbye last, and reads nothing after it', () => {
     const half = encodePeerFrame(request(1, 6));
-    const { frames, handed, end } = told(
+    const { frames, delivered, end } = feedAcceptor(
       OPENING,
       encodePeerFrame(request(1, 5)),
       encodePeerFrame({ kind: 'ping' }),
@@ -427,29 +427,29 @@ describe('an acceptor', () => {
       { kind: 'pong', revision: PEER_REVISION },
       { kind: 'goodbye', lastRead: new Map([[1, 5]]) },
     ]);
-    expect(handed).toEqual([5]);
+    expect(delivered).toEqual([5]);
     expect(end).toBe('in order');
   });
 
   it('reports no requests read if it received no hello', () => {
-    expect(told(PREAMBLE).frames).toEqual([{ kind: 'goodbye', lastRead: new Map() }]);
+    expect(feedAcceptor(PREAMBLE).frames).toEqual([{ kind: 'goodbye', lastRead: new Map() }]);
   });
 
   it('sends no goodbye before the preamble is complete', () => {
-    expect(told(PREAMBLE.subarray(0, 4)).frames).toEqual([]);
-    expect(told(new Uint8Array([0, 1, 2, 3, 4, 5])).frames).toEqual([]);
+    expect(feedAcceptor(PREAMBLE.subarray(0, 4)).frames).toEqual([]);
+    expect(feedAcceptor(new Uint8Array([0, 1, 2, 3, 4, 5])).frames).toEqual([]);
   });
 
   it('closes a connection whose request ids do not ascend', () => {
     for (const second of [4, 5]) {
-      const { frames, handed, end } = told(
+      const { frames, delivered, end } = feedAcceptor(
         OPENING,
         encodePeerFrame(request(1, 5)),
         encodePeerFrame(request(2, 1)),
         encodePeerFrame(request(1, second)),
       );
       expect(frames).toEqual([]);
-      expect(handed).toEqual([5, 1]);
+      expect(delivered).toEqual([5, 1]);
       expect(end).toBe('at once');
     }
   });

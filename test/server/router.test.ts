@@ -314,13 +314,13 @@ describe('a run', () => {
 
   it('fails with the reason of the last refusal when no node accepts it in time', () => {
     const bench = new Bench();
-    const told: Result[] = [];
-    bench.router.route(RUN, (results) => told.push(...results));
+    const received: Result[] = [];
+    bench.router.route(RUN, (results) => received.push(...results));
     for (let ms = 0; ms < 3100; ms += 50) {
       for (const id of bench.takeSent(2)) bench.answer(2, id, LEADER_OUT_OF_SPACE);
       bench.run(50);
     }
-    expect(told).toEqual(RUN.map(() => LEADER_OUT_OF_SPACE));
+    expect(received).toEqual(RUN.map(() => LEADER_OUT_OF_SPACE));
   });
 
   it('from a node too old for runs is answered in the old format', () => {
@@ -431,13 +431,13 @@ describe('a router that stops', () => {
     const bench = new Bench();
     bench.here = [];
     bench.leader = 1;
-    const told: Result[] = [];
-    for (let n = 0; n < 2; n++) bench.router.route([READ], ([result]) => told.push(result));
+    const received: Result[] = [];
+    for (let n = 0; n < 2; n++) bench.router.route([READ], ([result]) => received.push(result));
     const [first, second] = bench.here.splice(0);
     bench.router.stop();
     first({ results: [], refusal: errorResult('unavailable', 'this node does not lead') });
     second({ results: [COUNT], refusal: null });
-    expect(told).toEqual([STOPPING, COUNT]);
+    expect(received).toEqual([STOPPING, COUNT]);
   });
 });
 

@@ -1,4 +1,4 @@
-/** The node's ports. Accepts connections, and tells peers from clients, and the clients' protocols apart, by the first byte. */
+/** The node's ports. The first byte of a connection selects the peer protocol or a client codec. */
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -15,7 +15,6 @@ import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from '../peers
 import type { Peers } from '../peers/peers.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from '../security.ts';
 import { Session } from '../session/session.ts';
-import { NewConnection } from './new_connection.ts';
 import { StrangerWatch } from './stranger_watch.ts';
 
 /** At shutdown, a client that was active this recently is expected to send another request. */
@@ -36,6 +35,8 @@ export class Listeners {
   readonly #strangers: StrangerWatch;
   /** The first one listens on the node's own address. */
   readonly #listeners: Listener[] = [];
+  /** The accept time of each connection that has sent nothing yet, by its temporary handler. */
+  readonly #silentSinceMs = new WeakMap<ConnectionHandler, number>();
   #isStopped = false;
 
   constructor(parts: ListenersOptions) {
@@ -70,10 +71,10 @@ export class Listeners {
 
   /** Whether a client that was active around `sinceMs` has sent no request since. */
   expectsRequests(sinceMs: number): boolean {
-    return [...this.#node.connections].some(
-      ({ handler }) =>
-        (handler instanceof Session || handler instanceof NewConnection) &&
-        handler.isExpected(sinceMs, BUSY_MS),
+    return [...this.#node.connections].some(({ handler }) =>
+      handler instanceof Session
+        ? handler.isExpected(sinceMs, BUSY_MS)
+        : (this.#silentSinceMs.get(handler) ?? Number.NEGATIVE_INFINITY) >= sinceMs - BUSY_MS,
     );
   }
 
@@ -128,14 +129,20 @@ export class Listeners {
       connection.destroy();
       return;
     }
-    connection.handler = new NewConnection(connection, {
-      acceptedAtMs: options.clock.monotonicMs(),
-      handlerFor: (firstByte) =>
-        firstByte === PREAMBLE[0]
-          ? this.#acceptPeer(connection, security)
-          : this.#acceptClient(connection, firstByte, security),
+    const handler: ConnectionHandler = {
+      onData: (bytes) => {
+        if (bytes.length === 0) return;
+        connection.handler =
+          bytes[0] === PREAMBLE[0]
+            ? this.#acceptPeer(connection, security)
+            : this.#acceptClient(connection, bytes[0], security);
+        connection.handler.onData(bytes);
+      },
+      onEnd: () => connection.destroy(),
       onClose: () => connections.delete(connection),
-    });
+    };
+    connection.handler = handler;
+    this.#silentSinceMs.set(handler, options.clock.monotonicMs());
     this.accepted++;
     connections.add(connection);
   }

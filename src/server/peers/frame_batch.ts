@@ -23,7 +23,7 @@ export class FrameBatch {
   #pushedBytes = 0;
   #gatheredBytes = 0;
   /** When a slow link would finish sending all bytes written so far. */
-  #carriedAtMs = Number.NEGATIVE_INFINITY;
+  #sentByMs = Number.NEGATIVE_INFINITY;
   /** `#pushedBytes` after the last long chunk of a snapshot. */
   #chunkEnd = 0;
 
@@ -37,7 +37,7 @@ export class FrameBatch {
   /** A frame pushed now may be noticeably delayed by earlier frames. */
   get isCongested(): boolean {
     if (this.#connection.bufferedBytes > 0) return true;
-    const writtenMs = Math.max(0, this.#carriedAtMs - this.#clock.monotonicMs());
+    const writtenMs = Math.max(0, this.#sentByMs - this.#clock.monotonicMs());
     return writtenMs + this.#gatheredBytes / SLOW_BYTES_PER_MS > CONGESTED_MS;
   }
 
@@ -54,8 +54,8 @@ export class FrameBatch {
   flush(): void {
     const parts = this.#parts;
     if (parts.length === 0) return;
-    this.#carriedAtMs =
-      Math.max(this.#carriedAtMs, this.#clock.monotonicMs()) + this.#gatheredBytes / SLOW_BYTES_PER_MS;
+    this.#sentByMs =
+      Math.max(this.#sentByMs, this.#clock.monotonicMs()) + this.#gatheredBytes / SLOW_BYTES_PER_MS;
     this.clear();
     let from = 0;
     for (let at = 0; at < parts.length; at++) {

@@ -72,38 +72,31 @@ export interface Hello {
   readonly founders: string;
 }
 
+/** An encoded message, request or result. */
+type Fields = readonly unknown[];
+
 export type PeerFrame =
   | Hello
-  | { readonly kind: 'raft'; readonly group: number; readonly message: readonly unknown[] }
-  | {
-      readonly kind: 'request';
-      readonly group: number;
-      readonly id: number;
-      readonly request: readonly unknown[];
-    }
-  | {
-      readonly kind: 'response';
-      readonly group: number;
-      readonly id: number;
-      readonly result: readonly unknown[];
-    }
+  | { readonly kind: 'raft'; readonly group: number; readonly message: Fields }
+  | { readonly kind: 'request'; readonly group: number; readonly id: number; readonly request: Fields }
+  | { readonly kind: 'response'; readonly group: number; readonly id: number; readonly result: Fields }
   /** Requests that execute in order; see `run_frames.ts`. */
   | {
       readonly kind: 'run';
       readonly group: number;
       readonly id: number;
-      readonly requests: readonly (readonly unknown[])[];
+      readonly requests: readonly Fields[];
     }
   | {
       readonly kind: 'outcome';
       readonly group: number;
       readonly id: number;
-      readonly results: readonly (readonly unknown[])[];
-      readonly refusal: readonly unknown[] | null;
+      readonly results: readonly Fields[];
+      readonly refusal: Fields | null;
       /** False if more results of the same run follow. */
       readonly isLast: boolean;
     }
-  | { readonly kind: 'snapshot'; readonly group: number; readonly message: readonly unknown[] }
+  | { readonly kind: 'snapshot'; readonly group: number; readonly message: Fields }
   /** Refuses a hello permanently. */
   | { readonly kind: 'refused'; readonly why: string }
   /** Refuses a hello for now. */
@@ -160,17 +153,11 @@ export function decodePeerFrame(body: Uint8Array): PeerFrame {
     case FrameKind.Snapshot:
       return { kind: 'snapshot', group: unsigned(a), message: array(b) };
     case FrameKind.Run:
-      return { kind: 'run', group: unsigned(a), id: unsigned(b), requests: atLeastOne(arrays(c)) };
+      if (array(c).length === 0) throw malformed('a run is empty');
+      return { kind: 'run', group: unsigned(a), id: unsigned(b), requests: array(c).map(array) };
     case FrameKind.Outcome: {
-      const refusal = d === null ? null : array(d);
-      return {
-        kind: 'outcome',
-        group: unsigned(a),
-        id: unsigned(b),
-        results: arrays(c),
-        refusal,
-        isLast: e === true,
-      };
+      const [results, refusal] = [array(c).map(array), d === null ? null : array(d)];
+      return { kind: 'outcome', group: unsigned(a), id: unsigned(b), results, refusal, isLast: e === true };
     }
     case FrameKind.Refused:
       return { kind: 'refused', why: text(a) };
@@ -241,15 +228,6 @@ function text(value: unknown): string {
 function array(value: unknown): readonly unknown[] {
   if (!Array.isArray(value)) throw malformed('a field is not an array');
   return value;
-}
-
-function arrays(value: unknown): readonly (readonly unknown[])[] {
-  return array(value).map(array);
-}
-
-function atLeastOne<Item>(items: readonly Item[]): readonly Item[] {
-  if (items.length === 0) throw malformed('a run is empty');
-  return items;
 }
 
 /** Decodes alternating groups and ids. */
