@@ -30,19 +30,20 @@ export function feedProblem(
   answer: Answer,
   { askedAt, answeredAt, atMs }: FeedWindow,
 ): string | null {
-  const told = readAnswer(answer);
-  if (told === null) return 'is no feed';
-  const { through, changes } = told;
+  const page = readAnswer(answer);
+  if (page === null) return 'is not a feed page';
+  const { through, changes } = page;
   // The page must reflect every entry that the model has applied.
   const least = Math.max(askedAt, model.revision);
   const since = read.since ?? least;
   if (through < since || through > answeredAt) return `ends at ${through}, of ${answeredAt}`;
-  if (changes.length < read.limit && through < least) return `ends at ${through}, before all is told`;
+  if (changes.length < read.limit && through < least)
+    return `ends at ${through}, although the page is not full and more changes exist`;
   const last = changes.at(-1)?.revision ?? 0;
   if (changes.filter(({ revision }) => revision < last).length >= read.limit) return 'is above its limit';
   for (const [at, { revision }] of changes.entries()) {
     const before = changes[at - 1]?.revision ?? since + (read.since === null ? 0 : 1);
-    if (revision < before || revision > through) return `tells of revision ${revision} in the wrong place`;
+    if (revision < before || revision > through) return `reports revision ${revision} out of order`;
   }
   const prefix = fromUtf8(read.prefix);
   const cells = new Map([...model.cellsOf(read.bucket)].filter(([key]) => key.startsWith(prefix)));
@@ -52,20 +53,21 @@ export function feedProblem(
   };
   for (const { revision, word, key, value } of changes) {
     if (key === null) {
-      if (word !== 'drop' || revision > model.droppedAt(read.bucket)) return `tells of a drop at ${revision}`;
+      if (word !== 'drop' || revision > model.droppedAt(read.bucket))
+        return `reports a wrong drop at ${revision}`;
     } else if (word === 'delete' ? isThere(key) : word !== 'set' || !isThere(key)) {
-      return `tells '${word}' of ${key}`;
+      return `wrongly reports '${word}' for ${key}`;
     } else if (word === 'set' && (cells.get(key)?.text !== value || cells.get(key)?.revision !== revision)) {
-      return `tells that ${key} is '${value}' from ${revision}`;
+      return `wrongly reports that ${key} is '${value}' from ${revision}`;
     }
   }
   const latest = new Map(changes.map(({ key, revision }) => [key, revision]));
   const isMissing = (key: string | null, revision: number): boolean =>
     revision > since && revision <= through && (latest.get(key) ?? 0) < revision;
-  if (isMissing(null, model.droppedAt(read.bucket))) return 'passes over a drop';
+  if (isMissing(null, model.droppedAt(read.bucket))) return 'skips a drop';
   for (const [key, { revision, expiresAtMs }] of cells) {
     // The feed reports an expired key only once it is swept.
-    if (expiresAtMs > atMs && isMissing(key, revision)) return `passes over ${key} at ${revision}`;
+    if (expiresAtMs > atMs && isMissing(key, revision)) return `skips ${key} at ${revision}`;
   }
   return null;
 }

@@ -119,7 +119,7 @@ export class ReferenceModel {
         }
         return 'OK';
       case 'vector-batch':
-        throw new Error(`the model of values has no '${write.type}'`);
+        throw new Error(`the reference model does not support '${write.type}'`);
       default:
         return this.#once(write);
     }
@@ -156,7 +156,7 @@ export class ReferenceModel {
       for (const bucket of this.buckets()) this.#once({ type: 'drop-bucket', bucket });
       return 'OK';
     }
-    if ('index' in write) throw new Error(`the model of values has no '${write.type}'`);
+    if ('index' in write) throw new Error(`the reference model does not support '${write.type}'`);
     if (write.type !== 'transaction') return this.#write(write);
     const branch = write.guards.every((guard) => this.#guardHolds(guard)) ? 'success' : 'failure';
     const answers = this.run(this.#revision, write[branch]);
@@ -264,7 +264,7 @@ export class ReferenceModel {
         ];
       }
       default:
-        throw new Error(`the model of values has no '${read.type}'`);
+        throw new Error(`the reference model does not support '${read.type}'`);
     }
   }
 
@@ -405,7 +405,7 @@ export class ReferenceModel {
       case 'json-add':
         return this.#edit(write, kept, found === null ? null : addToPart(found.text, write.path, write.by));
       default:
-        throw new Error(`the model of values has no '${write.type}'`);
+        throw new Error(`the reference model does not support '${write.type}'`);
     }
   }
 

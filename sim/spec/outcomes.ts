@@ -17,14 +17,14 @@ export function explorerMarks(): string[] {
 }
 
 /** The marks that a command reaches with this answer. */
-export function marksOf(words: readonly string[], told: Answer): string[] {
+export function marksOf(words: readonly string[], actual: Answer): string[] {
   const [verb] = words;
   // After MULTI the command is only queued or refused, not executed.
-  if (told === 'QUEUED' || told === '!is not allowed in a transaction')
-    return [`MULTI: ${told.replace('!', '')}`];
-  const kind = kindOf(words, told);
+  if (actual === 'QUEUED' || actual === '!is not allowed in a transaction')
+    return [`MULTI: ${actual.replace('!', '')}`];
+  const kind = kindOf(words, actual);
   // Only the errors that are listed as outcomes count.
-  if (isRefusal(told))
+  if (isRefusal(actual))
     return MODELLED[verb as ExplorerVerb]?.outcomes.includes(kind) ? [`${verb}: ${kind}`] : [];
   const marks = [`${verb}: ${kind}`];
   const family = /^P?EXPIRE/.test(verb) ? 'EXPIRE' : 'SET';
@@ -33,26 +33,26 @@ export function marksOf(words: readonly string[], told: Answer): string[] {
     const options = verb === 'SETX' ? words.slice(2, -2) : words.slice(family === 'SET' ? 3 : 2);
     if (name !== family || !/^(SETX?|P?EXPIRE(AT)?)$/.test(verb) || !options.includes(condition)) continue;
     if (!options.includes('GET'))
-      marks.push(`${option}: ${told === null || told === 0 ? 'did not hold' : 'held'}`);
+      marks.push(`${option}: ${actual === null || actual === 0 ? 'did not hold' : 'held'}`);
   }
   return marks;
 }
 
-function kindOf([verb, word]: readonly string[], told: Answer): string {
-  if (isRefusal(told)) return told.slice(1).replace(/command \d+/, 'command n');
+function kindOf([verb, word]: readonly string[], actual: Answer): string {
+  if (isRefusal(actual)) return actual.slice(1).replace(/command \d+/, 'command n');
   if (verb === 'SESSION' || verb === 'READ') return word;
-  if (verb === 'TYPE') return String(told);
-  if (told === null) return 'nothing';
-  if (typeof told === 'string') return told === 'OK' ? told : 'a value';
-  if (!Array.isArray(told)) {
+  if (verb === 'TYPE') return String(actual);
+  if (actual === null) return 'nothing';
+  if (typeof actual === 'string') return actual === 'OK' ? actual : 'a value';
+  if (!Array.isArray(actual)) {
     const isSum = /^(INCR|DECR|SETRANGE)/.test(verb);
-    return isSum || Number(told) > 0 ? 'a number' : String(told);
+    return isSum || Number(actual) > 0 ? 'a number' : String(actual);
   }
-  if (verb === 'TXN') return told[0] === 1 ? 'then' : 'else';
+  if (verb === 'TXN') return actual[0] === 1 ? 'then' : 'else';
   if (verb === 'RANGE' || verb === 'SCAN')
-    return told[0] === null || told[0] === '0' ? 'the last page' : 'a page';
-  if (verb === 'FEED') return sizeOf(told[1]) > 0 ? 'changes' : 'no changes';
-  return told.length === 0 ? 'an empty list' : 'a list';
+    return actual[0] === null || actual[0] === '0' ? 'the last page' : 'a page';
+  if (verb === 'FEED') return sizeOf(actual[1]) > 0 ? 'changes' : 'no changes';
+  return actual.length === 0 ? 'an empty list' : 'a list';
 }
 
 function sizeOf(list: Answer): number {

@@ -13,7 +13,7 @@ function write(session: ClientSession, atMs: number): OnceWrite {
 }
 
 describe('the session of a simulated client', () => {
-  it('may be gone when it was idle for long enough, and another takes its place', () => {
+  it('may expire after its idle time, and is then replaced', () => {
     const session = new ClientSession(IDLE_MS);
     session.onOpened('7', 0);
     const [first, second] = [write(session, 100), write(session, 100)];
@@ -22,12 +22,12 @@ describe('the session of a simulated client', () => {
     expect(session.isOpen).toBe(false);
     session.onOpened('9', 1200 * US_PER_MS);
     expect(write(session, 1300).words.slice(0, 4)).toEqual(['SESSION', 'DO', '9', '1']);
-    // What is said of the old one does not end the new one.
+    // A late error about the old session does not end the new one.
     expect(session.onGone(first, 1300 * US_PER_MS, 0)).toBeNull();
     expect(session.isOpen).toBe(true);
   });
 
-  it('may not be gone before, by more than clocks may differ', () => {
+  it('may not expire earlier than clock skew explains', () => {
     for (const [skewMsMax, problem] of [
       [0, 'session 7 is gone 950 ms after it was used, and was to last 1000 ms'],
       [50, null],

@@ -6,7 +6,7 @@ import { findOverdue } from '../../sim/world/checks/expiry.ts';
 const KEY = '0/k';
 const AT_ONCE = 10;
 
-/** A write of `v` that expires, and reads at times with what they were told. */
+/** A history with an expiring write of `v`, and reads with the given times and results. */
 function historyOf(
   expiry: Expiry,
   reads: readonly (readonly [at: number, value: string | null])[],
@@ -20,7 +20,7 @@ function historyOf(
 const EXPIRY = { earliestAt: 500, latestAfter: 1000 };
 
 describe('a value that expires', () => {
-  it('may vanish once, from its earliest time on', () => {
+  it('may vanish once, at or after its earliest expiry', () => {
     const vanishes = historyOf(EXPIRY, [
       [100, 'v'],
       [600, 'v'],
@@ -31,7 +31,7 @@ describe('a value that expires', () => {
     expect(findOverdue(vanishes)).toBeNull();
   });
 
-  it('does not vanish before', () => {
+  it('does not vanish before its earliest expiry', () => {
     expect(checkLinearizability(historyOf(EXPIRY, [[100, null]])).ok).toBe(false);
   });
 
@@ -43,7 +43,7 @@ describe('a value that expires', () => {
     expect(checkLinearizability(back).ok).toBe(false);
   });
 
-  it('does not take with it what was written over it', () => {
+  it('does not delete a value that has overwritten it', () => {
     const history = new History();
     history.ok(history.invoke(1, KEY, 'set', 'v', 0, { expiry: EXPIRY }), null, AT_ONCE);
     history.ok(history.invoke(1, KEY, 'set', 'w', 100), null, 110);
@@ -51,7 +51,7 @@ describe('a value that expires', () => {
     expect(checkLinearizability(history.operations()).ok).toBe(false);
   });
 
-  it('is gone when its time is over, where clocks can tell', () => {
+  it('must be gone after its expiry when the clocks agree', () => {
     const read = [[1011, 'v']] as const;
     expect(findOverdue(historyOf(EXPIRY, read))?.map(({ kind }) => kind)).toEqual(['set', 'get']);
     expect(findOverdue(historyOf(EXPIRY, [[1010, 'v']]))).toBeNull();

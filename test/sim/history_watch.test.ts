@@ -1,4 +1,4 @@
-/** What the clients of a long run saw is checked while it goes on, and forgotten. */
+/** A long run's history is checked and discarded while the run continues. */
 import { describe, expect, it } from 'vitest';
 import { History } from '../../sim/check/history.ts';
 import { HistoryWatch } from '../../sim/world/checks/history_watch.ts';
@@ -11,7 +11,7 @@ const US_PER_S = 1_000_000;
 interface Held {
   readonly operations: number;
   readonly heldMax: number;
-  /** Objects that the history holds at most, looked at often. */
+  /** The most objects that the history held at any sample. */
   readonly objectsMax: number;
 }
 
@@ -41,14 +41,14 @@ describe('the history of a long run', () => {
     }
   }, 120_000);
 
-  it('is kept in a short one, for reports', () => {
+  it('is kept whole in a short run, for reports', () => {
     const { operations, heldMax, objectsMax } = run('3', 20_000);
     expect(objectsMax).toBeGreaterThan(heldMax);
     expect(objectsMax).toBeGreaterThan(0.9 * operations);
   });
 });
 
-describe('the watch', () => {
+describe('the history watch', () => {
   function watched(): { readonly history: History; readonly watch: HistoryWatch } {
     const history = new History();
     history.isKept = false;
@@ -63,7 +63,7 @@ describe('the watch', () => {
     }
   }
 
-  it('finds a read of the past after its write was forgotten', () => {
+  it('finds a stale read after the write has been discarded', () => {
     const { history, watch } = watched();
     fill(history, 1, 100);
     expect(watch.look(US_PER_S)).toBeNull();
@@ -72,7 +72,7 @@ describe('the watch', () => {
     expect(watch.finish(2 * US_PER_S, () => null).type).toBe('not linearizable');
   });
 
-  it('holds what is seen of a write that was never answered against what became of it', () => {
+  it('checks reads of an unanswered write against its outcome in the log', () => {
     for (const [fate, seen, verdict] of [
       [null, 'lost', 'linearizable'],
       [null, 'v100', 'linearizable'],
@@ -90,7 +90,7 @@ describe('the watch', () => {
     }
   });
 
-  it('forgets what was given up long ago, in whatever state it may be', () => {
+  it('discards operations that were abandoned long ago, in any state', () => {
     const { history, watch } = watched();
     fill(history, 1, 100);
     for (let lost = 0; lost < 50; lost++) {
@@ -107,7 +107,7 @@ describe('the watch', () => {
     expect(watch.finish(60 * US_PER_S, () => 'never').type).toBe('linearizable');
   });
 
-  it('says so when a value is told after its time', () => {
+  it('reports a value that is read after it has expired', () => {
     const { history, watch } = watched();
     const expiry = { earliestAt: 100, latestAfter: 1000 };
     history.ok(history.invoke(1, '0/k', 'set', 'short', 0, { expiry }), null, 10);

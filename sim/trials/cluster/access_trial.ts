@@ -135,8 +135,12 @@ class AccessTrial {
     const right = this.#may(call) ? this.#do([call]) : DENIED;
     const words =
       isReadVerb(call.words[0]) && this.#random.chance(300) ? ['READ', 'LEASE', ...call.words] : call.words;
-    this.#user.expect(words, (told) =>
-      Array.isArray(right) ? right[0] : right !== DENIED && told !== DENIED && isRefusal(told) ? told : right,
+    this.#user.expect(words, (actual) =>
+      Array.isArray(right)
+        ? right[0]
+        : right !== DENIED && actual !== DENIED && isRefusal(actual)
+          ? actual
+          : right,
     );
   }
 
@@ -174,8 +178,8 @@ class AccessTrial {
     const isAllowed = calls.every(
       (call) => this.#may(call) && (!verb.endsWith('_RO') || isReadVerb(call.words[0])),
     );
-    this.#user.expect([verb, source, '0', ...calls.flatMap(counted)], (told) =>
-      scriptForm(isAllowed ? this.#do(calls) : DENIED, told),
+    this.#user.expect([verb, source, '0', ...calls.flatMap(counted)], (actual) =>
+      scriptForm(isAllowed ? this.#do(calls) : DENIED, actual),
     );
   }
 
@@ -199,11 +203,11 @@ class AccessTrial {
       ...before.map(({ point }) => point),
       { ...read, ...this.#rights.view },
     ]);
-    const form = (told: Answer): Answer => {
-      const isDrawn = read.type === 'random-key' && Array.isArray(right) && Array.isArray(told);
-      return scriptForm(isDrawn ? right.with(-1, anyOf(right.at(-1), told.at(-1))) : right, told);
+    const form = (actual: Answer): Answer => {
+      const isDrawn = read.type === 'random-key' && Array.isArray(right) && Array.isArray(actual);
+      return scriptForm(isDrawn ? right.with(-1, anyOf(right.at(-1), actual.at(-1))) : right, actual);
     };
-    if (way === 'alone') user.expect(words, (told) => (form([told]) as Answer[])[0]);
+    if (way === 'alone') user.expect(words, (actual) => (form([actual]) as Answer[])[0]);
     else if (way === 'script')
       user.expect(['EVAL', CALLS_SCRIPT, '0', ...[...before, { words }].flatMap(counted)], form);
     else {
@@ -218,10 +222,10 @@ class AccessTrial {
     const seen = this.#fill()
       .filter((key) => this.#rights.mayRead(key))
       .sort();
-    this.#user.expect(['FEED', String(since)], (told) => {
+    this.#user.expect(['FEED', String(since)], (actual) => {
       if (!this.#rights.mayRun('FEED', this.#bucket)) return DENIED;
-      const keys = Array.isArray(told) ? told[1].map(([, , key]: Answer[]) => key).sort() : null;
-      return keys?.join() === seen.join() ? told : seen;
+      const keys = Array.isArray(actual) ? actual[1].map(([, , key]: Answer[]) => key).sort() : null;
+      return keys?.join() === seen.join() ? actual : seen;
     });
   }
 

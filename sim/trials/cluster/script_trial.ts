@@ -71,13 +71,13 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
       }
       for (const [at, caller] of callers.entries()) {
         let last = 0;
-        for (const told of sent[at].map(() => caller.next())) {
-          if (typeof told === 'number' && told > last && !counts.has(told)) {
-            counts.add(told);
-            last = told;
-          } else if (lost !== undefined && String(told).startsWith('!ERR unknown outcome')) unknown++;
-          else if (lost === undefined || !NOT_DONE.test(String(told)))
-            throw new Error(`counting after ${last} was answered ${describeAnswer(told)}`);
+        for (const actual of sent[at].map(() => caller.next())) {
+          if (typeof actual === 'number' && actual > last && !counts.has(actual)) {
+            counts.add(actual);
+            last = actual;
+          } else if (lost !== undefined && String(actual).startsWith('!ERR unknown outcome')) unknown++;
+          else if (lost === undefined || !NOT_DONE.test(String(actual)))
+            throw new Error(`counting after ${last} was answered ${describeAnswer(actual)}`);
         }
       }
       settle(group);
@@ -89,9 +89,9 @@ export function tryScripts(random: SimRandom, mark: Mark = () => {}): string | n
         throw new Error(`${long} long scripts were run ${longRuns} times off the event loop`);
     }
     const [one, other] = [0, 1].map(() => new Caller(group, network, `node${group.leader?.replica.leader}`));
-    one.expect(['GET', 'n'], (told) =>
-      Number(told) >= Math.max(...counts) && Number(told) <= counts.size + unknown
-        ? told
+    one.expect(['GET', 'n'], (actual) =>
+      Number(actual) >= Math.max(...counts) && Number(actual) <= counts.size + unknown
+        ? actual
         : String(counts.size),
     );
     one.expect(['WATCH', 'w'], 'OK');
@@ -120,8 +120,8 @@ function scanByTurns(caller: Caller, random: SimRandom): void {
     const words = random.chance(500)
       ? ['EVAL', script, '0', cursor]
       : ['SCAN', cursor, 'MATCH', 'user:*', 'COUNT', '1'];
-    caller.expect(words, (told) => {
-      cursor = Array.isArray(told) ? String(told[0]) : '';
+    caller.expect(words, (actual) => {
+      cursor = Array.isArray(actual) ? String(actual[0]) : '';
       return [key === USERS.at(-1) ? '0' : cursor, [key]];
     });
   }

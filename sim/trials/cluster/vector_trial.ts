@@ -1,9 +1,9 @@
 /**
- * Vector sets and indexes over JSON values on three nodes, over the wire and under faults. Every answer is checked against a model.
- * Afterwards all indexes must catch up unasked, agree byte for byte, and leave nothing behind.
+ * Tests vector sets and indexes over JSON values on three nodes, over the wire and under faults. Every answer is checked
+ * against the model in `sim/spec/vectors`. Afterwards all indexes must catch up on their own, agree byte for byte, and leave
+ * nothing behind.
  *
- * The parts are in `vectors/`: the `model`, the `writes` and `queries` drawn for it, the `clients` that send and check them, the
- * `cluster` with its faults, and the checks `at_rest`.
+ * `vectors/` has the clients, the cluster with its faults, and the final checks.
  */
 import { assert } from '../../../src/base/assert.ts';
 import { rarely } from '../../../src/base/rare.ts';
@@ -19,11 +19,11 @@ import { Cluster } from './vectors/cluster.ts';
 
 const MAYBES = ['short-append', 'needless-snapshot', 'slow-install'];
 const LEVELS = ['LINEARIZABLE', 'LEASE', 'STALE', 'STALE'] as const;
-/** Reads beside one write, at most: an outage would otherwise cost hundreds. */
+/** The most reads during one write. Without a limit, an outage would cost hundreds. */
 const READS_PER_WRITE = 4;
-/** A key that expires together with so many lower keys outlasts the first sweep. */
+/** A key that expires together with this many lower keys outlasts the first sweep. */
 const SWEPT_AT_ONCE = 256;
-/** Searches may miss this share of the true neighbours, and so many more. */
+/** Searches may miss this share of the true neighbours, plus `MISSED_SPARE`. */
 const MISSED_SHARE = 0.25;
 const MISSED_SPARE = 15;
 
@@ -72,14 +72,14 @@ class VectorTrial {
       if (step === churnAt) this.#churn();
       this.#step();
     }
-    // Some leave in the middle of a search.
+    // Disconnect the readers, some in the middle of a search.
     for (const { link } of this.#readers) link.close();
     this.#readsLeft = 0;
     cluster.heal();
     checkAtRest(cluster, this.#timeline.latest);
     this.#searchAll();
     checkNothingPinned(cluster.group);
-    // No write follows this start, so nothing but the node itself can open its indexes.
+    // No write follows this restart, so the node must open its indexes on its own.
     if (random.chance(200)) {
       cluster.restartOne();
       checkAtRest(cluster, this.#timeline.latest);
@@ -139,7 +139,7 @@ class VectorTrial {
     });
   }
 
-  /** So many changes in one entry that a range tombstone erases the generation, or the set. */
+  /** Makes enough changes in one entry that a range tombstone erases the generation or the set. */
   #churn(): void {
     rarely('one entry changes a vector set a thousand times');
     this.#batch('multi', (state) => {
@@ -189,11 +189,11 @@ class VectorTrial {
   #batch(form: 'multi' | 'script', draw: (state: State) => Command[]): void {
     this.#commit((state) => {
       const refusal = this.#writer.batch(draw(state), form);
-      assert(refusal === null, 'a valid batch is carried out', { form, refusal });
+      assert(refusal === null, 'a valid batch is executed', { form, refusal });
     });
   }
 
-  /** @param write Changes the next state of the model, then the cluster. */
+  /** @param write Updates the model's next state, then sends the write to the cluster. */
   #commit(write: (state: State) => void): void {
     const timeline = this.#timeline;
     const position = timeline.states.push(copyOf(timeline.latest)) - 1;

@@ -12,7 +12,7 @@ const SKEW_MS = 100;
 const DRIFT_PPM_MAX = 100;
 /** A storm longer than this adds to the allowed skew. */
 const LONG_STORM_MS = 60_000;
-const CLOCK_STROKES: ReadonlySet<string> = new Set(['drift', 'wall-jump', 'freeze', 'thaw']);
+const CLOCK_FAULTS: ReadonlySet<string> = new Set(['drift', 'wall-jump', 'freeze', 'thaw']);
 
 /**
  * How many milliseconds early or late a value may expire, apart from clock slewing. Null if there is no bound.
@@ -31,7 +31,7 @@ export function expirySkewMsMax(
   const { driftEveryMs, wallJumpEveryMs, freezeEveryMs, frozenLeaderEveryMs } = faults;
   if (surroundings.wallClocks === 'apart' || surroundings.clockDriftPpm > DRIFT_PPM_MAX) return null;
   if (driftEveryMs + wallJumpEveryMs + freezeEveryMs + frozenLeaderEveryMs > 0) return null;
-  if (script?.strokes.some(({ kind }) => CLOCK_STROKES.has(kind)) === true) return null;
+  if (script?.strokes.some(({ kind }) => CLOCK_FAULTS.has(kind)) === true) return null;
   return skewMs;
 }
 
@@ -73,7 +73,7 @@ export class ExpiringWrites {
   /** Returns the write whose expired value the operation observed, or null. */
   overdueIn(operation: Operation): Operation | null {
     if (this.isEmpty) return null;
-    for (const [key, value] of toldBy(operation)) {
+    for (const [key, value] of valuesSeenBy(operation)) {
       const write = value === null ? undefined : this.#writes.get(`${key} ${value}`);
       const returnedAt = write?.returnedAt ?? null;
       const latestAfter = write?.expiry?.latestAfter ?? null;
@@ -85,7 +85,7 @@ export class ExpiringWrites {
 }
 
 /** The keys and values that an operation read or successfully compared. */
-function toldBy({
+function valuesSeenBy({
   kind,
   key,
   result,

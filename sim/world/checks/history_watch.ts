@@ -164,7 +164,7 @@ export class HistoryWatch {
     if (this.#wronglyCommitted !== null) return this.#wronglyCommitted;
     for (const { bucket, key, value } of this.#gone) {
       if (this.#invariants.committedIndexOf(bucket, key, value) !== null)
-        return `${bucket}/${key} ${value} was given up a minute before it was committed`;
+        return `${bucket}/${key} ${value} was committed long after its client abandoned it`;
     }
     return null;
   }

@@ -1,12 +1,12 @@
 /**
- * A simulated client: speaks one of the server's dialects over the simulated network to the real server code, one
- * batch of requests at a time, and writes down what it asked and what it was told.
+ * A simulated client. It sends one batch of requests at a time over the simulated network, and records each request and
+ * reply in the history.
  *
- * A reply that does not come in time, or a connection that breaks, leaves the outcome of what was asked unknown, and the
- * client goes on over a new connection, usually to another node. It repeats a write only in a session (`client_session.ts`).
+ * After a timeout or a broken connection, the outcomes are unknown and the client reconnects, usually to another node. It
+ * retries a write only within a session (`client_session.ts`).
  *
- * What it asks is drawn as it goes, or comes from a script: then each batch is sent at its time, or as soon after it
- * as the batch before has been answered or given up, to the node that the script names.
+ * Batches are drawn at random or replayed from a scenario. A replayed batch goes to its recorded node at its recorded time,
+ * or as soon as the previous batch has ended.
  */
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -35,44 +35,44 @@ export interface SimClientOptions {
   readonly clock: Clock;
   readonly random: SimRandom;
   readonly history: History;
-  /** Whole JSON values by the unique word in their field `v`, of all clients. */
+  /** The JSON values of all clients, by the unique word in their field `v`. */
   readonly values: Map<string, string>;
   /** Virtual time in microseconds. */
   readonly nowUs: () => number;
   readonly workload: Workload;
-  /** Only these batches, in this order; null: draw them. */
+  /** The batches to replay, in order, or null to draw them. */
   readonly script: readonly Batch[] | null;
-  /** It goes to the next node when one knows no leader: that one may not belong to the group any more. */
+  /** Whether to try the next node when one knows no leader. That node may have been removed from the cluster. */
   readonly turnsAway: boolean;
-  /** It is to ask for nothing new for a while. */
+  /** Whether the client must pause. */
   readonly holdsBack: () => boolean;
-  /** A batch has been sent. */
+  /** Called for each batch sent. */
   readonly onBatch: (batch: Batch) => void;
-  /** Wall clocks of nodes differ by no more than this; null: by anything. */
+  /** The largest difference between the nodes' wall clocks, or null if there is no bound. */
   readonly expirySkewMsMax: () => number | null;
-  /** A disk somewhere is not what it should be: an error that says so is right. */
+  /** Whether a disk fault has been injected, which makes disk errors acceptable replies. */
   readonly mayBeDamaged: () => boolean;
   readonly findCommitted: FindCommitted;
-  /** A write was acknowledged, which is the entry of this index. */
+  /** Called with the log index of each acknowledged write. */
   readonly onAcknowledged: (index: number) => void;
-  /** An answer that no server may give. */
+  /** Called for a reply that no correct server gives. */
   readonly onWrongAnswer: (what: string) => void;
 }
 
 interface Asked {
   readonly operation: Operation;
-  /** It is asked again, under its number, until it is answered; null: it is not. */
+  /** The session write to retry until it is answered, or null if the request is not retried. */
   readonly once: OnceWrite | null;
-  /** The answer is the field `v` of the value, not the value. */
+  /** Whether the reply is only the value's field `v`. */
   readonly isField: boolean;
 }
 
 const US_PER_MS = 1000;
-/** The time by which keys expire may run faster or slower by 1 %, to meet the wall clock. */
+/** Expiry time may run 1 % fast or slow to catch up with the wall clock. */
 const CORRECTION = 0.011;
 const SOON_MS_MAX = 20;
 const FINAL_PIPELINE = 10;
-/** Who can read may still be unable to write. */
+/** The final round also writes, because a cluster that serves reads may still be unable to commit. */
 const FINAL_WRITE = `0/${FINAL_KEY}`;
 
 export class SimClient {
@@ -80,25 +80,25 @@ export class SimClient {
   readonly #source: RequestSource;
   readonly #dialect: Dialect;
   #connection: Connection | null = null;
-  /** Number of the node connected with, from 1. */
+  /** The connected node's number, from 1. */
   #node = 0;
   #isOpen = false;
   #reader = new ReplyReader();
-  /** Asked on this connection and not answered, oldest first; a word stands for what is no operation. */
+  /** The requests in flight, oldest first. A string marks a command that is not an operation of the history. */
   #asked: (Asked | 'OK' | 'QUEUED' | 'session')[] = [];
   #bucket = 0;
-  /** On this connection. */
+  /** The writes acknowledged on this connection. */
   #acknowledged: AcknowledgedWrites;
   readonly #session: ClientSession | null;
   #patience: Timer | null = null;
   #stopped = false;
-  /** When a session was last asked for. */
+  /** When the client last sent SESSION OPEN. */
   #openingAtUs = 0;
-  /** The node connected with knows no leader. */
+  /** Whether the connected node has said that it knows no leader. */
   #isTurnedAway = false;
-  /** Batches of the script that have been sent. */
+  /** The number of replayed batches sent so far. */
   #scripted = 0;
-  /** The last round of reads is under way: the keys still to be read. */
+  /** The keys still to read in the final round, or null before it starts. */
   #finalKeys: string[] | null = null;
   #onFinished: () => void = () => {};
 
@@ -116,12 +116,12 @@ export class SimClient {
     this.#connect();
   }
 
-  /** Asks nothing new; what is under way may still end. */
+  /** Stops sending. Requests in flight may still complete. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Writes one key, then reads every given one, each until it has been answered, however long it takes. */
+  /** Writes one key, then reads all the given keys. Retries each request until it is answered. */
   readAll(keys: readonly string[], onFinished: () => void): void {
     this.#finalKeys = [FINAL_WRITE, ...keys.filter((key) => key !== FINAL_WRITE)];
     this.#onFinished = onFinished;
@@ -151,7 +151,7 @@ export class SimClient {
         if (connection === this.#connection) this.#reconnect();
       },
       onClose: () => {
-        // Where nodes may be no members, one that is down as well must not lead back to those that turn away.
+        // Try nodes in order, so that a node that is down does not send the client back to a removed one.
         if (connection === this.#connection) this.#reconnect(this.#isOpen ? 0 : this.#nextNode);
       },
     });
@@ -159,7 +159,7 @@ export class SimClient {
     this.#watch();
   }
 
-  /** 0: any. */
+  /** The node to try next, or 0 for any. */
   get #nextNode(): number {
     const { turnsAway, addresses } = this.#options;
     return turnsAway ? (this.#node % addresses.length) + 1 : 0;
@@ -179,7 +179,7 @@ export class SimClient {
     this.#asked = [];
   }
 
-  /** @param node The one to turn to; 0: any. */
+  /** @param node The node to connect to, or 0 for any. */
   #reconnect(node = 0): void {
     this.#disconnect();
     const { clock, random, workload } = this.#options;
@@ -191,12 +191,12 @@ export class SimClient {
   #watch(): void {
     this.#patience?.cancel();
     const { clock, workload } = this.#options;
-    // Where what was asked together is turned away one after the other, the same nodes must not be asked by chance again.
+    // A pipeline's requests may be refused one by one until the timeout. Do not pick the same nodes again by chance.
     const onImpatience = (): void => this.#reconnect(this.#isTurnedAway ? this.#nextNode : 0);
     this.#patience = clock.after(workload.patienceMs, onImpatience);
   }
 
-  /** The connection is open and everything asked has been answered. */
+  /** Schedules the next batch. The connection is open and has nothing in flight. */
   #next(): void {
     if (this.#asked.length > 0 || !this.#isOpen) return;
     if (this.#isTurnedAway) {
@@ -234,7 +234,7 @@ export class SimClient {
     });
   }
 
-  /** Within this time, if the connection is still as idle. */
+  /** Runs the task within `msMax`, if the connection is still the same and idle. */
   #later(msMax: number, task: () => void): void {
     const { clock, random } = this.#options;
     const connection = this.#connection;
@@ -264,7 +264,7 @@ export class SimClient {
     return this.#isOpen && !this.#stopped && this.#asked.length === 0 && this.#finalKeys === null;
   }
 
-  /** A script that is whole is played as it was recorded, connection by connection; a part of it, as near to that as may be. */
+  /** A complete scenario is replayed exactly, connection by connection. A shrunk one is replayed as closely as possible. */
   #planScripted(script: readonly Batch[]): void {
     const batch = script[this.#scripted];
     if (batch === undefined) return;
@@ -354,7 +354,7 @@ export class SimClient {
     this.#reader.push(bytes);
     for (let reply = this.#reader.next(); reply !== null; reply = this.#reader.next()) {
       const asked = this.#asked.shift();
-      if (asked === undefined) this.#options.onWrongAnswer('an answer to nothing');
+      if (asked === undefined) this.#options.onWrongAnswer('a reply arrived with no request in flight');
       else if (typeof asked === 'string') this.#expect(asked, reply);
       else this.#onReply(asked, reply);
       if (this.#connection === null) return;
@@ -364,15 +364,15 @@ export class SimClient {
 
   #expect(word: 'OK' | 'QUEUED' | 'session', reply: ClientReply): void {
     if (word === 'session') {
-      // Without one it is asked for again.
+      // If this fails, the client sends SESSION OPEN again later.
       if (reply.type === 'integer') this.#session?.onOpened(String(reply.value), this.#openingAtUs);
       else if (reply.type === 'error' && reply.text === NO_LEADER)
         this.#isTurnedAway = this.#options.turnsAway;
-      else if (reply.type !== 'error' || !(this.#isOff(reply.text) || isUnknown(reply.text)))
+      else if (reply.type !== 'error' || !(this.#isNotExecuted(reply.text) || isUnknown(reply.text)))
         this.#options.onWrongAnswer(`SESSION OPEN: ${describeReply(reply)}`);
       return;
     }
-    // What a queued command is refused for, its EXEC is told as well.
+    // If a queued command is refused, its EXEC reports an error too.
     if (word === 'QUEUED' && reply.type === 'error') return;
     if (reply.type !== 'simple' || reply.text !== word) {
       this.#options.onWrongAnswer(`${describeReply(reply)} came instead of ${word}`);
@@ -404,7 +404,7 @@ export class SimClient {
     this.#options.onAcknowledged(this.#acknowledged.lastIndex);
   }
 
-  /** The whole value that has this field `v`; the word is unique. */
+  /** Looks up the whole value by its unique field `v`. */
   #valueOf(operation: Operation, word: string): string {
     const value = this.#options.values.get(word);
     if (value !== undefined) return value;
@@ -412,8 +412,8 @@ export class SimClient {
     return word;
   }
 
-  /** It was not carried out. */
-  #isOff(error: string): boolean {
+  /** Whether the error means that the request was not executed. */
+  #isNotExecuted(error: string): boolean {
     return (
       isRefused(error) || error.startsWith('EXECABORT') || (isBlocked(error) && this.#options.mayBeDamaged())
     );
@@ -428,11 +428,11 @@ export class SimClient {
       const problem = this.#session?.onGone(once, nowUs(), expirySkewMsMax()) ?? null;
       if (problem !== null) onWrongAnswer(problem);
     }
-    const isOff = isGone || this.#isOff(text);
-    // What is refused now may have been carried out when it was asked before.
-    if (isOff && (once === null || once.attempts === 1)) {
+    const isNotExecuted = isGone || this.#isNotExecuted(text);
+    // A refused retry proves nothing: an earlier attempt may have been executed.
+    if (isNotExecuted && (once === null || once.attempts === 1)) {
       history.fail(operation);
-    } else if (isOff || isUnknown(text)) {
+    } else if (isNotExecuted || isUnknown(text)) {
       if (once === null || isGone) history.unknown(operation);
       else this.#session?.keep(once);
     } else if (this.#options.mayBeDamaged() && isAboutADisk(text)) {
@@ -448,7 +448,7 @@ const READS: ReadonlySet<OperationKind> = new Set(['get', 'exists', 'mget', 'sca
 
 const REPLY_SHOWN_MAX = 60;
 
-/** The text of an error, or of the first in a list. */
+/** The text of an error reply, or of the first error in an array reply. */
 function errorIn(reply: ClientReply): string | null {
   if (reply.type === 'error') return reply.text;
   if (reply.type !== 'array' || reply.items === null) return null;

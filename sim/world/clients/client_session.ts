@@ -1,7 +1,7 @@
 /**
- * The sessions of a simulated client that repeats its writes until they are answered, at whatever node, under the numbers
- * that they had at first: each must take effect once. When a session has expired the client opens another, and what was
- * sent in the old one and not answered stays of unknown outcome.
+ * The session of a simulated client. The client retries each write at any node under its original number until it is
+ * answered, and the write must take effect once. When the session expires, the client opens another; the outcome of its
+ * unanswered writes stays unknown.
  */
 import { TIME_MS_MAX } from '../../../src/kv/request.ts';
 import type { Operation, OperationKind } from '../../check/history.ts';
@@ -11,13 +11,13 @@ export interface OnceWrite {
   readonly operation: Operation;
   readonly bucket: number;
   readonly words: readonly string[];
-  /** The session whose number it has. */
+  /** The session that numbered the write. */
   readonly session: string;
   /** How often it was sent. */
   attempts: number;
 }
 
-/** Of what a session is asked to do once; `exec` ends a transaction that is queued on a connection. */
+/** The operations that are sent in a session. `exec` is the EXEC of a queued transaction. */
 const ONCE: ReadonlySet<OperationKind> = new Set([
   'set',
   'delete',
@@ -30,7 +30,7 @@ const ONCE: ReadonlySet<OperationKind> = new Set([
   'txn',
   'drop',
 ]);
-/** As the server's window: a write that is this far behind the newest cannot be repeated any more. */
+/** The server's window: a write this many numbers older than the newest can no longer be retried. */
 const WINDOW = 64;
 const US_PER_MS = 1000;
 const BACK_OFF_MS = 10;
@@ -40,9 +40,9 @@ export class ClientSession {
   readonly #idleMs: number;
   #id: string | null = null;
   #count = 0;
-  /** A time before the session was last used. */
+  /** A lower bound on when the server last saw the session in use. */
   #usedAtUs = 0;
-  /** Sent and not answered, on connections that have ended or with an outcome that was not known: in order. */
+  /** The writes to retry, in order: their connection ended or their outcome was unknown. */
   #unanswered: OnceWrite[] = [];
 
   constructor(idleMs: number) {
@@ -57,37 +57,37 @@ export class ClientSession {
     return this.#unanswered.length > 0;
   }
 
-  /** For how long to wait at most before asking again: longer each time, or repetitions alone would fill a slow log. */
+  /** The longest wait before a retry. It grows each time, or retries alone would fill a slow log. */
   get backOffMsMax(): number {
     const attempts = Math.max(0, ...this.#unanswered.map((write) => write.attempts));
     return BACK_OFF_MS << Math.min(attempts, BACK_OFF_DOUBLINGS_MAX);
   }
 
-  /** What opens one; asked for again when the answer was lost. */
+  /** The command that opens a session. */
   get opening(): readonly string[] {
     return ['SESSION', 'OPEN', 'PX', String(this.#idleMs)];
   }
 
-  /** @param askedAtUs When it was asked for. */
+  /** @param askedAtUs When SESSION OPEN was sent. */
   onOpened(id: string, askedAtUs: number): void {
     this.#id = id;
     this.#count = 0;
     this.#usedAtUs = askedAtUs;
   }
 
-  /** A write of it was answered. */
+  /** Records that a write of the session was answered. */
   onUsed({ session, operation }: OnceWrite): void {
     if (session === this.#id) this.#usedAtUs = Math.max(this.#usedAtUs, operation.invokedAt);
   }
 
   /**
-   * The server does not know the session of this write any more.
+   * Handles a reply saying that the write's session has expired.
    *
-   * @param skewMsMax By how much the servers' clocks may differ; null: by anything.
-   * @returns why that is wrong; null: it has had the time to expire
+   * @param skewMsMax The largest difference between the servers' clocks, or null if there is no bound.
+   * @returns Why the session cannot have expired yet, or null if it can.
    */
   onGone({ session }: OnceWrite, nowUs: number, skewMsMax: number | null): string | null {
-    // Several of its writes may have been under way.
+    // Several writes in flight may report the same expired session.
     if (session !== this.#id) return null;
     this.#id = null;
     const idleMs = (nowUs - this.#usedAtUs) / US_PER_MS;
@@ -95,7 +95,7 @@ export class ClientSession {
     return `session ${session} is gone ${idleMs} ms after it was used, and was to last ${this.#idleMs} ms`;
   }
 
-  /** Null: it is asked without a number. */
+  /** Gives the write the session's next number. Returns null if it is sent outside a session. */
   number(operation: Operation, bucket: number, words: readonly string[]): OnceWrite | null {
     if (this.#id === null || !ONCE.has(operation.kind)) return null;
     if (this.#idleMs < TIME_MS_MAX) operation.mayBeVoid = true;
@@ -103,12 +103,12 @@ export class ClientSession {
     return { operation, bucket, words: numbered, session: this.#id, attempts: 1 };
   }
 
-  /** It is to be asked again. */
+  /** Queues the write for a retry. */
   keep(write: OnceWrite): void {
     this.#unanswered.push(write);
   }
 
-  /** What is to be asked again now, in order. */
+  /** Removes and returns the writes to retry, in order. */
   takeUnanswered(): OnceWrite[] {
     const taken = this.#unanswered.slice(0, WINDOW >> 1);
     this.#unanswered = this.#unanswered.slice(taken.length);

@@ -1,4 +1,4 @@
-/** What a simulated client writes for a request, in either dialect of the server, and what it takes from the reply. */
+/** Encodes a simulated client's requests in the text protocol or RESP, and decodes the replies. */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import type { Operation, OperationKind } from '../../check/history.ts';
@@ -7,7 +7,7 @@ import { bucketName, type WorkloadRequest } from './workload.ts';
 
 export type { Dialect };
 
-/** What is to come for a command: what its operation waits for, or one of these words. */
+/** The reply that a command expects: the operation's answer, or a fixed word. */
 export type Expected = 'answer' | 'OK' | 'QUEUED';
 
 export interface Command {
@@ -15,7 +15,7 @@ export interface Command {
   readonly expects: Expected;
 }
 
-/** What an operation was told. */
+/** The decoded answer to an operation. */
 export interface Answer {
   readonly result: string | null;
   readonly results?: readonly (string | null)[];
@@ -24,7 +24,7 @@ export interface Answer {
 
 const RANGE_LIMIT = '10000';
 
-/** In the order in which they are to be written. */
+/** The commands to send for a request, in order. */
 export function commandsOf(request: WorkloadRequest, dialect: Dialect): Command[] {
   if (request.kind !== 'exec') return [{ words: wordsOf(request, dialect), expects: 'answer' }];
   const { parts = [] } = request;
@@ -94,17 +94,17 @@ function stepOf(key: string, value: string | null): string[] {
   return value === null ? ['GET', key] : ['SET', key, value];
 }
 
-/** The command as it is written. Everything that is asked in simulation is ASCII: a character is a byte. */
+/** Encodes a command. Simulated clients send only ASCII, so a character is one byte. */
 export function format(words: readonly string[], dialect: Dialect): string {
   if (dialect === 'text') return `${words.join(' ')}\r\n`;
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
 }
 
-/** They are answered with a number: what was counted, found, done. */
+/** The operations whose reply is an integer. */
 const BY_NUMBER: ReadonlySet<OperationKind> = new Set(['exists', 'setnx', 'increment', 'append']);
 const BY_OK: ReadonlySet<OperationKind> = new Set(['set', 'mset', 'delete', 'drop']);
 
-/** What a reply that is no error says to an operation; null: it is none that this operation may be given. */
+/** Decodes a reply that is not an error. Returns null if its shape is wrong for this operation. */
 export function readAnswer(
   { kind, parts = [] }: Operation,
   reply: ClientReply,
@@ -156,7 +156,7 @@ function readSteps(parts: Steps, items: readonly ClientReply[]): Answer | null {
   return { result: '1', results: items.map(textOf) };
 }
 
-/** Where to go on (nowhere: it was all), then keys and values by turns. */
+/** Decodes a range reply: the next key, which must be null, then alternating keys and values. */
 function readEntries([next, list]: readonly ClientReply[]): Answer | null {
   if (next?.type !== 'bulk' || next.value !== null || list?.type !== 'array' || list.items === null)
     return null;
@@ -170,7 +170,7 @@ function readEntries([next, list]: readonly ClientReply[]): Answer | null {
   return { result: `${entries.length} keys`, entries };
 }
 
-/** Null for what is no value. */
+/** Returns null if the reply is not a value. */
 function textOf(reply: ClientReply | undefined): string | null {
   return reply?.type === 'bulk' && reply.value !== null ? fromUtf8(reply.value) : null;
 }

@@ -1,33 +1,33 @@
-/** What the errors say that a server may answer with in a damaged or leaderless world. */
+/** Classifies the errors that a server may return when it has a damaged disk or no leader. */
 
 export const NO_LEADER = 'ERR no leader';
-/** A leader whose log or tables are damaged takes nothing before they are whole. */
-const MENDING = 'ERR the leader waits for damaged entries';
+/** A leader with a damaged log or damaged tables accepts no writes until they are repaired. */
+const REFETCHING = 'ERR the leader waits for damaged entries';
 const REBUILDING = 'ERR the leader can apply nothing';
 const OUT_OF_SPACE = 'ERR the disk of the leader has no space';
-/** Nor is anything of a state read that another one is to take the place of. */
+/** A node serves no reads from a state that is about to be replaced. */
 export const STATE_REFUSED = 'ERR what this node holds ';
 
-/** What an error says that a disk has caused. */
+/** Matches the errors that a disk causes. */
 const ABOUT_A_DISK =
   /^ERR (?:deleted, but how many keys there were cannot be told: )?(corruption in \/|[a-zA-Z]+ (of )?\/\S*: E[A-Z]+: )/;
 
-/** It was not carried out, and will not be. */
+/** The request was not executed and never will be. */
 export function isRefused(error: string): boolean {
   if (error.startsWith('ERR overloaded') || error.startsWith('ERR the disk of the leader hangs')) return true;
   return error === NO_LEADER || error === 'ERR the node is stopping';
 }
 
-/** Nor was it carried out here, which is right only where a disk somewhere is not what it should be. */
+/** The request was not executed. Such an error is acceptable only after a disk fault. */
 export function isBlocked(error: string): boolean {
-  return [MENDING, REBUILDING, OUT_OF_SPACE, STATE_REFUSED].some((told) => error.startsWith(told));
+  return [REFETCHING, REBUILDING, OUT_OF_SPACE, STATE_REFUSED].some((told) => error.startsWith(told));
 }
 
 export function isUnknown(error: string): boolean {
   return error.startsWith('ERR unknown outcome');
 }
 
-/** Right only where a disk somewhere is not what it should be; a write may have been carried out. */
+/** Acceptable only after a disk fault. A write may still have been executed. */
 export function isAboutADisk(error: string): boolean {
   return ABOUT_A_DISK.test(error);
 }

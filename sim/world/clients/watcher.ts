@@ -1,12 +1,12 @@
 /**
- * A client that follows the change feed of a bucket (FEED) and keeps a copy by it. What it is promised:
+ * A client that maintains a copy of a bucket through its change feed (FEED). It checks these guarantees:
  *
- * - an answer goes on where the one before has ended, and never back;
- * - of a key no older revision is told behind a newer one, and nothing newer than where the answer ends;
- * - an answer that is not cut off at its limit tells all that was acknowledged before it was asked for;
- * - when nobody writes any more, the copy ends up equal to the bucket.
+ * - Each page starts where the previous one ended.
+ * - A key's revisions never go back, and none is beyond the end of its page.
+ * - A page that is not full includes every write acknowledged before the request.
+ * - Once writes stop, the copy becomes equal to the bucket.
  *
- * When changes are not kept any more, as after a restart of the node that leads, it reads the bucket anew and goes on.
+ * If the changes are no longer kept, as after a restart of the leader, it reads the whole bucket again and continues.
  */
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -19,13 +19,13 @@ import { bucketName } from './workload.ts';
 
 export interface WatcherOptions {
   readonly bucket: number;
-  /** It goes to the next node when one knows no leader: that one may not belong to the group any more. */
+  /** Whether to try the next node when one knows no leader. That node may have been removed from the cluster. */
   readonly turnsAway: boolean;
   readonly addresses: readonly Address[];
   readonly network: Network;
   readonly clock: Clock;
   readonly random: SimRandom;
-  /** Index of the last entry of which a client was told that it is written. */
+  /** The log index of the last write acknowledged to any client. */
   readonly acknowledgedIndex: () => number;
   readonly mayBeDamaged: () => boolean;
   readonly onWrongAnswer: (what: string) => void;
@@ -47,19 +47,19 @@ export class Watcher {
   #connection: Connection | null = null;
   #reader = new ReplyReader();
   #isOpen = false;
-  /** The one connected with, from 0. */
+  /** The connected node, counted from 0. */
   #node = 0;
   #question: Question | null = null;
   #patience: Timer | null = null;
-  /** Null: it is to be read anew. */
+  /** Null if the bucket must be read again. */
   #copy: Map<string, string> | null = null;
-  /** Told up to this revision. */
+  /** The copy is complete up to this revision. */
   #through = 0;
-  /** The newest revision told of each key. */
+  /** The newest revision reported for each key. */
   readonly #told = new Map<string, number>();
   #onEqual: (() => void) | null = null;
   #hasStopped = false;
-  /** How the copy differed from the bucket at last. */
+  /** The last difference found between the copy and the bucket. */
   #difference: string | null = null;
 
   constructor(options: WatcherOptions) {
@@ -70,18 +70,18 @@ export class Watcher {
     this.#connect();
   }
 
-  /** Why `finish` has not ended, as far as the copy can tell. */
+  /** Explains why `finish` has not completed. */
   get difference(): string {
     return this.#difference ?? 'it was not compared';
   }
 
-  /** Nobody writes any more: calls back when the copy is equal to the bucket. */
+  /** Call after all writes have stopped. Calls back when the copy equals the bucket. */
   finish(onEqual: () => void): void {
     this.#onEqual = onEqual;
     if (this.#connection === null) this.#connect();
   }
 
-  /** It does not come back. */
+  /** Stops for good. */
   stop(): void {
     this.#hasStopped = true;
     this.#reconnect();
@@ -96,7 +96,7 @@ export class Watcher {
     this.#isOpen = false;
     const again = (): void => {
       if (connection !== this.#connection) return;
-      // Where nodes may be no members, one that is down as well must not lead back to those that turn away.
+      // Try nodes in order, so that a node that is down does not send the watcher back to a removed one.
       const { turnsAway } = this.#options;
       this.#reconnect(turnsAway && !this.#isOpen ? (this.#node + 1) % addresses.length : undefined);
     };
@@ -116,7 +116,7 @@ export class Watcher {
     this.#watch();
   }
 
-  /** @param node The one to turn to, from 0; left out: any. */
+  /** @param node The node to connect to, counted from 0. Defaults to any. */
   #reconnect(node?: number): void {
     const connection = this.#connection;
     this.#connection = null;
@@ -139,7 +139,7 @@ export class Watcher {
     this.#watch();
   }
 
-  /** After a while, if the connection is still the same. */
+  /** Sends the next request after a delay, if the connection is still the same. */
   #askLater(msMax: number): void {
     const { clock, random } = this.#options;
     const connection = this.#connection;
@@ -166,7 +166,7 @@ export class Watcher {
     for (let reply = this.#reader.next(); reply !== null; reply = this.#reader.next()) {
       const question = this.#question;
       this.#question = null;
-      if (question === null) this.#options.onWrongAnswer('an answer to nothing');
+      if (question === null) this.#options.onWrongAnswer('a reply arrived with no request in flight');
       else if (reply.type === 'error') this.#onError(question, reply.text);
       else this.#onReply(question, reply);
       if (this.#connection === null) return;
@@ -182,7 +182,7 @@ export class Watcher {
       this.#options.onWrongAnswer(`${question.type} of a feed was answered '-${text}'`);
       return;
     }
-    // Where only the leader's clock can tell what has expired, another node is never in time with short timeouts.
+    // Change nodes: with short timeouts, a follower that needs the leader's clock for expiry may never answer in time.
     const { random, addresses, turnsAway } = this.#options;
     if (turnsAway && text === NO_LEADER) this.#reconnect((this.#node + 1) % addresses.length);
     else if (random.chance(ELSEWHERE_PERMILLE)) this.#reconnect();
@@ -201,7 +201,7 @@ export class Watcher {
           return;
         }
         this.#through = feed.through;
-        // What is read behind this moment holds all that was written before it; what was written since is told again.
+        // This read sees every earlier write, and the feed reports the later ones again.
         this.#ask({ type: 'range' }, ['RANGE', '-', '+', 'LIMIT', ALL_KEYS]);
         return;
       }
@@ -268,7 +268,7 @@ export class Watcher {
   #compare(entries: ReadonlyMap<string, string>): void {
     this.#difference = differenceOf(this.#copy ?? new Map(), entries);
     if (this.#difference !== null) {
-      // An answer may have come between; and what has expired is told when it is swept.
+      // A write may have come in between, and an expired key is reported only once it is swept.
       this.#askLater(FINAL_RETRY_MS);
       return;
     }
@@ -289,7 +289,7 @@ interface Feed {
   }[];
 }
 
-/** Null: it is none. */
+/** Returns null if the reply is not a feed page. */
 function readFeed(reply: ClientReply): Feed | null {
   if (reply.type !== 'array' || reply.items === null) return null;
   const [through, list] = reply.items;
@@ -309,7 +309,7 @@ function readFeed(reply: ClientReply): Feed | null {
   return { through: Number(through.value), changes };
 }
 
-/** Null: it is not all of a bucket. */
+/** Returns null unless the reply holds the whole bucket. */
 function readRange(reply: ClientReply): Map<string, string> | null {
   if (reply.type !== 'array' || reply.items === null) return null;
   const [next, list] = reply.items;

@@ -1,6 +1,6 @@
 /**
- * What a simulated client asks for: batches of requests, drawn with a mix that the seed decided, in bursts with silences
- * between them. A batch is plain data; values are told by a unique word in them.
+ * Draws a simulated client's requests, in bursts with pauses between them. The seed decides the mix. A batch is plain data,
+ * and each value contains a unique word that identifies it.
  */
 import type { KeyGuard, OperationKind, Part } from '../../check/history.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -8,51 +8,51 @@ import type { SimRandom } from '../../env/random.ts';
 export interface Workload {
   readonly buckets: number;
   readonly keysPerBucket: number;
-  /** Of a thousand requests, how many go to the first key of a bucket, beside its even share. */
+  /** The extra share of requests, per thousand, that go to a bucket's first key. */
   readonly hotPermille: number;
-  /** Shares in a thousand; the rest are reads. */
+  /** The shares of each kind of request, per thousand. The rest are reads. */
   readonly setPermille: number;
   readonly deletePermille: number;
   readonly existsPermille: number;
-  /** Compare-and-set with what the client wrote last there; where it wrote nothing, only if the key is absent. */
+  /** Compare-and-set against the client's last write to the key, or set-if-absent if there was none. */
   readonly casPermille: number;
   readonly getsetPermille: number;
-  /** Not beside JSON values. */
+  /** Unused when values are JSON. */
   readonly appendPermille: number;
-  /** Reads and writes of up to three keys at once; together. */
+  /** The combined share of reads and writes of up to three keys at once. */
   readonly manyPermille: number;
-  /** Transactions, with a condition (TXN) or queued (MULTI and EXEC). Not beside JSON values. */
+  /** Conditional (TXN) or queued (MULTI and EXEC) transactions. Unused when values are JSON. */
   readonly transactionPermille: number;
-  /** Reads of a whole bucket, if it is a small one: to the check a scan makes one problem of all its keys. */
+  /** Reads of a whole bucket. Only small buckets are scanned, because a scan makes the checker join all their keys. */
   readonly scanPermille: number;
-  /** Of a whole bucket, if it is as small. */
+  /** Drops of a whole bucket, also only of small ones. */
   readonly dropPermille: number;
-  /** Of a thousand plain sets, how many write what expires. Not beside appends, which would keep the expiry. */
+  /** The share of plain sets that expire. Unused together with appends, which would keep the expiry. */
   readonly ttlPermille: number;
   readonly ttlMsMax: number;
-  /** Of counters, which are keys of their own; a third as many again read them. */
+  /** Increments of counters, which have separate keys. A third as many requests read the counters. */
   readonly incrementPermille: number;
-  /** Of a thousand reads, how many ask for a field of a JSON value; above 0 all values are JSON. */
+  /** The share of reads that request one JSON field. If it is above 0, all values are JSON. */
   readonly jsonPermille: number;
   readonly valueBytesMin: number;
   readonly valueBytesMax: number;
   readonly pipelineMax: number;
-  /** Of a thousand batches, how many have more than one request. */
+  /** The share of batches with more than one request. */
   readonly pipelinePermille: number;
-  /** Of a thousand batches of more than one request, how many are of reads alone; only beside reads of many keys. */
+  /** The share of pipelines that contain only reads. Used only together with multi-key reads. */
   readonly readRunPermille: number;
   readonly thinkMsMax: number;
-  /** A client works for up to this long, then says nothing for up to `silenceMsMax`. */
+  /** A client sends for up to this long, then pauses for up to `silenceMsMax`. */
   readonly burstMsMax: number;
   readonly silenceMsMax: number;
   readonly patienceMs: number;
   /** A client whose connection broke waits for up to this long. */
   readonly reconnectMsMax: number;
-  /** Of a thousand clients, how many write in sessions, and repeat what was not answered. */
+  /** The share of clients that write in sessions and retry unanswered writes. */
   readonly sessionPermille: number;
-  /** A session that is not used for so long is gone, and its client opens another. */
+  /** A session expires after this long without use, and its client opens another. */
   readonly sessionIdleMs: number;
-  /** Of a thousand clients, how many speak RESP; the others send lines of text. */
+  /** The share of clients that use RESP. The others use the text protocol. */
   readonly respPermille: number;
 }
 
@@ -60,24 +60,24 @@ export type RequestKind = OperationKind;
 
 export interface WorkloadRequest {
   readonly kind: RequestKind;
-  /** From 0; 0 is the default bucket. */
+  /** The bucket's number. 0 is the default bucket. */
   readonly bucket: number;
   readonly key: string;
-  /** What it writes, adds or counts; null: nothing. */
+  /** The value to write or append, or the amount of an increment. */
   readonly value: string | null;
-  /** What a cas wants to find. */
+  /** The value that a cas expects. */
   readonly expected?: string;
-  /** What a set writes expires after so long. */
+  /** The time to live of the value that a set writes. */
   readonly ttlMs?: number;
-  /** All keys of an mget or mset, of one bucket, and what an mset writes to each. */
+  /** The keys of an mget, or the keys and values of an mset, all in one bucket. */
   readonly parts?: readonly Part[];
-  /** Of a transaction. */
+  /** The condition of a transaction. */
   readonly guard?: KeyGuard;
   /** A get that asks for the value's field `v`. */
   readonly field?: true;
 }
 
-/** Requests sent in one go. */
+/** Requests that are sent together, as one pipeline. */
 export interface Batch<Request = WorkloadRequest> {
   /** Sent at this virtual time, in microseconds, or as soon as the client can. */
   readonly atUs: number;
@@ -93,7 +93,7 @@ export class RequestSource {
   readonly #client: number;
   #sequence = 0;
   #burstEndsMs = 0;
-  /** What this client has written last, by bucket and key. */
+  /** This client's last written value, by bucket and key. */
   readonly #written = new Map<string, string>();
 
   constructor(client: number, workload: Workload, random: SimRandom) {
@@ -102,7 +102,7 @@ export class RequestSource {
     this.#random = random;
   }
 
-  /** How long the client waits before its next batch; both in milliseconds. */
+  /** Draws the pause before the client's next batch, in milliseconds. */
   drawThinkMs(nowMs: number): number {
     const { thinkMsMax, burstMsMax, silenceMsMax } = this.#workload;
     const random = this.#random;
@@ -121,7 +121,7 @@ export class RequestSource {
     return Array.from({ length: count }, () => this.#drawRequest());
   }
 
-  /** They go together, so what one of them has to wait for the next one may not. */
+  /** Draws a pipeline of reads, in which one read may have to wait although the next need not. */
   #drawReads(count: number): WorkloadRequest[] {
     const random = this.#random;
     const bucket = random.below(this.#workload.buckets);
@@ -154,7 +154,7 @@ export class RequestSource {
     return random.chance(jsonPermille) ? { ...get, field: true } : get;
   }
 
-  /** One of the operations that read and write at once; null: `draw` is beyond their shares. */
+  /** Draws a read-modify-write operation, or returns null if `draw` falls outside their shares. */
   #drawChange(draw: number, bucket: number, key: string): WorkloadRequest | null {
     const { casPermille, getsetPermille, appendPermille, manyPermille, incrementPermille, jsonPermille } =
       this.#workload;
@@ -196,13 +196,13 @@ export class RequestSource {
     return { kind: 'increment', bucket, key: counter, value: String(this.#random.between(-3, 10)) };
   }
 
-  /** All that may ever be in one. */
+  /** Every key that a bucket can ever hold. */
   #keysOfBucket(): Part[] {
     const keys = Array.from({ length: this.#workload.keysPerBucket }, (_none, at) => `k${at}`);
     return [...keys, ...COUNTERS, FINAL_KEY].map((key) => ({ key, value: null }));
   }
 
-  /** Writes one key, writes or reads some more, and may ask first for what this client has written last somewhere. */
+  /** Writes one key and reads or writes a few more. It may be conditional on one of this client's earlier writes. */
   #drawTransaction(bucket: number): WorkloadRequest {
     const random = this.#random;
     const { keysPerBucket } = this.#workload;
@@ -210,7 +210,7 @@ export class RequestSource {
     const first = random.below(keysPerBucket);
     const parts = Array.from({ length: count }, (_none, at): Part => {
       const isRead = at > 0 && random.chance(400);
-      // What it has written itself is there for it as well.
+      // A transaction must see its own writes.
       const key = `k${(first + (isRead && random.chance(300) ? 0 : at)) % keysPerBucket}`;
       return { key, value: isRead ? null : this.drawWord() };
     });
@@ -228,7 +228,7 @@ export class RequestSource {
 
   #drawMany(bucket: number): WorkloadRequest {
     const keys = this.#drawNeighbours();
-    // Values of several words, as JSON may be, cannot stand in the middle of a line of text.
+    // A value with spaces, which JSON may have, cannot be in the middle of a text command.
     if (this.#workload.jsonPermille > 0 || this.#random.chance(500)) return this.#mget(bucket, keys);
     const parts = keys.map((key): Part => ({ key, value: this.#drawValue().replaceAll(/[ "]/g, '.') }));
     return { kind: 'mset', bucket, key: parts[0].key, value: null, parts };
@@ -244,7 +244,7 @@ export class RequestSource {
     };
   }
 
-  /** Two or three keys of a bucket, where it has so many. */
+  /** Two or three keys of one bucket, if it has that many. */
   #drawNeighbours(): string[] {
     const { keysPerBucket } = this.#workload;
     const count = Math.min(keysPerBucket, this.#random.between(2, 3));
@@ -252,12 +252,12 @@ export class RequestSource {
     return Array.from({ length: count }, (_none, at) => `k${(first + at) % keysPerBucket}`);
   }
 
-  /** Unique. */
+  /** Draws a word that no other value contains. */
   drawWord(): string {
     return `c${this.#client}.${++this.#sequence}`;
   }
 
-  /** Unique, and of any length up to the largest: short ones often, long ones to fill memtables and segments. */
+  /** Draws a unique value. Most are short; the long ones fill memtables and segments. */
   #drawValue(): string {
     const { valueBytesMin, valueBytesMax, jsonPermille } = this.#workload;
     const random = this.#random;
@@ -270,11 +270,11 @@ export class RequestSource {
 
 const SCANNED_KEYS_MAX = 3;
 const COUNTERS = ['n0', 'n1'] as const;
-/** Of the default bucket: written last of all. */
+/** The key in the default bucket that is written last. */
 export const FINAL_KEY = 'final';
 const JSON_HEAD = '{"v":"';
 
-/** The field `v` of a JSON value made here; null of any other value. */
+/** The field `v` of a JSON value drawn here, or null for any other value. */
 export function wordOf(value: string): string | null {
   return value.startsWith(JSON_HEAD)
     ? value.slice(JSON_HEAD.length, value.indexOf('"', JSON_HEAD.length))

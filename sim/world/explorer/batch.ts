@@ -37,7 +37,7 @@ const ENDING_IN_VALUE: readonly string[] = [
   'APPEND',
   'JSET',
 ];
-const ODD_PERMILLE = 400;
+const AWKWARD_PERMILLE = 400;
 
 export function drawBatch(random: SimRandom): Sent[] {
   const usual: Dialect = random.pick<Dialect>(['text', 'resp', 'resp']);
@@ -55,14 +55,15 @@ export function drawBatch(random: SimRandom): Sent[] {
   };
   const isWrong = (): boolean => random.chance(MISTAKE_PERMILLE);
   return Array.from({ length: count }, () =>
-    draw((draws) => (isWrong() ? drawMistake(draws) : withOddValue(drawWords(verb(), draws), draws))),
+    draw((draws) => (isWrong() ? drawMistake(draws) : withAwkwardValue(drawWords(verb(), draws), draws))),
   );
 }
 
-function withOddValue(words: string[], draws: Draws): string[] {
+function withAwkwardValue(words: string[], draws: Draws): string[] {
   const before = words.slice(0, -1);
   const value = words[before.length];
-  if (draws.as === 'resp' || !ENDING_IN_VALUE.includes(words[0]) || !draws.chance(ODD_PERMILLE)) return words;
+  if (draws.as === 'resp' || !ENDING_IN_VALUE.includes(words[0]) || !draws.chance(AWKWARD_PERMILLE))
+    return words;
   if (words[0] === 'JSET') return [...before, '"w  x"'];
   // Leave numbers and documents intact, so that other commands can use them.
   return /^[v+]/.test(value) ? [...before, draws.odd(value)] : words;

@@ -79,7 +79,7 @@ export class Conversation {
   #session = 0;
   #number = 0;
   /** The revision at which the last feed page ended; `#oldest` is the oldest at which a feed may start. */
-  #told = 0;
+  #feedEnd = 0;
   #oldest = 0;
 
   constructor(judge: Judge, buckets: OwnBuckets) {
@@ -88,7 +88,7 @@ export class Conversation {
   }
 
   /** Whether the current bucket belongs to this explorer. */
-  get isAtHome(): boolean {
+  get isInOwnBucket(): boolean {
     return this.#isOwn(this.#bucket);
   }
 
@@ -120,7 +120,7 @@ export class Conversation {
       case 'page':
         return this.#page;
       case 'told':
-        return String(this.#told);
+        return String(this.#feedEnd);
       case 'oldest':
         return String(this.#oldest);
       default:
@@ -138,33 +138,33 @@ export class Conversation {
     const step = this.#stepOf(isWrong ? saying(REFUSED) : meaningOf(words, as), as);
     // After a WATCH that failed, EXEC must refuse: a client may have sent it without waiting for the answer.
     if (isWrong && words[0] === 'WATCH') this.#isBroken = true;
-    const told = answerOfReply(reply);
-    if (wasQueueing && !this.isQueueing && Array.isArray(told)) this.#bucket = this.#queuedBucket;
+    const actual = answerOfReply(reply);
+    if (wasQueueing && !this.isQueueing && Array.isArray(actual)) this.#bucket = this.#queuedBucket;
     if (excuse === 'not done') {
       if (step.type === 'watch') this.#isBroken = true;
-      return step.type === 'says' ? `was answered ${describeAnswer(told)}` : null;
+      return step.type === 'says' ? `was answered ${describeAnswer(actual)}` : null;
     }
     switch (step.type) {
       case 'says':
-        if (step.answer === REFUSED && isRefusal(told)) return null;
-        if (describeAnswer(step.answer) === describeAnswer(told)) return null;
-        return `was answered ${describeAnswer(told)}, and not ${describeAnswer(step.answer)}`;
+        if (step.answer === REFUSED && isRefusal(actual)) return null;
+        if (describeAnswer(step.answer) === describeAnswer(actual)) return null;
+        return `was answered ${describeAnswer(actual)}, and not ${describeAnswer(step.answer)}`;
       case 'write': {
-        const problem = this.#judge.write(step.meantFor, told, step.form);
-        if (words[0] === 'SESSION' && words[1] === 'OPEN' && typeof told === 'number') {
-          this.#session = told;
+        const problem = this.#judge.write(step.meantFor, actual, step.form);
+        if (words[0] === 'SESSION' && words[1] === 'OPEN' && typeof actual === 'number') {
+          this.#session = actual;
           this.#number = 0;
         }
         return problem;
       }
       case 'evaluated':
-        return this.#judge.evaluated(step.watched, step.steps, told, step.form);
+        return this.#judge.evaluated(step.watched, step.steps, actual, step.form);
       case 'hello':
-        return Array.isArray(told) && told[told.indexOf('proto') + 1] === step.protocol
+        return Array.isArray(actual) && actual[actual.indexOf('proto') + 1] === step.protocol
           ? null
-          : `was answered ${describeAnswer(told)}`;
+          : `was answered ${describeAnswer(actual)}`;
       case 'watch': {
-        if (told !== 'OK') return `was answered ${describeAnswer(told)}`;
+        if (actual !== 'OK') return `was answered ${describeAnswer(actual)}`;
         const revisions = this.#judge.revisions(this.#bucket, step.keys, window);
         for (const [at, key] of step.keys.entries())
           this.#watched.push({ bucket: this.#bucket, key, revisions: revisions[at] });
@@ -252,7 +252,7 @@ export class Conversation {
         return { type: 'session-write', session, number, write: step.meantFor(inner) as OnceWrite };
       },
       // If the number repeats an earlier command's, the session returns that command's answer.
-      form: (right, told) => (sameAnswer(right, told) ? told : step.form(right, told)),
+      form: (right, actual) => (sameAnswer(right, actual) ? actual : step.form(right, actual)),
     };
   }
 
@@ -262,11 +262,11 @@ export class Conversation {
     this.#endTransaction();
     if (isBroken) return says(refused('Transaction discarded'));
     const steps = queue.flatMap((queued) => ('step' in queued ? [queued.step] : []));
-    const form: Form = (right, told) => {
-      if (!Array.isArray(right) || right.length !== steps.length || !Array.isArray(told)) return right;
+    const form: Form = (right, actual) => {
+      if (!Array.isArray(right) || right.length !== steps.length || !Array.isArray(actual)) return right;
       const answers = [...right];
       return queue.map((queued, at) =>
-        'says' in queued ? queued.says : queued.form(as)(answers.shift(), told[at]),
+        'says' in queued ? queued.says : queued.form(as)(answers.shift(), actual[at]),
       );
     };
     if (steps.some((step) => step.type === 'calls' || !isPoint(step)))
@@ -283,8 +283,8 @@ export class Conversation {
         });
         return { type: 'transaction', guards, success: steps as Point[], failure: [] };
       },
-      form: (answer, told) =>
-        Array.isArray(answer) ? (answer[0] === 1 ? form(answer[1], told) : null) : answer,
+      form: (answer, actual) =>
+        Array.isArray(answer) ? (answer[0] === 1 ? form(answer[1], actual) : null) : answer,
     };
   }
 
@@ -361,17 +361,17 @@ export class Conversation {
   }
 
   /** The list may also contain the buckets of other clients. */
-  readonly #listForm: Form = (right, told) => {
-    const names = typeof told === 'string' ? told.split(' ') : told;
+  readonly #listForm: Form = (right, actual) => {
+    const names = typeof actual === 'string' ? actual.split(' ') : actual;
     if (!Array.isArray(names) || !Array.isArray(right)) return right;
     const isKnown = (name: Answer): boolean => right.includes(name) || this.#isOwn(String(name));
-    return sameAnswer(names.filter(isKnown), right) ? told : right;
+    return sameAnswer(names.filter(isKnown), right) ? actual : right;
   };
 
   /** Converts the model's page to a SCAN reply, with a cursor in place of the next key. */
-  #pageForm(as: Dialect, right: Answer, told: Answer): Answer {
+  #pageForm(as: Dialect, right: Answer, actual: Answer): Answer {
     const [next, keys] = right as [string | null, Answer];
-    const cursor = Array.isArray(told) ? String(told[0]) : '';
+    const cursor = Array.isArray(actual) ? String(actual[0]) : '';
     if (next === null) return ['0', keys];
     if (as === 'text' || next.length <= SHORT_KEY) return [cursorOf(next), keys];
     const number = BigInt(cursor);
@@ -392,26 +392,26 @@ export class Conversation {
     const least = terms[0] === 'STALE' ? Number(terms[4]) : null;
     if (read.type === 'feed' && reply.type === 'error')
       return this.#takeRefusal(read.since, reply.text, least ?? window.askedAt);
-    let told = answerOfReply(reply);
+    let actual = answerOfReply(reply);
     if (terms.includes('REV') && read.type !== 'feed' && reply.type === 'array') {
-      const [revision, answer] = (told ?? []) as Answer[];
+      const [revision, answer] = (actual ?? []) as Answer[];
       if (typeof revision !== 'number' || revision < Number(least) || revision > window.answeredAt)
-        return `was answered ${describeAnswer(told)}`;
-      told = answer;
+        return `was answered ${describeAnswer(actual)}`;
+      actual = answer;
     }
     const problem =
       least === null
-        ? this.#judge.read(read, told, window, form)
-        : this.#judge.readStale(read, told, window, form, least);
-    if (problem !== null || !Array.isArray(told)) return problem;
-    if (read.type === 'feed') this.#told = Number(told[0]);
-    else if (read.type === 'range' && read.answer === 'entries') this.#page = String(told[0] ?? '-');
-    else if (read.type === 'range') this.#goOnAt(String(told[0]));
+        ? this.#judge.read(read, actual, window, form)
+        : this.#judge.readStale(read, actual, window, form, least);
+    if (problem !== null || !Array.isArray(actual)) return problem;
+    if (read.type === 'feed') this.#feedEnd = Number(actual[0]);
+    else if (read.type === 'range' && read.answer === 'entries') this.#page = String(actual[0] ?? '-');
+    else if (read.type === 'range') this.#keepCursor(String(actual[0]));
     return null;
   }
 
   /** Keeps the cursor for the next SCAN, unless it is a numbered cursor from an unchecked page, whose key is unknown. */
-  #goOnAt(cursor: string): void {
+  #keepCursor(cursor: string): void {
     if (BigInt(cursor) < REMEMBERED_CURSORS || this.#cursors.has(cursor)) this.#cursor = cursor;
   }
 

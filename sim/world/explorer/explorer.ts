@@ -51,7 +51,7 @@ interface Asked extends Sent {
 }
 
 /** The first commands on a connection: they select the explorer's bucket and fill it. */
-const MOVING_IN: readonly Sent[] = [
+const SETUP: readonly Sent[] = [
   { as: 'text', words: ['USE', '<main>'] },
   { as: 'text', words: ['SESSION', 'OPEN', 'PX', '20000'] },
   {
@@ -179,7 +179,7 @@ export class Explorer {
     onBatch({ atUs: nowUs(), client, node: this.#node, requests });
     const askedAt = entries.lastIndex;
     let text = '';
-    const home = this.#conversation.isAtHome ? [] : MOVING_IN;
+    const home = this.#conversation.isInOwnBucket ? [] : SETUP;
     const mayQueue = this.#conversation.isQueueing || requests.some(({ words }) => words[0] === 'MULTI');
     const marked = requests.flatMap((sent) =>
       mayQueue && NAMING_NO_KEY.test(sent.words[0]) ? [LANDMARK, sent] : [sent],
@@ -198,7 +198,7 @@ export class Explorer {
     for (let reply = this.#reader.next(); reply !== null; reply = this.#reader.next()) {
       const [asked] = this.#asked;
       if (asked === undefined) {
-        this.#options.onWrongAnswer('an answer to nothing');
+        this.#options.onWrongAnswer('a reply arrived with no request in flight');
         return;
       }
       if (!this.#take(asked, reply)) {
@@ -218,12 +218,12 @@ export class Explorer {
     if (error !== coded && isUnknown(error))
       onWrongAnswer(`'${coded}' tells a client to repeat what may have taken effect`);
     if (isUnknown(error) || (mayBeDamaged() && isAboutADisk(error))) return false;
-    const isOff =
+    const isNotExecuted =
       isRefused(error) || error.startsWith('ERR too stale') || (mayBeDamaged() && isBlocked(error));
     const window = { askedAt: asked.askedAt, answeredAt: entries.lastIndex };
-    const problem = this.#conversation.take(asked, reply, window, isOff ? 'not done' : 'none');
+    const problem = this.#conversation.take(asked, reply, window, isNotExecuted ? 'not done' : 'none');
     if (problem !== null) onWrongAnswer(`${asked.words.join(' ')} ${problem}`);
-    else if (!isOff) for (const mark of marksOf(asked.words, answerOfReply(reply))) onMark(mark);
+    else if (!isNotExecuted) for (const mark of marksOf(asked.words, answerOfReply(reply))) onMark(mark);
     return true;
   }
 }

@@ -17,13 +17,13 @@ export interface Window {
 }
 
 /** Converts the model's answer to the expected reply. Where several replies are right, it returns the actual one. */
-export type Form = (right: Answer, told: Answer) => Answer;
+export type Form = (right: Answer, actual: Answer) => Answer;
 
 export const PLAIN: Form = (right) => right;
 
 /** Accepts any of the listed answers, or null if the list is empty. */
-export const anyOf: Form = (right, told) =>
-  Array.isArray(right) && !right.includes(told) ? (right[0] ?? null) : told;
+export const anyOf: Form = (right, actual) =>
+  Array.isArray(right) && !right.includes(actual) ? (right[0] ?? null) : actual;
 
 export interface Watched {
   readonly bucket: string;
@@ -53,19 +53,19 @@ export class Judge {
    * Checks the reply to a write. Returns what is wrong, or null.
    * @param meantFor Builds the expected write, given the one found in the log.
    */
-  write(meantFor: (found: Write | null) => Write, told: Answer, form: Form): string | null {
+  write(meantFor: (found: Write | null) => Write, actual: Answer, form: Form): string | null {
     const meant = meantFor(null);
     if (!this.#isWritten(meant))
-      return this.#compare(told, this.model.apply(this.model.revision, 0, meant), form);
-    const found = this.#log.next(this.#writtenAt, (committed) => this.#isOwn(committed, meant, told));
-    if (found === null) return `was answered ${describeAnswer(told)} and is not committed`;
+      return this.#compare(actual, this.model.apply(this.model.revision, 0, meant), form);
+    const found = this.#log.next(this.#writtenAt, (committed) => this.#isOwn(committed, meant, actual));
+    if (found === null) return `was answered ${describeAnswer(actual)} and is not committed`;
     const { index, write } = found;
     if (!isSame(write, meantFor(write))) return `has become entry ${index}, ${describe(write)}`;
     const timeMs = this.#log.timeAt(index);
     if (timeMs < this.model.nowMs) return `is entry ${index}, whose time is before that of an earlier answer`;
     this.#writtenAt = index;
     this.model.advance(timeMs);
-    return this.#compare(told, this.model.apply(index, timeMs, write), form);
+    return this.#compare(actual, this.model.apply(index, timeMs, write), form);
   }
 
   /**
@@ -75,34 +75,34 @@ export class Judge {
   evaluated(
     watched: readonly Watched[],
     steps: readonly ModelStep[],
-    told: Answer,
+    actual: Answer,
     form: Form,
   ): string | null {
     const found = this.#log.next(this.#writtenAt, ({ write }) => this.#isInOwnBucket(write));
-    if (found === null) return `was answered ${describeAnswer(told)} and is not committed`;
+    if (found === null) return `was answered ${describeAnswer(actual)} and is not committed`;
     this.#writtenAt = found.index;
     this.model.advance(this.#log.timeAt(found.index));
     const matches = watched.map((key) =>
       key.revisions.map((revision) => revision === (this.model.find(key)?.revision ?? 0)),
     );
-    const isChanged = matches.some((each) => (told === null ? each.includes(false) : !each.includes(true)));
-    return this.#compare(told, isChanged ? null : form(this.model.run(found.index, steps), told), PLAIN);
+    const isChanged = matches.some((each) => (actual === null ? each.includes(false) : !each.includes(true)));
+    return this.#compare(actual, isChanged ? null : form(this.model.run(found.index, steps), actual), PLAIN);
   }
 
   /** Checks the reply to a linearizable read. */
-  read(read: Read, told: Answer, window: Window, form: Form): string | null {
+  read(read: Read, actual: Answer, window: Window, form: Form): string | null {
     const lowMs = Math.max(this.model.nowMs, this.#log.timeAt(window.askedAt));
-    const seenMs = this.#findTime(read, told, window, form, lowMs);
+    const seenMs = this.#findTime(read, actual, window, form, lowMs);
     if (typeof seenMs === 'string') return seenMs;
     this.model.advance(seenMs);
     return null;
   }
 
   /** Checks the reply to a stale read from a node that has applied at least entry `least`. */
-  readStale(read: Read, told: Answer, window: Window, form: Form, least: number): string | null {
+  readStale(read: Read, actual: Answer, window: Window, form: Form, least: number): string | null {
     // The node may not have applied the explorer's latest writes, so the reply cannot be checked.
     if (least < this.#writtenAt) return null;
-    const seenMs = this.#findTime(read, told, { ...window, askedAt: least }, form, this.#log.timeAt(least));
+    const seenMs = this.#findTime(read, actual, { ...window, askedAt: least }, form, this.#log.timeAt(least));
     return typeof seenMs === 'string' ? seenMs : null;
   }
 
@@ -118,27 +118,27 @@ export class Judge {
     const left = this.#log.next(this.#writtenAt, ({ write }) => this.#isInOwnBucket(write));
     return left === null
       ? null
-      : `entry ${left.index} was refused or asked for once: ${describe(left.write)}`;
+      : `entry ${left.index} was committed but never acknowledged: ${describe(left.write)}`;
   }
 
   /** Returns the earliest time at which the reply is right, or the problem if there is no such time. */
-  #findTime(read: Read, told: Answer, window: Window, form: Form, lowMs: number): number | string {
+  #findTime(read: Read, actual: Answer, window: Window, form: Form, lowMs: number): number | string {
     let problem = '';
     for (const atMs of this.#timesFrom(lowMs, window.answeredAt)) {
-      const found = this.#problemAt(read, told, window, form, atMs);
+      const found = this.#problemAt(read, actual, window, form, atMs);
       if (found === null) return atMs;
       problem ||= found;
     }
     return problem;
   }
 
-  #problemAt(read: Read, told: Answer, window: Window, form: Form, atMs: number): string | null {
-    if (read.type === 'feed') return feedProblem(this.model, read, told, { ...window, atMs });
+  #problemAt(read: Read, actual: Answer, window: Window, form: Form, atMs: number): string | null {
+    if (read.type === 'feed') return feedProblem(this.model, read, actual, { ...window, atMs });
     const right = this.model.read(read as PointRead | Exclude<LongRead, { type: 'feed' }>, atMs);
     // The leader's clock may be ahead of the last entry.
     const mayBeLess = read.type === 'expiry' && read.from === 'now' && Number(right) >= 0;
-    if (mayBeLess && typeof told === 'number' && told >= 0 && told <= Number(right)) return null;
-    return this.#compare(told, right, form);
+    if (mayBeLess && typeof actual === 'number' && actual >= 0 && actual <= Number(right)) return null;
+    return this.#compare(actual, right, form);
   }
 
   /** The times that a read can distinguish: `lowMs`, and each later expiry up to the time of entry `index`. */
@@ -157,19 +157,19 @@ export class Judge {
   }
 
   /** A write that names no bucket is recognized by its contents, and a new session also by its id. */
-  #isOwn({ index, write }: CommittedWrite, meant: Write, told: Answer): boolean {
+  #isOwn({ index, write }: CommittedWrite, meant: Write, actual: Answer): boolean {
     if (bucketsOf(write).length > 0) return this.#isInOwnBucket(write);
-    return isSame(write, meant) && (write.type !== 'session-open' || index === told);
+    return isSame(write, meant) && (write.type !== 'session-open' || index === actual);
   }
 
   #isInOwnBucket(write: Write): boolean {
     return bucketsOf(write).some((bucket) => Object.values(this.#buckets).includes(bucket));
   }
 
-  #compare(told: Answer, answer: Answer, form: Form): string | null {
-    const right = isRefusal(answer) ? answer : form(answer, told);
-    if (sameAnswer(told, right)) return null;
-    return `was answered ${describeAnswer(told)}, and not ${describeAnswer(right)}`;
+  #compare(actual: Answer, answer: Answer, form: Form): string | null {
+    const right = isRefusal(answer) ? answer : form(answer, actual);
+    if (sameAnswer(actual, right)) return null;
+    return `was answered ${describeAnswer(actual)}, and not ${describeAnswer(right)}`;
   }
 }
 

@@ -7,14 +7,14 @@ export interface Mix {
   readonly operations: number;
   readonly processes: number;
   readonly keys: number;
-  /** Of a thousand operations, how many are of the kind; the rest are reads. */
+  /** The share of each kind of operation, per thousand. The rest are reads. */
   readonly permille: {
     readonly write: number;
     readonly cas: number;
     readonly append: number;
     readonly delete: number;
   };
-  /** Of a thousand operations, how many are never answered; half of those take effect. */
+  /** The share of operations that are never answered, per thousand. Half of them take effect. */
   readonly unknownPermille: number;
 }
 
@@ -36,7 +36,7 @@ interface Planned {
   readonly return: number;
 }
 
-/** By time of effect. */
+/** Plans the operations, ordered by the time at which they take effect. */
 function plan({ operations, processes }: Mix, random: SimRandom): Planned[] {
   const planned: Planned[] = [];
   const freeAt = Array.from({ length: processes }, () => random.between(0, 5000));
@@ -68,7 +68,7 @@ function drawOp({ keys, permille }: Mix, random: SimRandom, store: MapStore, id:
   let draw = random.between(0, 999);
   if (draw < permille.write) return { type: 'write', key, value };
   draw -= permille.write;
-  // Most compare with what is there, some with what is not.
+  // Most compare against the current value, some against another.
   if (draw < permille.cas) {
     return { type: 'cas', key, expected: random.chance(700) ? store.get(key) : 'v1.', value };
   }
@@ -78,7 +78,7 @@ function drawOp({ keys, permille }: Mix, random: SimRandom, store: MapStore, id:
   return draw < permille.delete ? { type: 'delete', key } : { type: 'read', key };
 }
 
-/** Gives a read of the middle of a history, or of its end, the answer that the same key gave long before. */
+/** Makes one read, in the middle or at the end of the history, return a long-overwritten value. */
 export function falsified(calls: readonly Call[], where: 'middle' | 'end'): Call[] {
   const reads = calls.filter(
     (call) => call.op.type === 'read' && call.return !== null && isText(call.result),

@@ -23,11 +23,11 @@ function agreesWithEveryOrder(histories: fc.Arbitrary<Call[]>, order: Order): vo
     }),
     { numRuns: runs(1500) },
   );
-  // The property says something about both answers.
+  // Both verdicts must occur often, or the property tests little.
   expect(Math.min(refuted, confirmed)).toBeGreaterThan(100);
 }
 
-/** What is shown contradicts itself, and without the last answer it would not. */
+/** The reported prefix must fail, and must pass without its last answer. */
 function expectSmallest(
   { calls, offender }: Extract<Verdict, { type: 'not linearizable' }>,
   order: Order,
@@ -49,15 +49,15 @@ describe('the check of a history', () => {
     agreesWithEveryOrder(smallHistories(7), 'real-time');
   });
 
-  it('agrees with trying every order that keeps that of each process', () => {
+  it('agrees with trying every order that respects program order', () => {
     agreesWithEveryOrder(smallHistories(7), 'program');
   });
 
-  it('shows what contradicts itself, also when what joins its keys came later', () => {
+  it('reports a failing prefix even when its keys are joined only later', () => {
     const answered = (id: number, process: number, op: Op, value: string | null): Call => {
       return { id, process, op, call: 1, return: 1, result: { type: 'ok', value } };
     };
-    // All at once, and possible: only where something joins a and b is there an order between them.
+    // These concurrent calls are linearizable: program order between a and b applies only once an operation joins them.
     const history: Call[] = [
       answered(1, 0, { type: 'getset', key: 'a', value: '1' }, null),
       answered(2, 0, { type: 'getset', key: 'b', value: '1' }, null),
@@ -78,7 +78,7 @@ describe('the check of a history', () => {
     expect(verdict.offender.id).toBe(5);
   });
 
-  it('agrees with trying every order and every fate of what was not answered', () => {
+  it('agrees with trying every order and every outcome of unanswered operations', () => {
     agreesWithEveryOrder(smallHistories(7, DOUBTFUL), 'real-time');
   });
 
@@ -98,7 +98,7 @@ describe('the check of a history', () => {
     });
   }
 
-  it('gives up at its limits rather than say a wrong word', () => {
+  it('gives up at its limits instead of giving a wrong verdict', () => {
     const calls = atomicRun(
       { operations: 400, processes: 12, keys: 1, permille: MIXES.lists, unknownPermille: 30 },
       'limits',

@@ -48,7 +48,7 @@ function lines(objects: readonly object[]): string {
   return objects.map((object) => JSON.stringify(object)).join('\n');
 }
 
-/** Writes that all overlap, and a read of none of them: every subset has to be tried. */
+/** Overlapping writes and a read that matches none of them, so the search must try every subset. */
 function hard(): string {
   const writes = Array.from({ length: 24 }, (_none, at) => ({
     process: at,
@@ -72,7 +72,7 @@ describe('sim check', () => {
     expect(output).toMatch(/^linearizable: 4 operations/);
   });
 
-  it('exits with 1 when it is not, and shows the smallest part that contradicts itself', () => {
+  it('exits with 1 for a history that is not linearizable, and shows the shortest failing prefix', () => {
     const [code, output] = check(['history.jsonl'], lines(STALE));
     expect(code).toBe(1);
     expect(output).toMatchInlineSnapshot(`
@@ -89,7 +89,7 @@ describe('sim check', () => {
     `);
   });
 
-  it('lets operations overlap that touch in time', () => {
+  it('treats an operation that starts when another returns as concurrent with it', () => {
     const read = { process: 2, call: 4, return: 5, op: { type: 'read', key: 'k' } };
     const touching = [STALE[0], { ...read, result: { type: 'ok', value: null } }];
     expect(check(['-'], lines(touching))[0]).toBe(0);

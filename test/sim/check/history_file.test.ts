@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { formatHistory, HistoryFileError, parseHistory } from '../../../sim/check/history_file.ts';
 import { smallHistories } from './random_calls.ts';
 
-/** A line with one part replaced by JSON of another. */
+/** A valid line with the given fields replaced. */
 function line(parts: Readonly<Record<string, unknown>> = {}): string {
   const op = { type: 'write', key: 'k', value: '1' };
   return JSON.stringify({ process: 0, call: 12, return: 15, op, result: { type: 'ok' }, ...parts });
@@ -25,7 +25,7 @@ function refusal(text: string | Uint8Array): string {
 }
 
 describe('history files', () => {
-  it('are read as they were written, whatever the operations', () => {
+  it('round-trip every kind of operation', () => {
     fc.assert(
       fc.property(smallHistories(7), (calls) => {
         const written = formatHistory(calls);
@@ -35,7 +35,7 @@ describe('history files', () => {
         const expected = sorted.map((call, id) => ({
           ...call,
           id,
-          // Who says that it took effect, but not with what answer, is not asked for by the format.
+          // The format cannot express a call that returned with an unknown result.
           return: call.result.type === 'unknown' ? null : call.return,
         }));
         expect(parseHistory(written)).toEqual(expected);
@@ -43,7 +43,7 @@ describe('history files', () => {
     );
   });
 
-  it('may tell of a transaction no more than that it was carried out', () => {
+  it('may report a transaction as executed, without its results', () => {
     const steps = [{ type: 'write', key: 'k', value: '1' }];
     const text = `${line({ op: { type: 'transaction', guards: [], steps } })}\n`;
     const calls = parseHistory(text);
@@ -51,7 +51,7 @@ describe('history files', () => {
     expect(formatHistory(calls)).toBe(text);
   });
 
-  it('may hold empty lines, ends of lines of either kind, and what is not asked for', () => {
+  it('may contain empty lines, LF or CRLF, and unknown fields', () => {
     const text = `${line()}\r\n\n${line({ comment: 'not read' })}`;
     expect(parseHistory(text).map(({ id, call }) => [id, call])).toEqual([
       [0, 12],
@@ -59,7 +59,7 @@ describe('history files', () => {
     ]);
   });
 
-  it('may leave out what has a usual value', () => {
+  it('may omit fields that have a default', () => {
     const ops = [{ type: 'scan' }, { type: 'increment', key: 'n' }, { type: 'transaction', steps: [] }];
     const text = ops.map((op) => line({ op, return: null, result: { type: 'unknown' } })).join('\n');
     expect(parseHistory(text).map(({ op }) => op)).toEqual([
@@ -69,7 +69,7 @@ describe('history files', () => {
     ]);
   });
 
-  it('are refused with the line and the field', () => {
+  it('are refused with an error that names the line and the field', () => {
     expect(refusal(`${line()}\n{"process":0,`)).toMatch(/^line 2: is not JSON: ./);
     expect(refusal('5')).toBe('line 1: is not an object: 5');
     expect(refusal(line({ process: 'p' }))).toBe(
@@ -98,7 +98,7 @@ describe('history files', () => {
     expect(refusal(readLine(7))).toBe('line 1: result.value is neither a string nor null: 7');
   });
 
-  it('begin with a byte order mark where an editor has put one, and with no more', () => {
+  it('may start with one byte order mark, but not two', () => {
     const mark = '\uFEFF';
     const bytes = new TextEncoder().encode(`${mark}${line()}\n${line()}`);
     expect(parseHistory(bytes)).toEqual(parseHistory(`${mark}${line()}\n${line()}`));
@@ -107,14 +107,14 @@ describe('history files', () => {
     expect(refusal(`${line()}\n${mark}${line()}`)).toMatch(/^line 2: is not JSON/);
   });
 
-  it('are read from bytes as from text', () => {
+  it('parse the same from bytes as from a string', () => {
     const key = line({ op: { type: 'write', key: 'schlüssel ☃ 🗝', value: '' } });
     const text = `${key}\r\n\n${line()}\n${readLine(null)}`;
     expect(parseHistory(new TextEncoder().encode(text))).toEqual(parseHistory(text));
     expect(parseHistory(new Uint8Array(0))).toEqual([]);
   });
 
-  it('are refused where bytes are no text: two keys would be read as one', () => {
+  it('are refused if they are not valid UTF-8, which could merge two keys', () => {
     const [head, tail] = readLine(null).split('"k"');
     const of = (byte: number): Buffer =>
       Buffer.concat([Buffer.from(`${line()}\n${head}"`), Buffer.of(byte), Buffer.from(`"${tail}\n`)]);
@@ -124,7 +124,7 @@ describe('history files', () => {
     expect(refusal(new Uint8Array((1 << 28) + 1))).toBe('line 1: is longer than 268435456 bytes');
   });
 
-  it('are refused where a field is there twice: only one of the two would be checked', () => {
+  it('are refused if an object has a duplicate field', () => {
     const twice = (text: string, what: string): string => line().replace(text, `${text},${what}`);
     expect(refusal(twice('"call":12', '"call":13'))).toBe('line 1: call is there twice');
     expect(refusal(twice('"key":"k"', '"key":"k"'))).toBe('line 1: op.key is there twice');
@@ -136,14 +136,14 @@ describe('history files', () => {
     );
   });
 
-  it('may hold a name twice in different objects, and quotation marks, commas and brackets in texts', () => {
+  it('may repeat a name in different objects, and have quotes, commas and brackets in strings', () => {
     const text = line({ op: { type: 'write', key: '"call":1,"call":2,{', value: '\\"]},"key":' } });
     expect(parseHistory(text)).toHaveLength(1);
     const comment = { call: 1, op: [{ call: 1 }, { call: 2 }, [], {}], result: ['call', 'call'] };
     expect(parseHistory(line({ comment }))).toHaveLength(1);
   });
 
-  it('are refused whatever is wrong with whatever field, by its name', () => {
+  it('are refused with the name of the invalid field, for every field', () => {
     const junk = [undefined, null, true, 1.5, 'x', [], {}, 2 ** 60];
     const wrong: [string, (value: unknown) => string, unknown[]][] = [
       ['process', (process) => line({ process }), junk],
@@ -162,7 +162,7 @@ describe('history files', () => {
     ];
     for (const [field, make, values] of wrong) {
       for (const value of values) {
-        // What is no object has no type.
+        // A value that is not an object has no `type` field.
         const names = field === 'op' || field === 'result' ? [field, `${field}.type`] : [field];
         const message = refusal(make(value));
         expect(
@@ -176,7 +176,7 @@ describe('history files', () => {
     expect(refusal(line({ call: -5, return: -4 }))).toBe('accepted');
   });
 
-  it('are refused with the place in a list', () => {
+  it('are refused with the position of an invalid list element', () => {
     const steps = [
       { type: 'read', key: 'a' },
       { type: 'scan', prefix: '' },

@@ -125,7 +125,7 @@ describe('linearizability', () => {
       }),
       { numRuns: runs(3000) },
     );
-    // The property says something about both answers.
+    // Both verdicts must occur often, or the property tests little.
     expect(Math.min(refuted, confirmed)).toBeGreaterThan(300);
   });
 
@@ -137,7 +137,7 @@ describe('linearizability', () => {
         const reads = operations.filter(({ kind, returnedAt }) => kind === 'get' && returnedAt !== null);
         const victim = reads[reads.length - 1];
         if (victim === undefined) return;
-        // Overwritten, and its overwriting acknowledged, before the read was asked for.
+        // A value whose overwrite was acknowledged before the read was invoked.
         const dead = values.find(
           ({ overwrittenBy }) => overwrittenBy !== null && overwrittenBy < victim.invokedAt,
         );
@@ -149,7 +149,7 @@ describe('linearizability', () => {
     );
   });
 
-  it('shows the smallest beginning that contradicts itself', () => {
+  it('shows the shortest prefix that is not linearizable', () => {
     const rows: Row[] = [
       [1, 'set', 'a', 0, 1],
       [1, 'set', 'b', 2, 3],
@@ -245,7 +245,7 @@ function atomicRun(draws: readonly number[]): { operations: Operation[]; values:
     if (operation.kind === 'get') operation.result = value;
     else {
       const last = values[values.length - 1];
-      // Only where the two did not overlap: else their order could have been the other.
+      // Only if the two did not overlap; otherwise they could have run in either order.
       if (last !== undefined && operation.returnedAt !== null && operation.invokedAt > last.settledAt) {
         last.overwrittenBy ??= operation.returnedAt;
       }
@@ -260,6 +260,6 @@ function atomicRun(draws: readonly number[]): { operations: Operation[]; values:
 interface Written {
   readonly value: string;
   readonly settledAt: number;
-  /** When a later write that certainly came behind it had returned. */
+  /** The return time of a write that definitely came after this one. */
   overwrittenBy: number | null;
 }

@@ -1,4 +1,4 @@
-/** Small random histories of all kinds of operations, and the plainest judgement of them. */
+/** Small random histories with every kind of operation, and a brute-force checker for them. */
 import fc from 'fast-check';
 import {
   agrees,
@@ -60,7 +60,7 @@ const USUAL: readonly Fate[] = [
 /** Most outcomes are unknown. */
 export const DOUBTFUL: readonly Fate[] = ['answered', 'answered', 'unknown', 'unknown', 'unknown', 'never'];
 
-/** Draws of one operation: when it is called, how long it takes, when it takes effect, and what becomes of its answer. */
+/** Draws an operation's call time, duration, moment of effect and whether it is answered. */
 function drawn(fates: readonly Fate[]) {
   return fc.record({
     op: fc.oneof({ weight: 3, arbitrary: keyOp }, { weight: 1, arbitrary: joiningOp }),
@@ -72,7 +72,7 @@ function drawn(fates: readonly Fate[]) {
   });
 }
 
-/** Histories whose answers come from one store, but for one answer in some of them. */
+/** Histories whose answers come from one store. In some, one answer is then falsified. */
 export function smallHistories(lengthMax: number, fates: readonly Fate[] = USUAL): fc.Arbitrary<Call[]> {
   const place = fc.nat(lengthMax - 1);
   const victim = fc.option(fc.record({ at: place, by: place }), { freq: 4, nil: null });
@@ -103,12 +103,12 @@ export function smallHistories(lengthMax: number, fates: readonly Fate[] = USUAL
   });
 }
 
-/** Unknown operations may take effect long after. */
+/** An operation of unknown outcome may take effect long after its call. */
 function effectOf({ fate, effect, takes }: { fate: Fate; effect: number; takes: number }): number {
   return fate === 'unknown' ? effect * 3 : Math.min(effect, takes);
 }
 
-/** Gives one operation another answer than it had. */
+/** Returns a different answer for the operation. */
 function falsify(op: Op, answer: Result, by: number): Result {
   if (op.type === 'cas' || op.type === 'set-if') return { type: answer.type === 'ok' ? 'fail' : 'ok' };
   if (answer.type !== 'ok') return answer;
@@ -150,7 +150,7 @@ export class MapStore {
 /** Tries every order that real time allows, with every subset of the operations of unknown outcome. */
 export function someOrderExplains(calls: readonly Call[], order: 'real-time' | 'program'): boolean {
   if (order === 'real-time') return explains(calls, new MapStore(), order);
-  // The order of a program is promised part by part.
+  // Program order is required only within each partition.
   return partition(calls).every((part) => explains(part.calls, new MapStore(), order));
 }
 

@@ -34,7 +34,7 @@ function check(source: string | Uint8Array): [number, string] {
   return [code, output.split('\n')[0] ?? ''];
 }
 
-describe('sim check of a history that was saved', () => {
+describe('sim check of a saved history', () => {
   const forms: readonly (readonly [string, (calls: readonly unknown[]) => string | Uint8Array])[] = [
     ['in UTF-8', (calls) => Buffer.from(lines(calls))],
     ['with a byte order mark', (calls) => Buffer.from(`\ufeff${lines(calls)}`)],
@@ -65,13 +65,13 @@ describe('sim check of a history that was saved', () => {
     });
   }
 
-  it('without an operation: is no linearizable history', () => {
+  it('rejects a file without operations', () => {
     for (const empty of ['', '\n \r\n', '\ufeff', '[]', utf16('\ufeff\r\n', 'little')]) {
       expect(check(empty)).toEqual([2, 'f: holds no operation: there is nothing to check']);
     }
   });
 
-  it('with what cannot be read: names line, field, cause and value', () => {
+  it('names the line, field, cause and value of an unreadable operation', () => {
     const changed = (from: string | RegExp, to: string): string => lines(GOOD).replace(from, to);
     const list = JSON.stringify(GOOD, null, 1);
     const cases: readonly (readonly [string | Uint8Array, string | RegExp])[] = [
@@ -105,25 +105,25 @@ describe('sim check of a history that was saved', () => {
     }
   });
 
-  it('with half a character in a text: does not take it for another half', () => {
+  it('does not confuse two different lone surrogates', () => {
     expect(check(lines(GOOD).replace('"k"', '"\ud800"'))[1]).toMatch(/^f: line 1: holds half of a surrogate/);
     expect(check(lines(GOOD).replaceAll('"k"', '"\\ud800"'))[0]).toBe(0);
   });
 
-  it('reads its own name of a field before one in other letters', () => {
+  it('prefers the exact field name to one in another letter case', () => {
     const [call] = parseHistory(lines(GOOD).replace('"call":0', '"Call":"a note","call":0'));
     expect(call?.call).toBe(0);
   });
 });
 
-describe('files that commands read', () => {
+describe('input files of commands', () => {
   let directory = '';
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), 'saved-'));
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('are text in UTF-8 or UTF-16, with a mark or without', () => {
+  it('may be UTF-8 or UTF-16, with or without a byte order mark', () => {
     const file = join(directory, 'scenario.json');
     for (const bytes of [
       Buffer.from('{"é":1}'),
@@ -137,7 +137,7 @@ describe('files that commands read', () => {
     expect(() => readInput(file)).toThrow(`${file} is not UTF-8 text: save it in that encoding`);
   });
 
-  it('are checked where they lie', () => {
+  it('are read from disk and checked', () => {
     const file = join(directory, 'history.jsonl');
     writeFileSync(file, '');
     expect(checkCommand([file])).toBe(2);

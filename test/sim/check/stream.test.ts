@@ -1,4 +1,4 @@
-/** A history checked piece by piece gives the verdict that it gives as a whole. */
+/** Checking a history piece by piece gives the same verdict as checking it whole. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CHECK_DEFAULTS, checkCalls } from '../../../sim/check/check_calls.ts';
@@ -7,7 +7,7 @@ import { HistoryStream, type StreamVerdict } from '../../../sim/check/stream.ts'
 import { runs } from '../../long.ts';
 import { DOUBTFUL, smallHistories } from './random_calls.ts';
 
-/** Feeds the calls as they end, advancing after each; `peak`: what was held at most. */
+/** Adds the calls as they end and advances after each. `peak` is the most calls held in memory. */
 function inPieces(
   calls: readonly Call[],
   order: 'real-time' | 'program',
@@ -15,7 +15,7 @@ function inPieces(
   isDeclared = false,
 ): { verdict: StreamVerdict; peak: number } {
   const stream = new HistoryStream({ ...CHECK_DEFAULTS, order, pieceMin });
-  // Only what joins keys: the keys themselves come later.
+  // Declare only the operations that join keys; single keys appear later.
   for (const { op } of calls) if (isDeclared && new Set(keysOf(op)).size !== 1) stream.declare(op);
   const endOf = (call: Call): number => call.return ?? call.call;
   const ending = [...calls].sort((a, b) => endOf(a) - endOf(b) || a.id - b.id);
@@ -41,9 +41,9 @@ function scanOf(prefix: string): Op {
   return { type: 'scan', prefix, from: null, to: null, limit: null };
 }
 
-describe('a history in pieces', () => {
+describe('the incremental check', () => {
   for (const order of ['real-time', 'program'] as const) {
-    it(`gives the verdict of the whole, in ${order} order`, () => {
+    it(`agrees with the check of the whole history, in ${order} order`, () => {
       fc.assert(
         fc.property(
           fc.oneof(smallHistories(12), smallHistories(10, DOUBTFUL)),
@@ -59,7 +59,7 @@ describe('a history in pieces', () => {
     });
   }
 
-  it('holds a scan against keys that come later, where program order says that they were there', () => {
+  it('checks a scan against keys that appear later but precede it in program order', () => {
     const write = (key: string): Op => ({ type: 'write', key, value: '1' });
     // One process writes a, then b, in a pipeline, and a scan sees b alone.
     const history = (seen: Result): Call[] => [
@@ -76,10 +76,10 @@ describe('a history in pieces', () => {
     }
   });
 
-  it('does not take a range without keys for a part of one that holds it', () => {
+  it('keeps an empty range separate from a range that contains it', () => {
     const append = { type: 'append', key: 'a', value: '1' } as const;
     const mget = { type: 'mget', keys: ['a'] } as const;
-    // The second process asks in a pipeline, and its scan has returned before what its mget has seen was there.
+    // The second process pipelines, and its scan returns before the value that its mget reads is written.
     const history = [
       at(1, 1, 0, 0, scanOf(''), { type: 'ok', value: [] }),
       at(2, 1, 1, 1, append, { type: 'ok' }),
@@ -90,7 +90,7 @@ describe('a history in pieces', () => {
     expect(inPieces(history, 'program', 1, true).verdict.type).toBe('linearizable');
   });
 
-  it('is not kept: twenty times the history holds no more than before', () => {
+  it('uses no more memory for a history twenty times as long', () => {
     const rounds = (count: number): Call[] => {
       const calls: Call[] = [];
       for (let round = 0; round < count; round++) {
@@ -118,12 +118,12 @@ describe('a history in pieces', () => {
     expect(long.peak).toBeLessThanOrEqual(8);
   });
 
-  it('is not searched at each look where its beginning is too hard (seed 2300146)', () => {
+  it('does not retry a hard piece at every advance (seed 2300146)', () => {
     let kept = 0;
     const stream = new HistoryStream({
       ...CHECK_DEFAULTS,
       order: 'real-time',
-      // More states than are ever worth it.
+      // A piece this large exceeds even the highest search limit.
       pieceMin: 40,
       cutStatesMax: 2,
       onKept: (why) => {
@@ -136,12 +136,12 @@ describe('a history in pieces', () => {
       stream.add({ id, process: id, call: 10 * id, return: 10 * id + 5, op, result: { type: 'ok' } });
       expect(stream.advance(10 * id + 8, []).type).toBe('linearizable');
     }
-    // Five times with more effort each, then as it has doubled: 80, 160, 320, 640.
+    // Five tries with a rising limit, then one each time the piece doubles: 80, 160, 320, 640.
     expect(kept).toBe(9);
     expect(stream.finish().type).toBe('linearizable');
   });
 
-  it('takes an operation of unknown outcome into account when it is known to have taken effect', () => {
+  it('uses an unanswered operation once it is known to have taken effect', () => {
     const settled = (then: string): StreamVerdict => {
       const stream = new HistoryStream({ ...CHECK_DEFAULTS, order: 'real-time', pieceMin: 1 });
       const lost: Call = {
@@ -168,12 +168,12 @@ describe('a history in pieces', () => {
       return stream.finish();
     };
     expect(settled('late').type).toBe('linearizable');
-    // Without the settlement nothing would contradict this.
+    // Without `settle`, this history would be linearizable.
     expect(settled('nothing').type).toBe('not linearizable');
   });
 });
 
-it('allows that a retired operation took effect before anybody saw it, but not after', () => {
+it('lets a retired operation take effect unobserved before it was retired, but not after', () => {
   const unknown = { type: 'unknown' } as const;
   const lost: Call = {
     id: 1,

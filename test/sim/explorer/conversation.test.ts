@@ -1,4 +1,4 @@
-/** An explorer's conversation with a state machine that stands in for a server: what is right passes, what is not is told. */
+/** Runs an explorer's conversation against a stand-in server: right replies pass, and wrong ones are reported. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ownBuckets } from '../../../sim/world/explorer/buckets.ts';
 import { Conversation } from '../../../sim/world/explorer/conversation.ts';
@@ -22,7 +22,7 @@ function commit(write: Write, timeMs = START_MS): void {
   log.note(++committed, 1, payload, decodeWrite(payload));
 }
 
-/** What is wrong with this reply. */
+/** Returns what is wrong with the reply, or null. */
 function hear(command: string, reply: string, askedAt = committed): string | null {
   const reader = new ReplyReader();
   reader.push(utf8(`${reply}\r\n`));
@@ -40,7 +40,7 @@ beforeEach(() => {
 });
 
 describe('a conversation', () => {
-  it('knows what a write has left to be read', () => {
+  it('expects a read to return the value of the last write', () => {
     commit({ type: 'set', bucket, key: utf8('k'), value: utf8('v') });
     expect(hear('SET k v', '+OK')).toBeNull();
     expect(hear('GET k', '$1\r\nv')).toBeNull();
@@ -48,13 +48,13 @@ describe('a conversation', () => {
     expect(hear('STRLEN k', ':2')).toBe('was answered 2, and not 1');
   });
 
-  it('refuses a write that is committed as another one, or not at all', () => {
+  it('rejects an acknowledged write that was committed differently or not at all', () => {
     expect(hear('SET k v', '+OK')).toContain('is not committed');
     commit({ type: 'set', bucket, key: utf8('k'), value: utf8(' v') });
     expect(hear('SET k v', '+OK')).toContain('has become entry 1');
   });
 
-  it('takes a key for there or gone only when it may have expired between two known times', () => {
+  it('accepts a key as either present or expired only if it may have expired during the read', () => {
     const expiry = { type: 'after', ms: 100 } as const;
     const set = { type: 'set-if', bucket, key: utf8('k'), value: utf8('v'), expiry } as const;
     commit({ ...set, condition: { type: 'always' }, answer: 'status' });
@@ -67,7 +67,7 @@ describe('a conversation', () => {
     expect(hear('EXISTS k', ':1', before)).toBe('was answered 1, and not 0');
   });
 
-  it('expects a transaction to rest on the revisions that were watched', () => {
+  it('expects a transaction to be conditional on the watched revisions', () => {
     expect(hear('WATCH k', '+OK')).toBeNull();
     expect(hear('MULTI', '+OK')).toBeNull();
     expect(hear('GET k', '+QUEUED')).toBeNull();
@@ -77,7 +77,7 @@ describe('a conversation', () => {
     expect(hear('EXEC', '*-1')).toContain('has become entry 1');
   });
 
-  it('expects a mistake to be refused, and what rests on it', () => {
+  it('expects a malformed command to be refused, along with its transaction', () => {
     expect(hear('SETNX k', '+OK')).toContain('was answered');
     expect(hear('WATCH', "-ERR wrong number of arguments for 'WATCH'")).toBeNull();
     expect(hear('MULTI', '+OK')).toBeNull();

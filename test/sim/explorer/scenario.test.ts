@@ -31,7 +31,7 @@ const OPTIONS: WorldOptions = {
   tinySizes: [],
 };
 
-it('of explorers is words, and is played like that of other clients', () => {
+it('replays the recorded commands of explorers like those of other clients', () => {
   const words = ['SET', 'k', 'v', 'IFREV', '<revision:k>', 'REV'];
   const scenario: Scenario = {
     format: 1,

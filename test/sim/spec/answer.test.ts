@@ -6,7 +6,7 @@ import { REFUSALS } from '../../../sim/spec/answer.ts';
 
 const SOURCES = fileURLToPath(new URL('../../../src', import.meta.url));
 
-it('knows errors by phrases that the server says', () => {
+it('identifies errors only by phrases that occur in the server sources', () => {
   const files = readdirSync(SOURCES, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.ts'))
     .map((name) => join(SOURCES, name));

@@ -25,7 +25,7 @@ describe('a mistake', () => {
     expect(wrongIn('resp', wrong)).toEqual(wrong);
   });
 
-  it('is none of what the documents allow', () => {
+  it('is never a command that the documentation allows', () => {
     const right = [
       'SET k v GET EX 5 IFEQ NX',
       'SETX k XX VALUE VALUE',

@@ -39,7 +39,7 @@ export function checkAtRest(cluster: Cluster, state: State): void {
   });
 }
 
-/** A merge replaces the tables. Those that stay on disk are pinned by a read that has not let go. */
+/** A merge replaces all tables, so an old table that stays on disk is pinned by a leaked read. */
 export function checkNothingPinned(group: NodeGroup): void {
   const merged = new Set<Node>();
   for (const { node, process } of group.machines)
@@ -63,7 +63,7 @@ function waitForAll(group: NodeGroup, problemOf: (node: Node, machine: GroupMach
   }
 }
 
-/** Reports rot that nothing has met yet, as the scrubber would. */
+/** Reports bit rot that no read has hit yet, as the scrubber would. */
 function damageProblem({ store, replica }: Node, { process }: GroupMachine): string | null {
   if (store.quarantined.length > 0 || replica.tableRepair.phase !== 'idle') return 'tables are not repaired';
   try {
@@ -93,7 +93,7 @@ function recordProblem(node: Node, state: State): string | null {
     keysIn(store, { gte: systemKey(owner, 1), lt: systemKey(owner + 1, 0) }).length;
   if (catalogue.sets !== sets.length || count(Owner.Catalogue) !== sets.length)
     return 'the catalogue miscounts the sets';
-  // An element has a name and an addition. A removal is kept with the addition that it undid.
+  // An element has two records: its name and its addition. A removed one keeps its addition and its removal.
   const extra = collections.reduce(
     (left, { size, removals }) => left - 2 * (size + removals),
     count(Owner.Vectors),

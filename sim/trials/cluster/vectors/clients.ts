@@ -1,7 +1,8 @@
 /**
- * The clients of the vector trial. One writer makes each write take effect exactly once, so the states form one known sequence.
- * Readers run beside it. A read is linearizable if it fits a state between the latest that anybody had seen when it was sent and
- * the latest that the writer had begun when it was answered. A stale read may go back to what its node had applied.
+ * The clients of the vector trial. One writer makes each write take effect exactly once, so the states form one known
+ * sequence. Readers run concurrently. A linearizable read must match a state between two bounds: the latest seen by any
+ * client when the read was sent, and the latest begun by the writer when it was answered. A stale read may go back to its
+ * node's applied state.
  */
 import type { Network } from '../../../../src/io/network.ts';
 import type { SimRandom } from '../../../env/random.ts';
@@ -49,7 +50,7 @@ export class Timeline {
   }
 }
 
-/** A connection to one node, with one pipeline under way. It reconnects after a failure. */
+/** A connection to one node, with one pipeline in flight. It reconnects after a failure. */
 export class Link {
   readonly machine: GroupMachine;
   readonly #group: NodeGroup;
@@ -76,7 +77,7 @@ export class Link {
   poll(): Answer[] | 'waiting' | 'failed' {
     const client = this.#client;
     if (client === null) return 'failed';
-    // The answer to ERRORS CODES stays in front.
+    // The first answer is the one to ERRORS CODES.
     if (client.answers.length > this.#sent) {
       const answers = client.answers.splice(1).map(answerOfReply);
       if (!answers.some((answer) => isRefusal(answer) && TRANSIENT.test(answer))) return answers;
@@ -131,13 +132,13 @@ export class Reader {
 export interface WriterOptions {
   readonly random: SimRandom;
   readonly group: NodeGroup;
-  /** Those worth trying now. */
+  /** The connections that are currently worth trying. */
   readonly links: () => readonly Link[];
   /** Lets a little time pass. */
   readonly tick: () => void;
 }
 
-/** Its methods return when the commands have taken effect, and check the answers that were not lost. */
+/** Each method returns once its commands have taken effect, and checks the answers that were not lost. */
 export class Writer {
   readonly #options: WriterOptions;
   #session: string | null = null;
@@ -148,7 +149,7 @@ export class Writer {
     this.#options = options;
   }
 
-  /** For commands that may be repeated. */
+  /** Sends commands that are safe to repeat. */
   ask(...commands: readonly Words[]): Answer[] {
     return this.#retry((link) => this.#exchange(link, commands));
   }
@@ -160,7 +161,7 @@ export class Writer {
     check([write, ...reads], this.ask(once, ...reads.map(({ words }) => words)));
   }
 
-  /** Returns the refusal, if a command has undone the batch. */
+  /** Returns the error if a command rolled the batch back. */
   batch(commands: readonly Command[], form: 'multi' | 'script'): string | null {
     const number = `${++this.#batches}`;
     const lines = commands.map(({ words }) => words);
@@ -172,7 +173,7 @@ export class Writer {
     return Array.isArray(answer) || answer === 'repeated' ? null : describeAnswer(answer);
   }
 
-  /** Null: try again. */
+  /** Returns null if the attempt must be repeated. */
   #transact(link: Link, number: string, lines: readonly Words[]): Answer {
     const aside = (...commands: Words[]): Words[] => [['SELECT', '1'], ...commands, ['SELECT', '0']];
     const watched = this.#exchange(link, aside(['WATCH', 'batch'], ['GET', 'batch']));

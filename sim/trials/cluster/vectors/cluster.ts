@@ -18,17 +18,17 @@ const FAULTS = [
 ] as const;
 type Fault = (typeof FAULTS)[number];
 
-/** A table tries a read so often before it reports damage. */
+/** How many times a table tries a read before it reports damage. */
 const READ_ATTEMPTS = 5;
 const CHECKPOINT = /\/vectors-\d+$/;
 const TICK_MS = 2;
 const US_PER_MS = 1000;
-/** How long a crash waits for its moment. */
+/** How long a targeted crash waits for its trigger. */
 const AMBUSH_MS = 150;
 
 export class Cluster {
   readonly group: NodeGroup;
-  /** One for each machine; a restart replaces it. */
+  /** The workers of each machine. A restart replaces them. */
   readonly workers = new Map<GroupMachine, SimWorkers>();
   /** The machine that is cut off or has a full disk. */
   impaired: GroupMachine | null = null;
@@ -39,7 +39,7 @@ export class Cluster {
   readonly #withRottenCheckpoint = new Set<GroupMachine>();
   readonly #onceFull = new Set<GroupMachine>();
   #ambush: { readonly machine: GroupMachine; readonly fault: Fault } | null = null;
-  /** When the current fault ends; null: there is none. */
+  /** When the current fault ends, or null if there is none. */
   #healAtMs: number | null = null;
   #onOpen = (): void => {};
 
@@ -105,7 +105,7 @@ export class Cluster {
     }
   }
 
-  /** It finds a rotten checkpoint, or its first read of a table fails. */
+  /** Restarts a node so that it finds a corrupt checkpoint, or its first read of a table fails. */
   restartOne(): void {
     const { group } = this;
     const machine = this.#rotting ?? this.#random.pick(group.machines);
@@ -165,7 +165,7 @@ export class Cluster {
     this.#crash(machine);
   }
 
-  /** False: there is no such file. */
+  /** Corrupts a matching file. Returns false if there is none. */
   #rot({ disk }: GroupMachine, pattern: RegExp): boolean {
     const paths = disk.files().filter((path) => pattern.test(path) && disk.sizeOf(path) > 0);
     if (paths.length === 0) return false;

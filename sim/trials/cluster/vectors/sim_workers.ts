@@ -13,9 +13,9 @@ export const WORKER_FAILURE = 'injected worker failure';
 
 export class SimWorkers implements VectorWorkers {
   readonly threads: number;
-  /** So many of the next tasks fail, before or after their work. */
+  /** The number of upcoming tasks that fail, before or after doing their work. */
   failures = 0;
-  /** Arenas that tasks have named and that are not released. Real threads would keep their memory. */
+  /** The arenas that tasks have used and nobody has released. Real threads would keep their memory. */
   readonly held = new Set<Arena>();
   readonly #random: SimRandom;
   readonly #clock: Clock;
