@@ -112,7 +112,7 @@ export class Lifecycle implements NodeControl {
     if (isShortage(error)) {
       this.#world.fail(
         'space',
-        `node ${machine.id} has ended for want of space: ${error.stack ?? error.message}`,
+        `node ${machine.id} stopped for lack of space: ${error.stack ?? error.message}`,
       );
     } else this.onNodeError(machine, 'node failure', 'stopped', error);
   }
@@ -121,7 +121,7 @@ export class Lifecycle implements NodeControl {
   checkTables({ id, node }: Machine): void {
     const [table] = node?.store.quarantined ?? [];
     if (table === undefined || this.#world.atlas.isInjured(id)) return;
-    this.#world.fail('tables', `nothing has harmed ${table.path} of node ${id}: ${table.damage?.message}`);
+    this.#world.fail('tables', `no fault damaged ${table.path} of node ${id}: ${table.damage?.message}`);
   }
 
   settings(id: number): Settings {

@@ -171,10 +171,7 @@ export class Members {
     const isDone = change === 'add' ? subject <= this.#committed.lastId : !this.isMember(subject);
     if (isDone) return;
     const what = `${change} node ${subject}`;
-    this.#world.fail(
-      'wrong answer',
-      `an operator was reported that '${what}' is done, and it is not committed`,
-    );
+    this.#world.fail('wrong answer', `'${what}' was acknowledged, but is not committed`);
   }
 
   /** @param leader The node that committed the configuration. */

@@ -268,7 +268,7 @@ export class World implements WorldState {
       this.#storm(this.#stormMs);
       actor?.onCalm();
       if (!this.failed) this.#phases.calm();
-      if (!this.failed) actor?.finish();
+      if (!this.failed) actor?.finish?.();
       if (!this.failed) this.#phases.blackout();
       if (!this.failed && profile === undefined) this.#phases.steady();
       if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);

@@ -6,27 +6,27 @@ function set(value: string): Operation {
   return new History().invoke(1, '0/k', 'set', value, 0);
 }
 
-/** Values by the entry that holds them. */
+/** Finds a value's index in a fake log. */
 function committed(entries: Record<string, number>) {
   return (bucket: string, key: string, value: string): number | null =>
     bucket === 'default' && key === 'k' ? (entries[value] ?? null) : null;
 }
 
 describe('acknowledged writes', () => {
-  it('are committed by then', () => {
+  it('must already be committed', () => {
     const writes = new AcknowledgedWrites(committed({ a: 3 }));
     expect(writes.add(set('a'))).toBeNull();
     expect(writes.add(set('b'))).toContain('was acknowledged and is not committed');
   });
 
-  it('of one connection stand in the log in the order in which they were asked', () => {
+  it('must be committed in the order of their connection', () => {
     const writes = new AcknowledgedWrites(committed({ a: 3, b: 2, c: 3 }));
     expect(writes.add(set('a'))).toBeNull();
     expect(writes.add(set('b'))).toContain('is entry 2, and what its client asked before is entry 3');
     expect(writes.add(set('c'))).toBeNull();
   });
 
-  it('say nothing of operations that are not known by a value', () => {
+  it('are not checked if no unique value identifies them', () => {
     const history = new History();
     const writes = new AcknowledgedWrites(committed({}));
     expect(writes.add(history.invoke(1, '0/k', 'get', null, 0))).toBeNull();

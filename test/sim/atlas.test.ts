@@ -17,7 +17,7 @@ function injury(kind: InjuryKind, path: string, start = 0, end = start): Injury 
 }
 
 describe('the atlas', () => {
-  it('allows damage on a fixed minority alone, and what passes on every machine', () => {
+  it('allows damage on a fixed minority only, and transient errors on every machine', () => {
     const kinds: InjuryKind[] = ['rot', 'lost-write', 'overwritten', 'bad-sector', 'lost-name', 'wiped'];
     fc.assert(
       fc.property(
@@ -46,12 +46,12 @@ describe('the atlas', () => {
     expect([...drawn].sort()).toEqual([1, 2, 3]);
   });
 
-  it('allows everything everywhere when the run need not recover', () => {
+  it('allows any damage on any machine in an unrecoverable run', () => {
     const atlas = make(3, 'unrecoverable');
     expect([1, 2, 3].every((machine) => atlas.allows(machine, 'rot'))).toBe(true);
   });
 
-  it('finds waiting right from the loss of a majority on', () => {
+  it('lets the cluster wait once a majority is lost', () => {
     const atlas = make(3, 'unrecoverable');
     const lose = (machine: number): void => {
       atlas.book(machine, injury('rot', '/data/tables/manifest-1', 5, 6));
@@ -67,8 +67,8 @@ describe('the atlas', () => {
   });
 });
 
-describe('a machine that can be mended', () => {
-  it('is one whose tables and log entries alone are harmed, in bytes that can be reported to be wrong', () => {
+describe('a repairable machine', () => {
+  it('has only detectable damage to tables and log entries', () => {
     for (const [kind, path, is] of [
       ['rot', '/data/tables/table-1', true],
       ['lost-name', '/data/tables/table-1', true],
@@ -90,12 +90,12 @@ describe('a machine that can be mended', () => {
 });
 
 describe('corruption reported by a node', () => {
-  it('is a failure of the run where nothing was damaged', () => {
+  it('fails the run if nothing was damaged', () => {
     const atlas = make();
     expect(atlas.onStopped(1, new CorruptionError('/data/log/000001.log', 0, 'x')).right).toBe(false);
     atlas.book(2, injury('rot', '/data/log/000001.log', 1, 2));
     expect(atlas.onStopped(1, new CorruptionError('/data/log/000001.log', 0, 'x')).right).toBe(false);
-    // What only passes harms nothing.
+    // A transient error damages nothing.
     for (const kind of ['failed-read', 'failed-write', 'failed-sync', 'full'] as const) {
       atlas.book(1, injury(kind, '/data/log/000001.log'));
     }
@@ -103,19 +103,19 @@ describe('corruption reported by a node', () => {
     expect(atlas.isDownForGood(1)).toBe(false);
   });
 
-  it('is a failure of the run where entries of the log were damaged that others hold', () => {
+  it('fails the run if the damaged log entries could be refetched', () => {
     const atlas = make();
     atlas.book(1, injury('rot', '/data/log/000001.log', 1, 2));
     const error = new CorruptionError('/data/log/000001.log', 0, 'x');
     expect(atlas.onStopped(1, error).right).toBe(false);
     expect([atlas.isRepairable(1), atlas.mayStart(1)]).toEqual([true, true]);
-    // A start that does not know what stood there need not come about.
+    // A node may refuse to start if it cannot tell which entries were lost.
     atlas.book(1, injury('lost-name', '/data/log/000001.log', 0, 512));
     expect(atlas.isRepairable(1)).toBe(false);
     expect(atlas.onStopped(1, error)).toMatchObject({ right: true, next: 'down for good' });
   });
 
-  it('is right, and the end of the node, where it was damaged, in any other file of the same part', () => {
+  it('is excused and permanent if a related file was damaged', () => {
     for (const [harmed, reported, right] of [
       // The header of the newest segment says where the one before ends.
       ['/data/log/000002.log', '/data/log/000001.log', true],
@@ -125,7 +125,7 @@ describe('corruption reported by a node', () => {
       ['/data/vote-a', '/data', true],
       ['/data/tables/table-1', '/data/log/000001.log', false],
       ['/data/vote-a', '/data/tables/manifest-1', false],
-      // Other replicas hold what is in it.
+      // Other replicas have the table's contents.
       ['/data/tables/table-1', '/data/tables/table-1', false],
     ] as const) {
       const atlas = make();
@@ -139,7 +139,7 @@ describe('corruption reported by a node', () => {
 });
 
 describe('a disk error reported by a node', () => {
-  it('is right after a fault that gives this error, and a failure of the run otherwise', () => {
+  it('is excused after a fault that causes it, and fails the run otherwise', () => {
     const of = (errno: string, path = '/data/log/000001.log'): DiskError =>
       new DiskError('append', path, errno, 'x');
     const atlas = make();
@@ -156,14 +156,14 @@ describe('a disk error reported by a node', () => {
     expect(atlas.mayStart(1)).toBe(true);
   });
 
-  it('is a failure of the run where a table cannot be read that others hold', () => {
+  it('fails the run if the unreadable table could be repaired', () => {
     const atlas = make();
     const path = '/data/tables/table-1';
     for (const kind of ['failed-read', 'bad-sector'] as const) atlas.book(1, injury(kind, path, 0, 512));
     expect(atlas.verdictFor(1, new DiskError('view', path, 'EIO', 'x')).right).toBe(false);
   });
 
-  it('is the end of a node with a bad sector, not of one whose log was not synced', () => {
+  it('is permanent after a bad sector, but not after a failed log sync', () => {
     for (const [kind, next] of [
       ['bad-sector', 'down for good'],
       ['failed-sync', 'start again'],
@@ -176,15 +176,15 @@ describe('a disk error reported by a node', () => {
     }
   });
 
-  it('never excuses an error that is not of the disk', () => {
+  it('is never an excuse for other kinds of error', () => {
     const atlas = make();
     atlas.book(1, injury('wiped', ''));
     expect(atlas.verdictFor(1, new TypeError('x')).right).toBe(false);
   });
 });
 
-describe('a machine that may have forgotten what it had made durable', () => {
-  it('goes on while its process lives, and is never started again', () => {
+describe('a machine that may have lost durable data undetectably', () => {
+  it('keeps running, but is never restarted', () => {
     const atlas = make();
     atlas.book(1, injury('lost-write', '/data/log/000002.log', 100, 200));
     expect([atlas.mayStart(1), atlas.isDownForGood(1)]).toEqual([false, false]);
@@ -194,7 +194,7 @@ describe('a machine that may have forgotten what it had made durable', () => {
     expect(atlas.isDownForGood(2)).toBe(false);
   });
 
-  it('is one whose newest segment, votes or whole disk were hit; older segments attest each other', () => {
+  it('results from damage to the newest segment, the vote or the whole disk, but not to older segments', () => {
     for (const [kind, path, cost] of [
       ['rot', '/data/log/000002.log', 'amnesia'],
       ['rot', '/data/log/000001.log', 'damage'],
@@ -214,7 +214,7 @@ describe('a machine that may have forgotten what it had made durable', () => {
     }
   });
 
-  it('counts the segments by their numbers, not by their names', () => {
+  it('has its newest segment chosen by number, not by name', () => {
     const files = ['/data/log/999999.log', '/data/log/1000000.log'];
     expect(costOf(injury('rot', files[0]), files)).toBe('damage');
     expect(costOf(injury('rot', files[1]), files)).toBe('amnesia');

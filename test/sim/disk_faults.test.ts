@@ -1,4 +1,4 @@
-/** What the nemesis does to disks: who may be struck, and what a run written down keeps of it. */
+/** Which machines disk faults may hit, and how scenarios save those faults. */
 import { describe, expect, it } from 'vitest';
 import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
 import type { TimedFault } from '../../sim/world/faults/faults.ts';
@@ -36,20 +36,20 @@ function rot(node: number): DiskFaultAction {
   return { kind: 'damage', node, how: 'rot', file: 'log', which: 0, where: 900 };
 }
 
-describe('strokes at disks', () => {
-  it('harm what is durable on a minority alone', () => {
+describe('disk faults', () => {
+  it('damage durable data on a minority only', () => {
     const injuries = [1, 2, 3].map((node) => runScenario({ ...plain, strokes: strokes(rot(node)) }).injuries);
     expect(injuries.toSorted()).toEqual([0, 0, 1]);
   });
 
-  it('harm any machine where the run need not recover, and the cluster then waits rightly', () => {
+  it('damage any machine in an unrecoverable run, where the cluster may wait forever', () => {
     const lost = [1, 2].map((node): DiskFaultAction => ({ kind: 'disk-lost', node }));
     const options = { ...plain.options, damage: 'unrecoverable' } as const;
     const result = runScenario({ ...plain, options, strokes: strokes(...lost) });
     expect(result).toMatchObject({ failure: null, machinesLost: 2, waited: 1 });
   });
 
-  it('that only pass may hit any machine, and cost none', () => {
+  it('may hit any machine if they are transient, and put none out of service', () => {
     const errors = [1, 2, 3].map(
       (node): DiskFaultAction => ({
         kind: 'disk-error',
@@ -65,7 +65,7 @@ describe('strokes at disks', () => {
     expect(result.injuries).toBeGreaterThan(0);
   });
 
-  it('are reported in words and read back as they were written', () => {
+  it('are described in words, and survive saving and parsing', () => {
     const all = strokes(
       rot(1),
       { kind: 'disk-full', node: 2, leftBytes: 100 },
@@ -84,7 +84,7 @@ describe('strokes at disks', () => {
     expect(parseScenario(encodeScenario(scenario)).strokes).toEqual(all);
   });
 
-  it('are missing from scenarios that are older than they are: those run without them', () => {
+  it('are off in older scenarios that do not mention them', () => {
     const { damage, powerCutPermille, maybes, ...older } = plain.options;
     expect([damage, powerCutPermille, maybes]).toEqual(['recoverable', 0, {}]);
     const { diskErrorEveryMs, damageEveryMs, diskLostEveryMs, ...faults } = older.faults;

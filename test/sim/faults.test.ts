@@ -1,4 +1,4 @@
-/** What each fault does to a world, at the moment at which it is struck. How that breaks things, the seams' tests say. */
+/** The immediate effect of each fault on a world. */
 import { describe, expect, it, vi } from 'vitest';
 import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
 import type { FaultAction } from '../../sim/world/faults/faults.ts';
@@ -31,11 +31,11 @@ function withoutFaults(scenario: Scenario): Scenario {
   };
 }
 
-/** In the middle of a storm in which nothing else happens; what follows must hold its checks. */
+/** A storm with no other faults. The rest of the run must pass all checks. */
 class Storm {
   readonly world = new World(plain.seed, plain, (line) => this.lines.push(line));
   readonly lines: string[] = [];
-  /** One that may be harmed. */
+  /** A machine that the atlas allows to be damaged. */
   readonly machine: Machine;
 
   constructor() {
@@ -63,8 +63,8 @@ class Storm {
   }
 }
 
-describe('a fault at a process', () => {
-  it.each(['crash', 'kill'] as const)('%s ends it at once, and boot starts it anew', (kind) => {
+describe('a process fault', () => {
+  it.each(['crash', 'kill'] as const)('%s ends the process at once, and boot restarts it', (kind) => {
     const lives: (boolean | number)[] = [];
     const storm = new Storm()
       .at(1400, ({ process }) => lives.push(process.generation))
@@ -77,11 +77,11 @@ describe('a fault at a process', () => {
     const [before, down, up, after, isOpen] = lives;
     expect([down, up, isOpen]).toEqual([false, true, true]);
     expect(Number(after)).toBeGreaterThan(Number(before));
-    // The first of that kind; the blackout behind the storm crashes all of them.
+    // Take the first such event, because the final blackout crashes every machine.
     expect(storm.notes(kind)[0]).toBe(`1500.000 ${kind} ${storm.machine.id} 0`);
   });
 
-  it('crash-inside ends it in a later operation on its disk', () => {
+  it('crash-inside ends the process during a later disk operation', () => {
     const lives: boolean[] = [];
     const storm: Storm = new Storm()
       .inject(1500, (node) => ({ kind: 'crash-inside', node, operation: 1 }))
@@ -91,7 +91,7 @@ describe('a fault at a process', () => {
     expect(lives).toEqual([false]);
   });
 
-  it('stop ends it in order', () => {
+  it('stop ends the process gracefully', () => {
     const lives: boolean[] = [];
     const storm = new Storm()
       .inject(1500, (node) => ({ kind: 'stop', node }))
@@ -101,7 +101,7 @@ describe('a fault at a process', () => {
     expect(storm.notes('exit')[0]).toMatch(new RegExp(` exit ${storm.machine.id} `));
   });
 
-  it('pause holds it back until resume', () => {
+  it('pause suspends the process until resume', () => {
     const paused: boolean[] = [];
     const look = ({ process }: Machine): unknown => paused.push(process.paused);
     new Storm()
@@ -113,7 +113,7 @@ describe('a fault at a process', () => {
     expect(paused).toEqual([true, false]);
   });
 
-  it('slow-cpu makes callbacks wait for each other, until they take no time again', () => {
+  it('slow-cpu delays callbacks until it is switched off', () => {
     const ran: number[] = [];
     const runTwo = ({ process }: Machine): void => {
       let tasks = 0;
@@ -134,8 +134,8 @@ describe('a fault at a process', () => {
   });
 });
 
-describe('a fault at a clock', () => {
-  /** By how much monotonic and wall time go on in 100 ms behind the fault. */
+describe('a clock fault', () => {
+  /** Measures how far monotonic and wall time advance in the 100 ms after the fault. */
   function pace(fault: (node: number) => FaultAction): [number, number] {
     const shown: [number, number][] = [];
     const look = ({ clock }: Machine): unknown => shown.push([clock.monotonicMs(), clock.wallMs()]);
@@ -144,14 +144,14 @@ describe('a fault at a clock', () => {
     return [round(0), round(1)];
   }
 
-  it('lets it drift, jump or stand still', () => {
+  it('makes the clock drift, jump or stop', () => {
     expect(pace((node) => ({ kind: 'drift', node, ppm: 0 }))).toEqual([100, 100]);
     expect(pace((node) => ({ kind: 'drift', node, ppm: 300_000 }))).toEqual([130, 130]);
     expect(pace((node) => ({ kind: 'wall-jump', node, ms: -5000 }))).toEqual([100, -4900]);
     expect(pace((node) => ({ kind: 'freeze', node }))).toEqual([0, 0]);
   });
 
-  it('thaw lets it go on', () => {
+  it('ends with thaw, which restarts a stopped clock', () => {
     const shown: number[] = [];
     const look = ({ clock }: Machine): unknown => shown.push(clock.monotonicMs());
     new Storm()
@@ -164,7 +164,7 @@ describe('a fault at a clock', () => {
   });
 });
 
-describe('a fault at the network', () => {
+describe('a network fault', () => {
   it('cuts and joins routes, each in its own direction', () => {
     const states: string[] = [];
     const storm = new Storm();
@@ -182,7 +182,7 @@ describe('a fault at the network', () => {
     expect(states).toEqual(['blocked', 'free', 'free', 'free']);
   });
 
-  it('breaks connections, and makes pieces late', () => {
+  it('resets connections and delays packets', () => {
     const storm = new Storm()
       .inject(1500, () => ({ kind: 'reset', node: 1, peer: 2 }))
       .inject(1600, () => ({ kind: 'slow-network', longTailPermille: 300 }));
@@ -194,8 +194,8 @@ describe('a fault at the network', () => {
   });
 });
 
-describe('a fault of an operator', () => {
-  it('has a node flush what it holds in memory', () => {
+describe('an operator action', () => {
+  it('makes a node flush its memtable', () => {
     const flushed: number[] = [];
     const look = ({ node }: Machine): unknown => flushed.push(node?.store.flushedIndex ?? -1);
     new Storm()
@@ -206,7 +206,7 @@ describe('a fault of an operator', () => {
     expect(flushed[1]).toBeGreaterThan(flushed[0]);
   });
 
-  it('asks for a change of members', () => {
+  it('requests a membership change', () => {
     const storm = new Storm().inject(1500, (node) => ({
       kind: 'member',
       node,
@@ -221,7 +221,7 @@ describe('a fault of an operator', () => {
   });
 });
 
-describe('a fault at a disk', () => {
+describe('a disk fault', () => {
   const arms = { node: 0, file: 'log', after: 2, seen: 'at-once' } as const;
   const harms = { node: 0, kind: 'damage', file: 'log', which: 0, where: 500 } as const;
   const path = expect.stringMatching(/\.log$/);
@@ -271,7 +271,7 @@ describe('a fault at a disk', () => {
     expect(calls).toEqual([args]);
   });
 
-  it('makes its syncs slow', () => {
+  it('slows down syncs', () => {
     const storm = new Storm().inject(1500, (node) => ({ kind: 'slow-disk', node, factor: 10 }));
     const slow = vi.spyOn(storm.machine.disk, 'setSlowness');
     storm.run();

@@ -1,4 +1,4 @@
-/** Groups of the main world whose members change: what may be asked for, and that schedules with it can be played. */
+/** Membership changes in the world: which ones the atlas allows, and how scenarios replay them. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
@@ -11,9 +11,9 @@ import { runs } from '../long.ts';
 
 const STORM_MS = 6000;
 
-/** A group to which changes happen late, or never: as an atlas has to reckon with. */
+/** A cluster in which requested changes take effect late, or never. */
 class Group {
-  /** Known to be so. */
+  /** The committed state. */
   readonly voters: Set<number>;
   readonly asked = new Set<number>();
 
@@ -26,8 +26,8 @@ class Group {
   }
 }
 
-describe('the atlas, where members change', () => {
-  it('leaves a majority of sound members, whichever of the removals take effect', () => {
+describe('the atlas under membership changes', () => {
+  it('keeps a majority undamaged, whichever removals take effect', () => {
     const step = fc.record({
       what: fc.constantFrom('ask', 'happen', 'join'),
       which: fc.nat(20),
@@ -64,7 +64,7 @@ describe('the atlas, where members change', () => {
               group.voters.delete(id);
               group.asked.delete(id);
             }
-            // Any of those that were asked for may happen now, and the others never.
+            // Any requested change may take effect now, or never.
             const open = [...group.asked];
             for (let set = 0; set < 1 << open.length; set++) {
               const left = [...group.voters].filter((one) => {
@@ -84,7 +84,7 @@ describe('the atlas, where members change', () => {
   });
 });
 
-/** The first seed of a group that changes. */
+/** Finds the first seed with membership changes. */
 function seedOf(fits: (scenario: Scenario) => boolean): {
   readonly scenario: Scenario;
   readonly hash: string;
@@ -99,19 +99,19 @@ function seedOf(fits: (scenario: Scenario) => boolean): {
   }
 }
 
-describe('a schedule with changes of membership', () => {
+describe('a scenario with membership changes', () => {
   const { scenario } = seedOf(({ strokes }) =>
     strokes.some((fault) => fault.kind === 'member' && fault.change === 'remove'),
   );
 
-  it('is played as it was recorded, also when it was written and read', () => {
+  it('replays as it was recorded, also after saving and parsing', () => {
     const again = runScenario(parseScenario(encodeScenario(scenario)));
     expect(again.failure).toBeNull();
     expect(again.marks).toContain('a node that was added to a world votes');
     expect(again.hash).toBe(runScenario(scenario).hash);
   });
 
-  it('holds in any part of it, and without any of its nodes', () => {
+  it('passes with any subset of its events, and without any one node', () => {
     fc.assert(
       fc.property(fc.infiniteStream(fc.boolean()), (draws) => {
         const keep = (): boolean => draws.next().value;

@@ -1,4 +1,4 @@
-/** A campaign of an hour runs thousands of worlds in one thread: none may be kept alive by what came after it. */
+/** A long campaign runs thousands of worlds in one thread, so finished worlds must be collectable. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
@@ -19,10 +19,10 @@ function runAndForget(seed: string): WeakRef<World> {
 }
 
 describe('memory', () => {
-  it('holds no world that has been run, with its disks and its history', async () => {
+  it('of a finished world is released, with its disks and history', async () => {
     const collect = collector();
     const worlds = SEEDS.map(runAndForget);
-    // What a WeakRef was made of stays until the turn is over.
+    // A WeakRef keeps its target alive until the current turn of the event loop ends.
     await new Promise((resolve) => setImmediate(resolve));
     collect();
     expect(worlds.filter((world) => world.deref() !== undefined)).toHaveLength(0);

@@ -1,4 +1,4 @@
-/** Each class of faults alone: what it does to a cluster, and how often. */
+/** Runs each class of faults alone, and checks its actions and their rate. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
@@ -15,10 +15,10 @@ import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 8000;
 const EVERY_MS = 200;
-/** About forty are due. Of pairs and of parts of a cluster some are empty: a quarter of parts, a third of pairs. */
+/** About forty faults are expected. A quarter of the drawn partitions and a third of the drawn pairs are empty. */
 const ROUNDS = { min: 15, max: 60 };
 
-/** Seeds of three nodes that keep a majority sound, or of as many with spares. */
+/** Finds seeds with three nodes and recoverable damage, with or without spares. */
 function seedsWith(hasSpares: boolean, howMany: number): readonly string[] {
   const seeds: string[] = [];
   for (let seed = 1; seeds.length < howMany; seed++) {
@@ -30,7 +30,7 @@ function seedsWith(hasSpares: boolean, howMany: number): readonly string[] {
 const [SEED] = seedsWith(false, 1);
 const [SEED_WITH_SPARES] = seedsWith(true, 1);
 
-/** The strokes of a cluster of three that suffers nothing but this. Its checks must hold. */
+/** Returns the faults of a three-node run with only this fault mix. The run must pass its checks. */
 function storm(faults: Partial<FaultMix>, seed = SEED): readonly TimedFault[] {
   const world = new World(seed, null, null);
   const { options } = world;
@@ -53,13 +53,13 @@ function count(strokes: readonly TimedFault[], ...kinds: readonly FaultAction['k
 }
 
 describe('without faults', () => {
-  it('nothing is done to a cluster', () => {
+  it('the nemesis does nothing', () => {
     expect(storm({})).toEqual([]);
   });
 });
 
 describe('a class of faults', () => {
-  /** Strokes that it begins with, those that undo them, and how many of the former are one round. */
+  /** For each class: the actions that start a fault, those that end it, and the number of starts per round. */
   const classes: [keyof FaultMix, FaultAction['kind'][], FaultAction['kind'][], number][] = [
     ['crashInsideEveryMs', ['crash-inside'], ['boot'], 1],
     ['pauseEveryMs', ['pause'], ['resume'], 1],
@@ -78,7 +78,7 @@ describe('a class of faults', () => {
     ['oneWayEveryMs', ['cut'], ['join'], 1],
     ['partialEveryMs', ['cut'], ['join'], 1],
   ];
-  it.each(classes)('%s strikes at its rate, and with nothing else', (name, begins, ends, each) => {
+  it.each(classes)('%s occurs at its rate, with no other fault', (name, begins, ends, each) => {
     const strokes = storm({ [name]: EVERY_MS });
     expect(strokes.filter(({ kind }) => ![...begins, ...ends].includes(kind))).toEqual([]);
     const rounds = count(strokes, ...begins) / each;
@@ -94,14 +94,14 @@ describe('a class of faults', () => {
     expect(strokes.some(({ atUs }, at) => strokes[at + 2]?.atUs === atUs)).toBe(true);
   });
 
-  it('strikes half as often at twice the mean time', () => {
+  it('occurs half as often at twice the mean interval', () => {
     const often = count(storm({ driftEveryMs: 100 }), 'drift');
     const seldom = count(storm({ driftEveryMs: 400 }), 'drift');
     expect(often / seldom).toBeGreaterThan(2.5);
     expect(often / seldom).toBeLessThan(6);
   });
 
-  it('crashes and kills, and starts again', () => {
+  it('crashes, kills and restarts nodes', () => {
     const strokes = storm({ crashEveryMs: EVERY_MS });
     expect(count(strokes, 'crash')).toBeGreaterThan(3);
     expect(count(strokes, 'kill')).toBeGreaterThan(0);
@@ -133,7 +133,7 @@ describe('a class of faults', () => {
     expect(first.map((fault) => 'node' in fault && fault.node).slice(0, 3)).toEqual([1, 2, 3]);
   });
 
-  it('stops one after the other in order in an upgrade, and starts each again', () => {
+  it('restarts the nodes gracefully, one after another, in an upgrade', () => {
     const strokes = storm({ upgradeEveryMs: 3000 });
     const stopped = new Set(strokes.flatMap((fault) => (fault.kind === 'stop' ? [fault.node] : [])));
     expect([1, 2, 3].filter((node) => stopped.has(node))).toEqual([1, 2, 3]);
@@ -156,7 +156,7 @@ describe('a class of faults', () => {
     expect(new Set(routes({ partialEveryMs: EVERY_MS }))).toEqual(new Set(['both']));
   });
 
-  it('cuts and joins one link again and again where it flaps', () => {
+  it('cuts and rejoins a flapping link repeatedly', () => {
     const cuts = storm({ flappingEveryMs: 2000 }).filter((fault) => fault.kind === 'cut');
     const same = cuts.filter((cut, at) => at > 0 && String(cut.routes) === String(cuts[at - 1].routes));
     expect(same.length).toBeGreaterThan(5);
@@ -182,7 +182,7 @@ describe('a class of faults', () => {
   ] as const)(
     '%s adds crashes where it says',
     (name, others) => {
-      // Crashes fall on nodes that are down as well, so that one storm may have as many by chance.
+      // Crashes also target stopped nodes, so a single storm could match by chance.
       const crashes = (faults: Partial<FaultMix>): number =>
         count(
           seedsWith(false, 2).flatMap((seed) => storm(faults, seed)),
@@ -194,7 +194,7 @@ describe('a class of faults', () => {
     120_000,
   );
 
-  it('cuts each new leader off in a carousel, and lets it come back', () => {
+  it('isolates each new leader in turn, and reconnects it later', () => {
     const strokes = storm({ carouselPermille: 1000 });
     expect(count(strokes, 'cut')).toBeGreaterThan(2);
     expect(count(strokes, 'join')).toBeGreaterThan(1);
@@ -212,14 +212,14 @@ describe('a class of faults', () => {
     expect(new Set(harmed.map((fault) => 'node' in fault && fault.node)).size).toBe(1);
   });
 
-  it('aims rot of tables at tables alone', () => {
+  it('damages only tables under table rot', () => {
     const struck = storm({ tableRotEveryMs: EVERY_MS }).flatMap((one) =>
       one.kind === 'damage' ? [one.file] : [],
     );
     expect(new Set(struck)).toEqual(new Set(['table']));
   });
 
-  it('adds spares and removes members where members change, and starts who was added', () => {
+  it('adds and starts spares, and removes members', () => {
     const strokes = storm({ memberChangeEveryMs: 1000 }, SEED_WITH_SPARES);
     expect(new Set(strokes.map(({ kind }) => kind))).toEqual(new Set(['member', 'boot', 'command']));
     const commands = strokes.flatMap((fault) => (fault.kind === 'command' ? [fault.text] : []));
@@ -229,7 +229,7 @@ describe('a class of faults', () => {
   });
 });
 
-it('every class of faults is tried here', () => {
+it('every class of faults has a test here', () => {
   const text = readFileSync('test/sim/nemesis.test.ts', 'utf8');
   expect(Object.keys(NO_FAULTS).filter((name) => !text.includes(name))).toEqual([]);
 });

@@ -5,13 +5,13 @@ import { drawOptions } from '../../sim/world/draw_options.ts';
 import { NO_FAULTS, type WorldOptions } from '../../sim/world/options.ts';
 import { optionsProblem } from '../../sim/world/options_shape.ts';
 
-/** As many as a short campaign runs. */
+/** The number of seeds in a short campaign. */
 const SEEDS = 1500;
 const drawn = Array.from({ length: SEEDS }, (_none, seed) =>
   drawOptions(new SimRandom(String(seed)).fork('options')),
 );
 
-/** Each option with all its values, by its path. */
+/** Collects the values of each option, by its path. */
 function valuesByPath(): Map<string, Set<unknown>> {
   const values = new Map<string, Set<unknown>>();
   const visit = (value: unknown, path: string): void => {
@@ -31,23 +31,23 @@ function share(holds: (options: WorldOptions) => boolean): number {
   return drawn.filter(holds).length / SEEDS;
 }
 
-describe('what a seed draws', () => {
-  it('varies in every option of every layer', () => {
+describe('the options drawn from a seed', () => {
+  it('vary in every field', () => {
     const constant = [...valuesByPath()].filter(([, values]) => values.size < 2).map(([path]) => path);
     expect(constant).toEqual([]);
   });
 
-  it('is a cluster of one to seven nodes, most often of three', () => {
+  it('have one to seven nodes, most often three', () => {
     const sizes = new Set(drawn.map(({ nodes }) => nodes));
     expect([...sizes].sort()).toEqual([1, 2, 3, 4, 5, 6, 7]);
     expect(share(({ nodes }) => nodes === 3)).toBeGreaterThan(0.4);
   });
 
-  it('is what a scenario may hold', () => {
+  it('are valid in a scenario', () => {
     expect(drawn.map(optionsProblem).filter((problem) => problem !== null)).toEqual([]);
   });
 
-  it('has each class of faults on in some runs and off in others', () => {
+  it('enable each class of faults in some runs only', () => {
     for (const name of Object.keys(NO_FAULTS) as (keyof typeof NO_FAULTS)[]) {
       const on = share(({ faults }) => faults[name] > 0);
       expect(on, name).toBeGreaterThan(0.05);
@@ -55,7 +55,7 @@ describe('what a seed draws', () => {
     }
   });
 
-  it('has each class of requests in some runs and not in others', () => {
+  it('enable each class of requests in some runs only', () => {
     for (const [name, values] of valuesByPath()) {
       if (!/^workload\.\w+Permille$/.test(name) || name === 'workload.setPermille') continue;
       expect([name, values.has(0)]).toEqual([name, true]);
@@ -63,10 +63,10 @@ describe('what a seed draws', () => {
     }
   });
 
-  it('widens each rare path that the sources hold in some runs, and names no other', () => {
+  it('enable every rare path of the sources in some run, and name no unknown one', () => {
     const inSources = new Set<string>();
     for (const path of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
-      // Simulated servers make no copies; the copy trial has its own.
+      // Simulated servers make no copies; the copy trial enables that rare path itself.
       if (!path.endsWith('.ts') || path.startsWith('backup')) continue;
       for (const [, name] of readFileSync(`src/${path}`, 'utf8').matchAll(/\bmaybe\('([^']+)'\)/g))
         inSources.add(name);
@@ -75,7 +75,7 @@ describe('what a seed draws', () => {
     expect([...widened].sort()).toEqual([...inSources].sort());
   });
 
-  it('keeps the drift of clocks within the bound that it declares, and goes beyond where it declares none', () => {
+  it('keep clock drift within a declared bound, and exceed it only when none is declared', () => {
     for (const { tuning, surroundings, faults } of drawn) {
       if (tuning.clockDriftPpmMax === null) continue;
       expect(surroundings.clockDriftPpm).toBeLessThanOrEqual(tuning.clockDriftPpmMax);

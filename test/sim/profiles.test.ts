@@ -16,6 +16,8 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'a read that meets damage is handed on',
     'a replica cannot give out what another one lacks',
   ],
+  'paused-leader': ['a link doubts its peer', 'a write is lost with its leader'],
+  'catch-up': ['a snapshot is installed'],
   'stale-reads': [
     'a stale read waits for what it must see',
     'a stale read is refused because nothing proves how old it is',

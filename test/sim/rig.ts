@@ -1,4 +1,4 @@
-/** A bare simulated world: time, a trace, and seams to ask for. */
+/** A bare simulation for tests: a scheduler, a trace, and simulated devices. */
 
 import type { DiskFaults } from '../../sim/env/disk/faults.ts';
 import { SimDisk } from '../../sim/env/disk.ts';
@@ -39,7 +39,7 @@ export class Rig {
   }
 }
 
-/** A handler that writes down what it is reported. */
+/** A connection handler that records its events. */
 export class Recorder implements ConnectionHandler {
   readonly events: string[] = [];
   readonly bytes: number[] = [];

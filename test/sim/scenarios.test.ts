@@ -9,7 +9,7 @@ import { recordSeed, runScenario } from '../../sim/world/world.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { runs } from '../long.ts';
 
-/** One of those that a short storm seldom has. */
+/** Faults that a short storm seldom draws. */
 const ALL_FAULTS: readonly TimedFault[] = (
   [
     { kind: 'slow-cpu', node: 1, taskUs: 100 },
@@ -36,7 +36,7 @@ const SCENARIOS = fileURLToPath(new URL('scenarios', import.meta.url));
 
 describe('scenarios that once failed', () => {
   for (const file of readdirSync(SCENARIOS).sort()) {
-    it(`hold: ${file}`, () => {
+    it(`pass: ${file}`, () => {
       const scenario = parseScenario(readFileSync(`${SCENARIOS}/${file}`, 'utf8'));
       expect(runScenario(scenario).failure).toBeNull();
     });
@@ -46,7 +46,7 @@ describe('scenarios that once failed', () => {
 describe('a scenario', () => {
   const { scenario, result } = recordSeed('7', 4000);
 
-  it('plays again what the seed has drawn', () => {
+  it('replays the run of its seed', () => {
     const again = runScenario(scenario);
     expect(again).toMatchObject({
       failure: null,
@@ -56,7 +56,7 @@ describe('a scenario', () => {
     });
   });
 
-  it('is the same after it was written and read', () => {
+  it('is unchanged by saving and parsing', () => {
     const read = parseScenario(encodeScenario(scenario));
     expect(read).toEqual(scenario);
     expect(runScenario(read).hash).toBe(runScenario(scenario).hash);
@@ -88,13 +88,13 @@ describe('a scenario', () => {
       { batches: [{ atUs: 5, client: 1, node: 1, requests: [{ kind: 'get' }] }] },
       '`batches[0].requests[0]` is not a request that is known',
     ],
-  ])('is refused where a world would trip over it: %j', (change, message) => {
+  ])('is refused if it would break the world: %j', (change, message) => {
     expect(() => parseScenario(JSON.stringify({ ...scenario, ...change }), 'odd.json')).toThrow(
       `odd.json is not a scenario: ${message}`,
     );
   });
 
-  it('is refused with whatever field is missing or of another kind, not run until it trips', () => {
+  it('is refused if any field is missing or has the wrong type', () => {
     const isRefused = (change: object): boolean => {
       try {
         parseScenario(JSON.stringify({ ...scenario, ...change }));
@@ -129,7 +129,7 @@ describe('a scenario', () => {
     expect(isRefused({ options: { ...options, damage: 'some' } })).toBe(true);
   });
 
-  it('runs in any part of it, and in a smaller cluster', () => {
+  it('passes with any subset of its events, and in a smaller cluster', () => {
     fc.assert(
       fc.property(fc.infiniteStream(fc.boolean()), (draws) => {
         const keep = (): boolean => draws.next().value;

@@ -7,7 +7,7 @@ import { recordSeed } from '../../sim/world/world.ts';
 
 const { scenario, result } = recordSeed('7', 3000);
 
-/** Stands for a run: fails when the schedule has what the test says is the cause. */
+/** A fake run that fails if the scenario contains the given cause. */
 function failingWhen(isCause: (scenario: Scenario) => boolean): (tried: Scenario) => RunResult {
   return (tried) => ({ ...result, failure: isCause(tried) ? { check: 'planted', message: '' } : null });
 }
@@ -18,7 +18,7 @@ function shrink(run: (tried: Scenario) => RunResult, runsMax = 5000): Scenario |
 }
 
 describe('the shrinker', () => {
-  it('leaves of a schedule only what the failure needs', () => {
+  it('keeps only the events that the failure needs', () => {
     const fault = scenario.strokes[scenario.strokes.length >> 1];
     const request = scenario.batches[scenario.batches.length >> 1].requests[0];
     const small = shrink(
@@ -31,13 +31,13 @@ describe('the shrinker', () => {
     expect(small === null ? 0 : eventCount(small)).toBe(2);
   });
 
-  it('keeps a noise under which a race is lost', () => {
+  it('keeps the noise value that reproduces a race', () => {
     const small = shrink(failingWhen(({ noise }) => noise % 2 === 1));
     expect(small?.noise ?? 0).toBe(1);
     expect(small === null ? -1 : eventCount(small)).toBe(0);
   });
 
-  it('says so when the schedule alone does not fail', () => {
+  it('returns null if the scenario does not fail', () => {
     expect(shrink(failingWhen(() => false))).toBeNull();
   });
 
@@ -53,7 +53,7 @@ describe('the shrinker', () => {
 });
 
 describe('a scenario without a node', () => {
-  it('transfers the leadership to the machines that it went to before, under their new numbers', () => {
+  it('renumbers the targets of leadership transfers', () => {
     const command = (text: OperatorCommand) => ({ atUs: 5, kind: 'command', node: 3, text }) as const;
     const texts = ['MEMBER TRANSFER 1', 'MEMBER TRANSFER 2', 'MEMBER TRANSFER 3', 'MERGE'] as const;
     const { strokes } = withoutNode({ ...scenario, strokes: texts.map(command) }, 2);

@@ -21,14 +21,14 @@ describe('the simulated world', () => {
     }
   });
 
-  it('runs another seed another way', () => {
+  it('runs different seeds differently', () => {
     const hashes = new Set(
       ['1', '2', '3'].map((seed) => runSeed(seed, { stormMs: 1000, trials: 'none' }).hash),
     );
     expect(hashes.size).toBe(3);
   });
 
-  it('gives the same hash whether or not it is watched', () => {
+  it('gives the same hash with and without tracing', () => {
     const lines: string[] = [];
     const watched = runSeed('7', { stormMs: 1000, trials: 'none', onLine: (line) => lines.push(line) });
     expect(runSeed('7', { stormMs: 1000, trials: 'none' }).hash).toBe(watched.hash);
@@ -43,7 +43,7 @@ function hunt(name: string, trials: 'all' | 'none'): Promise<Hunt> {
 }
 
 describe('planted bugs', () => {
-  it('fit the sources', () => {
+  it('each match exactly one place in the sources', () => {
     for (const { name, file, find } of MUTANTS) {
       const source = readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
       expect(`${name}: ${source.split(find).length - 1}`).toBe(`${name}: 1`);
@@ -51,14 +51,14 @@ describe('planted bugs', () => {
     expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
   });
 
-  // Those that few seeds find; `npm run mutants` hunts all of them.
+  // These bugs need only a few seeds; `npm run mutants` hunts all of them.
   for (const name of ['vote-never-synced', 'early-acknowledgement', 'stale-log-vote']) {
     it(`like ${name} are found`, async () => {
       expect(await hunt(name, 'all')).toMatchObject({ found: true });
     }, 120_000);
   }
 
-  // Of membership, and of what clients see: by whole clusters, without the trials of single parts.
+  // The general world must find these without profiles and trials.
   for (const [name, check] of [
     ['configuration-lost-with-restart', 'invariant'],
     ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|feed|service)$/)],

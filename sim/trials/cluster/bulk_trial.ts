@@ -65,7 +65,7 @@ class BulkTrial {
     this.#compare('at first');
     for (const machine of machines) this.#group.crash(machine);
     for (const machine of machines) this.#group.boot(machine);
-    this.#compare('behind a power cut');
+    this.#compare('after a power cut');
   }
 
   #write(): void {
@@ -181,14 +181,14 @@ class BulkTrial {
         if (key === due[at] && value === this.#map.get(key)) continue;
         const reported = `${key} with ${value.length} bytes`;
         throw new Error(
-          `${when}, ${machine.host} tells ${reported} as number ${at} ${order}, not ${due[at]}`,
+          `${when}, ${machine.host} returns ${reported} as number ${at} ${order}, not ${due[at]}`,
         );
       }
       if (next?.type !== 'value' || next.value === null) break;
       if (order === 'ascending') from = next.value;
       else to = next.value;
     }
-    if (at !== due.length) throw new Error(`${when}, ${machine.host} tells ${at} keys of ${due.length}`);
+    if (at !== due.length) throw new Error(`${when}, ${machine.host} returns ${at} keys of ${due.length}`);
   }
 }
 

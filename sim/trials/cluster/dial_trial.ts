@@ -182,8 +182,7 @@ class DialTrial {
     let opened: ClientError | null | undefined;
     const seams = { network: this.#network.attach(this.#process, 'client'), clock: this.#clock };
     const connection = new CommandConnection(seams, address, OPENING_MS, (error) => {
-      if (opened !== undefined)
-        this.#fail(new Error('a connection is reported twice to be open, or not to be'));
+      if (opened !== undefined) this.#fail(new Error('the open callback of a connection ran twice'));
       opened = error;
       if (error === null) return;
       checkError(error, 'CONNECTION');
@@ -209,7 +208,7 @@ class DialTrial {
     if (!isClosed && random.chance(500)) ask();
     // Some nodes never answer, so the client must close the connection.
     this.#pass(OPENING_MS + 1);
-    if (opened === undefined) throw new Error(`nobody is reported whether ${address.host} can be reached`);
+    if (opened === undefined) throw new Error(`the attempt to connect to ${address.host} never finished`);
     const isSilent =
       this.#moods.get(address.host) === 'says nothing' || opened !== null || this.#isCut(address);
     const waiting = isSilent ? undefined : asked.find(({ state }) => state === 'asked');
@@ -219,15 +218,15 @@ class DialTrial {
     isClosed = true;
     ask();
     connection.close();
-    const untold = asked.find(({ state }) => state === 'asked');
-    if (untold !== undefined)
-      throw new Error(`${untold.word} is not reported that its connection was closed`);
+    const unfinished = asked.find(({ state }) => state === 'asked');
+    if (unfinished !== undefined)
+      throw new Error(`${unfinished.word} did not fail when its connection was closed`);
     this.#pass(1);
   }
 
   #onOutcome(asked: Asked, outcome: Outcome<ClientReply>): void {
     const { word } = asked;
-    if (asked.state !== 'asked') throw new Error(`${word} is reported its end twice`);
+    if (asked.state !== 'asked') throw new Error(`${word} finished twice`);
     if (outcome.ok) {
       const reply = outcome.value;
       if (reply.type === 'integer') {
@@ -296,9 +295,9 @@ class DialTrial {
     // Not the one opened last: a request of an abandoned connection may have arrived late.
     if (this.#cluster.sessions.has(this.#cluster.sessionOf.get(last.word) ?? 0))
       throw new Error('a client that is closed leaves its session');
-    const untold = this.#asked.find(({ state }) => state === 'asked');
-    if (untold !== undefined) throw new Error(`${untold.word} is neither answered nor given up`);
-    if (closed !== 2) throw new Error(`of 2 who close the client ${closed} are reported`);
+    const unfinished = this.#asked.find(({ state }) => state === 'asked');
+    if (unfinished !== undefined) throw new Error(`${unfinished.word} is neither answered nor given up`);
+    if (closed !== 2) throw new Error(`only ${closed} of 2 close callbacks ran`);
     this.#pass(1);
   }
 

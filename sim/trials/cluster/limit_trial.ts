@@ -109,7 +109,7 @@ class LimitTrial {
       client.ask(line, (reply) => {
         wrong.splice(wrong.indexOf(line), 1);
         if (!isRight(reply))
-          throw new Error(`${host} answers ${line} with ${describe(reply)}, behind the pressure`);
+          throw new Error(`${host} answers ${line} with ${describe(reply)}, after the load ended`);
       });
     };
     expectReply(`SET relief ${host}`, ({ type }) => type === 'simple');

@@ -202,7 +202,7 @@ class OperatorTrial {
     }
     if (textOf(this.#ask(host, [`EXISTS ${STRAY_KEY}`])[0]) !== '0') throw new Error('a stray has written');
     const reported = this.#events.filter((event) => event === `${id} http-refused`).length;
-    if (reported !== 1) throw new Error(`node ${id} has reported ${reported} times of HTTP`);
+    if (reported !== 1) throw new Error(`node ${id} logged HTTP requests ${reported} times`);
   }
 
   /** Makes a machine unreachable for a while. */

@@ -1,12 +1,10 @@
 import type { Trial } from '../trial.ts';
 import { tryBackups } from './backup_trial.ts';
 import { tryBulk } from './bulk_trial.ts';
-import { tryCatchingUp } from './catch_up_trial.ts';
 import { tryDialling } from './dial_trial.ts';
 import { tryDivergence } from './divergence_trial.ts';
 import { tryDoors } from './door_trial.ts';
 import { tryDrifts } from './drift_trial.ts';
-import { tryHanging } from './hang_trial.ts';
 import { tryLimits } from './limit_trial.ts';
 import { tryLostDisk } from './lost_disk_trial.ts';
 import { tryOperating } from './operator_trial.ts';
@@ -19,10 +17,8 @@ export const CLUSTER_TRIALS: readonly Trial[] = [
   { name: 'divergence trial', run: tryDivergence, permille: 600 },
   { name: 'work trial', run: tryLongWork, permille: 250 },
   { name: 'dial trial', run: tryDialling, permille: 1000 },
-  { name: 'hang trial', run: tryHanging, permille: 300 },
   { name: 'retry trial', run: tryRetries, permille: 300 },
   { name: 'slow link trial', run: trySlowLink, permille: 100 },
-  { name: 'catch-up trial', run: tryCatchingUp, permille: 200 },
   { name: 'drift trial', run: tryDrifts, permille: 1000 },
   { name: 'bulk trial', run: tryBulk, permille: 30 },
   { name: 'limit trial', run: tryLimits, permille: 150 },

@@ -145,7 +145,8 @@ export class Service {
       leadership = now;
       if (nowMs - wellSinceMs >= steadyMs) return true;
     }
-    const problem = this.#problem(this.#leader(), scheduler.nowUs / 1000, sick) ?? 'leaders go on changing';
+    const problem =
+      this.#problem(this.#leader(), scheduler.nowUs / 1000, sick) ?? 'the leader keeps changing';
     this.#world.fail(
       'service',
       `${Math.round(boundMs)} ms ${when}: ${problem}; ${this.#world.members.describe()}`,
@@ -155,7 +156,7 @@ export class Service {
 
   /** Describes why the cluster is unhealthy, or returns null. */
   #problem(leader: Machine | null, nowMs: number, sick?: Machine): string | null {
-    if (leader === null) return 'nobody leads whom all members follow';
+    if (leader === null) return 'the members do not follow one leader';
     const commitIndex = leader.node?.replica.raft.commitIndex ?? 0;
     if (commitIndex > (this.#commits.at(-1)?.index ?? 0))
       this.#commits.push({ atMs: nowMs, index: commitIndex });

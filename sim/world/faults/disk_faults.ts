@@ -2,7 +2,8 @@
  * Disk faults as plain data. An operation's fault is armed and fires later, or never; damage happens at once. A fault that
  * the atlas forbids does nothing.
  */
-import type { FileKind, Seen, Shortage } from '../../env/disk.ts';
+import type { Seen } from '../../env/disk/armed.ts';
+import type { FileKind } from '../../env/disk/file_kind.ts';
 
 export type DiskFaultAction =
   /** The n-th next operation of this sort on a file of this kind fails with EIO, n from 1. */
@@ -27,7 +28,7 @@ export type DiskFaultAction =
   /** The disk has only `leftBytes` of free space. */
   | { readonly kind: 'disk-full'; readonly node: number; readonly leftBytes: number }
   /** The machine runs out of this resource. */
-  | { readonly kind: 'disk-short'; readonly node: number; readonly of: Shortage }
+  | { readonly kind: 'disk-short'; readonly node: number; readonly of: 'space-at-sync' | 'descriptors' }
   | { readonly kind: 'disk-free'; readonly node: number }
   /** Damages a file of this kind. `which` picks the file and `where` the offset, both in thousandths. */
   | {

@@ -1,5 +1,5 @@
 /** The nemesis's actions as plain data, so that they can be saved, dropped and replayed. `inject.ts` applies them. */
-import type { SyncKind } from '../../env/disk.ts';
+import type { SyncKind } from '../../env/disk/sickness.ts';
 import { type DiskFaultAction, describeDiskFault, isDiskFault } from './disk_faults.ts';
 
 export type FaultAction =

@@ -1,12 +1,21 @@
 /** The list of profiles. */
 import type { SimRandom } from '../../env/random.ts';
+import { CATCH_UP } from './catch_up.ts';
 import { CLIENT_LIBRARY } from './client_library.ts';
 import { MEMBERSHIP } from './membership.ts';
+import { PAUSED_LEADER } from './paused_leader.ts';
 import type { Profile } from './profile.ts';
 import { STALE_READS } from './stale_reads.ts';
 import { TABLE_REPAIR } from './table_repair.ts';
 
-export const PROFILES: readonly Profile[] = [MEMBERSHIP, TABLE_REPAIR, STALE_READS, CLIENT_LIBRARY];
+export const PROFILES: readonly Profile[] = [
+  MEMBERSHIP,
+  TABLE_REPAIR,
+  STALE_READS,
+  CLIENT_LIBRARY,
+  PAUSED_LEADER,
+  CATCH_UP,
+];
 
 /** The profiles that a seed runs after its general world. */
 export function drawProfiles(random: SimRandom): Profile[] {

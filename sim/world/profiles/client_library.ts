@@ -21,7 +21,7 @@ const KEY = 'words';
 const TIMEOUT_MS = 4000;
 const PAUSE_MS_MAX = 700;
 /** These outages outlast a short session; the last also outlasts the connect timeout. */
-const LONGS_MS = [1300, 1300, 7000];
+const OUTAGES_MS = [1300, 1300, 7000];
 /** The usual duration of a write. */
 const ANSWERED_MS = 6;
 /** Every pending write must succeed or fail within this time. */
@@ -102,7 +102,7 @@ class Writers implements Actor {
         if (isLong) network.block(name, host);
       }
       if (isLong)
-        seams.clock.after(random.pick(LONGS_MS), () => {
+        seams.clock.after(random.pick(OUTAGES_MS), () => {
           for (const { host } of machines) network.unblock(name, host);
         });
     };
@@ -168,10 +168,10 @@ class Writers implements Actor {
         if (state === 'done' && at < 0) throw new Error(`${word} was acknowledged, and is lost: ${value}`);
         if (state === 'unsent' && at >= 0) throw new Error(`${word} was not sent, and is there: ${value}`);
         if (state === 'done' && at + word.length !== length)
-          throw new Error(`${word} ends at ${at + word.length}, and was reported ${length}: ${value}`);
+          throw new Error(`${word} ends at ${at + word.length}, but its reply said ${length}: ${value}`);
         // An abandoned write may be applied late.
         if (state !== 'done') continue;
-        if (at < before) throw new Error(`${word} stands before what its client asked earlier: ${value}`);
+        if (at < before) throw new Error(`${word} precedes an earlier write of its client: ${value}`);
         before = at;
       }
     }

@@ -25,7 +25,30 @@ export interface Actor {
   /** Called when the storm ends. */
   onCalm(): void;
   /** Called once the cluster has recovered. Makes the last checks and closes the actor's connections. */
-  finish(): void;
+  finish?(): void;
+}
+
+/** Calls `step` at an interval, until the returned function is called. */
+export function repeat(
+  { scheduler }: WorldState,
+  everyMs: number,
+  step: (nowMs: number) => void,
+): () => void {
+  let isStopped = false;
+  const next = (): void => {
+    if (isStopped) return;
+    step(scheduler.nowUs / 1000);
+    scheduler.after(everyMs * 1000, next);
+  };
+  scheduler.after(everyMs * 1000, next);
+  return () => {
+    isStopped = true;
+  };
+}
+
+/** Plans faults for a time in the storm. A replay skips this, because its scenario already lists them. */
+export function planFaults(world: WorldState, atMs: number, inject: () => void): void {
+  if (!world.isScripted) world.scheduler.at(atMs * 1000, inject);
 }
 
 /** Three fast nodes, one slow client and no faults. Keeps the drawn tuning, rare paths and tiny sizes. */

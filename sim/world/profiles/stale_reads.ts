@@ -8,12 +8,12 @@ import type { SimRandom } from '../../env/random.ts';
 import { PORT } from '../members.ts';
 import { PLAIN_TUNING } from '../options.ts';
 import type { WorldState } from '../state.ts';
-import { type Actor, type Profile, quietWorld } from './profile.ts';
+import { type Actor, type Profile, quietWorld, repeat } from './profile.ts';
 import { type Counter, StaleReader } from './stale_reader.ts';
 
 const CALM_MS = 1500;
 const CALM_REPLIES_MIN = 20;
-const STEP_US = 2000;
+const STEP_MS = 2;
 const PATIENCE_MS = 700;
 const DRIFT_PPM_MAX = 10_000;
 
@@ -51,7 +51,7 @@ export const STALE_READS: Profile = {
 };
 
 function startReaders(world: WorldState): Actor {
-  const { scheduler, random } = world;
+  const { random } = world;
   const network = world.attachOutside('stale-readers');
   const hosts = world.machines.map(({ host }) => host);
   const writer = new Writer(network, random.fork('writer'));
@@ -59,31 +59,23 @@ function startReaders(world: WorldState): Actor {
   const readers = hosts.map(
     (host) => new StaleReader(writer, network, random.fork(`reader of ${host}`), stretch),
   );
-  let isOver = false;
-  const step = (): void => {
-    if (isOver) return;
-    const nowMs = scheduler.nowUs / 1000;
+  const step = (nowMs: number): void => {
     // The writer goes first, because a reader may already have received its latest number.
     writer.step(nowMs, hosts);
     for (const reader of readers) {
       reader.step(nowMs, hosts);
       if (reader.problem !== null) world.fail('stale read', reader.problem);
     }
-    scheduler.after(STEP_US, step);
   };
-  scheduler.after(STEP_US, step);
   return {
     // The calm waits for equal replicas, so the writer must pause.
-    onCalm: () => {
-      isOver = true;
-    },
+    onCalm: repeat(world, STEP_MS, step),
     finish() {
       const before = readers.map(({ answered }) => answered);
       for (const client of [writer, ...readers]) client.end();
-      isOver = false;
-      step();
+      const stop = repeat(world, STEP_MS, step);
       world.advance(CALM_MS);
-      isOver = true;
+      stop();
       for (const [at, reader] of readers.entries()) {
         const replies = reader.answered - before[at];
         if (replies < CALM_REPLIES_MIN)

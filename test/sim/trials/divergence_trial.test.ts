@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { tryDivergence } from '../../../sim/trials/cluster/divergence_trial.ts';
 
-/** What it is for. */
+/** The coverage marks that the trial exists to reach. */
 const REACHED = [
   'a replica is the odd one out',
   'the leader is the odd one out',
@@ -11,8 +11,8 @@ const REACHED = [
   'replicas have done the same in a window',
 ];
 
-describe('nodes of which some come to hold something else', () => {
-  it('find out who, answer rightly from then on, and hold the same again', { timeout: 180_000 }, () => {
+describe('nodes with corrupted state', () => {
+  it('are detected, stop giving wrong replies, and are rebuilt', { timeout: 180_000 }, () => {
     const reached = new Set<string>();
     for (let seed = 0; seed < 16; seed++) {
       const found = tryDivergence(new SimRandom(`divergence ${seed}`), (name) => reached.add(name));

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { tryLostDisk } from '../../../sim/trials/cluster/lost_disk_trial.ts';
 
-it('a founding node that comes back with an empty disk is turned away, whatever the seed', {
+it('a founding node that returns with an empty disk is refused', {
   timeout: 120_000,
 }, () => {
   const reached = new Set<string>();

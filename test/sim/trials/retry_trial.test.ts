@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { tryRetries } from '../../../sim/trials/cluster/retry_trial.ts';
 
-it('clients that retry are answered in time and count once', { timeout: 120_000 }, () => {
+it('clients that retry get replies in time, and their writes apply once', { timeout: 120_000 }, () => {
   const reached = new Set<string>();
   for (let seed = 0; seed < 10; seed++) {
     expect(tryRetries(new SimRandom(`retry ${seed}`), (name) => reached.add(name))).toBeNull();
