@@ -1,7 +1,9 @@
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ROOT } from '../../sim/root.ts';
 import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
 import { describeScenario, encodeScenario, eventCount, parseScenario } from '../../sim/world/scenario.ts';
 import { withoutNode } from '../../sim/world/shrink.ts';
@@ -41,6 +43,18 @@ describe('scenarios that once failed', () => {
       expect(runScenario(scenario).failure).toBeNull();
     });
   }
+});
+
+describe('a saved scenario fails with its planted bug', () => {
+  it.each([
+    ['reads_of_a_follower_ask_the_leader', 'reads-of-a-follower-unasked', 'linearizability'],
+    ['overtaken_writes_stay_refused', 'writes-behind-a-refused-one', 'wrong answer'],
+  ])('%s with %s', { timeout: 120_000 }, (file, bug, check) => {
+    const args = ['--import', 'tsx', 'sim/main.ts', 'replay', `${SCENARIOS}/${file}.json`, '--mutant', bug];
+    const { status, stdout } = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
+    expect(stdout).toContain(`FAILED: ${check}`);
+    expect(status).toBe(1);
+  });
 });
 
 describe('a scenario', () => {

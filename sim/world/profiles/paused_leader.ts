@@ -27,7 +27,7 @@ export const PAUSED_LEADER: Profile = {
     ...quietWorld(general),
     nodes: random.pick([3, 3, 5]),
     timing: TIMING,
-    tuning: PLAIN_TUNING,
+    tuning: { ...PLAIN_TUNING, segmentBytes: 1 << 14 },
     maybes: {},
     tinySizes: [],
   }),

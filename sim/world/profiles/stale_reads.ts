@@ -5,12 +5,15 @@
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { Connection, Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
+import type { FaultAction, Route } from '../faults/faults.ts';
 import { PORT } from '../members.ts';
 import { PLAIN_TUNING } from '../options.ts';
 import type { WorldState } from '../state.ts';
-import { type Actor, type Profile, quietWorld, repeat } from './profile.ts';
+import { type Actor, type Profile, planFaults, quietWorld, repeat } from './profile.ts';
 import { type Counter, StaleReader } from './stale_reader.ts';
 
+const STORM_MS = 4000;
+const FAULT_STEP_MS = 10;
 const CALM_MS = 1500;
 const CALM_REPLIES_MIN = 20;
 const STEP_MS = 2;
@@ -20,7 +23,7 @@ const DRIFT_PPM_MAX = 10_000;
 export const STALE_READS: Profile = {
   name: 'stale-reads',
   permille: 100,
-  stormMs: 4000,
+  stormMs: STORM_MS,
   options(general, random) {
     const quiet = quietWorld(general);
     return {
@@ -29,6 +32,7 @@ export const STALE_READS: Profile = {
       maybes: {},
       tuning: {
         ...PLAIN_TUNING,
+        segmentBytes: 1 << 16,
         noLeaderMs: 500,
         answerMs: 600,
         snapshots: { logTailEntries: 8, chunkBytes: 256, bytesPerSecondMax: 10_000_000 },
@@ -38,17 +42,38 @@ export const STALE_READS: Profile = {
         clockDriftPpm: DRIFT_PPM_MAX,
         longTailPermille: random.pick([0, 5, 100]),
       },
-      faults: {
-        ...quiet.faults,
-        partitionEveryMs: 2000,
-        oneWayEveryMs: 2000,
-        pauseEveryMs: 1500,
-        crashEveryMs: 2000,
-      },
     };
   },
-  start: startReaders,
+  start(world) {
+    world.network.setFaults({ longTailUs: { min: 1000, max: 200_000 } });
+    const random = world.random.fork('short faults');
+    for (let atMs = 0; atMs < STORM_MS; atMs += FAULT_STEP_MS)
+      planFaults(world, atMs, () => injectShortFaults(world, random));
+    return startReaders(world);
+  },
 };
+
+/** The nemesis's faults last for seconds. These are brief, so that the counter keeps growing while some nodes lag. */
+function injectShortFaults(world: WorldState, random: SimRandom): void {
+  const nodes = world.machines.map(({ id }) => id);
+  const injectFor = (fault: FaultAction, undo: FaultAction, msMax: number): void => {
+    const endMs = world.scheduler.nowUs / 1000 + random.between(1, msMax);
+    world.inject(fault);
+    if (endMs < STORM_MS) planFaults(world, endMs, () => world.inject(undo));
+  };
+  const node = random.pick(nodes);
+  if (random.chance(15)) injectFor({ kind: 'pause', node }, { kind: 'resume', node }, 400);
+  if (random.chance(5)) injectFor({ kind: 'crash', node }, { kind: 'boot', node }, 200);
+  if (!random.chance(15)) return;
+  const side = nodes.filter(() => random.chance(400));
+  const outgoing = side.flatMap((from) =>
+    nodes.filter((to) => !side.includes(to)).map((to): Route => [from, to]),
+  );
+  const incoming = outgoing.map(([from, to]): Route => [to, from]);
+  const both = [...outgoing, ...incoming];
+  const routes = random.pick([both, both, incoming, outgoing]);
+  if (routes.length > 0) injectFor({ kind: 'cut', routes }, { kind: 'join', routes }, 800);
+}
 
 function startReaders(world: WorldState): Actor {
   const { random } = world;
