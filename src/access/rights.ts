@@ -1,6 +1,6 @@
 /**
- * Decides what a user may do. Commands are checked by their entries of the table; keys and buckets by the request, whatever command
- * made it. Connections, transactions and scripts all ask here. No answer depends on what is stored.
+ * Decides what a user may do, for connections, transactions and scripts alike. Commands are checked by their table entries,
+ * and keys and buckets by the request. No decision depends on stored data.
  */
 
 import { utf8 } from '../codec/bytes.ts';
@@ -17,7 +17,7 @@ import { DEFAULT_USER, rightsRules, type User } from './user.ts';
 
 export type { Denial } from '../kv/result.ts'; // FORWARD
 
-/** They end or change a login, or choose how answers look: no rule forbids them. */
+/** No rule can forbid these commands. They only change the login or the form of replies. */
 const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors']);
 
 export function describeDenial({ reason, object }: Denial): string {
@@ -29,7 +29,7 @@ export class Rights {
   /** No key and no bucket is hidden. */
   readonly seesAll: boolean;
   readonly #mayAll: boolean;
-  /** Patterns; undefined: all. */
+  /** The patterns of the readable keys; undefined means all keys. */
   readonly #visible: readonly Uint8Array[] | undefined;
   readonly #bucketPatterns: readonly Uint8Array[] | undefined;
   readonly #readable: Visibility;
@@ -50,7 +50,7 @@ export class Rights {
     this.#mayAll = this.seesAll && this.#writable.isAll && user.commands.join() === '+@all';
   }
 
-  /** Null: the user may. @param used See `CommandContext`. */
+  /** Returns null if the user may run the command. @param used See `CommandContext`. */
   check(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
     if (this.#mayAll || command.verb === 'invalid') return null;
     for (const found of used)
@@ -59,7 +59,7 @@ export class Rights {
     return 'request' in command ? this.#checkRequest(command.request) : null;
   }
 
-  /** The request as this user asks it: scans skip what is hidden, scripts carry the rules, sessions have an owner. */
+  /** Adds the user's restrictions to a request: scans skip hidden keys, scripts carry the rules, and sessions get an owner. */
   restrict<Asked extends Request>(request: Asked): Asked {
     const { type } = request;
     if (type === 'session-open' || type === 'session-write' || type === 'session-close')

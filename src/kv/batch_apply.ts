@@ -1,9 +1,9 @@
-/** Carries out the edits of a batch. */
+/** Applies the edits of a batch. */
 import { BatchReader, EditKind } from './batch.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { TIME_MS_MAX } from './request.ts';
 
-/** @throws EnvelopeError `FORMAT` at the first edit that is none: see `checkEdits`, by which nothing has been written. */
+/** @throws EnvelopeError `FORMAT` at the first malformed edit. Call `checkEdits` first, so that nothing is half applied. */
 export function applyEdits(keys: LiveKeys, edits: Uint8Array): void {
   const reader = new BatchReader(edits);
   const { nowMs } = keys.state;

@@ -39,11 +39,11 @@ import type { Work } from './work.ts';
 export interface ScriptStore {
   /** The time of the script's entry. */
   readonly nowMs: number;
-  /** Only to tell how long a command takes. */
+  /** Used only to measure how long a command takes. */
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** @throws what must end the script: it is to be passed on. */
+  /** @throws errors that end the script. The interpreter must pass them on. */
   call(step: Exclude<Step, Script>): Work<Result>;
-  /** Tells what the script has cost. */
+  /** Reports the steps that the script has used. */
   spend(steps: number): void;
 }
 
@@ -76,10 +76,13 @@ export interface Effects {
   readonly result: Result;
 }
 
-/** For a script, or those of a transaction together. A step is an instruction, or about as much work in a library function. */
+/**
+ * The step limit of a script, or of all scripts of a transaction. A step is one instruction, or as much work in a library
+ * function.
+ */
 export const STEPS_MAX = 1_000_000;
 const MIB = 1024 * 1024;
-/** Writes wait for an evaluation, and its effects are one entry. */
+/** These limits are needed because writes wait for an evaluation, and its effects are one entry. */
 const SCANNED_RECORDS_MAX = 200_000;
 const EFFECT_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
 const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
@@ -88,13 +91,13 @@ const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
  * Further keys get none, since the entry is encoded in one turn.
  */
 const GUARDS_MAX = 4096;
-/** A scan counts records in lots of this many, and yields after a few, since each may hold a large value. */
+/** A scan counts records in lots of this size. It yields every few records, since each may hold a large value. */
 const LOT_RECORDS = 32;
 const STEP_RECORDS = 4;
-/** What a command costs on the fork, in steps: for each key, and one for so many bytes that it reads or writes. */
+/** A command on the fork costs `KEY_STEPS` for each key, and one step for each `BYTES_PER_STEP` read or written. */
 const KEY_STEPS = 10;
 const BYTES_PER_STEP = 512;
-/** A record counts once more for so many bytes of pattern. */
+/** A record counts once more for this many bytes of pattern. */
 const PATTERN_BYTES = 64;
 const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
 const CONFLICT = errorResult(
@@ -161,7 +164,7 @@ class Evaluation implements ScriptStore {
     this.#timeMs = timeMs;
     this.#interpret = interpret;
     this.#place = place;
-    // Moves the time on, as the entry will.
+    // Advances the time, as the entry will.
     finished(machine.attempt(index, timeMs, NO_EFFECTS));
   }
 
@@ -226,7 +229,7 @@ class Evaluation implements ScriptStore {
     return result;
   }
 
-  /** Counts the values that the last command has met. */
+  /** Counts the bytes that the last command has read against the limit. */
   #metered(result: Result): Result {
     this.#touchedBytes += this.#machine.touchedBytes;
     if (this.#touchedBytes <= TOUCHED_BYTES_MAX) return result;
@@ -235,7 +238,7 @@ class Evaluation implements ScriptStore {
     );
   }
 
-  /** Notes the revision of a key before its first use. Returns what that has cost. */
+  /** Records the revision of a key before its first use. Returns the cost. */
   #guard(bucket: string, key: Uint8Array): number {
     const name = `${bucket}\0${nameOf(key)}`;
     const isKnown = this.#named.has(name);
@@ -284,7 +287,7 @@ class Evaluation implements ScriptStore {
     );
   }
 
-  /** Key by key: a drop would also take the later writes of the same entry. */
+  /** Deletes key by key, because a drop would also hide the later writes of the same entry. */
   *#empty(bucket: string): Work<Result> {
     const listed = yield* this.#scan({ type: 'keys', bucket, prefix: new Uint8Array(0) });
     if (listed.type !== 'list') return listed;

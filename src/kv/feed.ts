@@ -1,10 +1,9 @@
 /**
- * The change feed: which keys of a bucket have changed since a revision, and what they hold now.
+ * The change feed: which keys of a bucket have changed since a revision, and their current values.
  *
- * A feed that is read from time to time, each time from where the last answer ended, learns of every key that has changed,
- * and of its newest value; values that were replaced in between are passed over. So a copy that is kept up with a feed
- * ends up equal. A page tells nothing that is newer than where it ends: a key that has changed again behind that is left
- * to a later page. So of a key nothing older is ever told behind something newer.
+ * A reader that always continues where the last answer ended sees every changed key with its newest value, so its copy
+ * converges. Values that were replaced in between are skipped. A page reports nothing newer than its end: a key that changed
+ * again later is left to a later page. So a key's changes never arrive out of order.
  */
 
 import type { Index } from '../log/entry.ts';
@@ -21,7 +20,7 @@ import { Visibility } from './visibility.ts';
 const DROP: Result = { type: 'value', value: new TextEncoder().encode('drop') };
 const SET: Result = { type: 'value', value: new TextEncoder().encode('set') };
 const DELETE: Result = { type: 'value', value: new TextEncoder().encode('delete') };
-/** What an answer may hold beyond its limit is one entry's changes, so this is kept well below the largest answer. */
+/** A page may exceed this by the changes of one entry, so it is well below the largest answer. */
 const PAGE_BYTES = ANSWER_BYTES_MAX / 4;
 
 interface Found {
@@ -33,11 +32,10 @@ interface Found {
 }
 
 /**
- * The revision up to which the answer tells all, and the changes: each is a list of revision, `set`, `delete` or `drop`, key
- * and value. Of an entry it tells all changes or none. With fewer changes than its limit, and less than a page of bytes, it
- * has told all.
+ * Answers the revision up to which the page is complete, and the changes. Each change is a list: revision, `set`, `delete` or
+ * `drop`, key, value. A page has all changes of an entry or none. A page below both its limit and `PAGE_BYTES` is the last.
  *
- * @param appliedIndex The store holds what was written up to here.
+ * @param appliedIndex The last entry that the store holds.
  */
 export function readFeed(
   keys: LiveKeys,
@@ -51,7 +49,7 @@ export function readFeed(
   if (since < Math.min(journal.start, appliedIndex)) {
     return errorResult(
       'invalid',
-      `changes behind revision ${since} are not kept any more, only those behind ${journal.start}: read the keys anew and feed from there`,
+      `changes after revision ${since} are not kept any more, only those after ${journal.start}: read the keys anew and feed from there`,
     );
   }
   if (since > appliedIndex) {
@@ -84,7 +82,7 @@ export function readFeed(
   return answer(keys, bucket, [...changes.values()], through);
 }
 
-/** Takes out the keys that have been written again behind what was looked through: the journal has them there as well. */
+/** Removes the keys that were written again after the scanned part of the journal. A later page reports them. */
 function leaveToLater(keys: LiveKeys, bucket: string, changes: Map<string, Found>): void {
   for (const [name, change] of changes) {
     if (change.isLast || change.kind === ChangeKind.Drop) continue;
@@ -132,7 +130,7 @@ function answer(keys: LiveKeys, bucket: string, changes: readonly Found[], whole
   };
 }
 
-/** The user's key, as a copy, if the change is one of the bucket and the prefix; of a drop the empty one. */
+/** A copy of the user's key, or null if the change is outside the bucket or the prefix. A drop has the empty key. */
 function keyOf(change: Change, start: Uint8Array, prefix: Uint8Array): Uint8Array | null {
   const { key, kind } = change;
   if (kind === ChangeKind.Drop) return startsWith(start, 0, key) ? new Uint8Array(0) : null;

@@ -1,17 +1,17 @@
 /**
- * User keys as store keys: `0x01`, the bucket's name in UTF-8, `0x00`, the key. Names hold no NUL, so the keys of a
- * bucket are one range and no key of one bucket is ever a key of another.
+ * The layout of store keys. A user key is `0x01`, the bucket's name in UTF-8, `0x00`, and the key. Names contain no NUL, so
+ * each bucket is one range.
  *
- * `0x00` begins the state machine's own keys; the byte behind it says whose. Their numbers are of eight bytes, the most
- * significant first, so that they are in order:
+ * The state machine's own keys begin with `0x00` and a letter. Their numbers are eight bytes, big-endian, so that they sort in
+ * order:
  *
  * - `00 'a' session number`: the answer to a numbered write of a session;
- * - `00 'c'`: who belongs to the group, once that has changed;
- * - `00 'd' bucket`: a bucket was dropped and its remains are still being swept;
+ * - `00 'c'`: the membership configuration, once it has changed;
+ * - `00 'd' bucket`: a dropped bucket that is still being swept;
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
  * - `00 'u'`, `00 'v'`, `00 'w'`: collections, see `collections.ts`;
- * - `00 'x' time key`: the store key `key` expires then.
+ * - `00 'x' time key`: the store key `key` expires at that time.
  */
 
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
@@ -21,7 +21,7 @@ import type { KeyRange } from './key_value_store.ts';
 const USER_SPACE = 0x01;
 const SEPARATOR = 0x00;
 
-/** Encoded prefixes of the buckets seen last: the same few come over and over. */
+/** A cache of the encoded prefixes of recently used buckets. */
 const prefixes = new Map<string, Uint8Array>();
 const PREFIXES_MAX = 256;
 let lastBucket: string | null = null;
@@ -41,7 +41,7 @@ interface LentKey {
   prefix: Uint8Array | null;
 }
 
-/** One for each usual length. */
+/** One reusable buffer for each common key length. */
 const lent: readonly LentKey[] = Array.from({ length: 128 }, (_none, length) => ({
   key: new Uint8Array(length),
   prefix: null,
@@ -90,7 +90,7 @@ export function userKeyOf(name: Uint8Array): { readonly bucket: string; readonly
   return { bucket: fromUtf8(name.subarray(1, end)), key: name.subarray(end + 1) };
 }
 
-/** The bucket that a store key belongs to, and the first possible key behind that bucket. */
+/** The bucket of a store key, and the first possible key after that bucket. */
 export function bucketOf(key: Uint8Array): { bucket: string; end: Uint8Array } {
   const separator = key.indexOf(SEPARATOR, 1);
   const prefix = key.slice(0, separator + 1);
@@ -114,7 +114,7 @@ export function bucketPrefix(bucket: string): Uint8Array {
   return prefix;
 }
 
-/** The prefix with its separator raised by one: above every key of the bucket, not above any of the next. */
+/** The exclusive end of a bucket's range: its prefix with the separator raised by one. */
 function behindBucket(prefix: Uint8Array): Uint8Array {
   const end = prefix.slice();
   end[end.length - 1] = SEPARATOR + 1;

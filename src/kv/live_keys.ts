@@ -1,11 +1,9 @@
 /**
- * The keys that are there: a view of the store that leaves out what has expired and what was in a bucket when that was
- * dropped, although its bytes may not have been swept yet.
+ * A view of the store that hides expired keys and the keys of dropped buckets, even before they are swept.
  *
- * Whether a key has expired is decided by the time of the state machine alone (`MachineState.nowMs`), never by a clock: it
- * is the latest time in the entries applied, the same on every replica, and never goes back, so a key that was gone
- * stays gone. A read hands in the group's time only to find out whether it meets a key that should be gone by
- * now (`metDue`); the leader then moves the time on by a log entry before it answers.
+ * Only the state machine's time (`MachineState.nowMs`) decides expiry, never a clock. That time is the same on every replica
+ * and never goes back, so an expired key stays expired. A read passes the group's time only to detect a key that is overdue
+ * (`metDue`). The leader then advances the time with a log entry before it answers.
  */
 
 import { EnvelopeError } from '../base/errors.ts';
@@ -23,13 +21,13 @@ import {
   type StoredValue,
 } from './stored_value.ts';
 
-/** What the state machine knows beside the keys. All of it is in the store as well. */
+/** The state machine's in-memory state. All of it can be loaded from the store. */
 export interface MachineState {
   /** The latest time in the entries applied; 0 as long as none needed it. */
   nowMs: number;
-  /** Buckets whose remains are being swept: what is not newer than this revision is gone. */
+  /** Dropped buckets that are still being swept. Keys up to the given revision count as deleted. */
   readonly drops: Map<string, Index>;
-  /** No key expires before this; for leaders only, to know when a tick is worth its while. */
+  /** No key expires before this time. The leader uses it to decide when to tick. */
   nextDueMs: number;
   catalogue: Catalogue;
 }
@@ -42,7 +40,7 @@ export interface Catalogue {
 
 export const WRONG_TYPE = FAILURES['wrong-type'][1];
 
-/** A command for values has met a vector set, or the reverse. It has written nothing. */
+/** A command has met a value of another kind. It has written nothing. */
 export class WrongType extends EnvelopeError {
   constructor() {
     super('REFUSED', WRONG_TYPE);
@@ -60,13 +58,13 @@ const EMPTY = new Uint8Array(0);
 export class LiveKeys {
   readonly cells: Cells;
   readonly state: MachineState;
-  /** Of the entry being applied. */
+  /** The index of the entry being applied. */
   revision: Index = 0;
-  /** The group's time for the read under way; 0: none. */
+  /** The group's time for the current read; 0 if it has none. */
   asOfMs = 0;
-  /** Bytes of the values met by `find` since it was set to 0: what an entry costs beside its own bytes. */
+  /** Bytes of the values that `find` has read since the last reset. They count towards an entry's cost. */
   touchedBytes = 0;
-  /** The read has met a key that is there for the state machine and should have expired by `asOfMs`. */
+  /** The read has met a key that is still live, but should have expired by `asOfMs`. */
   metDue = false;
 
   constructor(cells: Cells, state: MachineState) {
@@ -74,7 +72,7 @@ export class LiveKeys {
     this.state = state;
   }
 
-  /** @throws CorruptionError, DiskError when it cannot be told. */
+  /** @throws CorruptionError, DiskError */
   find(bucket: string, key: Uint8Array): StoredValue | null {
     const bytes = this.cells.get(lentStoreKey(bucket, key, 0, key.length));
     if (bytes === null) return null;
@@ -89,7 +87,7 @@ export class LiveKeys {
     return found;
   }
 
-  /** What the store keeps for a key of `bucket`; null when the key is there no more. */
+  /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */
   live(bucket: string, bytes: Uint8Array): StoredValue | null {
     const stored = decodeStored(bytes);
     const { drops, nowMs } = this.state;
@@ -115,7 +113,7 @@ export class LiveKeys {
     }
   }
 
-  /** As `put` of a key and a value that never expires, which stand in `bytes`, of which `view` is a view. */
+  /** Like `put` without expiry, for a key and a value that are ranges of `bytes`. `view` is a view of `bytes`. */
   putLasting(
     bucket: string,
     bytes: Uint8Array,
@@ -133,7 +131,7 @@ export class LiveKeys {
     this.cells.delete(lentStoreKey(bucket, key, 0, key.length));
   }
 
-  /** Lets the sweep look at a store key then. What it finds there by that time decides what it does. */
+  /** Schedules the sweep to check a store key at that time. The sweep deletes it only if it has expired by then. */
   remember(name: Uint8Array, expiresAtMs: number): void {
     this.cells.put(expiryKey(expiresAtMs, name), EMPTY);
     if (expiresAtMs < this.state.nextDueMs) this.state.nextDueMs = expiresAtMs;

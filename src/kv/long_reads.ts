@@ -3,6 +3,7 @@
  * the keys as of the first step: the iterator's snapshot, with the time and the dropped buckets of that moment.
  */
 
+import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { prefixRange, storeKey, userKeyOf } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
@@ -36,7 +37,7 @@ export interface Gatherer {
 }
 
 /** A step ends early once it has read this many bytes for each record that it was allowed. */
-const BYTES_PER_RECORD = 4096;
+const BYTES_PER_RECORD = size('key-scan-bytes-per-record', 4096, 64);
 /** A key byte counts as this many, since it may be matched against the longest pattern. */
 const KEY_WEIGHT = 64;
 
@@ -63,7 +64,7 @@ export class Walk implements SteppedRead {
     const iterator = this.#iterator;
     const gatherer = this.#gatherer;
     const end = iterator.records + records;
-    let bytesMax = (iterator.bytes ?? 0) + records * BYTES_PER_RECORD;
+    let bytesMax = (iterator.bytes ?? 0) + records * BYTES_PER_RECORD.value;
     while (iterator.records < end && (iterator.bytes ?? 0) < bytesMax) {
       const next = iterator.nextWithin(end - iterator.records);
       if (next === 'end') return this.#finish();

@@ -95,6 +95,8 @@ export interface Traits<R> {
   readonly parsesValue?: boolean;
   /** In a script the scan must not pause, because it uses working memory that all such scans share. */
   readonly cannotPause?: boolean;
+  /** The error that a script gets for the request, if that is not the usual one. */
+  readonly scriptRefusal?: string;
   /** Its name in error messages, if that is not its type. */
   readonly label?: string;
 }
@@ -114,6 +116,7 @@ const DEFAULTS = {
   wholeValueBytes: (_keys: LiveKeys, _point: Point): number => 0,
   parsesValue: false,
   cannotPause: false,
+  scriptRefusal: null as string | null,
   run: wrongClass as (keys: LiveKeys, point: Point) => ResultOrWork,
   apply: wrongClass as (applying: Applying, write: Write) => ResultOrWork,
   scan: wrongClass as (reading: Reading, read: CollectionScan) => Steps<Result>,

@@ -1,5 +1,7 @@
 /** Runs a long read, written as a generator, in steps. All steps see the store as it was when the read began. */
+
 import type { Outcome } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import type { Work } from './work.ts';
@@ -15,9 +17,9 @@ export interface DerivedIndexes {
   reload(): void;
 }
 
-/** The nanoseconds that a record of a step's allowance stands for. */
+/** The work of reading one record, in nanoseconds. */
 const RECORD_WORK = 400;
-const SKIPPED_AT_ONCE = 256;
+const SKIPPED_AT_ONCE = size('collection-scan-skipped-records', 256, 2);
 
 export class Reading {
   readonly view: PinnedView;
@@ -27,7 +29,7 @@ export class Reading {
   readonly mayWait: boolean;
   /** Nanoseconds left in this step. */
   allowance = 0;
-  /** While a worker is waited for: called when it has answered. */
+  /** Set while the read waits for a worker. Called when the worker has answered. */
   onAnswer: (() => void) | null = null;
 
   constructor(store: KeyValueStore, state: MachineState, indexes: DerivedIndexes | null) {
@@ -45,13 +47,13 @@ export class Reading {
     );
   }
 
-  /** True: the read has to pause. Bytes from the store do not outlast that. */
+  /** Charges work to this step. True: the read must pause, which invalidates its views of the store. */
   spend(work: number): boolean {
     this.allowance -= work;
     return this.allowance < 0;
   }
 
-  /** `start` calls back later. */
+  /** Suspends the read until the task that `start` begins has called back. */
   *wait<T>(start: (done: (outcome: Outcome<T>) => void) => void): Steps<Outcome<T>> {
     let answer: Outcome<T> | null = null;
     this.onAnswer = () => {};
@@ -65,7 +67,7 @@ export class Reading {
     return answer;
   }
 
-  /** Runs work at the read's cost. */
+  /** Runs work and charges its cost to this read. */
   *run<T>(work: Work<T>): Steps<T> {
     for (;;) {
       const next = work.next();
@@ -74,13 +76,13 @@ export class Reading {
     }
   }
 
-  /** A visit that takes long returns its remaining steps. */
+  /** Visits the records of a range. A long visit returns its remaining steps. */
   *each(range: KeyRange, visit: (at: KeyValueIterator) => 'more' | 'end' | Steps<unknown>): Steps<void> {
     const iterator = this.view.iterator(range);
     try {
       for (;;) {
         const before = iterator.records;
-        const next = iterator.nextWithin(SKIPPED_AT_ONCE);
+        const next = iterator.nextWithin(SKIPPED_AT_ONCE.value);
         const visited = next === 'key' ? visit(iterator) : next;
         if (visited === 'end') return;
         if (visited !== 'more') yield* visited;
@@ -92,7 +94,7 @@ export class Reading {
   }
 }
 
-/** A `SteppedRead` of any outcome. */
+/** Like `SteppedRead`, with any type of result. */
 export class SteppedReading<T> {
   readonly #reading: Reading;
   readonly #steps: Steps<T | null>;
@@ -104,7 +106,7 @@ export class SteppedReading<T> {
 
   step(records: number): T | null {
     const reading = this.#reading;
-    // In a script a debt counts against the limit on scans.
+    // In a script, overspent work carries over, so that it counts against the limit on scans.
     reading.allowance = (reading.mayWait ? 0 : reading.allowance) + records * RECORD_WORK;
     if (reading.allowance < 0) return null;
     let next: IteratorResult<void, T | null> | null = null;

@@ -1,11 +1,10 @@
 /**
- * The state machine: applies committed writes to the store, in order, and answers reads from it. Deterministic: the
- * same entries give the same store on every replica.
+ * The state machine applies committed writes to the store, in order, and answers reads. The same entries give the same store
+ * on every replica.
  *
- * Its time is the latest that an entry has carried. It is kept in the store from the first entry on that might need it, so
- * a store without expiries and sessions pays nothing for it; then once for every millisecond in which something was
- * written. The expired, the dropped and the closed are gone at once for every reader; their bytes go with ticks, which
- * the leader asks for when there is something to do (`isTickDue`).
+ * Its time is the latest that an entry has carried. The time is stored only once an entry has needed it, so a store without
+ * expiries and sessions pays nothing. Expired keys, dropped buckets and closed sessions disappear at once for readers. Ticks
+ * delete their records later; the leader proposes a tick when `isTickDue`.
  */
 
 import { emptyCatalogue } from './collections.ts';
@@ -51,7 +50,7 @@ import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
 const EMPTY = new Uint8Array(0);
 const NO_DROPS: ReadonlyMap<string, Index> = new Map();
-/** They do the same at any time. */
+/** The effect of these writes does not depend on the time. */
 const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-range']);
 
 /** `not-wanted` spares the lookups that only the answer needs. */
@@ -60,7 +59,7 @@ type Wanted = 'wanted' | 'not-wanted';
 type Started = Result | null | Work<Result | null>;
 
 export class StateMachine {
-  /** The store as it was handed in, and as writes reach it. */
+  /** The store without the wrappers that writes pass through. */
   readonly #base: KeyValueStore;
   readonly #store: Upkeep;
   #indexes: DerivedIndexes | null = null;
@@ -69,7 +68,7 @@ export class StateMachine {
   #journal: Journal;
 
   readonly #journalLimits: JournalLimits;
-  /** Of the state, as before the entry that was begun last. */
+  /** The state before the latest entry, for `suspend` and `abandonEntry`. */
   #timeBeforeMs = 0;
   #dueBeforeMs = 0;
   #catalogueBefore = emptyCatalogue();
@@ -78,21 +77,21 @@ export class StateMachine {
   #suspended: LiveKeys | null = null;
   /** The current entry is an erasing one: see `write_codec.ts`. */
   #isErasing = false;
-  /** Of what applying does; null: nobody compares it. */
+  /** A digest of the applied writes; null if no replica compares it. */
   readonly digest: StateDigest | null;
-  /** A read has met this, and answers with it. */
+  /** Called when a read finds damage. The read answers with an error. */
   onDamage: (error: CorruptionError) => void = () => {};
-  /** The system bucket may hold something else now. Called while an entry is applied: it may only read. */
+  /** Called during an entry that may have changed the system bucket. The callback must not write. */
   onSystemChange: () => void = () => {};
 
-  /** What it keeps for itself could not be read: it is of no use before `reload`. */
+  /** The state machine's own records could not be read. It is unusable until `reload`. */
   readonly isUnreadable: boolean;
 
   /**
-   * @param unreadable What to do when that is so.
-   * @param digest Notes what is applied, to be compared with that of other replicas; null spends nothing on it.
-   * @param known The state of the store, where the caller has it.
-   * @throws DiskError, and CorruptionError with `throw`, when the store's own keys cannot be read.
+   * @param unreadable What to do if the state machine's own records are damaged.
+   * @param digest Records the applied writes, for comparison with other replicas.
+   * @param known The store's state, if the caller already has it.
+   * @throws DiskError, and with `throw` also CorruptionError.
    */
   constructor(
     store: KeyValueStore,
@@ -117,7 +116,7 @@ export class StateMachine {
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
   }
 
-  /** The store holds something else now: all of it was replaced by a snapshot. */
+  /** Call it after a raft snapshot has replaced the store. */
   reload(): void {
     this.digest?.clear();
     this.#indexes?.reload();
@@ -129,8 +128,8 @@ export class StateMachine {
   }
 
   /**
-   * A state machine that goes on from this one without changing it. It reads through to this one's store, so it stays right
-   * as long as this one applies nothing that the fork has not.
+   * A state machine that continues from this one without changing it. The fork reads through to this store, so it is valid
+   * only while this one applies no entry that the fork lacks.
    */
   fork(): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
@@ -139,18 +138,18 @@ export class StateMachine {
     return fork;
   }
 
-  /** Without indexes every search of vectors is exact. */
+  /** Without indexes, a search reads the whole collection. */
   useIndexes(indexes: DerivedIndexes): void {
     this.#indexes = indexes;
     this.#store.onCollectionChanged = (id) => indexes.wake(id);
   }
 
-  /** Pins the state for a read of vectors. */
+  /** Pins the current state for a long read. */
   reading(): Reading {
     return new Reading(this.#base, this.#state, this.#indexes);
   }
 
-  /** For forks: carries out one part of the entry `index`. @throws CorruptionError, DiskError */
+  /** Executes one part of the entry `index` on a fork. @throws CorruptionError, DiskError */
   attempt(index: Index, timeMs: number, request: Point | Transaction): ResultOrWork {
     const keys = this.#keys;
     keys.revision = index;
@@ -164,7 +163,7 @@ export class StateMachine {
     return operationOf(point).wholeValueBytes(this.#keys, point);
   }
 
-  /** As `readLong` at the state machine's own time, but it and its steps throw the damage that they meet. */
+  /** Like `readLong` at the state machine's own time, but it throws damage instead of answering with an error. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
     if (!isCollectionScan(request))
       return operationOf(request).start({ store: this.#store, state: this.#state }, request);
@@ -177,12 +176,12 @@ export class StateMachine {
     return this.#state.nowMs;
   }
 
-  /** Whether a tick would have something to sweep at this time of the group. For leaders, which tell it. */
+  /** Whether a tick at this group time would sweep anything. The leader asks. */
   isTickDue(groupMs: number): boolean {
     return this.#state.drops.size > 0 || this.#state.nextDueMs <= groupMs;
   }
 
-  /** Whether a tick would have something to sweep without moving the time on. */
+  /** Whether a tick would sweep anything even without advancing the time. */
   get hasBacklog(): boolean {
     return this.#state.drops.size > 0 || this.#state.nextDueMs <= this.#state.nowMs;
   }
@@ -196,22 +195,22 @@ export class StateMachine {
     return this.#guarded(() => (isWorthPruning(this.#base) ? OK : null)) === OK;
   }
 
-  /** Whether a tick would have older keys to add to a vector index. */
+  /** Whether a tick would add existing keys to a new index. */
   get isIndexing(): boolean {
     return this.#store.followers.some((follower) => follower.hasBacklog);
   }
 
   /**
-   * @returns null when it is not wanted.
-   * @throws EnvelopeError `FORMAT` when the payload is not a write: the log holds what was never proposed.
-   * @throws CorruptionError, DiskError when what the write depends on cannot be read: the other replicas go on with
-   * what this one cannot know, so it must not.
+   * @returns null if the result is not wanted.
+   * @throws EnvelopeError `FORMAT` if the payload is not a write.
+   * @throws CorruptionError, DiskError if the write depends on an unreadable record. This replica must then stop applying, or
+   * it would diverge.
    */
   apply(index: Index, payload: Uint8Array, result: Wanted): Result | null {
     return this.applyWrite(index, decodeWrite(payload), result);
   }
 
-  /** As `apply`, for who has both the write and its encoding: what is decoded from that must be the same. */
+  /** Like `apply`, for a caller that has the decoded write. It must equal what the entry decodes to. */
   applyWrite(index: Index, timed: TimedWrite, result: Wanted): Result | null {
     const started = this.begin(index, timed, result);
     return isWork(started) ? finish(started) : started;
@@ -277,15 +276,12 @@ export class StateMachine {
     this.digest?.resume();
   }
 
-  /** Bytes of the values that the last entry, or the last read of `readInSlices`, has met. A short one may meet long values. */
+  /** Bytes of the values that the last entry or `readInSlices` looked up. A short request can touch long values. */
   get touchedBytes(): number {
     return this.#keys.touchedBytes;
   }
 
-  /**
-   * The entry that was applied last has failed, and the store has taken it back (`abandonEntry`): nothing else is left of
-   * it either. Feeds must start again.
-   */
+  /** Undoes the in-memory effects of a failed entry, after the store has rolled it back. Feeds must start over. */
   abandonEntry(): void {
     this.digest?.abandonEntry();
     const { drops } = this.#state;
@@ -298,7 +294,7 @@ export class StateMachine {
     this.#restartJournal();
   }
 
-  /** Who belongs to the group, as the last entry that said so; null: none has. The bytes are not looked at. @throws as `get` of the store */
+  /** The latest applied membership configuration, as opaque bytes; null if there is none. @throws CorruptionError, DiskError */
   get configuration(): Uint8Array | null {
     return this.#store.get(configurationKey)?.slice() ?? null;
   }
@@ -314,10 +310,10 @@ export class StateMachine {
   }
 
   /**
-   * The caller has made sure that the answer is current. Values are copies, the caller's to keep.
+   * Answers a read. The caller has passed the read barrier, and owns the returned values.
    *
-   * @param groupMs The time that the group's leader tells; 0: whatever the state machine's time says, for a reader who may see the past.
-   * @returns `due` when a key was met that should have expired by `groupMs` and has not: ask again behind a tick.
+   * @param groupMs The leader's time. A stale read passes 0 and uses the state machine's time.
+   * @returns `due` if the read met a key that should have expired by `groupMs`: retry after a tick.
    */
   read(request: PointRead, groupMs: number): Result | 'due' {
     return this.#readPoint(request, groupMs, finish);
@@ -379,7 +375,7 @@ export class StateMachine {
     return runWrite(applying, write);
   }
 
-  /** A feed cannot name the keys of a range: whoever follows one is told to read them anew. */
+  /** The journal cannot list the keys of a deleted range, so feed readers must read all keys again. */
   readonly #restartJournal = (): void => {
     const { revision } = this.#keys;
     this.#journal = new Journal(revision, this.#journalLimits);
@@ -393,7 +389,7 @@ export class StateMachine {
     const isNeeded = state.nowMs > 0 || !isTimeless;
     if (!isNeeded || timeMs <= state.nowMs) return;
     state.nowMs = timeMs;
-    // The time stands where a value's expiry does.
+    // The record keeps the time in its expiry field.
     this.#store.put(timeKey, encodeStored(EMPTY, this.#keys.revision, timeMs));
   }
 
@@ -405,7 +401,7 @@ export class StateMachine {
     this.#dropsBefore = drops.size === 0 ? NO_DROPS : new Map(drops);
   }
 
-  /** Turns damage and failed disks into answers. */
+  /** Turns corruption and disk errors into error results. */
   readonly #guarded: DamageGuard = (task) => {
     try {
       return task();
@@ -438,7 +434,7 @@ export class StateMachine {
   }
 }
 
-/** Other errors say that nothing has changed. */
+/** The message must say that the keys were deleted, because other errors mean that nothing changed. */
 function deletedUncounted({ code, message }: Result & { type: 'error' }): Result {
   return errorResult(code, `deleted, but how many keys there were cannot be told: ${message}`);
 }

@@ -1,4 +1,4 @@
-/** Wrappers that make a `SteppedRead`: of a long read of named keys, and of a read that may meet damage. */
+/** Adapters that run long point reads and collection scans in steps, and turn their errors into results. */
 
 import { EnvelopeError } from '../base/errors.ts';
 import { answerTooLong } from './answers.ts';
@@ -41,10 +41,10 @@ export class PinnedRead implements SteppedRead {
   }
 }
 
-/** Turns damage and failed disks into answers. */
+/** Turns corruption and disk errors into error results. */
 export type DamageGuard = <T extends Result | null>(task: () => T) => T | Result;
 
-/** Damage that is met on the way is the answer. */
+/** A read that answers with an error when a step finds damage. */
 export class GuardedRead implements SteppedRead {
   readonly #read: SteppedRead;
   readonly #guarded: DamageGuard;

@@ -21,11 +21,11 @@ const TAG_SHIFT = 2;
 export const TAG_MAX = 0xff >> TAG_SHIFT;
 const HEADER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 
-/** What most values fit into: writing one then allocates nothing. The store copies what it is given. */
+/** Most values fit into this buffer, so encoding them allocates nothing. The store copies its input. */
 const SCRATCH_BYTES = 16 * 1024;
 const scratch = new Uint8Array(SCRATCH_BYTES);
 const scratchView = new DataView(scratch.buffer);
-/** Of what was encoded last: values are often as long as the one before. */
+/** The view returned last. It is reused, since consecutive values often have the same length. */
 let lent = scratch.subarray(0, 0);
 
 export const NEVER = 0;
@@ -78,12 +78,12 @@ export class StoredValue implements Head {
     return this.end - this.start;
   }
 
-  /** A view of what the store handed out. */
+  /** A view of the store's memory, valid for this turn. */
   get value(): Uint8Array {
     return this.bytes.subarray(this.start, this.end);
   }
 
-  /** Outlasts the turn; see `slab.ts` before keeping it for long. */
+  /** A copy that stays valid after this turn. See `slab.ts` before keeping it for long. */
   copy(): Uint8Array {
     const copy = slabBytes(this.length);
     copyRange(copy, 0, this.bytes, this.start, this.end);
@@ -97,9 +97,9 @@ export function encodeStored(value: Uint8Array, revision: Index, expiresAtMs: nu
 }
 
 /**
- * As `encodeStored` of `source[start, end)`.
+ * Like `encodeStored` of `source[start, end)`.
  *
- * @param view Of `source`, for who has many to encode: then most are copied faster.
+ * @param view A view of `source`. It makes copying short values faster.
  */
 export function encodeStoredRange(
   source: Uint8Array,
@@ -143,20 +143,17 @@ export function isTagged(bytes: Uint8Array): boolean {
   return bytes[0] > FORM_MASK;
 }
 
-/** False: what the bytes stand for never expires. */
+/** False: the record never expires. */
 export function mayExpire(bytes: Uint8Array): boolean {
   return bytes[0] === Form.Expiring;
 }
 
-/** @throws CorruptionError when a header is not one: the record's checksum held, so it was never written by us. */
+/** @throws CorruptionError if the header is invalid. */
 export function decodeStored(bytes: Uint8Array): StoredValue {
   return decodeStoredAt(bytes, 0, bytes.length);
 }
 
-/**
- * As `decodeStored` of `bytes.subarray(start, end)`. Reads the varints of the header by hand: every read of a key comes by
- * here.
- */
+/** Like `decodeStored` of `bytes.subarray(start, end)`. The varints are decoded inline, because every read of a key runs this. */
 export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): StoredValue {
   const form = start < end ? bytes[start] & FORM_MASK : 0;
   const headerEnd = Math.min(end, start + HEADER_BYTES_MAX);

@@ -1,9 +1,9 @@
 /**
- * Removes the bytes of what is gone already: keys that have expired, sessions, the remains of dropped buckets. A tick
- * sweeps a bounded number of them, in the order of the store's keys, so every replica removes the same at the same entry.
+ * Deletes the records of expired keys, expired sessions and dropped buckets. A tick sweeps a bounded number of them in key
+ * order, so every replica deletes the same records at the same entry.
  *
- * The index of expiries is only ever added to by writes: a key that was overwritten or deleted since leaves its old entry
- * behind. So the sweep looks at the key itself and removes it only if that says the same.
+ * Writes only add to the expiry index, so an overwritten or deleted key leaves a stale entry. The sweep therefore checks the
+ * key's own expiry before it deletes the key.
  */
 
 import type { Index } from '../log/entry.ts';
@@ -29,10 +29,10 @@ import { decodeStored, encodeStored, isTagged, NEVER } from './stored_value.ts';
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
 const COLLECTION_KEYS = 64;
-/** In an erasing entry a value counts once more for so many bytes, since each is read. */
+/** In an erasing entry a value counts as one more key for this many bytes, since the sweep reads it. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
-/** What the store knows of the state beside the keys: as after a start. */
+/** Loads the in-memory state from the store. */
 export function loadState(store: KeyValueStore): MachineState {
   const time = store.get(timeKey);
   const drops = new Map<string, Index>();
@@ -48,7 +48,7 @@ export function loadState(store: KeyValueStore): MachineState {
   return { nowMs, drops, nextDueMs: firstExpiry(store), catalogue: loadCatalogue(store) };
 }
 
-/** Marks a bucket as dropped: what it holds up to this entry is gone, and swept from its first key on. */
+/** Marks a bucket as dropped. Its keys up to this entry count as deleted, and ticks sweep them. */
 export function dropBucket(keys: LiveKeys, bucket: string): void {
   keys.cells.put(dropKey(bucket), encodeStored(new Uint8Array(0), keys.revision, NEVER));
   keys.state.drops.set(bucket, keys.revision);
@@ -70,13 +70,13 @@ export function storedBuckets(store: KeyValueStore): string[] {
   return buckets;
 }
 
-/** @param bytesPerKey A value counts as one more key for so many bytes. */
+/** @param bytesPerKey A value counts as one more key for this many bytes. */
 export function sweep(store: KeyValueStore, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
   const left = sweepExpired(store, keys, SWEPT_KEYS_MAX, bytesPerKey);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }
 
-/** @returns how many keys may still be looked at. */
+/** @returns how many more keys this tick may sweep. */
 function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, bytesPerKey: number): number {
   const { nowMs } = keys.state;
   const due: Uint8Array[] = [];
@@ -109,16 +109,16 @@ function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: 
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
   if (expiresAtMs > keys.state.nowMs) {
-    // Keys note every expiry that they are given; sessions only the first.
+    // Every write of a key adds an index entry, but a session adds only its first.
     if (session !== null) keys.remember(key, expiresAtMs);
   } else if (session !== null) forgetSession(store, session);
   else keys.cells.delete(key);
 }
 
-/** The marker of a drop holds the key at which its sweep goes on. */
+/** The marker of a drop holds the key at which its sweep continues. */
 function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, bytesPerKey: number): void {
   const { drops } = keys.state;
-  // The same on every replica, whatever the order in which it has heard of them.
+  // Sorted, because the order of the map can differ between replicas.
   const bucket = [...drops.keys()].sort()[0];
   const dropped = bucket === undefined ? undefined : drops.get(bucket);
   if (bucket === undefined || dropped === undefined) return;

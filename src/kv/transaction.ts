@@ -1,4 +1,7 @@
-/** Compares, then does one of two lists of commands: all of it at one revision, or, if one fails, none. */
+/**
+ * Evaluates the guards, then runs one of two lists of commands atomically at one revision. If a command fails, nothing is
+ * written.
+ */
 
 import { equalBytes } from '../codec/bytes.ts';
 import { answerTooLong, tooMuchMet } from './answers.ts';
@@ -33,14 +36,14 @@ export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<
   const drafted = new LiveKeys(draft, keys.state);
   drafted.revision = keys.revision;
   const outcome = yield* carryOut(drafted, transaction[branch]);
-  // One that is refused has cost what it met until then.
+  // An aborted transaction still counts the bytes that it has read.
   keys.touchedBytes += drafted.touchedBytes;
   if (!Array.isArray(outcome)) return outcome;
   yield* draft.commit();
   return { type: 'transaction', branch, results: outcome };
 }
 
-/** The answers; the error that undoes all, if one fails. */
+/** Returns the results, or the error that aborts the transaction. */
 function* carryOut(keys: LiveKeys, points: readonly Point[]): Work<Result[] | Result> {
   const results: Result[] = [];
   let bytes = 0;

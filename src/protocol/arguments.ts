@@ -1,10 +1,10 @@
-/** Arguments of commands: their checks, and the words that say what is wrong with them. */
+/** Checks of command arguments, and their error messages. */
 import { fromUtf8 } from '../codec/bytes.ts';
 import { BUCKET_BYTES_MAX } from '../kv/request.ts';
 import type { ClientCommand, ProtocolLimits } from './command.ts';
 
 const UNKNOWN_BYTES_SHOWN = 64;
-/** Words of one command, its verb among them: each costs an object, however short it is. */
+/** The most words in one command, including the verb. Each word costs an object, however short it is. */
 export const WORDS_MAX = 128 * 1024;
 const TO_UPPER = 0xdf;
 
@@ -16,7 +16,7 @@ export function fatal(message: string): Invalid {
   return { verb: 'invalid', message, fatal: true };
 }
 
-/** As `invalid`, of a WATCH: who does not wait for its answer must not have a transaction carried out without it. */
+/** Refuses a WATCH. The next EXEC then fails too, since a pipelining client would otherwise run its transaction unwatched. */
 export function unwatched(message: string): Invalid {
   return { verb: 'invalid', message, fatal: false, unwatched: true };
 }
@@ -27,7 +27,7 @@ export function wrongCount(verb: string): Invalid {
   return invalid(`wrong number of arguments for '${verb}'`);
 }
 
-/** The same refusal as Redis words it, for the clients that speak RESP. */
+/** The same error in Redis' wording, for RESP clients. */
 export function inRedisWords(refusal: Invalid): Invalid {
   const message = refusal.message.replace(
     /^(wrong number of arguments for )('.*')$/,
@@ -87,7 +87,7 @@ export function isWord(bytes: Uint8Array, word: string): boolean {
   return true;
 }
 
-/** The first bytes, everything that is not printable ASCII as `?`. */
+/** The first bytes as text, with `?` for each byte that is not printable ASCII. */
 export function printable(bytes: Uint8Array): string {
   let text = '';
   for (const byte of bytes.subarray(0, UNKNOWN_BYTES_SHOWN)) {

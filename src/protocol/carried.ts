@@ -1,6 +1,6 @@
 /**
- * Commands that carry another one: READ, TXN, SESSION DO. Which of them may carry which is decided before the carried one is
- * read: nested without end, each would cost a level of the stack, and a single line could stop a node.
+ * READ, TXN and SESSION DO carry other commands. Their nesting is checked before the inner command is parsed; otherwise one
+ * deeply nested line could overflow the stack and stop a node.
  */
 
 import { type Invalid, invalid, isWord, printable } from './arguments.ts';

@@ -3,20 +3,19 @@ import type { ReadTerms, Request, Script } from '../kv/request.ts';
 import type { FailureCode, Reply } from './reply.ts';
 
 /**
- * What the parsers of all dialects produce: one discriminated union, so that a session does not care how a command
- * was spelt. Byte strings are views of what the network delivered (or copies, where a command came in pieces); they
- * are the receiver's to keep.
+ * A parsed command, the same for every dialect. Its byte strings are views of the received bytes, or copies if the command
+ * arrived in pieces. The receiver may keep them.
  */
 export type ClientCommand =
-  /** Asks something of the group: of what it stores, or who belongs to it. */
+  /** A request to the group, about its data or its members. */
   | {
       readonly verb: 'ask';
       readonly request: Request;
       readonly form: AnswerForm;
-      /** So long is waited for a change, when a feed has none. */
+      /** How long a feed waits for a change if it has none. */
       readonly waitMs: number;
     }
-  /** As `ask`, from the key on that the node knows under this number. */
+  /** A SCAN that continues at the key that this node remembers under `cursor`. */
   | {
       readonly verb: 'scan-on';
       readonly cursor: bigint;
@@ -25,12 +24,12 @@ export type ClientCommand =
   | { readonly verb: 'use'; readonly bucket: string }
   /** From now on this connection addresses that group. */
   | { readonly verb: 'group'; readonly group: number }
-  /** From now on what this connection reads keeps to these terms; null: asks for the terms in force. */
+  /** Sets the consistency level of this connection's reads. Null asks for the current level. */
   | { readonly verb: 'consistency'; readonly terms: ReadTerms | null }
-  /** How errors begin from here on: see `withCodes`. */
+  /** Sets whether error replies begin with a code. */
   | { readonly verb: 'errors'; readonly form: 'codes' | 'plain' }
   | { readonly verb: 'multi' | 'discard' | 'unwatch' }
-  /** `once`: the session and number under which the transaction is carried out once. */
+  /** `once`: the session and number that deduplicate the transaction. */
   | {
       readonly verb: 'exec';
       readonly once: { readonly session: number; readonly number: number } | null;
@@ -43,7 +42,7 @@ export type ClientCommand =
   /** The node answers it later; the connection waits for that. */
   | { readonly verb: 'task'; readonly name: TaskName; readonly args: readonly Uint8Array[] }
   | { readonly verb: 'reset' | 'quit' }
-  /** Its answer needs nothing but itself. `subcommand`: in small letters, for access rules. */
+  /** A command whose reply the parser already knows. `subcommand` is in lower case, for access rules. */
   | {
       readonly verb: 'say';
       readonly name: string;
@@ -51,9 +50,9 @@ export type ClientCommand =
       readonly reply: Reply;
     }
   /**
-   * What could not be understood. `message` is the line of the error reply without its `-ERR `. After a `fatal` one
-   * the stream has lost its framing: the session answers and closes. `unwatched`: it is a WATCH, or may be one. `isHttp`: the
-   * client takes this for a web server.
+   * A command that could not be parsed. `message` is the error reply without `-ERR `. `fatal`: the stream has lost its
+   * framing, so the session replies and closes. `unwatched`: the command is or may be a WATCH. `isHttp`: the client speaks
+   * HTTP.
    */
   | {
       readonly verb: 'invalid';
@@ -85,7 +84,7 @@ export type TaskName =
   | `backup|${'open' | 'read' | 'digest'}`
   | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users'}`;
 
-/** How a dialect says a result; `deleted`: in text that it is done, `page`: with a cursor that goes on. */
+/** How to reply with a result. `deleted`: the text dialect replies OK instead of a count. `page`: the reply has a SCAN cursor. */
 export type AnswerForm = 'plain' | 'deleted' | 'page';
 
 export type Ask = Extract<ClientCommand, { verb: 'ask' }>;
@@ -101,22 +100,22 @@ export interface Description {
   readonly access: 'read' | 'write' | 'admin' | 'connection';
   /** Which arguments are keys. `pairs`: every other one; `carried`: those of the commands that it carries. */
   readonly keys: 'none' | 'first' | 'second' | 'two' | 'all' | 'pairs' | 'carried';
-  /** After the verb: at least, and at most. */
+  /** The minimum and maximum number of arguments. */
   readonly args: readonly [number, number];
   readonly parse: (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand;
   readonly text?: TextForm | undefined;
   /**
-   * The categories of access rules that it belongs to, as in Redis; left out: the one named like `access`. Without `fast` it is
-   * `slow`. A change alters the rights of stored users, unless `access/command_rules.ts` keeps the earlier ones.
+   * Its ACL categories, as in Redis. The default is the one named like `access`, and a command without `fast` is `slow`.
+   * Changing them alters the rights of stored users, unless `access/command_rules.ts` keeps the earlier ones.
    */
   readonly categories?: readonly string[];
-  /** By the first argument; `parse` gets the command when that is none of them. */
+  /** Chosen by the first argument. If none matches, `parse` gets the command. */
   readonly subcommands?: Readonly<Record<string, Description>>;
 }
 
 /** How a line of text with this command differs from plain words. */
 export type TextForm =
-  /** The last argument is a value, and the rest of the line: after so many words, or after the word VALUE. */
+  /** The last argument is the rest of the line. It begins after this many arguments, or after the word VALUE. */
   | { readonly valueBehind: number | 'VALUE' }
   | { readonly argsMax: number }
   /** See `text_phrases.ts`. */
@@ -124,7 +123,7 @@ export type TextForm =
 
 export interface FoundCommand extends Omit<Description, 'subcommands' | 'group'> {
   readonly help: Help;
-  /** As rules name it: `get`, `client|list`. */
+  /** Its name in access rules: `get`, `client|list`. */
   readonly name: string;
   readonly categories: readonly string[];
   readonly subcommands: Commands | null;
@@ -134,16 +133,16 @@ export interface FoundCommand extends Omit<Description, 'subcommands' | 'group'>
 
 export interface Commands {
   readonly all: readonly FoundCommand[];
-  /** In any letter case. */
+  /** Ignores the letter case. */
   find(verb: Uint8Array): FoundCommand | null;
 }
 
-/** What a command means depends on. */
+/** The connection's state and limits, which parsing depends on. */
 export interface CommandContext extends ProtocolLimits {
   readonly commands: Commands;
-  /** The one in use. */
+  /** The connection's current bucket. */
   readonly bucket: string;
-  /** Collects the entries that a command consists of, those that it carries too: a user needs the right to each. */
+  /** Collects the table entries of the command and of those that it carries. The user needs permission for each. */
   readonly used: FoundCommand[];
 }
 
@@ -169,7 +168,7 @@ export function ask(request: Request, form: AnswerForm = 'plain', waitMs = 0): A
   return { verb: 'ask', request, form, waitMs };
 }
 
-/** For people: the verb where there is one of this name. */
+/** The command's name in error messages. */
 export function nameOf(command: ClientCommand): string {
   if ('name' in command) return command.name;
   if (command.verb !== 'ask' && command.verb !== 'scan-on') return command.verb;

@@ -20,7 +20,7 @@ const KEY_POSITIONS = {
 /** Bounds the answer: more names than commands are repetitions. */
 const NAMES_MAX = 1024;
 
-/** Other subcommands get an empty list: clients send them when they connect, and go on. */
+/** An unknown subcommand gets an empty list, not an error, because clients send such subcommands when they connect. */
 export function commandInfo([what, ...names]: readonly Uint8Array[], context: CommandContext): Reply {
   const { commands } = context;
   const is = (word: string): boolean => what !== undefined && isWord(what, word);
@@ -44,7 +44,7 @@ function describe({ name, access, categories, keys, args: [least, most] }: Found
   });
   const items = [
     replyOf(name),
-    // Counts the verb; negative: at least so many.
+    // The arity includes the verb. A negative one is a minimum.
     replyOf(least === most ? least + 1 : -(least + 1)),
     words(keys === 'carried' ? [...FLAGS[access], 'movablekeys'] : FLAGS[access]),
     ...KEY_POSITIONS[keys].map(replyOf),
@@ -64,7 +64,7 @@ function docs({ help, categories }: FoundCommand): Plain {
   };
 }
 
-/** Clients tell these errors by Redis' words. */
+/** The errors use Redis' exact words, because clients match them. */
 function getKeys([verb, ...args]: readonly Uint8Array[], context: CommandContext): Reply {
   if (verb === undefined || context.commands.find(verb) === null)
     return errorReply('Invalid command specified');

@@ -11,6 +11,7 @@ import type { OfKey, Point, Request, RequestOf } from '../kv/request.ts';
 import { checkKeys, invalid, printable } from './arguments.ts';
 import type { ClientCommand, Description } from './command.ts';
 import { ask } from './command.ts';
+import type { KindExchange } from './kind_exchange.ts';
 
 /** A command that HELP and COMMAND DOCS describe. */
 export type Documented = Description & Required<Pick<Description, 'group' | 'help'>>;
@@ -26,6 +27,8 @@ export interface Kind<Verb extends string = string> {
   /** Left out if the commands work on the values of other kinds. */
   readonly value?: ValueKind;
   readonly entries: readonly Entry<Verb>[];
+  /** Needed if the kind has a tag other than 0. */
+  readonly exchange?: KindExchange;
 }
 
 /** The verbs of a kind's commands, as a type. */

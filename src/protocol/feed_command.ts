@@ -1,4 +1,4 @@
-/** `FEED revision|$ [PREFIX prefix] [LIMIT n] [WAIT ms]`: what has changed behind a revision; `$` is the last. */
+/** `FEED revision|$ [PREFIX prefix] [LIMIT n] [WAIT ms]`: the changes after a revision. `$` means the latest revision. */
 
 import { checkKeys, integerIn, invalid, isWord, printable, syntaxError } from './arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';

@@ -1,6 +1,6 @@
 /**
- * What a read may rest on, chosen for a connection (`CONSISTENCY terms`) or for one command (`READ terms command`).
- * Terms are `LINEARIZABLE`, `LEASE`, or `STALE [MAXAGE ms] [MINREV revision] [REV]`.
+ * The consistency level of reads, set for a connection (`CONSISTENCY level`) or for one command (`READ level command`). A
+ * level is `LINEARIZABLE`, `LEASE`, or `STALE [MAXAGE ms] [MINREV revision] [REV]`.
  */
 
 import { isWrite } from '../kv/operation.ts';
@@ -19,7 +19,7 @@ import { ANY, commandsOnly, fast } from './entry.ts';
 
 interface ParsedTerms {
   readonly terms: ReadTerms;
-  /** What follows them. */
+  /** The arguments after the level. */
   readonly rest: readonly Uint8Array[];
 }
 
@@ -65,14 +65,14 @@ function read(args: readonly Uint8Array[], context: CommandContext): ClientComma
   return invalid(`READ takes a read, not '${nameOf(command)}'`);
 }
 
-/** The read under these terms. */
+/** A copy of the read with this consistency level. */
 export function keepTo<R extends Read>(terms: ReadTerms, request: R): R {
-  // A feed tells its revision anyway.
+  // A feed's answer already includes its revision.
   const isPlain = request.type === 'feed' && terms.consistency === 'stale';
   return { ...request, terms: isPlain ? { ...terms, answer: 'plain' } : terms };
 }
 
-/** As they are written. */
+/** Formats a level in the syntax of CONSISTENCY. */
 export function formatTerms(terms: ReadTerms): string {
   const word = terms.consistency.toUpperCase();
   if (terms.consistency !== 'stale') return word;

@@ -1,4 +1,4 @@
-/** `SESSION`: writes that are carried out once, whatever happens to the connection. */
+/** `SESSION`: writes that take effect exactly once, even if the client retries them on another connection. */
 
 import { isOnceWrite } from '../kv/operation.ts';
 import { TIME_MS_MAX } from '../kv/request.ts';
@@ -36,7 +36,7 @@ function session(args: readonly Uint8Array[], context: CommandContext): ClientCo
     : once(id, args[2], parseCarried('SESSION DO', args.slice(3), context));
 }
 
-/** `SESSION DO id number` before a command. */
+/** Wraps a command that follows `SESSION DO id number`. */
 export function once(id: Uint8Array, count: Uint8Array, command: ClientCommand): ClientCommand {
   const session = positive(id);
   if (session === null) return badNumber('session', id);
@@ -50,7 +50,7 @@ export function once(id: Uint8Array, count: Uint8Array, command: ClientCommand):
   return invalid(`SESSION DO takes a write, not '${nameOf(command)}'`);
 }
 
-/** `SESSION OPEN [PX ms]`: for how long it may be idle. */
+/** `SESSION OPEN [PX ms]`. PX is the idle time after which the session expires. */
 function open(args: readonly Uint8Array[]): ClientCommand {
   const [option, time] = args;
   if (option === undefined) return ask({ type: 'session-open', idleMs: IDLE_MS });

@@ -27,7 +27,7 @@ import { parseCarried } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
 import { ANY, commandsOnly, fast, onlyKeys } from './entry.ts';
 
-/** Commands and comparisons of one transaction. */
+/** The most commands and comparisons in one TXN. */
 export const TRANSACTION_COMMANDS_MAX = 1024;
 
 type ParseCommand = (words: readonly Uint8Array[]) => ClientCommand;
@@ -99,7 +99,7 @@ export function tooManyCommands(size: number): Invalid {
   );
 }
 
-/** What a command does to or asks of named keys; null for every other command, and for one with terms of its own. */
+/** The command's request, if it reads or writes named keys and has no consistency level of its own. */
 function pointOf(command: ClientCommand): Point | null {
   if (command.verb !== 'ask' || !isPoint(command.request)) return null;
   return 'terms' in command.request ? null : command.request;
@@ -121,7 +121,7 @@ class Words {
     return this.#words[this.#at++];
   }
 
-  /** Null when there are not so many. */
+  /** Null if fewer words are left. */
   takeMany(count: number): readonly Uint8Array[] | null {
     if (this.#at + count > this.#words.length) return null;
     this.#at += count;

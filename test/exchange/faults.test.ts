@@ -1,9 +1,11 @@
 /** Import and export against a scripted node. */
+
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { Readable } from 'node:stream';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
+import { NODE_SEAMS } from '../../src/client/seams.ts';
 import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { Importer } from '../../src/tools/exchange/importer.ts';
 import { readBucket } from '../../src/tools/exchange/read_bucket.ts';
@@ -16,7 +18,14 @@ const EXPIRED = '-ERR session 7 is not open';
 
 /** A step is a reply, `drop` for a lost connection, or the milliseconds for which the node hangs. */
 async function scripted(steps: (string | number)[]): Promise<{ link: BucketLink; heard: string[] }> {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'], shouldAdvanceTime: true });
+  const clock = {
+    monotonicMs: () => performance.now(),
+    after: (ms: number, task: () => void) => {
+      const timer = setTimeout(() => queueMicrotask(task), ms);
+      return { cancel: () => clearTimeout(timer) };
+    },
+  };
   const heard: string[] = [];
   const server = createServer((socket) => {
     const reader = new ReplyReader();
@@ -36,7 +45,10 @@ async function scripted(steps: (string | number)[]): Promise<{ link: BucketLink;
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const addresses = [{ host: '127.0.0.1', port: (server.address() as AddressInfo).port }];
-  const link = new BucketLink({ addresses, bucket: 'b', access: {}, timeoutMs: TIMEOUT_MS });
+  const link = new BucketLink(
+    { addresses, bucket: 'b', access: {}, timeoutMs: TIMEOUT_MS },
+    { ...NODE_SEAMS, clock },
+  );
   onTestFinished(() => {
     vi.useRealTimers();
     link.close();

@@ -160,7 +160,7 @@ describe('the feed', () => {
     expect(feed(machine, 3, '', 10)).toMatchObject({
       type: 'error',
       message:
-        'changes behind revision 3 are not kept any more, only those behind 4: read the keys anew and feed from there',
+        'changes after revision 3 are not kept any more, only those after 4: read the keys anew and feed from there',
     });
     expect(listOf(listOf(feed(machine, 4, '', 10))[1])).toHaveLength(3);
     expect(feed(machine, 8, '', 10)).toMatchObject({

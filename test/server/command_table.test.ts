@@ -71,6 +71,16 @@ describe('the command table', () => {
     expect(unchecked).toEqual(['PING', 'ECHO', 'CONFIG', 'COMMAND']);
   });
 
+  it('agrees with the tables of the manual on commands and their options', () => {
+    const manual = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8');
+    const tables = manual.match(/^\| command \| answer \|\n(\|.*\n)+/gm)?.join('') ?? '';
+    const verbs = [...tables.matchAll(/^\| `([A-Z_]+)/gm)].map(([, verb]) => verb);
+    expect(verbs.length).toBeGreaterThan(50);
+    expect(verbs.filter((verb) => COMMAND_TABLE.find(utf8(verb)) === null)).toEqual([]);
+    const options = COMMAND_TABLE.all.flatMap(({ help: [usage] }) => usage.match(/[A-Z][A-Z\d-]+/g) ?? []);
+    expect(options.filter((option) => !new RegExp(`\\b${option}\\b`).test(manual))).toEqual([]);
+  });
+
   it('has no command that the manual lacks', () => {
     const manual = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8');
     expect(

@@ -120,7 +120,7 @@ function expire(keys: LiveKeys, write: RequestOf<'expire'>): Result {
   const found = keys.find(write.bucket, write.key);
   if (found === null) return ZERO;
   const expiresAtMs = resolveExpiry(write.expiry, keys.state.nowMs, found);
-  // A key that never expires counts as one that does so at the end of time.
+  // A key without an expiry counts as expiring at infinity.
   const before = found.expiresAtMs === NEVER ? Number.POSITIVE_INFINITY : found.expiresAtMs;
   const mayChange =
     write.when === 'always' ||
@@ -143,7 +143,7 @@ function expiryOf(keys: LiveKeys, read: RequestOf<'expiry'>): number {
   const found = keys.find(read.bucket, read.key);
   if (found === null) return -2;
   if (found.expiresAtMs === NEVER) return -1;
-  // What is left is counted from the leader's time, which may be ahead of the state machine's.
+  // The remaining time counts from the leader's time, which may be ahead of the state machine's.
   const nowMs = Math.max(keys.state.nowMs, Math.floor(keys.asOfMs));
   const ms = read.from === 'epoch' ? found.expiresAtMs : Math.max(0, found.expiresAtMs - nowMs);
   // Rounded as Redis does it: a key that was just given 10 s has 10 s.

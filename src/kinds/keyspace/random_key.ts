@@ -1,18 +1,20 @@
 /**
- * RANDOMKEY without counting: halves the bucket at the first byte in which its ends differ, takes one half by chance, and picks
- * from what is left once that fits into a page. Every key can come, though not equally often.
+ * RANDOMKEY without counting the keys. It splits the range at the first byte where its first and last key differ, and picks a
+ * random half, until the rest fits into one page. Every key can be drawn, but not with equal probability.
  */
+
 import { fractions } from '../../base/fractions.ts';
+import { size } from '../../base/sizes.ts';
 import { sharedBytes } from '../../codec/bytes.ts';
 import type { LongRead } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 
 type Range = Extract<LongRead, { type: 'range' }>;
 
-const PAGE_KEYS = 32;
+const PAGE_KEYS = size('random-key-page-keys', 32, 2);
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/** Yields the pages that it needs, and is given their results. */
+/** Yields page requests, and is resumed with their results. */
 export function* drawKey({
   seed,
   ...read
@@ -25,7 +27,7 @@ export function* drawKey({
     from: EMPTY,
     to: null,
     prefix: EMPTY,
-    limit: PAGE_KEYS,
+    limit: PAGE_KEYS.value,
     answer: 'keys',
     order: 'ascending',
   };

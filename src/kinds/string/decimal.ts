@@ -8,7 +8,7 @@ const PLACES = 17;
 const TEXT_BYTES_MAX = 400;
 const NUMBER = /^([+-]?)(?=\.?\d)(\d*)\.?(\d*)(?:[eE]([+-]?\d{1,3}))?$/;
 
-/** In units of the last place; null when it is no number within the range of a double. */
+/** Returns the number in units of 10^-17; null if the text is no number in the range of a double. */
 export function parseDecimal(bytes: Uint8Array): bigint | null {
   const parts = bytes.length > TEXT_BYTES_MAX ? null : NUMBER.exec(fromUtf8(bytes));
   if (parts === null || !Number.isFinite(Number(parts[0]))) return null;

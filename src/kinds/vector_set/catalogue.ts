@@ -10,7 +10,7 @@ export interface IndexDefinition {
   readonly path: string;
   /** Store keys that are older than the index and still have to be read; null: none. */
   readonly backlog: Required<KeyRange> | null;
-  /** Such keys that have been read. */
+  /** The number of backlog keys that have been read. */
   readonly scanned: number;
 }
 

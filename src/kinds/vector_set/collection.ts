@@ -32,12 +32,12 @@ import type { Element, Settings } from './requests.ts';
 type Source = Pick<StoreView, 'get'>;
 
 const EMPTY = new Uint8Array(0);
-/** A generation ends with half as many removals as live vectors, and so many more. */
+/** A generation ends when its removals reach half the live vectors plus this number. */
 const SPARE_REMOVALS = 32;
-/** `pq` is trained on the vectors at the start of a generation: first on so many, then whenever they have multiplied. */
+/** `pq` is trained at the start of a generation: first at this size, then each time the size has grown by the factor below. */
 const TRAINED_FROM = 64;
 const TRAINED_GROWTH = 4;
-/** They follow the settings in the header, as varints. */
+/** The header stores these counters after the settings, as varints. */
 const COUNTERS = [
   'inputDimensions',
   'size',
@@ -64,20 +64,20 @@ export function specOf(dimensions: number, settings: Settings): VectorSpec {
 export class Collection {
   readonly id: number;
   readonly spec: VectorSpec;
-  /** Before `REDUCE`; 0: vectors are stored as they come. */
+  /** The dimensions before `REDUCE`; 0 if vectors are stored unchanged. */
   inputDimensions = 0;
   size = 0;
   withAttributes = 0;
-  /** How often a value was met that holds no fitting vector. */
+  /** How often indexing has met a value without a usable vector. */
   skipped = 0;
   /** The last change, and the checksum of the history up to it. */
   sequence = 0;
   chain = 0;
-  /** The same, and the size, when this generation began. */
+  /** The sequence number, checksum and size at the start of this generation. */
   base = 0;
   baseChain = 0;
   baseSize = 0;
-  /** In this generation. */
+  /** The removals in this generation. */
   removals = 0;
 
   constructor(id: number, spec: VectorSpec) {
@@ -85,7 +85,7 @@ export class Collection {
     this.spec = spec;
   }
 
-  /** Like every change, it needs `save`. */
+  /** The caller must `save` the new collection. */
   static create(cells: Cells, spec: VectorSpec): Collection {
     const collection = new Collection(newCollectionId(cells), spec);
     collection.chain = crc32(collection.#header());
@@ -107,12 +107,12 @@ export class Collection {
     return collection;
   }
 
-  /** The settings of this generation's index: a collection that outgrows a graph goes on with `pq`. */
+  /** The settings of this generation's index. A collection that outgrows a graph switches to `pq`. */
   get indexSpec(): VectorSpec {
     return this.baseSize > graphCapacity(this.spec) ? { ...this.spec, quantization: 'pq' } : this.spec;
   }
 
-  /** In this generation, its first vectors included. */
+  /** The changes in this generation, including the vectors that it began with. */
   get changes(): number {
     return this.baseSize + this.sequence - this.base;
   }
@@ -158,7 +158,7 @@ export class Collection {
     return old === null;
   }
 
-  /** True: it was there. */
+  /** Returns whether the element existed. */
   remove(cells: Cells, name: Uint8Array): boolean {
     const sequence = this.sequenceOf(cells, name);
     const old = this.liveAt(cells, sequence);

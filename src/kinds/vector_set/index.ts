@@ -1,5 +1,8 @@
 /** Vector sets, and vector indexes over JSON values. The key of a set holds only the id of its collection (`collection.ts`). */
+
 import type { Kind } from '../../protocol/entry.ts';
+import { importCommand, PART } from './exchange_records.ts';
+import { exportSet, warnOfIndexes } from './export.ts';
 import { INDEX_COMMANDS } from './index_commands.ts';
 import { VECTOR_SET_TAG } from './records.ts';
 import { VECTORS_REVISION } from './requests.ts';
@@ -19,4 +22,5 @@ export const VECTOR_SET = {
     follow: (host) => new VectorUpkeep(host),
   },
   entries: [...SET_COMMANDS, ...INDEX_COMMANDS],
+  exchange: { marker: PART, exportKey: exportSet, warnOfOmissions: warnOfIndexes, importCommand },
 } satisfies Kind;

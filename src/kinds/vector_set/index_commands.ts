@@ -14,8 +14,13 @@ const WRITES = { group: 'vectors', access: 'write', keys: 'none', categories: ['
 const PATH_BYTES_MAX = 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-const WRITE = { is: 'large-write', revision: VECTORS_REVISION, label: 'vindex', apply: defineIndex } as const;
-const SCAN = { is: 'collection-scan', revision: VECTORS_REVISION, label: 'vindex', scan: scanIndex } as const;
+const TRAITS = {
+  revision: VECTORS_REVISION,
+  label: 'vindex',
+  scriptRefusal: 'VSEARCH and VINDEX are not allowed from script',
+};
+const WRITE = { is: 'large-write', ...TRAITS, apply: defineIndex } as const;
+const SCAN = { is: 'collection-scan', ...TRAITS, scan: scanIndex } as const;
 const restrictions = { visible: field.patterns, buckets: field.patterns };
 
 export const INDEX_COMMANDS = [

@@ -61,7 +61,7 @@ function* search(
     reading,
     collection,
     floatsOf(read.query),
-    // Hidden keys count as refused, so giving up early would tell how many of them are near.
+    // Hidden keys count as rejected, so giving up early would reveal how many of them are near.
     read.visible === undefined ? read : { ...read, filterEffort: 0 },
     acceptsOf(reading, bucket, read),
   );

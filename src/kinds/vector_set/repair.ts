@@ -43,7 +43,7 @@ export interface Mended {
   readonly withoutSettings: readonly Uint8Array[];
 }
 
-/** Within one entry. Null: the store has no vectors. @param revision For keys that it brings back. */
+/** Call it within one entry. Returns null if the store has no vectors. @param revision The revision of restored keys. */
 export function repairVectorSets(store: KeyValueStore, revision: number): Mended | null {
   const owners = findOwners(store, revision);
   if (owners.size === 0 && keysIn(store, { gte: lastIdKey, lt: ownerKey(userRange.lt) }, 1).length === 0)
@@ -61,7 +61,7 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Mended
     kept.push(set);
   }
   const sets = kept.length;
-  // All but the names and live records of those sets goes.
+  // Erases everything except the name records and live records of those sets.
   let from = collectionRange(0).gte;
   for (const { id } of kept.toSorted((a, b) => a.id - b.id)) {
     finish(eraseUncounted(store, { gte: from, lt: nameKey(id, EMPTY) }));
@@ -84,7 +84,7 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Mended
   return { sets, withoutSettings };
 }
 
-/** The key of each set, by the keys themselves or else by the owner records, which it deletes. */
+/** Finds the key of each set, from the keys or else from the owner records. Deletes the owner records. */
 function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Array> {
   const owners = new Map<number, Uint8Array>();
   for (const [key, value] of recordsIn(store, userRange)) {
@@ -139,7 +139,7 @@ function recount(store: KeyValueStore, id: number): Collection | null {
   return set;
 }
 
-/** Copies. */
+/** Yields copies of the records of a range. */
 function* recordsIn(
   store: KeyValueStore,
   range: Parameters<KeyValueStore['iterator']>[0],

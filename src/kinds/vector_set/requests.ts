@@ -26,7 +26,7 @@ export interface Settings {
 export interface Element {
   readonly name: Uint8Array;
   readonly vector: Uint8Array;
-  /** JSON; empty: none; null: an existing element keeps its own. */
+  /** JSON text. Empty means no attributes; null keeps those of an existing element. */
   readonly attributes: Uint8Array | null;
 }
 
@@ -55,7 +55,7 @@ export interface SearchTerms {
   /** `estimate` skips the exact re-ranking where it can; hits then have no attributes. */
   readonly method: 'index' | 'exact' | 'estimate';
   readonly filter: string | null;
-  /** A search gives up when the filter has refused so many candidates; 0: never. */
+  /** A search gives up after the filter has rejected this many candidates; 0 means never. */
   readonly filterEffort: number;
 }
 
@@ -72,7 +72,7 @@ export type SetScan =
       SearchTerms)
   | ({ readonly type: 'vector-info' } & OfSet)
   | ({ readonly type: 'vector-links'; readonly answer: 'names' | 'scores' } & OfElement)
-  /** `count` null: one name, not in a list; negative: names may repeat. */
+  /** A null `count` asks for one name, not in a list. A negative one allows repeats. */
   | ({ readonly type: 'vector-random'; readonly count: number | null; readonly seed: number } & OfSet)
   /** The names from `from` on and below `to`. */
   | ({

@@ -28,14 +28,14 @@ export interface Hit {
 }
 
 export type Candidate = Pick<StoredChange, 'name' | 'attributes' | 'vector'> & { readonly bytes?: number };
-/** Null: all. A test that takes long returns its steps. */
+/** Filters candidates; null accepts all. A slow test returns its steps. */
 export type Accepts = ((candidate: Candidate) => boolean | Steps<boolean>) | null;
 
 /** Nanoseconds to find a record by its key. */
 export const LOOKUP_WORK = 2500;
-/** A candidate of the index costs about as much as so many vectors of a scan. */
+/** Checking one candidate of the index costs about as much as scanning this many vectors. */
 const SCAN_RATIO = 4;
-/** So many estimates, and this part of all, are checked before their error is trusted. */
+/** The error of estimates is trusted only after this many, and this share of all, have been checked. */
 const CHECKED_MIN = 8;
 const CHECKED_PART = 1 / 6;
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
@@ -87,7 +87,7 @@ export class Search {
     return this.hits;
   }
 
-  /** Returns its distance, or steps that do. They must run before the next offer. */
+  /** Returns the candidate's distance, or steps that return it. Run those steps before the next offer. */
   offer(candidate: Candidate): number | Steps<number> {
     const { hits } = this;
     const { count } = this.#terms;

@@ -305,7 +305,7 @@ function links(args: VectorArguments): Request {
   };
 }
 
-/** The seed is drawn where the request is sent. */
+/** The node that takes the command draws the seed. */
 function random(args: VectorArguments): Request {
   return {
     type: 'vector-random',

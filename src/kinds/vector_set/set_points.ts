@@ -96,13 +96,13 @@ export function attributesResult(attributes: Uint8Array): Result {
   return attributes.length === 0 ? NO_VALUE : { type: 'value', value: attributes };
 }
 
-/** Null: the bytes are a usable vector of so many dimensions. */
+/** Returns an error message, or null if the bytes are a usable vector with these dimensions. */
 export function vectorProblem(vector: Uint8Array, dimensions: number): string | null {
   if (vector.length === FLOAT_BYTES * dimensions) return componentProblem(lendFloats(vector));
   return `Vector dimension mismatch - got ${vector.length / FLOAT_BYTES} but set has ${dimensions}`;
 }
 
-/** Null: the set has the settings that are given. */
+/** Returns an error message, or null if the set has the given settings. */
 export function settingsProblem(spec: VectorSpec, settings: Settings): string | null {
   for (const name of ['metric', 'quantization', 'links'] as const) {
     if ((settings[name] ?? spec[name]) !== spec[name])

@@ -27,7 +27,7 @@ import { attributesResult, findSet, vectorProblem } from './set_points.ts';
 
 type Of<Type extends SetScan['type']> = Extract<SetScan, { readonly type: Type }>;
 
-/** Of longer JSON, a filter parses only the fields that it selects. */
+/** In longer JSON, a filter parses only the fields that it selects. */
 const PARSED_WHOLE_BYTES_MAX = 256 * 1024;
 const EMPTY = new Uint8Array(0);
 const NO_ITEMS: Result = { type: 'list', items: [] };
@@ -53,7 +53,7 @@ export function* scanSet(reading: Reading, read: SetScan): Steps<Result> {
   }
 }
 
-/** Tests JSON against a filter, at the read's cost. */
+/** Compiles a filter. Each test is charged to the read. */
 export function matcherOf(reading: Reading, filter: string): (json: Uint8Array) => boolean | Steps<boolean> {
   const matches = compileFilter(filter);
   function* matchesLong(json: Uint8Array): Steps<boolean> {
@@ -71,7 +71,7 @@ export function byAttributes(reading: Reading, filter: string | null): Accepts {
   return matches && (({ attributes }) => matches(attributes));
 }
 
-/** Redis' fields first. */
+/** The fields of VINFO, with those that Redis has first. */
 export function describe(reading: Reading, set: Collection): Record<string, string | number> {
   const indexes = vectorIndexesOf(reading);
   indexes?.best(set);

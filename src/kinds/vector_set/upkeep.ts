@@ -21,10 +21,10 @@ import { stepsOf, vectorIn } from './document.ts';
 import { isHeaderKey, lastNumberOf } from './records.ts';
 import { INDEXES_MAX, type IndexWrite } from './requests.ts';
 
-/** A tick indexes so many older keys, or ends after so many bytes: other writes queue behind it. */
+/** A tick indexes at most this many existing keys, or this many bytes, because other writes wait for it. */
 const BACKLOG_KEYS_MAX = 32;
 const BACKLOG_BYTES = 16 * 1024;
-/** Indexing a value reads and writes about so many. */
+/** Indexing one value reads and writes about this many records. */
 const RECORDS_PER_ELEMENT = 8;
 
 export class VectorUpkeep implements Follower {

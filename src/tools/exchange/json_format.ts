@@ -4,23 +4,41 @@
  *     {"key":"user:1","value":"Alice"}
  *     {"key_base64":"/w==","value_base64":"AAE=","expires_at_ms":4102444800000}
  */
-import { isUtf8 } from 'node:buffer';
-import type { JsonObject } from './json_objects.ts';
-import { type Entry, RecordError } from './record.ts';
 
-export const EXPIRY = 'expires_at_ms';
-const FIELDS = ['key', 'key_base64', 'value', 'value_base64', EXPIRY];
+import { isUtf8 } from 'node:buffer';
+import type { ExportRecord, ImportedObject } from '../../protocol/kind_exchange.ts';
+import { EXPIRY_FIELD } from '../../protocol/kind_exchange.ts';
+import type { JsonObject } from './json_objects.ts';
+import type { KindRecord } from './record.ts';
+import { type Entry, RecordError, toBuffer } from './record.ts';
+
+const FIELDS = ['key', 'key_base64', 'value', 'value_base64', EXPIRY_FIELD];
 /** March 1973. A smaller number is in seconds or a duration, and would silently expire the key. */
 const EXPIRY_MS_MIN = 1e11;
 const FIELDS_SHOWN = 10;
 const KEY_HINT = 'to store each object whole, name its key with --key FIELD';
 
-export function formatJson({ key, value, expiresAtMs }: Entry): Buffer {
-  const expiry = expiresAtMs === null ? '' : `,"${EXPIRY}":${expiresAtMs}`;
-  return Buffer.from(`{${formatField('key', key)},${formatField('value', value)}${expiry}}\n`);
+export function formatJson(entry: Entry | KindRecord): Buffer {
+  const fields =
+    'words' in entry
+      ? entry.fields
+      : { value: entry.value, ...(entry.expiresAtMs !== null && { [EXPIRY_FIELD]: entry.expiresAtMs }) };
+  const texts = Object.entries({ key: entry.key, ...fields }).map(([name, value]) =>
+    formatField(name, value),
+  );
+  return Buffer.from(`{${texts.join()}}\n`);
 }
 
-export function formatField(name: string, bytes: Buffer): string {
+/** Nine digits identify every 32-bit float, and seven do for most that a person wrote. */
+function shorten(component: number): number {
+  const short = Number(component.toPrecision(7));
+  return Math.fround(short) === component ? short : Number(component.toPrecision(9));
+}
+
+function formatField(name: string, value: ExportRecord['fields'][string]): string {
+  if (typeof value !== 'object') return `"${name}":${JSON.stringify(value)}`;
+  if (value instanceof Float32Array) return `"${name}":[${Array.from(value, shorten).join()}]`;
+  const bytes = toBuffer(value);
   return isUtf8(bytes) && !bytes.includes(0)
     ? `"${name}":${JSON.stringify(bytes.toString())}`
     : `"${name}_base64":"${bytes.toString('base64')}"`;
@@ -44,13 +62,25 @@ export function entryOf(object: JsonObject, keyField: string | null): Entry {
   };
   for (const name of fields.keys()) {
     if (FIELDS.includes(name)) continue;
-    const why = `the field ${JSON.stringify(name)} would be lost: a record has "key", "value" and "${EXPIRY}"`;
+    const why = `the field ${JSON.stringify(name)} would be lost: a record has "key", "value" and "${EXPIRY_FIELD}"`;
     throw new RecordError(line, `${why}; ${KEY_HINT}`);
   }
   return entry;
 }
 
-export function readField(object: JsonObject, name: string): Buffer {
+/** The object as a kind reads it. */
+export function importedObject(object: JsonObject): ImportedObject {
+  return {
+    fields: object.fields,
+    bytes: (name) => readField(object, name),
+    expiresAtMs: () => readExpiry(object),
+    refuse: (why) => {
+      throw new RecordError(object.line, why);
+    },
+  };
+}
+
+function readField(object: JsonObject, name: string): Buffer {
   const { line, fields } = object;
   const plain = fields.get(name);
   const encoded = fields.get(`${name}_base64`);
@@ -76,13 +106,13 @@ function bytesOf(json: string, line: number): Buffer {
   return Buffer.from(text);
 }
 
-export function readExpiry({ line, fields }: JsonObject): number | null {
-  const time: unknown = JSON.parse(fields.get(EXPIRY) ?? 'null');
+function readExpiry({ line, fields }: JsonObject): number | null {
+  const time: unknown = JSON.parse(fields.get(EXPIRY_FIELD) ?? 'null');
   if (time === null) return null;
   if (typeof time === 'number' && Number.isSafeInteger(time) && time >= EXPIRY_MS_MIN) return time;
   throw new RecordError(
     line,
-    `"${EXPIRY}" must be a number of milliseconds since 1970, such as 4102444800000`,
+    `"${EXPIRY_FIELD}" must be a number of milliseconds since 1970, such as 4102444800000`,
   );
 }
 

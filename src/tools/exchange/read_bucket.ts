@@ -4,15 +4,17 @@
  * No read returns a value with its expiry, so the expiry is read between two GETREVs. Equal revisions prove that
  * both are from one moment. A transaction goes through the log and needs more rights, so it is the last resort.
  */
+
 import type { CommandParts } from '../../client/command_connection.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
+import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { requireSuccess } from './bucket_link.ts';
-import { type Link, readSet, type Warn } from './read_vectors.ts';
-import type { Entry } from './record.ts';
-import { bulkOf, integerOf, itemsOf } from './replies.ts';
-import type { VectorRecord } from './vector_record.ts';
+import type { Link, Warn } from './read_kinds.ts';
+import { isWrongType, readKind } from './read_kinds.ts';
+import type { Entry, KindRecord } from './record.ts';
+import { bulkOf } from './record.ts';
 
-type Pages = AsyncGenerator<(Entry | VectorRecord)[]>;
+type Pages = AsyncGenerator<(Entry | KindRecord)[]>;
 
 const PAGE_KEYS = 1000;
 const REREADS = 3;
@@ -29,7 +31,7 @@ export async function* readBucket(link: Link, prefix: Buffer, warn: Warn): Pages
 }
 
 async function listKeys(link: Link, from: Buffer): Promise<{ keys: Buffer[]; next: Buffer | null }> {
-  // RANGE takes `-` for the start of the bucket, so that key gets a page of its own.
+  // RANGE reads `-` as the start of the bucket, so the key `-` gets a page of its own.
   if (from.equals(DASH)) return { keys: [DASH], next: Buffer.from('-\0') };
   const [page] = await link.ask([['RANGE', from, '+', 'LIMIT', String(PAGE_KEYS)]]);
   const [next, pairs] = itemsOf(page);
@@ -42,10 +44,9 @@ async function* readEntries(link: Link, keys: readonly Buffer[], warn: Warn): Pa
   const replies = await link.send(keys.flatMap(readsOf));
   const entries: Entry[] = [];
   for (const [at, key] of keys.entries()) {
-    const last = replies[3 * at + 2];
-    if (last.type === 'error' && last.text.startsWith('WRONGTYPE ')) {
+    if (isWrongType(replies[3 * at + 2])) {
       yield entries.splice(0);
-      yield* readSet(link, key, warn);
+      yield* readKind(link, key, warn);
       continue;
     }
     const read = unchangedEntry(key, requireSuccess(replies.slice(3 * at, 3 * at + 3)));
@@ -69,7 +70,7 @@ function readsOf(key: Buffer): CommandParts[] {
   return ['GETREV', 'PEXPIRETIME', 'GETREV'].map((verb) => [verb, key]);
 }
 
-/** Null: the key is gone. */
+/** Null: the key has been deleted. */
 function unchangedEntry(key: Buffer, [before, expiry, after]: ClientReply[]): Entry | null | 'changed' {
   const [revision, value] = itemsOf(before);
   const [revisionAfter] = itemsOf(after);

@@ -1,6 +1,9 @@
 /** The units of an export and of an import, and the error for bad input. */
+
 import { isUtf8 } from 'node:buffer';
 import { EnvelopeError } from '../../base/errors.ts';
+import type { ExportRecord, ReadReply } from '../../protocol/kind_exchange.ts';
+import { bulkBytesOf } from '../../protocol/kind_exchange.ts';
 
 /** A key as it was at one moment. */
 export interface Entry {
@@ -8,6 +11,13 @@ export interface Entry {
   readonly value: Buffer;
   /** Since 1970; null: never. */
   readonly expiresAtMs: number | null;
+}
+
+/** A part of a value that is not a string. */
+export interface KindRecord extends ExportRecord {
+  readonly key: Buffer;
+  /** It is the first record of its key. */
+  readonly isFirst: boolean;
 }
 
 /** One record of an input, as the command that imports it. */
@@ -32,6 +42,18 @@ const PXAT = Buffer.from('PXAT');
 
 export function setCommand({ key, value, expiresAtMs }: Entry): Buffer[] {
   return expiresAtMs === null ? [SET, key, value] : [SET, key, value, PXAT, Buffer.from(String(expiresAtMs))];
+}
+
+/** A view, not a copy, of bytes. */
+export function toBuffer(word: string | Uint8Array): Buffer {
+  return typeof word === 'string'
+    ? Buffer.from(word)
+    : Buffer.from(word.buffer, word.byteOffset, word.length);
+}
+
+export function bulkOf(reply: ReadReply): Buffer | null {
+  const bytes = bulkBytesOf(reply);
+  return bytes && toBuffer(bytes);
 }
 
 /** @throws RecordError */

@@ -4,19 +4,19 @@
  */
 
 import { splitWords } from '../../client/split_words.ts';
+import { COMMAND_TABLE } from '../../kinds/index.ts';
 import { isWord, printable, WORDS_MAX } from '../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
-import { COMMAND_TABLE } from '../../protocol/commands.ts';
 import type { Input } from './input.ts';
-import { type Entry, RecordError, requireUtf8, setCommand, type Write } from './record.ts';
-import { type VectorRecord, vectorCommand } from './vector_record.ts';
+import type { KindRecord } from './record.ts';
+import { type Entry, RecordError, requireUtf8, setCommand, toBuffer, type Write } from './record.ts';
 
 const CRLF = Buffer.from('\r\n');
 /** Bounds memory only: the node has a lower limit, and names it. */
 const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
 
-export function formatRedis(entry: Entry | VectorRecord): Buffer {
-  const words = 'part' in entry ? vectorCommand(entry) : setCommand(entry);
+export function formatRedis(entry: Entry | KindRecord): Buffer {
+  const words = 'words' in entry ? entry.words.map(toBuffer) : setCommand(entry);
   const bulks = words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, CRLF]);
   return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...bulks]);
 }

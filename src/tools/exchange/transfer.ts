@@ -1,4 +1,5 @@
 /** An export or an import from start to end: files, standard streams and signals. */
+
 import { open } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { pipeline } from 'node:stream/promises';
@@ -7,12 +8,9 @@ import { BucketLink, type LinkOptions } from './bucket_link.ts';
 import { Importer } from './importer.ts';
 import { formatJson } from './json_format.ts';
 import { readBucket } from './read_bucket.ts';
-import { warnOfIndexes } from './read_vectors.ts';
+import { warnOfOmissions } from './read_kinds.ts';
 import { readWrites } from './read_writes.ts';
-import type { Entry } from './record.ts';
 import { formatRedis } from './redis_format.ts';
-import { formatVectorJson } from './vector_json.ts';
-import type { VectorRecord } from './vector_record.ts';
 import { writeWhole } from './write_whole.ts';
 
 export interface TransferOptions extends LinkOptions {
@@ -41,13 +39,13 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
   async function* chunks(): AsyncGenerator<Buffer> {
     let bytes = 0;
     for await (const entries of readBucket(link, Buffer.from(prefix), warn)) {
-      const chunk = Buffer.concat(entries.map(format === 'redis' ? formatRedis : formatLine));
+      const chunk = Buffer.concat(entries.map(format === 'redis' ? formatRedis : formatJson));
       yield chunk;
-      keys += entries.filter((entry) => !('part' in entry) || entry.part === 'begin').length;
+      keys += entries.filter((entry) => !('words' in entry) || entry.isFirst).length;
       bytes += chunk.length;
       onProgress(bytes, null);
     }
-    await warnOfIndexes(link, options.bucket, warn);
+    await warnOfOmissions(link, options.bucket, warn);
   }
   const outcome = path === null ? 'The output is incomplete.' : `${path} was not written.`;
   const restoreSignals = exitOnSignal(() => `interrupted\n${outcome}`);
@@ -91,10 +89,6 @@ export async function importBucket(options: ImportOptions): Promise<number> {
     stream.destroy();
     link.close();
   }
-}
-
-function formatLine(entry: Entry | VectorRecord): Buffer {
-  return 'part' in entry ? formatVectorJson(entry) : formatJson(entry);
 }
 
 function warn(message: string): void {

@@ -1,0 +1,73 @@
+/**
+ * How a kind exports and imports its values. An export is a generator: it yields the commands that it needs answered and the
+ * records that it has made, and `tools/exchange` does the I/O. Strings are the default form of a record and need none of this.
+ */
+import { EnvelopeError } from '../base/errors.ts';
+
+export type Words = readonly (string | Uint8Array)[];
+
+/** A RESP2 reply, as a client reads it. */
+export type ReadReply =
+  | { readonly type: 'simple' | 'error'; readonly text: string }
+  | { readonly type: 'integer'; readonly value: number }
+  | { readonly type: 'big-integer'; readonly value: bigint }
+  | { readonly type: 'bulk'; readonly value: Uint8Array | null }
+  | { readonly type: 'array'; readonly items: readonly ReadReply[] | null };
+
+/** One part of a value in both formats. A large value has many records, so that it streams. */
+export interface ExportRecord {
+  /** The command that restores the part. */
+  readonly words: Words;
+  /** The fields of its JSON object, without the key. */
+  readonly fields: Readonly<Record<string, Uint8Array | Float32Array | string | number>>;
+}
+
+/** An error reply to `ask` ends the export; `send` returns it. Both resume the generator with the replies. */
+export type ExportStep =
+  | { readonly ask: readonly Words[] }
+  | { readonly send: readonly Words[] }
+  | { readonly records: readonly ExportRecord[] }
+  | { readonly warning: string };
+export type Exporting<T = void> = Generator<ExportStep, T, readonly ReadReply[]>;
+
+/** A JSON object of an import. Each method throws an error that names the line. */
+export interface ImportedObject {
+  /** The JSON text of each field, by name. */
+  readonly fields: ReadonlyMap<string, string>;
+  /** The field `name`, or `name_base64`. */
+  bytes(name: string): Uint8Array;
+  expiresAtMs(): number | null;
+  refuse(why: string): never;
+}
+
+export interface KindExchange {
+  /** The JSON field that marks the kind's records. */
+  readonly marker: string;
+  /** The first `ask` must be answered WRONGTYPE if the key is of another kind. */
+  exportKey(key: Uint8Array): Exporting;
+  /** Warns about data of the bucket that no key's records hold. */
+  warnOfOmissions?(bucket: string): Exporting;
+  importCommand(object: ImportedObject): Words;
+}
+
+export const EXPIRY_FIELD = 'expires_at_ms';
+
+/** A null array has no items. */
+export function itemsOf(reply: ReadReply): readonly ReadReply[] {
+  if (reply.type !== 'array') throw unexpected(reply);
+  return reply.items ?? [];
+}
+
+export function integerOf(reply: ReadReply): number {
+  if (reply.type !== 'integer') throw unexpected(reply);
+  return reply.value;
+}
+
+export function bulkBytesOf(reply: ReadReply): Uint8Array | null {
+  if (reply.type !== 'bulk') throw unexpected(reply);
+  return reply.value;
+}
+
+function unexpected(reply: ReadReply): EnvelopeError {
+  return new EnvelopeError('REPLY', `the node sent an unexpected ${reply.type} reply`);
+}
