@@ -8,7 +8,7 @@ import { told } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { BatchWriter } from '../kv/batch.ts';
-import { nameOf } from '../kv/draft.ts';
+import { nameOf } from '../kv/key_name.ts';
 import type { Write } from '../kv/request.ts';
 import { checkRoom, ttlOf } from './batch.ts';
 import { Bucket, decided, type PutOptions, type WriteOptions } from './bucket.ts';

@@ -1,23 +1,27 @@
 /**
- * The writes of a draft in the order of their keys: an AVL tree whose nodes never change. A write copies one path, so a cursor
- * goes on seeing the tree as it was when the cursor was made. A write, a lookup and a seek cost O(log n).
+ * The writes of a draft in key order, as a persistent AVL tree. A write copies one path, so an iterator
+ * keeps its snapshot. A write, a lookup and a seek cost O(log n).
  */
 import { compareBytes } from '../codec/bytes.ts';
 
-export interface Keyed {
+export interface Change {
   readonly key: Uint8Array;
+  /** Null for a delete. */
+  readonly value: Uint8Array | null;
+  /** Orders it among the draft's writes. */
+  readonly sequence: number;
 }
 
-export type ChangeTree<T extends Keyed> = TreeNode<T> | null;
+export type ChangeTree = TreeNode | null;
 
-interface TreeNode<T extends Keyed> {
-  readonly left: ChangeTree<T>;
-  readonly item: T;
-  readonly right: ChangeTree<T>;
+interface TreeNode {
+  readonly left: ChangeTree;
+  readonly item: Change;
+  readonly right: ChangeTree;
   readonly height: number;
 }
 
-export function findIn<T extends Keyed>(tree: ChangeTree<T>, key: Uint8Array): T | null {
+export function findIn(tree: ChangeTree, key: Uint8Array): Change | null {
   for (let node = tree; node !== null; ) {
     const order = compareBytes(key, node.item.key);
     if (order === 0) return node.item;
@@ -27,7 +31,7 @@ export function findIn<T extends Keyed>(tree: ChangeTree<T>, key: Uint8Array): T
 }
 
 /** The item replaces one with the same key. */
-export function withItem<T extends Keyed>(tree: ChangeTree<T>, item: T): TreeNode<T> {
+export function withItem(tree: ChangeTree, item: Change): TreeNode {
   if (tree === null) return join(null, item, null);
   const order = compareBytes(item.key, tree.item.key);
   if (order === 0) return join(tree.left, item, tree.right);
@@ -37,12 +41,12 @@ export function withItem<T extends Keyed>(tree: ChangeTree<T>, item: T): TreeNod
 }
 
 /** The item with the lowest key above `key`, or at it with `inclusive`. */
-export function itemAbove<T extends Keyed>(
-  tree: ChangeTree<T>,
+export function itemAbove(
+  tree: ChangeTree,
   key: Uint8Array,
   bound: 'inclusive' | 'exclusive',
-): T | null {
-  let found: T | null = null;
+): Change | null {
+  let found: Change | null = null;
   for (let node = tree; node !== null; ) {
     const order = compareBytes(node.item.key, key);
     if (order === 0 && bound === 'inclusive') return node.item;
@@ -53,8 +57,8 @@ export function itemAbove<T extends Keyed>(
 }
 
 /** The item with the highest key below `key`; without a key, the last one. */
-export function itemBelow<T extends Keyed>(tree: ChangeTree<T>, key: Uint8Array | undefined): T | null {
-  let found: T | null = null;
+export function itemBelow(tree: ChangeTree, key: Uint8Array | undefined): Change | null {
+  let found: Change | null = null;
   for (let node = tree; node !== null; ) {
     const isBelow = key === undefined || compareBytes(node.item.key, key) < 0;
     if (isBelow) found = node.item;
@@ -63,16 +67,16 @@ export function itemBelow<T extends Keyed>(tree: ChangeTree<T>, key: Uint8Array 
   return found;
 }
 
-function heightOf(tree: ChangeTree<Keyed>): number {
+function heightOf(tree: ChangeTree): number {
   return tree === null ? 0 : tree.height;
 }
 
-function join<T extends Keyed>(left: ChangeTree<T>, item: T, right: ChangeTree<T>): TreeNode<T> {
+function join(left: ChangeTree, item: Change, right: ChangeTree): TreeNode {
   return { left, item, right, height: 1 + Math.max(heightOf(left), heightOf(right)) };
 }
 
-/** As `join`, of subtrees whose heights differ by two at most. */
-function balanced<T extends Keyed>(left: ChangeTree<T>, item: T, right: ChangeTree<T>): TreeNode<T> {
+/** Joins and rebalances subtrees whose heights differ by at most two. */
+function balanced(left: ChangeTree, item: Change, right: ChangeTree): TreeNode {
   if (left !== null && left.height > heightOf(right) + 1) {
     const inner = left.right;
     return inner !== null && inner.height > heightOf(left.left)

@@ -12,7 +12,7 @@
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
-import { nameOf } from './draft.ts';
+import { nameOf } from './key_name.ts';
 import { isLongRead, isPointWrite, keysOf, operationOf } from './operation.ts';
 import {
   ANSWER_BYTES_MAX,

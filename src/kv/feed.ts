@@ -8,8 +8,8 @@
 
 import type { Index } from '../log/entry.ts';
 import { NO_VALUE } from './answers.ts';
-import { nameOf } from './draft.ts';
 import { type Change, ChangeKind, type Journal } from './journal.ts';
+import { nameOf } from './key_name.ts';
 import { bucketPrefix } from './key_space.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from './request.ts';

@@ -1,7 +1,8 @@
-/** The store, with a note in the journal of every user's key that is written. */
+/** Wraps the store, and records each written user key in the journal of the change feed. */
+import { assert } from '../base/assert.ts';
 import { ChangeKind, type Journal } from './journal.ts';
 import { isUserKey } from './key_space.ts';
-import type { Cells, KeyValueStore } from './key_value_store.ts';
+import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
 export class JournaledCells implements Cells {
   readonly #store: KeyValueStore;
@@ -24,6 +25,16 @@ export class JournaledCells implements Cells {
   delete(key: Uint8Array): void {
     this.#store.delete(key);
     this.#note(key);
+  }
+
+  /** Only for internal records: the journal cannot list the user keys of a range. */
+  deleteRange(gte: Uint8Array, lt: Uint8Array): void {
+    assert(!isUserKey(gte), 'a command deletes user keys one by one');
+    this.#store.deleteRange(gte, lt);
+  }
+
+  iterator(range?: IteratorRange): KeyValueIterator {
+    return this.#store.iterator(range);
   }
 
   /** The store's last entry is the one being applied. */

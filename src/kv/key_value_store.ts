@@ -1,4 +1,4 @@
-/** What the state machine needs of a store. `Store` of the lsm layer satisfies it. */
+/** What the state machine needs from a store. The LSM `Store` and a `Draft` implement it. */
 import type { Index } from '../log/entry.ts';
 
 export interface KeyValueStore {
@@ -7,23 +7,22 @@ export interface KeyValueStore {
   beginEntry(index: Index): void;
   put(key: Uint8Array, value: Uint8Array): void;
   delete(key: Uint8Array): void;
-  /** Deletes the keys `[gte, lt)`, however many there are, by one record. */
+  /** Deletes the keys `[gte, lt)` with one range tombstone. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void;
-  /** A view, valid until control returns to the event loop; null when there is no such key. */
+  /** Returns a view that is valid until control returns to the event loop, or null for a missing key. */
   get(key: Uint8Array): Uint8Array | null;
   has(key: Uint8Array): boolean;
-  /** @param range With `reverse` from its end downwards. */
-  iterator(range?: KeyRange & { readonly reverse?: boolean }): KeyValueIterator;
-  /** The state of now, whatever is written later. Without it, the store must not change during a read. */
+  iterator(range?: IteratorRange): KeyValueIterator;
+  /** Takes a snapshot. A store without this method must not change during a read. */
   pin?(): PinnedView;
-  /** Estimates from the tables, which differ between replicas: applying an entry must not use them. */
+  /** Estimates from the tables. They differ between replicas, so applying an entry must not use them. */
   approximateBytes?(gte: Uint8Array, lt: Uint8Array): number;
   sampleKeys?(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[];
 }
 
-/** Where bytes are: the store, or a transaction's draft over it. Keys and values are copied. */
-export type Cells = Pick<KeyValueStore, 'get' | 'put' | 'delete'>;
 export type StoreView = Pick<KeyValueStore, 'get' | 'iterator'>;
+/** The records that a command reads and writes: the store, or a draft over it. Writes copy their keys and values. */
+export type Cells = StoreView & Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange'>;
 
 export interface PinnedView extends StoreView {
   /** Idempotent. */
@@ -35,17 +34,19 @@ export interface KeyRange {
   readonly lt?: Uint8Array;
 }
 
+export type IteratorRange = KeyRange & { readonly reverse?: boolean };
+
 export interface KeyValueIterator {
   next(): boolean;
-  /** As `next`, but looks at so many records at most, what is deleted included; `more`: call it again. */
+  /** Like `next`, but examines at most `records` records, tombstones included. After `more`, call it again. */
   nextWithin(records: number): 'key' | 'end' | 'more';
-  /** All that it has looked at so far. */
+  /** The number of records examined so far. */
   readonly records: number;
-  /** Bytes of the long records among them. */
+  /** Total bytes of the large records examined so far. */
   readonly bytes?: number;
   key(): Uint8Array;
   value(): Uint8Array;
-  /** The next `next` goes to the first key that is not below. */
+  /** The following `next` moves to the first key at or above `key`. */
   seek(key: Uint8Array): void;
   close(): void;
 }

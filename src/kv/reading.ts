@@ -42,7 +42,13 @@ export class Reading {
     this.mayWait = store.pin !== undefined;
     this.indexes = indexes;
     this.keys = new LiveKeys(
-      { get: (key) => view.get(key), put: refuse, delete: refuse },
+      {
+        get: (key) => view.get(key),
+        iterator: (range) => view.iterator(range),
+        put: refuse,
+        delete: refuse,
+        deleteRange: refuse,
+      },
       { ...state, drops: new Map(state.drops) },
     );
   }

@@ -21,7 +21,7 @@ import { CorruptionError, DiskError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
 import { OK } from './answers.ts';
 import { expires } from './batch.ts';
-import { DraftStore } from './draft_store.ts';
+import { Draft } from './draft.ts';
 import { isWorthPruning } from './expiry_index.ts';
 import { readFeed } from './feed.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
@@ -133,7 +133,13 @@ export class StateMachine {
    */
   fork(): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
-    const fork = new StateMachine(new DraftStore(this.#store), NO_JOURNAL, 'throw', null, state);
+    const fork = new StateMachine(
+      new Draft(this.#store, this.appliedIndex),
+      NO_JOURNAL,
+      'throw',
+      null,
+      state,
+    );
     fork.#indexes = this.#indexes;
     return fork;
   }

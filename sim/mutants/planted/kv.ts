@@ -34,8 +34,9 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'transaction-reads-the-past',
     what: 'reads of a transaction do not see what the transaction has written',
     file: 'src/kv/draft.ts',
-    find: 'return change === undefined ? this.#under.get(key) : change.value;',
-    replace: 'return this.#under.get(key);',
+    find: '    const change = findIn(this.#changes, key);\n    if (change !== null) return',
+    replace:
+      '    const change = findIn(this.#changes, key);\n    if (change !== null && this.appliedIndex > 0) return',
   },
   {
     name: 'repetition-carried-out',

@@ -1,10 +1,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareBytes } from '../../src/codec/bytes.ts';
-import { type ChangeTree, type Keyed, withItem } from '../../src/kv/change_tree.ts';
-import { DraftStore } from '../../src/kv/draft_store.ts';
+import { type ChangeTree, withItem } from '../../src/kv/change_tree.ts';
+import { Draft } from '../../src/kv/draft.ts';
 import { storeKey } from '../../src/kv/key_space.ts';
 import type { KeyValueIterator, KeyValueStore } from '../../src/kv/key_value_store.ts';
+import { finish } from '../../src/kv/work.ts';
 
 const KEYS = 24;
 const keyOf = (n: number): Uint8Array => storeKey('b', Uint8Array.of(n));
@@ -32,7 +33,7 @@ function entriesOf(iterator: KeyValueIterator): number[][] {
   return entries;
 }
 
-it('reads as a sorted map through drafts over drafts, and an iterator keeps its moment', () => {
+it('reads as a sorted map through drafts over drafts, and an iterator keeps its snapshot', () => {
   const layers = fc.array(fc.array(edit, { maxLength: 30 }), { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(layers, place, place, place, (edits, gte, lt, sought) => {
@@ -40,7 +41,7 @@ it('reads as a sorted map through drafts over drafts, and an iterator keeps its 
       let store = EMPTY_STORE;
       let value = 0;
       for (const layer of edits) {
-        store = new DraftStore(store);
+        store = new Draft(store);
         for (const { type, at, to } of layer) {
           if (type === 'put') store.put(keyOf(at), Uint8Array.of(++value));
           else if (type === 'delete') store.delete(keyOf(at));
@@ -65,11 +66,43 @@ it('reads as a sorted map through drafts over drafts, and an iterator keeps its 
   );
 });
 
-it('keeps its tree shallow in whatever order keys come', () => {
+it('leaves its base, after a commit, as direct writes would', () => {
+  fc.assert(
+    fc.property(fc.array(edit), fc.array(edit), (before, edits) => {
+      const [base, direct] = [new Draft(EMPTY_STORE), new Draft(EMPTY_STORE)];
+      const draft = new Draft(base);
+      const write = (store: Draft, { type, at, to }: (typeof edits)[number]): void => {
+        if (type === 'put') store.put(keyOf(at), Uint8Array.of(to));
+        else if (type === 'delete') store.delete(keyOf(at));
+        else store.deleteRange(keyOf(at), keyOf(to));
+      };
+      for (const one of before) for (const store of [base, direct]) write(store, one);
+      for (const one of edits) for (const store of [draft, direct]) write(store, one);
+      finish(draft.commit());
+      expect(entriesOf(base.iterator())).toEqual(entriesOf(direct.iterator()));
+    }),
+    { numRuns: 1000 },
+  );
+});
+
+it('commits each key once, in the order of its first write', () => {
+  const written: number[] = [];
+  const record = (key: Uint8Array): void => void written.push(key.at(-1) ?? -1);
+  const draft = new Draft({ ...EMPTY_STORE, put: record, delete: record });
+  for (const key of [7, 2, 7, 5, 2]) draft.put(keyOf(key), Uint8Array.of(0));
+  draft.delete(keyOf(7));
+  finish(draft.commit());
+  expect(written).toEqual([7, 2, 5]);
+});
+
+it('keeps its tree shallow for any order of keys', () => {
   const keys = Array.from({ length: 4096 }, (_none, n) => Uint8Array.of(n >> 8, n & 255));
   const inwards = keys.map((_key, n) => keys[n % 2 === 0 ? n / 2 : keys.length - (n + 1) / 2]);
   for (const order of [keys, keys.toSorted((a, b) => compareBytes(b, a)), inwards]) {
-    const tree = order.reduce<ChangeTree<Keyed>>((sofar, key) => withItem(sofar, { key }), null);
+    const tree = order.reduce<ChangeTree>(
+      (built, key) => withItem(built, { key, value: null, sequence: 0 }),
+      null,
+    );
     expect(tree?.height).toBeLessThan(18);
   }
 });
