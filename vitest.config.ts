@@ -1,6 +1,16 @@
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
+/** Their nodes keep two cores busy and must meet default timeouts, so they run alone. */
+const TIMED = ['test/process/{large_values,limits,long_scripts,sick_disk}.test.ts'];
+
+/** Tests that take long, or need more than Node. `npm test` leaves them to `npm run test:all`. */
+const SLOW = [
+  'test/{process,package,deploy,bench}/**/*.test.ts',
+  'test/sim/{mutants,trials,model_check}/**/*.test.ts',
+  'test/sim/{commands,world,campaign,shrink,scenarios,memory,comparison,compile}.test.ts',
+];
+
 const LONG = /small_draw|test\/package\/|clients\.test|sim\/(commands|world|trials\/trials)\./;
 
 /** A long file that starts last leaves the other core idle. */
@@ -14,7 +24,14 @@ class LongFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    include: ['test/**/*.test.ts'],
+    projects: [
+      {
+        extends: true,
+        test: { name: 'quick', include: ['test/**/*.test.ts'], exclude: [...SLOW, ...TIMED] },
+      },
+      { extends: true, test: { name: 'slow', include: SLOW, exclude: TIMED } },
+      { extends: true, test: { name: 'timed', include: TIMED } },
+    ],
     // Two cores are the smallest machine that the whole run must fit.
     maxWorkers: 2,
     sequence: { sequencer: LongFirst },

@@ -1,7 +1,10 @@
 /**
- * `npm test`: everything that checks the project, one step after the other, with a count at the end that adds up all
- * of them: lint, types, build, unit and process tests, simulated seeds. `npm run test:long` (`--long`) does the same with
- * more of each, within about half an hour on two idle cores: see `long.ts`.
+ * Runs the project's checks in turn, and prints their total count last.
+ *
+ * - `npm test`: lint, types, build, the quick tests and a few seeds. It needs Node alone.
+ * - `npm run test:all` (`--all`): also the slow tests listed in `vitest.config.ts`, and more seeds. `--rest` leaves out what `npm test`
+ *   ran.
+ * - `npm run test:long` (`--all --long`): all of it with more runs and seeds, see `long.ts`.
  */
 import { spawn } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -17,16 +20,17 @@ interface Count {
 interface Step {
   readonly name: string;
   readonly args: readonly string[];
-  /** Counts what the step did, from its exit code and what it printed. */
+  /** Counts passes and failures, from the exit code and the output. */
   readonly count: (code: number, output: string) => Count;
 }
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const isLong = process.argv.includes('--long');
-// For all that is started from here.
+// Child processes inherit this.
 if (isLong) process.env.ENVELOPEDB_LONG_TESTS = '1';
-/** Up to two seconds of a core each. */
-const SEEDS = isLong ? 1000 : 40;
+/** A seed takes about two seconds of a core. */
+const QUICK_SEEDS = 10;
+const MORE_SEEDS = isLong ? 1000 : 60;
 const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');
@@ -34,45 +38,31 @@ const built = join(ROOT, 'node_modules/.cache/built');
 cpSync(join(ROOT, 'package.json'), join(built, 'package.json'));
 process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/main.js');
 
-/** Their nodes keep two cores busy and must meet default timeouts, so they run alone. */
-const TIMED = ['large_values', 'limits', 'long_scripts', 'sick_disk'].map(
-  (name) => `test/process/${name}.test.ts`,
-);
-
-const steps: readonly Step[] = [
+const TSC = 'node_modules/typescript/bin/tsc';
+const build: Step = {
+  name: 'build',
+  args: [TSC, '--project', 'tsconfig.build.json', '--outDir', join(built, 'dist')],
+  count: one,
+};
+const quick: readonly Step[] = [
   { name: 'lint', args: ['node_modules/@biomejs/biome/bin/biome', 'check', '.'], count: one },
-  { name: 'types', args: ['node_modules/typescript/bin/tsc', '--noEmit'], count: one },
-  {
-    name: 'build',
-    args: [
-      'node_modules/typescript/bin/tsc',
-      '--project',
-      'tsconfig.build.json',
-      '--outDir',
-      join(built, 'dist'),
-    ],
-    count: one,
-  },
-  vitest(
-    'tests',
-    TIMED.flatMap((file) => ['--exclude', file]),
-  ),
-  vitest('tests of timing', ['--maxWorkers', '1', ...TIMED]),
-  {
-    name: `simulation, ${SEEDS} seeds`,
-    // It takes some 200 seeds to reach every mark.
-    args: [
-      ...process.execArgv,
-      'sim/main.ts',
-      '--seeds',
-      String(SEEDS),
-      ...(isLong ? ['--require-marks'] : []),
-    ],
-    count: seedCount,
-  },
+  { name: 'types', args: [TSC, '--noEmit'], count: one },
+  vitest('quick tests', ['--project', 'quick']),
+  simulation(1, QUICK_SEEDS),
+];
+const rest: readonly Step[] = [
+  vitest('slow tests', ['--project', 'slow']),
+  vitest('tests of timing', ['--project', 'timed', '--maxWorkers', '1']),
+  // About 200 seeds reach every mark.
+  simulation(QUICK_SEEDS + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),
+];
+const steps = [
+  build,
+  ...(process.argv.includes('--rest') ? [] : quick),
+  ...(process.argv.includes('--all') ? rest : []),
 ];
 
-/** Another Node's executable: the same seeds must run the same way there, event by event. */
+/** Another Node's executable: the same seeds must produce the same events there. */
 const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
 
 const total: Count = { passed: 0, failed: 0 };
@@ -82,7 +72,7 @@ for (const step of steps) {
   const stepStartedAt = performance.now();
   const { code, output } = await run(step.args);
   const count = step.count(code, output);
-  // A step that ends badly without naming a failure has failed all the same.
+  // A step that exits with an error has failed, even if it names no failure.
   if (code !== 0 && count.failed === 0) count.failed = 1;
   total.passed += count.passed;
   total.failed += count.failed;
@@ -109,6 +99,22 @@ function vitest(name: string, options: readonly string[]): Step {
     name,
     args: ['node_modules/vitest/vitest.mjs', 'run', ...reporters, ...options],
     count: vitestCount,
+  };
+}
+
+function simulation(first: number, seeds: number, options: readonly string[] = []): Step {
+  return {
+    name: `simulation, ${seeds} seeds`,
+    args: [
+      ...process.execArgv,
+      'sim/main.ts',
+      '--first',
+      String(first),
+      '--seeds',
+      String(seeds),
+      ...options,
+    ],
+    count: seedCount,
   };
 }
 
@@ -145,7 +151,7 @@ function vitestCount(): Count {
       numFailedTestSuites: number;
     };
     rmSync(report);
-    // A file that could not even be loaded has no failed tests, but it has failed.
+    // A file that fails to load has no failed tests, but counts as a failure.
     return { passed: numPassedTests, failed: numFailedTests > 0 ? numFailedTests : numFailedTestSuites };
   } catch {
     return { passed: 0, failed: 1 };

@@ -23,7 +23,19 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   similar: ['', 'WITHSCORES', 'WITHATTRIBS', 'COUNT int', 'FILTER .n>1', 'TRUTH', 'NORERANK'],
   scanned: ['', 'MATCH pattern', 'COUNT int', 'TYPE string', 'TYPE vectorset', 'TYPE hash'],
   guard: ['VALUE key = value', 'VALUE key != value', 'REV key > int', 'REV key = int', 'EXISTS key'],
-  rule: ['+@all', '-@write', '-@read', '+get', '-set', '~*', 'resetkeys', '~n*', '%R~a', '-@slow', '+@string'],
+  rule: [
+    '+@all',
+    '-@write',
+    '-@read',
+    '+get',
+    '-set',
+    '~*',
+    'resetkeys',
+    '~n*',
+    '%R~a',
+    '-@slow',
+    '+@string',
+  ],
   category: ['read', 'write', 'string', 'keyspace', 'fast', 'slow', 'admin', 'dangerous', 'connection'],
   verb: ['get', 'set', 'setrange', 'vadd', 'jset', 'copy', 'client', 'txn', 'scan', 'eval', 'nothing'],
   script: [
@@ -48,8 +60,11 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
     ACL SETUSER u on >p rule rule rule; ACL SETUSER u on >p ~* +@all rule; AUTH u p; AUTH u wrong; ACL LIST; ACL GETUSER u;
     ACL WHOAMI; ACL CAT category; COMMAND; COMMAND DOCS; COMMAND COUNT; HELLO 2; HELLO 3; ERRORS CODES; ERRORS PLAIN; ROLE;
     CONSISTENCY STALE; CONSISTENCY LINEARIZABLE; CONSISTENCY; GROUP int; MEMBER LIST; CLUSTER KEYSLOT key; WAIT 0 1; READONLY;
-    CLIENT SETNAME key; CLIENT GETNAME; SCRIPT LOAD script; SESSION OPEN; SESSION CLOSE session; TIME`.split(';'),
-  other: `USE bucket; SELECT 0; SELECT int; WATCH keys; UNWATCH; DISCARD; EXEC; PING; ECHO value; COMMAND INFO verb;
+    CLIENT SETNAME key; CLIENT GETNAME; SCRIPT LOAD script; SESSION OPEN; SESSION CLOSE session; TIME`.split(
+    ';',
+  ),
+  other:
+    `USE bucket; SELECT 0; SELECT int; WATCH keys; UNWATCH; DISCARD; EXEC; PING; ECHO value; COMMAND INFO verb;
     COMMAND DOCS verb; COMMAND GETKEYS point; READ STALE point; READ LEASE scan; FEED int; FEED session LIMIT int; rare; rare;
     rare; rare`.split(';'),
   command: [
@@ -74,7 +89,8 @@ export function drawExchange(random: SimRandom, session: string): string {
       });
   const commands = Array.from({ length: random.pick([1, 1, 2, 5]) }, () => {
     const words = expand('command');
-    if (random.chance(60)) words.splice(random.between(1, words.length), random.below(2), ...expand(random.pick(['', 'value'])));
+    if (random.chance(60))
+      words.splice(random.between(1, words.length), random.below(2), ...expand(random.pick(['', 'value'])));
     return words;
   });
   if (random.chance(100)) commands.splice(0, commands.length, ['MULTI'], ...commands, ['EXEC']);

@@ -30,7 +30,9 @@ for (let seed = 1; exchanges < Number(count); seed++) {
   if (seed % 10 === 0) console.error(`${exchanges} exchanges`);
 }
 for (const [difference, times] of differences) console.log(`${times} times:\n${difference}\n`);
-console.log(`${exchanges} exchanges, ${replyBytes} characters of replies, ${differences.size} distinct differences`);
+console.log(
+  `${exchanges} exchanges, ${replyBytes} characters of replies, ${differences.size} distinct differences`,
+);
 process.exitCode = differences.size === 0 ? 0 : 1;
 
 function compareClusters(seed: number): void {
@@ -73,6 +75,7 @@ function compareLines(theirs: string, ours: string, sent: string): void {
 }
 
 function note(difference: string, example: string): void {
-  if (!differences.has(difference)) console.error(`first difference of its kind: ${JSON.stringify(example.slice(0, 300))}`);
+  if (!differences.has(difference))
+    console.error(`first difference of its kind: ${JSON.stringify(example.slice(0, 300))}`);
   differences.set(difference, (differences.get(difference) ?? 0) + 1);
 }
