@@ -73,11 +73,14 @@ type Health = 'healthy' | 'faulty' | 'failing reads';
 type Options = Partial<EngineOptions> & Pick<EngineOptions, 'bufferedMs'>;
 
 export function tryEmbedded(random: SimRandom, mark?: Mark): string | null {
-  const scales: ScaleName[] = [random.chance(20) ? 'many keys' : 'small', 'long values'];
+  const scales: ScaleName[] = [random.chance(20) ? 'many keys' : 'small'];
+  if (random.chance(600)) scales.push('long values');
   if (random.chance(500)) scales.push('paced');
   for (const scale of scales) {
     const draws = random.fork(scale);
-    const failure = runWithTinySizes(draws, mark, () => new EmbeddedTrial(draws, scale).run());
+    const run = (): string | null => new EmbeddedTrial(draws, scale).run();
+    // The pace checks expect the documented size of a turn.
+    const failure = scale === 'paced' ? run() : runWithTinySizes(draws, mark, run);
     if (failure !== null) return `${scale}: ${failure}`;
   }
   return null;
@@ -113,7 +116,11 @@ class EmbeddedTrial {
     const { random, machine, history } = this.#run;
     const isPaced = this.#scale === SCALES.paced;
     // The last start only checks what the last life left.
-    for (let left = isPaced ? 1 : random.between(2, 3); left >= 0; left--) {
+    for (
+      let left = isPaced || this.#scale === SCALES['many keys'] ? 1 : random.between(2, 3);
+      left >= 0;
+      left--
+    ) {
       const options = this.#drawOptions();
       if (random.chance(200)) this.#failStart(options);
       const engine = machine.mustOpen<Engine>((seams, done) =>

@@ -33,6 +33,8 @@ export class EngineClient {
   readonly #pending = new Set<{ readonly what: string }>();
   /** The number of the last buffered write that was executed. */
   #executed = 0;
+  /** A flush may succeed after the log has failed. It does not cover the writes after this one, which failed too. */
+  #lastCertain = Number.POSITIVE_INFINITY;
 
   constructor(run: EmbeddedRun, engine: Engine) {
     this.run = run;
@@ -208,7 +210,9 @@ export class EngineClient {
         throw new Error(`${what} to a failed or closed store ends with ${code}`);
       if (!outcome.ok) {
         this.#checkError(what, outcome.error);
-        then(mustBeRefused || code === 'CLOSED' ? 'refused' : 'uncertain');
+        const isRefused = mustBeRefused || code === 'CLOSED';
+        if (!isRefused) this.#lastCertain = Math.min(this.#lastCertain, number - 1);
+        then(isRefused ? 'refused' : 'uncertain');
         return;
       }
       if (durability === 'sync') this.#onDurable(number);
@@ -220,7 +224,7 @@ export class EngineClient {
 
   #onDurable(number: number): void {
     const { history, machine, random } = this.run;
-    history.markDurable(number);
+    history.markDurable(Math.min(number, this.#lastCertain));
     machine.isHalted ||= random.chance(this.haltPermille);
   }
 

@@ -103,7 +103,10 @@ export class StoreClient {
   }
 
   releaseSnapshot(): void {
-    this.#snapshots.shift()?.snapshot.release();
+    const held = this.#snapshots.shift();
+    if (held === undefined) return;
+    this.#checkScan('a snapshot before its release', held.snapshot, {}, held.model);
+    held.snapshot.release();
   }
 
   holdIterator(): void {

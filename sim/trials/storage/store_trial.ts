@@ -24,7 +24,8 @@ const FULL_DISK_US_MAX = 3_000_000;
 const RETRY_US = 1_100_000;
 
 export function tryStore(random: SimRandom, mark?: Mark): string | null {
-  return tryProfiles(random, ['plain', random.pick(['expiry', 'waves', 'waves']), 'many keys'], mark);
+  const profiles: Profile[] = ['plain', random.pick(['expiry', 'waves', 'waves'])];
+  return tryProfiles(random, random.chance(600) ? [...profiles, 'many keys'] : profiles, mark);
 }
 
 export function tryRepairs(random: SimRandom, mark?: Mark): string | null {

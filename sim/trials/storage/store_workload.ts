@@ -65,7 +65,12 @@ export class StoreWorkload {
     this.profile = profile;
     this.options = drawOptions(random, profile);
     const keys = random.pick(profile === 'repair' ? [24, 60] : [4, 20, 60]);
-    const numbered = (): string => `k${String(random.below(keys)).padStart(2, '0')}`;
+    // With padding, neighbouring keys share prefixes of very different lengths.
+    const padding = '-'.repeat(random.pick([0, 3, 9, 20]));
+    const numbered = (): string => {
+      const number = random.below(keys);
+      return `k${number >> 3}${padding.slice(number & 4)}${number & 6}${padding}${number & 1}`;
+    };
     this.#newKey = profile === 'many keys' ? random.pick(KEY_SHAPES)(random) : numbered;
     this.#valueBytesMax = profile === 'plain' ? random.pick([4, 60, 400]) : profile === 'many keys' ? 8 : 60;
     this.#writesMax = profile === 'many keys' ? 12 : profile === 'waves' ? 6 : random.pick([2, 6]);
@@ -112,6 +117,9 @@ export class StoreWorkload {
     this.#writtenKeys.push(key);
     if (random.chance(this.profile === 'many keys' ? 3 : 50))
       return { type: 'delete-range', range: { gte: key, lt: this.drawKey() } };
+    // This range covers whole tables.
+    if (this.profile === 'plain' && random.chance(20))
+      return { type: 'delete-range', range: { gte: 'k', lt: 'l' } };
     if (random.chance(this.#deletePermille)) return { type: 'delete', key };
     const value = name.padEnd(random.below(this.#valueBytesMax), '.');
     if (!random.chance(this.#expiringPermille)) return put(key, value);
@@ -127,7 +135,7 @@ function drawOptions(random: SimRandom, profile: Profile): Partial<StoreOptions>
     expiry: profile === 'expiry' || profile === 'waves' ? EXPIRY_RULE : null,
     memtableBytes: 1 << random.between(8, 11),
     blockBytes: 1 << random.between(5, 10),
-    restartInterval: random.pick([1, 2, 16]),
+    restartInterval: random.pick([1, 2, 3, 16]),
     filterBitsPerKey: random.pick([0, 1, 10]),
     immutableMemtablesMax: random.pick([1, 2, 4]),
     compaction: random.pick(['levelled', 'levelled', 'size-tiered']),
