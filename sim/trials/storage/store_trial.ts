@@ -25,7 +25,7 @@ const RETRY_US = 1_100_000;
 
 export function tryStore(random: SimRandom, mark?: Mark): string | null {
   const profiles: Profile[] = ['plain', random.pick(['expiry', 'waves', 'waves'])];
-  return tryProfiles(random, random.chance(600) ? [...profiles, 'many keys'] : profiles, mark);
+  return tryProfiles(random, [...profiles, random.pick(['many keys', 'versions'])], mark);
 }
 
 export function tryRepairs(random: SimRandom, mark?: Mark): string | null {
@@ -45,7 +45,8 @@ function runLives(random: SimRandom, profile: Profile): string | null {
   const machine = new StoreMachine(random, { poisonViews: random.chance(300) });
   const workload = new StoreWorkload(random, profile);
   const run: StoreRun = { random, machine, workload, history: new WriteHistory(), corrupted: new Set() };
-  const lives = profile === 'many keys' ? 1 : random.between(2, LIVES_MAX);
+  const isShort = profile === 'many keys' || profile === 'versions';
+  const lives = isShort ? 1 : random.between(2, LIVES_MAX);
   for (let life = 0; life < lives; life++) {
     for (let left = random.below(6); left > 0; left--) interruptStart(run);
     const store = machine.openSoundStore(DIRECTORY, workload.options);
@@ -54,7 +55,7 @@ function runLives(random: SimRandom, profile: Profile): string | null {
     runRounds(client);
     endLife(client);
   }
-  if (profile !== 'many keys' && random.chance(400)) runWithCorruptFile(run);
+  if (!isShort && random.chance(400)) runWithCorruptFile(run);
   return machine.failure;
 }
 
@@ -83,13 +84,14 @@ function runRounds(client: StoreClient): void {
       if (random.chance(100)) client.abandonEntry();
       if (random.chance(500)) client.holdIterator();
       // A held snapshot stops compactions from dropping expired values.
-      if (random.chance(profile === 'waves' ? 50 : 300)) client.holdSnapshot();
+      if (random.chance(profile === 'waves' ? 50 : profile === 'versions' ? 900 : 300)) client.holdSnapshot();
       if (random.chance(250)) client.releaseSnapshot();
       if (random.chance(profile === 'waves' || profile === 'repair' ? 700 : 150)) store.flush(() => {});
       if (random.chance(80)) store.merge(() => {});
       if (random.chance(50)) machine.disk.fullFor(random.below(FULL_DISK_US_MAX), random.below(4000));
       client.read();
     });
+    if (profile === 'versions' && left % 3 === 1) machine.guarded(() => store.merge(() => {}));
     machine.pass(random.below(random.pick([2, 6, 20]) * SYNC_US.max));
     machine.guarded(() => {
       client.write(random.below(3));

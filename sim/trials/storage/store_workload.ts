@@ -10,9 +10,10 @@ import { bytesOf, type Change, type KeyRange, NEVER, put, textOf } from './order
  * - `expiry`: some values expire.
  * - `waves`: rounds of lasting values alternate with rounds of short-lived ones, each flushed to a table of its own.
  * - `many keys`: hundreds of keys in one memtable, whose search index only starts at a few dozen.
+ * - `versions`: snapshots keep many versions of each key in one block.
  * - `repair`: tables are corrupted and repaired.
  */
-export type Profile = 'plain' | 'expiry' | 'waves' | 'many keys' | 'repair';
+export type Profile = 'plain' | 'expiry' | 'waves' | 'many keys' | 'versions' | 'repair';
 
 /** Entries store the time under this key, which sorts after the keys that expire. */
 export const TIME_KEY = 'time';
@@ -64,15 +65,16 @@ export class StoreWorkload {
     this.#random = random;
     this.profile = profile;
     this.options = drawOptions(random, profile);
-    const keys = random.pick(profile === 'repair' ? [24, 60] : [4, 20, 60]);
+    const keys = random.pick(profile === 'repair' ? [24, 60] : profile === 'versions' ? [12] : [4, 20, 60]);
     // With padding, neighbouring keys share prefixes of very different lengths.
-    const padding = '-'.repeat(random.pick([0, 3, 9, 20]));
+    const padding = '-'.repeat(random.pick(profile === 'versions' ? [9] : [0, 3, 9, 20]));
     const numbered = (): string => {
       const number = random.below(keys);
       return `k${number >> 3}${padding.slice(number & 4)}${number & 6}${padding}${number & 1}`;
     };
     this.#newKey = profile === 'many keys' ? random.pick(KEY_SHAPES)(random) : numbered;
-    this.#valueBytesMax = profile === 'plain' ? random.pick([4, 60, 400]) : profile === 'many keys' ? 8 : 60;
+    const isDense = profile === 'many keys' || profile === 'versions';
+    this.#valueBytesMax = profile === 'plain' ? random.pick([4, 60, 400]) : isDense ? 8 : 60;
     this.#writesMax = profile === 'many keys' ? 12 : profile === 'waves' ? 6 : random.pick([2, 6]);
     this.#deletePermille = profile === 'waves' ? 200 : random.pick([200, 200, 500]);
     this.#ttlMsMax = random.pick(profile === 'waves' ? [10, 30] : [25, 100, 200]);
@@ -163,6 +165,14 @@ function drawOptions(random: SimRandom, profile: Profile): Partial<StoreOptions>
         memtableBytes: 1 << random.between(14, 16),
         tableBytes: 1 << 12,
         levelBytes: 1 << 14,
+      };
+    case 'versions':
+      return {
+        ...options,
+        memtableBytes: 1 << 13,
+        blockBytes: 1 << 10,
+        tableBytes: 1 << 12,
+        restartInterval: random.between(2, 3),
       };
     case 'repair':
       return { ...options, ...layered, tableBytes: 1 << random.between(8, 10), damagedTables: 'quarantine' };
