@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { type Answer, answerOfResult } from '../../sim/spec/answer.ts';
 import { ReferenceModel } from '../../sim/spec/model.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import '../../src/kinds/index.ts';
 import type { LongRead, PointRead } from '../../src/kv/request.ts';
 import type { Result } from '../../src/kv/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';

@@ -1,6 +1,7 @@
 /** Replicas differ in when they flush, merge, crash and want results. Their stores must not. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import '../../src/kinds/index.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
 import type { Store } from '../../src/lsm/store.ts';

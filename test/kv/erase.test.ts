@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { loadCatalogue } from '../../src/kinds/vector_set/catalogue.ts';
 import { Collection, keysIn } from '../../src/kinds/vector_set/collection.ts';
+import '../../src/kinds/index.ts';
 import { ERASED_SETS_MAX } from '../../src/kv/erase.ts';
 import { expiryRange, Owner, sessionRange, systemKey, userRange } from '../../src/kv/key_space.ts';
 import type { KeyRange } from '../../src/kv/key_value_store.ts';

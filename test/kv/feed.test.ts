@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import '../../src/kinds/index.ts';
 import { type Change, ChangeKind, Journal } from '../../src/kv/journal.ts';
 import type { Result } from '../../src/kv/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';

@@ -2,6 +2,7 @@ import { decode, encode } from '@msgpack/msgpack';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import '../../src/kinds/index.ts';
 import { unpackInSlices } from '../../src/kv/long_payloads.ts';
 import type { Point, Transaction, Write } from '../../src/kv/request.ts';
 import { isWork, SLICE_COST } from '../../src/kv/slices.ts';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import '../../src/kinds/index.ts';
 import type { OnceWrite, Write } from '../../src/kv/request.ts';
 import type { Result } from '../../src/kv/result.ts';
 import { WINDOW } from '../../src/kv/sessions.ts';

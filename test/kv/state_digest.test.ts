@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import '../../src/kinds/index.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../../src/kv/journal.ts';
 import { DIGEST_WINDOWS_MAX, StateDigest } from '../../src/kv/state_digest.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';

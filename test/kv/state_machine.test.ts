@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import '../../src/kinds/index.ts';
 import { isLongRead, type PointWrite, type Read, type Request } from '../../src/kv/request.ts';
 import { decodeRequest, encodeRequest } from '../../src/kv/request_codec.ts';
 import type { Result } from '../../src/kv/result.ts';

@@ -1,6 +1,7 @@
 /** A transaction is applied in one turn on all replicas: how long the values may be that it goes through. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import '../../src/kinds/index.ts';
 import type { Guard, Point, Write } from '../../src/kv/request.ts';
 import type { Result } from '../../src/kv/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';

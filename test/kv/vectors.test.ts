@@ -7,6 +7,7 @@ import { vectorIn } from '../../src/kinds/vector_set/document.ts';
 import { catalogueKey, headerKey, liveRange, nameRange } from '../../src/kinds/vector_set/records.ts';
 import { repairVectorSets } from '../../src/kinds/vector_set/repair.ts';
 import { StoredHistory } from '../../src/kinds/vector_set/stored_history.ts';
+import '../../src/kinds/index.ts';
 import type { Write } from '../../src/kv/request.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { finish } from '../../src/kv/work.ts';
