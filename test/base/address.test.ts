@@ -14,7 +14,7 @@ import {
 
 const address = (host: string, port = 9001): Address => ({ host, port });
 
-/** Why it is refused; empty: it is not. */
+/** The reason for the refusal, or an empty string if the text is accepted. */
 function refusal(text: string): string {
   const parsed = parseAddresses(text);
   return parsed.ok ? '' : parsed.why;
@@ -32,7 +32,7 @@ describe('an address', () => {
     ['[::ffff:10.0.0.1]:9001', address('::ffff:10.0.0.1')],
     ['localhost:1', address('localhost', 1)],
     ['localhost:65535', address('localhost', 65_535)],
-  ])('%j is read', (text, value) => {
+  ])('parses %j', (text, value) => {
     expect(parseAddress(text)).toEqual({ ok: true, value });
   });
 
@@ -55,11 +55,11 @@ describe('an address', () => {
     ['db\u200b-1:9001', 'has the invisible character U+200B'],
     ['db-1：9001', "has '：' (U+FF1A) in the place of ':'"],
     [`${'a'.repeat(254)}:9001`, 'has more than 253 characters'],
-  ])('%j is refused by name, with the cause', (text, why) => {
+  ])('rejects %j with a message that quotes it and gives the cause', (text, why) => {
     expect(refusal(text)).toContain(why);
   });
 
-  it('is shown with the brackets of IPv6, and stored without', () => {
+  it('is displayed with IPv6 brackets, and stored without them', () => {
     expect([formatAddress(address('::1')), storedAddress(address('::1'))]).toEqual([
       '[::1]:9001',
       '::1:9001',
@@ -67,7 +67,7 @@ describe('an address', () => {
     expect([describeStored('::1:9001'), describeStored('db-1:9001')]).toEqual(['[::1]:9001', 'db-1:9001']);
   });
 
-  it('is read again as it was from either form', () => {
+  it('parses back to the same value from both forms', () => {
     const hosts = fc.oneof(fc.ipV4(), fc.ipV6(), fc.domain());
     fc.assert(
       fc.property(hosts, fc.integer({ min: 1, max: 65_535 }), (host, port) => {
@@ -78,7 +78,7 @@ describe('an address', () => {
     );
   });
 
-  it('is the same in another letter case, or with other zeros', () => {
+  it('compares equal regardless of letter case and IPv6 zero padding', () => {
     expect(isSameStored('DB-1:9001', 'db-1:9001')).toBe(true);
     expect(isSameStored('::1:9001', '[0:0::1]:9001')).toBe(true);
     expect(isSameStored('db-1:9001', 'db-1:9002')).toBe(false);
@@ -95,11 +95,11 @@ describe('a list of addresses', () => {
     '\ufeffa:1,\r\nb:2\r\n',
     'a:1\nb:2\n',
     ',a:1,,b:2',
-  ])('%j has two', (text) => {
+  ])('parses two addresses from %j', (text) => {
     expect(parseAddresses(text)).toEqual({ ok: true, value: [address('a', 1), address('b', 2)] });
   });
 
-  it('is refused when it is empty, or holds an address twice', () => {
+  it('is rejected if it is empty or has a duplicate', () => {
     expect(refusal(' , ')).toBe('there is no address in it');
     expect(refusal('a:1,b:2,A:1')).toBe('A:1 is there twice');
     expect(refusal('[::1]:1,b:2,0::1:1')).toBe('[0::1]:1 is there twice');
@@ -107,14 +107,14 @@ describe('a list of addresses', () => {
 });
 
 describe('a host', () => {
-  it('may have the brackets of IPv6', () => {
+  it('may be an IPv6 address in brackets', () => {
     expect(['[::1]', '::1', ' db-1 '].map((text) => parseHost(text))).toEqual(
       ['::1', '::1', 'db-1'].map((value) => ({ ok: true, value })),
     );
     expect(parseHost('db-1:9001')).toMatchObject({ ok: false });
   });
 
-  it('is known as this machine by every name of loopback', () => {
+  it('is recognized as loopback under every loopback name', () => {
     expect(['localhost', 'LOCALHOST', '127.0.0.1', '127.1', '::1', '0:0::1'].map(isLoopback)).not.toContain(
       false,
     );

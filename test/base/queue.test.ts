@@ -4,7 +4,7 @@ import { Queue } from '../../src/base/queue.ts';
 import { runs } from '../long.ts';
 
 describe('the queue', () => {
-  it('gives out what was put in, oldest first, through any mixture of calls', () => {
+  it('returns items oldest first under any sequence of calls', () => {
     const call = fc.oneof(
       { weight: 6, arbitrary: fc.constant('push' as const) },
       { weight: 4, arbitrary: fc.constant('shift' as const) },

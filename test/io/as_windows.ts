@@ -1,12 +1,12 @@
 /**
- * Loaded before a program, makes Node's file system answer as on Windows, as far as libuv's sources (`src/win/fs.c`) and the
- * system calls behind them tell, and `process.platform` say so. Paths stay those of this system.
+ * Preload this module to make Node's file system and `process.platform` behave as on Windows, following libuv's
+ * `src/win/fs.c`. Paths keep this system's form.
  *
- * - A sync wants a file that was opened for writing: `EPERM`; so a directory cannot be synced.
- * - A file that was opened with `UV_FS_O_EXLOCK` is opened by nobody else, and nobody opens so what is open: `EBUSY`.
- * - What is open can be renamed and removed, but nothing takes its name by a rename: `EPERM`. A removed file keeps its name until
- *   it is closed, and cannot be opened by it: `EPERM`.
- * - A directory cannot be renamed while anything in it is open: `EPERM`.
+ * - A sync needs a writable descriptor (`EPERM`), so directories cannot be synced.
+ * - A file opened with `UV_FS_O_EXLOCK` cannot be opened again, and an open file cannot be opened with it (`EBUSY`).
+ * - An open file can be renamed or removed, but not replaced by a rename (`EPERM`). A removed file keeps its name until it
+ *   is closed, but cannot be opened (`EPERM`).
+ * - A directory with open files cannot be renamed (`EPERM`).
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -81,7 +81,6 @@ function unlinkSync(path: string): void {
   for (const file of files) file.isRemoved = true;
 }
 
-/** The same with a callback. */
 function later(call: (...args: never[]) => unknown) {
   return (...args: unknown[]): void => {
     const done = args.pop() as Callback;

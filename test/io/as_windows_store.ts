@@ -1,4 +1,6 @@
-/** Uses an embedded store through most of what it does to files. Argument: an empty directory. Says `done`, or why not. */
+/**
+ * Exercises most file operations of an embedded store in the empty directory given as argument. Prints `done` or the error.
+ */
 import assert from 'node:assert/strict';
 import './as_windows.ts';
 

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BootClock } from '../../src/io/node/boot_clock.ts';
 
-/** A machine that can be put to sleep, and its wall clock be set. */
+/** A fake machine that can be suspended and whose wall clock can be set. */
 class TestMachine {
   awake = 12_345.678;
   wall = Date.UTC(2026, 0);
@@ -30,7 +30,7 @@ class TestMachine {
 }
 
 describe('the monotonic clock on Linux', () => {
-  it('counts the time in which the machine sleeps, and no step of the wall clock', () => {
+  it('counts suspend time and ignores jumps of the wall clock', () => {
     const step = fc.record({
       passMs: fc.double({ min: 1, max: 10_000, noNaN: true }),
       sleepMs: fc.option(fc.integer({ min: 100, max: 100_000_000 })),
@@ -59,7 +59,7 @@ describe('the monotonic clock on Linux', () => {
     );
   });
 
-  it('asks the system only when the wall clock has parted from it', () => {
+  it('reads the uptime only when the wall clock has diverged', () => {
     const machine = new TestMachine();
     const clock = new BootClock(machine.clocks);
     const { looks } = machine;
@@ -76,7 +76,7 @@ describe('the monotonic clock on Linux', () => {
     expect(machine.looks).toBe(looks + 1);
   });
 
-  it('does not take a process that is held up for a machine that sleeps', () => {
+  it('does not mistake a stalled process for a suspended machine', () => {
     const machine = new TestMachine();
     const { clocks } = machine;
     const heldUp = {

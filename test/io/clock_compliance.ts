@@ -1,8 +1,7 @@
 /**
- * What every clock must keep of `src/io/clock.ts`. The real and the simulated clock run the same tests.
+ * The contract of `src/io/clock.ts`. The real and the simulated clock run the same tests.
  *
- * The tests wait for nothing but conditions, so that on a clock of virtual time they take none; on a real one they take
- * the few milliseconds of the timers that they set.
+ * The tests wait only for conditions, so they take no real time on a virtual clock, and a few milliseconds on a real one.
  */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -10,7 +9,7 @@ import type { Clock, Timer } from '../../src/io/clock.ts';
 
 export interface ClockHarness {
   readonly clock: Clock;
-  /** Lets timers and deferred tasks run, and time pass, until `isDone` returns true; rejects when it never does. */
+  /** Runs timers and deferred tasks until `isDone` returns true. Rejects if it never does. */
   settle(isDone: () => boolean): Promise<void>;
   cleanup(): void;
 }
@@ -30,7 +29,6 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
 
     afterEach(() => harness.cleanup());
 
-    /** Lets `delayMs` pass on the clock, and what is due with it. */
     async function pass(delayMs: number): Promise<void> {
       let passed = false;
       clock.after(delayMs, () => {
@@ -51,7 +49,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       }
     });
 
-    it('tells the wall time in milliseconds since 1970', () => {
+    it('gives the wall time in milliseconds since 1970', () => {
       expect(clock.wallMs()).toBeGreaterThan(Date.UTC(2020, 0));
       expect(clock.wallMs()).toBeLessThan(Date.UTC(2200, 0));
     });
@@ -81,7 +79,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       );
     });
 
-    it('fires a timer of no delay, but later', async () => {
+    it('fires a zero-delay timer, but not synchronously', async () => {
       let fired = 0;
       clock.after(0, () => fired++);
       expect(fired).toBe(0);
@@ -90,7 +88,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       expect(fired).toBe(1);
     });
 
-    it('never fires a timer that was cancelled, however often', async () => {
+    it('never fires a cancelled timer, even if it is cancelled twice', async () => {
       let fired = 0;
       const timer = clock.after(1, () => fired++);
       timer.cancel();
@@ -117,7 +115,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       expect(fired).toHaveLength(1);
     });
 
-    it('takes a cancel after the timer has fired, and from inside it', async () => {
+    it('allows cancelling a timer after it has fired, and from its own task', async () => {
       let fired = 0;
       const timer = clock.after(1, () => {
         fired++;
@@ -129,7 +127,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       expect(fired).toBe(1);
     });
 
-    it('does not fire early a timer of weeks or years', async () => {
+    it('does not fire a timer of weeks or years early', async () => {
       const fired: number[] = [];
       const delaysMs = [NEVER_MS, 2 ** 31 - 1, 2 ** 31, 2 ** 31 + 1, 2 ** 32 + 1, 2 ** 40];
       const timers = delaysMs.map((delayMs) => clock.after(delayMs, () => fired.push(delayMs)));
@@ -147,7 +145,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       expect(ran).toEqual(Array.from({ length: 100 }, (_, i) => i));
     });
 
-    it('runs a task that a deferred task defers, behind those that waited already', async () => {
+    it('runs a task deferred by another task after those already queued', async () => {
       const ran: string[] = [];
       clock.later(() => {
         ran.push('first');
@@ -159,7 +157,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       expect(ran).toEqual(['first', 'second', 'added']);
     });
 
-    it('runs deferred tasks before time passes that is worth a timer', async () => {
+    it('runs deferred tasks before a timer of noticeable length', async () => {
       const ran: string[] = [];
       const timer = clock.after(NEVER_MS, () => ran.push('timer'));
       clock.later(() => ran.push('later'));
@@ -176,7 +174,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
         if (!fired && rounds < 10_000_000) clock.later(again);
       };
       clock.later(again);
-      // On a clock of virtual time, which stands still meanwhile, the timer must be due at once.
+      // Virtual time does not advance while tasks run, so the timer must be due at once.
       clock.after(0, () => {
         fired = true;
       });

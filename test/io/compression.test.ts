@@ -6,13 +6,13 @@ import { compressionCompliance } from './compression_compliance.ts';
 for (const compression of [...nodeCompressions, runLength]) compressionCompliance(compression);
 
 describe('the compressions of Node', () => {
-  it('are at least those that every supported version has, each under a number of its own', () => {
+  it('include those of every supported Node version, each with its own id', () => {
     const names = nodeCompressions.map(({ name }) => name);
     expect(names).toEqual(expect.arrayContaining(['deflate', 'brotli']));
     expect(new Set(nodeCompressions.map(({ id }) => id)).size).toBe(names.length);
   });
 
-  it('read what they wrote when they were new', () => {
+  it('still decompress bytes that earlier versions wrote', () => {
     const [deflate, brotli] = nodeCompressions;
     const text = 'abcd'.repeat(6);
     const packed: [typeof deflate, string][] = [

@@ -1,4 +1,4 @@
-/** What every compression must keep to, the real ones and the simulator's. */
+/** The contract of every compression, real or simulated. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Compression } from '../../src/io/compression.ts';
@@ -11,7 +11,7 @@ export function compressionCompliance(compression: Compression): void {
       fc.nat(70_000).map((length) => new Uint8Array(length).fill(7)),
     );
 
-    it('gives back what went in', () => {
+    it('round-trips its input', () => {
       fc.assert(
         fc.property(bytes, (input) => {
           const packed = compression.compress(input).slice();
@@ -22,16 +22,16 @@ export function compressionCompliance(compression: Compression): void {
       );
     });
 
-    it('makes what repeats itself smaller', () => {
+    it('shrinks repetitive input', () => {
       expect(compression.compress(new Uint8Array(4096).fill(46)).length).toBeLessThan(200);
     });
 
-    it('is named by a byte that is not 0', () => {
+    it('has a non-zero id that fits into a byte', () => {
       expect(compression.id).toBeGreaterThanOrEqual(1);
       expect(compression.id).toBeLessThanOrEqual(255);
     });
 
-    it('refuses another length than went in, and never makes more than is asked for', () => {
+    it('rejects a wrong length, and never produces more than was requested', () => {
       fc.assert(
         fc.property(bytes, fc.integer({ min: -3, max: 3 }), (input, off) => {
           const length = Math.max(0, input.length + off);
@@ -41,12 +41,12 @@ export function compressionCompliance(compression: Compression): void {
         }),
         { numRuns: 100 },
       );
-      // What would be a megabyte.
+      // This would decompress to a megabyte.
       const bomb = compression.compress(new Uint8Array(1 << 20)).slice();
       expect(() => compression.decompress(bomb, 100)).toThrow(Error);
     });
 
-    it('answers any bytes with an error or with so many bytes', () => {
+    it('either throws or returns the requested length, for any input', () => {
       fc.assert(
         fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(200), (input, length) => {
           try {

@@ -21,7 +21,7 @@ vi.mock('../../src/io/node/timers.ts', () => import('./global_timers.ts'));
 const MODULE = new URL('../../src/io/node/directory_lock.ts', import.meta.url).href;
 const PROJECT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** In clock ticks since boot; empty where the system does not say. */
+/** The process's start time in clock ticks since boot, or empty without /proc. */
 function startOf(pid: number): string {
   if (process.platform !== 'linux') return '';
   return readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ')[19] ?? '';
@@ -34,7 +34,7 @@ function canFlock(): boolean {
   return answer === 'taken';
 }
 
-/** Root may write everywhere: it becomes somebody else. */
+/** Root can write anywhere, so the test switches to another user. */
 function asReader(directory: string, look: () => void): void {
   chmodSync(directory, 0o555);
   const isRoot = process.geteuid?.() === 0;
@@ -49,7 +49,7 @@ function asReader(directory: string, look: () => void): void {
 
 let aheadMs = 0;
 
-/** A holder looks at its lock from time to time: lets that time pass. */
+/** Waits out the interval at which a holder checks its lock. */
 function passLookInterval(look: () => void): void {
   aheadMs += 1000;
   const later = performance.now() + aheadMs;
@@ -73,13 +73,13 @@ describe("a data directory's lock", () => {
 
   const holder = (): string => readFileSync(`${root}/LOCK`, 'utf8').split(' ')[0] ?? '';
 
-  it('is taken in a free directory, and leaves nothing but itself there', () => {
+  it('is taken in a free directory, and leaves no other files there', () => {
     lockDirectory(root);
     expect(readdirSync(root)).toEqual(['LOCK']);
     expect(holder()).toBe(String(process.pid));
   });
 
-  it('takes one listener of the process, however many directories it holds', () => {
+  it('adds one exit listener, however many directories are locked', () => {
     lockDirectory(root);
     const before = process.listenerCount('exit');
     const locks = Array.from({ length: 20 }, (_none, n) => {
@@ -91,7 +91,7 @@ describe("a data directory's lock", () => {
     expect(readdirSync(`${root}/7`)).toEqual([]);
   });
 
-  it('is refused to a second taker, with the name of the first', () => {
+  it('is refused to a second opener, with an error that names the holder', () => {
     lockDirectory(root);
     expect(() => lockDirectory(root)).toThrow(
       `${root} is in use by process ${process.pid} (see ${root}/LOCK)`,
@@ -99,7 +99,7 @@ describe("a data directory's lock", () => {
     expect(readdirSync(root)).toEqual(['LOCK']);
   });
 
-  it('stays with who took it anew when the directory was removed under its first holder', () => {
+  it('stays with the new holder after the directory was removed under the old one', () => {
     const directory = `${root}/store`;
     mkdirSync(directory);
     const first = lockDirectory(directory);
@@ -122,7 +122,7 @@ describe("a data directory's lock", () => {
   });
 
   it.skipIf(process.platform !== 'linux')(
-    'is taken over when the number of its holder is now another process',
+    "is taken over when the holder's process id has been reused",
     () => {
       writeFileSync(`${root}/LOCK`, `${process.ppid} 1\n`);
       lockDirectory(root);
@@ -131,9 +131,8 @@ describe("a data directory's lock", () => {
   );
 
   it.skipIf(process.platform !== 'linux')(
-    'is taken over from a process that has ended, and whose parent has not asked how',
+    'is taken over from a zombie process',
     async () => {
-      // The parent becomes a program that knows of no child.
       const parent = spawn('sh', ['-c', 'sleep 600 & echo $!; exec sleep 600'], {
         stdio: ['ignore', 'pipe', 'inherit'],
       });
@@ -153,7 +152,7 @@ describe("a data directory's lock", () => {
   );
 
   it.skipIf(process.platform === 'win32')(
-    'is taken over from a thread of this process that was ended, and from none that lives',
+    'is taken over from a terminated thread of this process, but not from a live one',
     async () => {
       const script = `
         import('tsx/esm/api').then(({ register }) => {
@@ -177,14 +176,14 @@ describe("a data directory's lock", () => {
     },
   );
 
-  it('is refused while a living process holds it as earlier versions did, which lock no file', () => {
+  it('is refused while a live process of an earlier version holds it without flock', () => {
     writeFileSync(`${root}/LOCK`, `${process.ppid} ${startOf(process.ppid)}\n`);
     expect(() => lockDirectory(root)).toThrow(`in use by process ${process.ppid} (see`);
     expect(readdirSync(root)).toEqual(['LOCK']);
   });
 
   it.skipIf(process.platform !== 'linux' || !canFlock())(
-    'is refused while a process that cannot be seen from here keeps the file open, as earlier versions did',
+    'is refused while an earlier version in another PID namespace keeps the file open',
     async () => {
       const hidden = spawn(
         'sh',
@@ -206,7 +205,7 @@ describe("a data directory's lock", () => {
     },
   );
 
-  it('says who holds it in the words that earlier versions read', () => {
+  it('names its holder in a form that earlier versions can read', () => {
     lockDirectory(root);
     const [pid, startedAt] = readFileSync(`${root}/LOCK`, 'utf8').trim().split(' ');
     expect([pid, startedAt]).toEqual([String(process.pid), startOf(process.pid)]);
@@ -220,7 +219,7 @@ describe("a data directory's lock", () => {
     expect(() => copy.lockDirectory(root)).toThrow(`in use by process ${process.pid}`);
   });
 
-  it('tells its holder when the file was removed by hand, and another one has taken the directory', () => {
+  it('reports its loss when the file was removed by hand and another process took the directory', () => {
     const first = lockDirectory(root);
     first.assertHeld();
     rmSync(`${root}/LOCK`);
@@ -232,7 +231,7 @@ describe("a data directory's lock", () => {
     expect(holder()).toBe(String(process.pid));
   });
 
-  it('is still held when the whole directory was removed: there is nothing that two could write to', () => {
+  it('is still held after the whole directory was removed', () => {
     mkdirSync(`${root}/store`);
     const lock = lockDirectory(`${root}/store`);
     rmSync(`${root}/store`, { recursive: true });
@@ -245,13 +244,13 @@ describe("a data directory's lock", () => {
     second.release();
   });
 
-  it.each(['', 'garbage', '-1 5', '0 0'])('is taken over when it names nobody: %j', (text) => {
+  it.each(['', 'garbage', '-1 5', '0 0'])('is taken over when the file names no holder: %j', (text) => {
     writeFileSync(`${root}/LOCK`, text);
     lockDirectory(root);
     expect(holder()).toBe(String(process.pid));
   });
 
-  it('goes to one of several that want to take it over at once, and is gone when that one exits', async () => {
+  it('goes to exactly one of several racing processes, and is released when that process exits', async () => {
     writeFileSync(`${root}/LOCK`, '999999999 1\n');
     const script = `
       const { lockDirectory } = await import(${JSON.stringify(MODULE)});
@@ -292,7 +291,7 @@ describe("a data directory's lock", () => {
   });
 
   it.skipIf(process.platform === 'win32' || !canFlock())(
-    'keeps out who may only read the directory, as long as it is held',
+    'keeps out a read-only opener while it is held',
     () => {
       const lock = lockDirectory(root);
       asReader(root, () => expect(() => lockToRead(root)).toThrow(`in use by process ${process.pid}`));
@@ -301,7 +300,7 @@ describe("a data directory's lock", () => {
     },
   );
 
-  it('says so when there is no directory to lock', () => {
+  it('reports a missing directory', () => {
     expect(() => lockDirectory(`${root}/missing`)).toThrow(/ENOENT/);
     mkdirSync(`${root}/missing`);
     lockDirectory(`${root}/missing`);

@@ -5,7 +5,7 @@ import type { Disk } from '../../src/io/disk.ts';
 
 type Done = (error: DiskError | null) => void;
 
-/** Answers a sync when the test says so. */
+/** A fake disk whose syncs complete when the test says so. */
 class Device {
   readonly pending: Done[] = [];
   readonly told: string[] = [];
@@ -25,8 +25,8 @@ class Device {
 
 const EIO = new DiskError('syncDirectory', '/tables', 'EIO', 'the sync has failed');
 
-describe('the sync of names', () => {
-  it('tells each by a sync that was started after it asked', () => {
+describe('a directory sync', () => {
+  it('answers each caller with a sync that started after its request', () => {
     const device = new Device();
     device.ask('a');
     device.ask('b');
@@ -40,7 +40,7 @@ describe('the sync of names', () => {
     expect(device.pending.length).toBe(0);
   });
 
-  it('fails for all who wait when one fails, and for all who come later', () => {
+  it('fails all waiting and all later callers after one failure', () => {
     const device = new Device();
     device.ask('a');
     device.ask('b');
@@ -52,7 +52,7 @@ describe('the sync of names', () => {
     expect(device.told).toEqual(['a EIO', 'b EIO', 'c EIO']);
   });
 
-  it('fails for whoever had made a name when another sync had no space, and for nobody else', () => {
+  it('fails only the callers that had created a file before a sync ran out of space', () => {
     const device = new Device();
     const { names } = device;
     const { losses } = names;
@@ -65,7 +65,7 @@ describe('the sync of names', () => {
     expect(device.told).toEqual(['a ENOSPC', 'b ENOSPC', 'a anew durable']);
   });
 
-  it('lets who is told ask again', () => {
+  it('accepts a new request from inside a callback', () => {
     const device = new Device();
     device.names.sync(() => device.ask('again'));
     device.answer(null);

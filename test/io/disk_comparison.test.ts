@@ -1,6 +1,6 @@
 /**
- * The same random operations on the real disk and on the simulated one, without faults: every answer and every error is
- * the same. `disk_compliance.ts` says what is right; this finds what nobody has thought of saying.
+ * Runs the same random operations on the real and the simulated disk, without faults, and compares all results and errors.
+ * This finds differences that `disk_compliance.ts` does not cover.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import { DiskError } from '../../src/base/errors.ts';
 import type { AppendFile, Disk, ReadFile } from '../../src/io/disk.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 
-/** A directory is never renamed: the seam says nothing of that. */
+/** Directories are never renamed with `rename`, because the seam leaves that undefined. */
 const FILES = ['a', 'b', 'dir/a', 'dir/b', 'missing/a', 'a/b'] as const;
 const NAMES = ['a', 'b', 'dir', 'dir/a', 'dir/b', 'missing/a', 'a/b'] as const;
 
@@ -56,14 +56,14 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   fc.record({ type: fc.constantFrom('sync' as const, 'close' as const, 'measure' as const), handle }),
 );
 
-/** Carries operations out on one disk and writes down what came of each, in words that name no root. */
+/** Executes operations on one disk and records their results, with the root path removed. */
 class Player {
   readonly #disk: Disk;
   readonly #root: string;
   readonly #handles: (AppendFile | ReadFile)[] = [];
-  /** Files that have been opened for appending: each has one that writes to it, as the seam wants it. */
+  /** Files open for appending. The seam allows one writer per file. */
   readonly #written = new Set<string>();
-  /** Lets callbacks come until one has. */
+  /** Runs callbacks until `isDone` returns true. */
   readonly #settle: (isDone: () => boolean) => Promise<void>;
 
   constructor(disk: Disk, root: string, settle: (isDone: () => boolean) => Promise<void>) {
@@ -110,7 +110,7 @@ class Player {
         disk.rename(this.#path(operation.name), this.#path(operation.to));
         return 'renamed';
       case 'link':
-        // Only what no longer changes has two names; what has two names no longer changes.
+        // Only immutable files may be linked, and linked files must not change.
         if (this.#written.has(operation.name)) return 'is being written';
         this.#written.add(operation.name).add(operation.to);
         disk.link(this.#path(operation.name), this.#path(operation.to));

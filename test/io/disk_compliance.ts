@@ -1,9 +1,9 @@
 /**
- * What every disk must keep of `src/io/disk.ts`, as far as it can be seen without a crash. The real and the simulated
- * disk run the same tests.
+ * The contract of `src/io/disk.ts`, as far as it is visible without a crash. The real and the simulated disk run the same
+ * tests.
  *
- * Nothing here waits for time to pass: a harness lets callbacks run until a condition holds. That a callback comes only
- * once is seen by waiting for a later operation of the same kind: what was to come a second time would have come too.
+ * No test waits for time to pass. To show that a callback runs only once, a test waits for a later operation of the same
+ * kind, by which time a second call would have happened.
  */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -12,7 +12,6 @@ import type { AppendFile, Disk, ReadFile } from '../../src/io/disk.ts';
 
 export interface DiskHarness {
   readonly disk: Disk;
-  /** An existing, empty directory for the test alone. */
   readonly root: string;
   /** Lets callbacks run until `isDone` returns true; rejects when it never does. */
   settle(isDone: () => boolean): Promise<void>;
@@ -34,7 +33,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
 
     afterEach(() => harness.cleanup());
 
-    /** Runs an operation with a callback to its end. Checks that the callback does not come from inside the call. */
+    /** Awaits an operation's callback, and checks that it is not called synchronously. */
     async function complete(start: (done: (error: Completion) => void) => void): Promise<Completion> {
       const calls: Completion[] = [];
       start((error) => calls.push(error));
@@ -77,7 +76,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expectDiskError(() => disk.list(`${root}/missing`), 'ENOENT', `${root}/missing`);
       });
 
-      it('knows what exists, files and directories', () => {
+      it('reports which files and directories exist', () => {
         disk.makeDirectory(`${root}/dir`);
         write(`${root}/file`, 1);
         expect(disk.exists(`${root}/dir`)).toBe(true);
@@ -95,7 +94,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(disk.list(`${root}/a/b/c`)).toEqual(['file']);
       });
 
-      it('never creates over a name that is taken', () => {
+      it('refuses to create a file whose name is taken', () => {
         write(`${root}/file`, 1, 2);
         expectDiskError(() => disk.create(`${root}/file`), 'EEXIST', `${root}/file`);
         expect(read(`${root}/file`)).toEqual([1, 2]);
@@ -103,7 +102,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expectDiskError(() => disk.create(`${root}/dir`), 'EEXIST', `${root}/dir`);
       });
 
-      it('refuses to open, create, rename or remove where nothing is', () => {
+      it('refuses to open, create, rename or remove under a missing path', () => {
         const path = `${root}/missing`;
         expectDiskError(() => disk.open(path, 'random'), 'ENOENT', path);
         expectDiskError(() => disk.openAppend(path, 0), 'ENOENT', path);
@@ -119,7 +118,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expectDiskError(() => disk.openAppend(`${root}/dir`, 0), 'EISDIR', `${root}/dir`);
       });
 
-      it('renames, replacing what had the new name', () => {
+      it('renames a file over an existing one', () => {
         write(`${root}/from`, 1);
         write(`${root}/to`, 2, 2);
         disk.rename(`${root}/from`, `${root}/to`);
@@ -139,7 +138,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(read(`${root}/file`)).toEqual([2]);
       });
 
-      it('keeps an open file readable when its name is taken away or given to another', () => {
+      it('keeps an open file readable after it is removed or replaced', () => {
         write(`${root}/removed`, 1);
         write(`${root}/replaced`, 2);
         write(`${root}/new`, 3);
@@ -155,8 +154,8 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
       });
     });
 
-    describe('second names and directories', () => {
-      it('gives a file a second name, under which it stays when the first is gone', () => {
+    describe('hard links and directories', () => {
+      it('links a file, and the link survives removal of the original', () => {
         write(`${root}/file`, 1, 2);
         disk.makeDirectory(`${root}/dir`);
         disk.link(`${root}/file`, `${root}/dir/linked`);
@@ -169,7 +168,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(read(`${root}/file`)).toEqual([3]);
       });
 
-      it('gives no second name that is taken, to nothing, or to a directory', () => {
+      it('refuses to link to a taken name, from a missing file, or from a directory', () => {
         write(`${root}/file`, 1);
         write(`${root}/taken`, 2);
         disk.makeDirectory(`${root}/dir`);
@@ -181,7 +180,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(read(`${root}/taken`)).toEqual([2]);
       });
 
-      it('gives a directory another name, with all that is in it and is open in it', async () => {
+      it('renames a directory with its contents and open files', async () => {
         disk.makeDirectory(`${root}/old/deep`);
         write(`${root}/old/deep/file`, 1);
         const growing = disk.create(`${root}/old/growing`);
@@ -199,7 +198,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(disk.list(`${root}/old`)).toEqual([]);
       });
 
-      it('replaces an empty directory by another, and nothing else', () => {
+      it('renames a directory only over an empty one', () => {
         disk.makeDirectory(`${root}/dir`);
         write(`${root}/dir/file`, 1);
         disk.makeDirectory(`${root}/empty`);
@@ -244,7 +243,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(read(path)).toEqual([1, 2, 3, 4]);
       });
 
-      it('shows every append at once, to its own view and to whoever opens the file', () => {
+      it('makes each append visible at once, through the writer and through new readers', () => {
         const file = disk.create(`${root}/file`);
         for (let n = 1; n <= 5; n++) {
           file.append(Uint8Array.of(n));
@@ -254,7 +253,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('leaves the buffer to the caller', () => {
+      it('lets the caller reuse the buffer', () => {
         const file = disk.create(`${root}/file`);
         const buffer = Uint8Array.of(9, 1, 2, 3, 9);
         file.append(buffer.subarray(1, 4));
@@ -276,7 +275,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('goes on at a position, and keeps what lies behind until it is overwritten', () => {
+      it('appends at a position, and keeps later bytes until they are overwritten', () => {
         write(`${root}/file`, 1, 2, 3, 4, 5);
         const file = disk.openAppend(`${root}/file`, 2);
         expect([file.position, file.size]).toEqual([2, 5]);
@@ -289,7 +288,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(read(`${root}/file`)).toEqual([1, 2, 9, 9, 9, 9]);
       });
 
-      it('goes on at the very end, and at no position outside the file', () => {
+      it('reopens at the end of a file, but not at a position outside it', () => {
         write(`${root}/file`, 1, 2);
         const file = disk.openAppend(`${root}/file`, 2);
         file.append(Uint8Array.of(3));
@@ -300,7 +299,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         }
       });
 
-      it('cuts a file, and moves the position back with it', () => {
+      it('truncates a file, and moves the position back', () => {
         const file = disk.create(`${root}/file`);
         file.append(Uint8Array.of(1, 2, 3, 4, 5));
         file.truncate(2);
@@ -311,7 +310,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(read(`${root}/file`)).toEqual([1, 2, 9]);
       });
 
-      it('extends a file with zeros, also where other bytes were cut off, and leaves the position', () => {
+      it('extends a file with zeros, even over truncated bytes, and keeps the position', () => {
         const file = disk.create(`${root}/file`);
         file.append(Uint8Array.of(1, 2, 3));
         file.truncate(1);
@@ -323,7 +322,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('refuses a size that is none', () => {
+      it('rejects an invalid size', () => {
         const file = disk.create(`${root}/file`);
         file.append(Uint8Array.of(1, 2, 3));
         for (const size of [-1, 0.5, Number.NaN]) {
@@ -333,7 +332,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('holds what a plain array of bytes would, whatever is done to it', () => {
+      it('matches a plain byte array under any sequence of operations', () => {
         const command = fc.oneof(
           { weight: 5, arbitrary: fc.record({ kind: fc.constant('append' as const), n: fc.nat(600) }) },
           { weight: 1, arbitrary: fc.record({ kind: fc.constant('truncate' as const), n: fc.nat(1500) }) },
@@ -377,7 +376,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
     });
 
     describe('reading', () => {
-      it('shows any range of a file, and the size that it had when it was opened', () => {
+      it('reads any range of a file, and reports its size at opening', () => {
         const path = `${root}/file`;
         write(path, 1, 2, 3, 4, 5);
         const file = disk.open(path, 'random');
@@ -388,7 +387,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('does not grow with the file', () => {
+      it('keeps the size at opening when the file grows', () => {
         const growing = disk.create(`${root}/file`);
         growing.append(Uint8Array.of(1, 2));
         const file = disk.open(`${root}/file`, 'random');
@@ -409,7 +408,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('refuses ranges outside the file, of both kinds of file', () => {
+      it('rejects ranges outside the file, for read and append handles', () => {
         const appended = disk.create(`${root}/file`);
         appended.append(Uint8Array.of(1, 2, 3));
         const opened = disk.open(`${root}/file`, 'random');
@@ -430,7 +429,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         }
       });
 
-      it('hands out a file as a whole, if it does at all, as its views show it, and until it is closed', () => {
+      it('exposes the same bytes through mapped as through views, until the file is closed', () => {
         const bytes = Array.from({ length: 1000 }, (_, i) => i % 251);
         write(`${root}/file`, ...bytes);
         const file = disk.open(`${root}/file`, 'random');
@@ -443,7 +442,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(file.mapped).toBe(null);
       });
 
-      it('hands out views that stay right while others are taken, in one turn', () => {
+      it('keeps earlier views valid when more are taken in the same turn', () => {
         write(`${root}/file`, ...Array.from({ length: 100 }, (_, i) => i));
         const file = disk.open(`${root}/file`, 'random');
         const views = Array.from({ length: 90 }, (_, i) => file.view(i, 10));
@@ -451,7 +450,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('opens one file many times, each to be closed by itself', () => {
+      it('opens one file many times, with handles that close independently', () => {
         write(`${root}/file`, 1, 2, 3);
         const files = Array.from({ length: 20 }, () => disk.open(`${root}/file`, 'random'));
         const last = files.pop();
@@ -462,7 +461,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
     });
 
     describe('closing', () => {
-      it('may be repeated, and ends all use', () => {
+      it('is idempotent, and makes the handle unusable', () => {
         const appended = disk.create(`${root}/file`);
         appended.append(Uint8Array.of(1));
         const opened = disk.open(`${root}/file`, 'random');
@@ -476,7 +475,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(read(`${root}/file`)).toEqual([1]);
       });
 
-      it('leaves syncs under way, which still call back', async () => {
+      it('lets running syncs call back', async () => {
         const file = disk.create(`${root}/file`);
         file.append(Uint8Array.of(1));
         const calls: Completion[] = [];
@@ -486,7 +485,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(calls).toEqual([null, null, null]);
       });
 
-      it('does not touch the other files that are opened meanwhile', async () => {
+      it('does not affect files opened in the meantime', async () => {
         // A descriptor closed too early, or twice, would be another file's by now.
         const calls: Completion[] = [];
         for (let i = 0; i < 20; i++) {
@@ -509,7 +508,6 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.append(Uint8Array.of(1, 2, 3));
         const calls: Completion[] = [];
         file.sync((error) => calls.push(error));
-        // Later ones may be done earlier.
         for (let i = 0; i < 3; i++) expect(await sync(file)).toBeNull();
         await harness.settle(() => calls.length > 0);
         for (let i = 0; i < 3; i++) expect(await sync(file)).toBeNull();
@@ -517,7 +515,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('may be started many times over, with appends between, and answers each', async () => {
+      it('answers each of many overlapping syncs with appends in between', async () => {
         const file = disk.create(`${root}/file`);
         const calls: number[] = [];
         for (let i = 0; i < 20; i++) {
@@ -558,7 +556,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         expect(calls).toEqual([null]);
       });
 
-      it('syncs a directory in new ones, in an existing one that is asked for again, and in one with a new name', async () => {
+      it('syncs nested new directories, an existing one, and a renamed one', async () => {
         disk.makeDirectory(`${root}/a/b/c`);
         expect(await syncDirectory(`${root}/a/b/c`)).toBeNull();
         disk.makeDirectory(`${root}/a/b/c`);
@@ -576,7 +574,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
     });
 
     describe('preallocating', () => {
-      it('makes a file of zeros that is appended over from its start', async () => {
+      it('creates a file of zeros that appends overwrite from the start', async () => {
         const bytes = 1024 * 1024 + 4097;
         expect(await preallocate(`${root}/file`, bytes)).toBeNull();
         const file = disk.openAppend(`${root}/file`, 0);

@@ -1,6 +1,6 @@
 /**
- * In the place of `src/io/node/timers.ts`, for tests that move the time of the code under test: it looks up the global
- * functions at each call, and so meets the fakes that a test has put there.
+ * Replaces `src/io/node/timers.ts` in tests that use fake timers. It looks up the global functions on each call, so it sees
+ * the fakes.
  */
 export const setTimeout = (...args: Parameters<typeof globalThis.setTimeout>) =>
   globalThis.setTimeout(...args);

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { NodeNetwork } from '../../src/io/node/network.ts';
 
-it('delivers what a peer sent before it went, although writes to it fail first', async () => {
+it("delivers a closed peer's last bytes, even if writes to that peer fail first", async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const events = new EventTarget();
@@ -23,7 +23,7 @@ it('delivers what a peer sent before it went, although writes to it fail first',
   server.close();
   peer.write('goodbye');
   peer.destroy();
-  // The first is answered with a reset, and the second fails.
+  // The first write provokes a reset, and the second fails.
   connection.write(Uint8Array.of(1));
   connection.write(Uint8Array.of(2));
   await once(events, 'close');

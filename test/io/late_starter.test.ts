@@ -1,10 +1,10 @@
-/** Starters of one directory of which one is held up between two steps, as a busy machine does it. */
+/** Two processes race for a directory's lock, and one stalls between two steps, as on a busy machine. */
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { lockDirectory } from '../../src/io/node/directory_lock.ts';
 import { makeRoot } from './node_harness.ts';
 
-/** Each is called once, before the next lock on a file is asked for. */
+/** Each function runs once, before the next flock call. */
 const pauses: (() => void)[] = [];
 
 vi.mock('../../src/io/node/flock.ts', async (importOriginal) => {
@@ -18,11 +18,11 @@ vi.mock('../../src/io/node/flock.ts', async (importOriginal) => {
   };
 });
 
-/** More than a file system's clock needs to move on. */
+/** Longer than the resolution of file timestamps. */
 const TICK_MS = 20;
 
-describe.skipIf(process.platform === 'win32')('who comes late to a lock that was left behind', () => {
-  it('does not touch the one that has taken its place', () => {
+describe.skipIf(process.platform === 'win32')('a process that is slow to take over an abandoned lock', () => {
+  it('leaves alone the lock that another process has taken meanwhile', () => {
     const { root, cleanup } = makeRoot();
     const path = `${root}/LOCK`;
     writeFileSync(path, '999999999 1 flock gone pid:[1]\n');
@@ -32,10 +32,10 @@ describe.skipIf(process.platform === 'win32')('who comes late to a lock that was
       changedNs = statSync(path, { bigint: true }).ctimeNs;
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, TICK_MS);
     };
-    // The late one locks a file of its own first, and then the one that was left behind, which it has open by now.
+    // The slow process first locks its own draft, then the abandoned file, which it has already opened.
     pauses.push(() => {}, overtake);
     expect(() => lockDirectory(root)).toThrow(`in use by process ${process.pid}`);
-    // A file that is moved, be it there and back, has changed: for a moment the directory was free for a third one.
+    // Moving a file away and back changes its ctime, and would briefly have left the directory unlocked.
     expect(statSync(path, { bigint: true }).ctimeNs).toBe(changedNs);
     expect(readFileSync(path, 'utf8')).toMatch(`${process.pid} `);
     cleanup();

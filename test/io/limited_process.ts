@@ -1,7 +1,4 @@
-/**
- * Runs under a limit on the size of files (`ulimit -f`) and tells, as JSON, what the real disk makes of it.
- * Argument: an empty directory.
- */
+/** Runs under a file size limit (`ulimit -f`), and prints the real disk's results as JSON. Argument: an empty directory. */
 import { statSync } from 'node:fs';
 import { DiskError } from '../../src/base/errors.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';

@@ -1,38 +1,36 @@
 /**
- * What every network must keep of `src/io/network.ts` while nothing breaks. The real and the simulated network run the
- * same tests.
+ * The contract of `src/io/network.ts` in the absence of faults. The real and the simulated network run the same tests.
  *
- * Nothing here waits for time to pass. That something does not happen is seen by a round trip over another connection:
- * what was on its way when it started would have come before it ended.
+ * No test waits for time to pass. To show that something does not happen, a test makes a round trip over another connection,
+ * by which time anything in flight would have arrived.
  */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Connection, ConnectionHandler, Listener, Network } from '../../src/io/network.ts';
 
 export interface NetworkHarness {
-  /** Where the tests listen. */
+  /** The network that the tests listen on. */
   readonly server: Network;
-  /** From where they connect; may be the same. */
+  /** The network that the tests dial from. It may be the same as `server`. */
   readonly client: Network;
   /** The server's host, as both know it. */
   readonly host: string;
-  /** Lets callbacks come until `isDone` returns true; rejects when it never does. */
+  /** Runs callbacks until `isDone` returns true. Rejects if it never does. */
   settle(isDone: () => boolean): Promise<void>;
   cleanup(): void;
 }
 
 const MEBIBYTE = 1024 * 1024;
 
-/** One side of a connection: writes down what it is told, and finds callbacks from inside calls and after the end. */
+/** One side of a connection. Records its callbacks, and flags those that come synchronously or after the close. */
 class Side implements ConnectionHandler {
   readonly events: string[] = [];
-  /** As they were handed over. */
   readonly pieces: Uint8Array[] = [];
   byteCount = 0;
   closes = 0;
   connection: Connection | null = null;
   #inCall = false;
-  /** What was told at the wrong moment. */
+  /** Callbacks that came at a forbidden moment. */
   readonly wrong: string[] = [];
 
   onOpen(): void {
@@ -59,7 +57,7 @@ class Side implements ConnectionHandler {
     this.closes++;
   }
 
-  /** Uses the connection, with an eye on callbacks that come before the call has returned. */
+  /** Calls the connection, and flags callbacks that run before the call returns. */
   use<T>(call: (connection: Connection) => T): T {
     const { connection } = this;
     if (connection === null) throw new Error('there is no connection yet');
@@ -71,7 +69,6 @@ class Side implements ConnectionHandler {
     }
   }
 
-  /** As `use`, for the call that makes the connection. */
   make(call: () => Connection): void {
     this.#inCall = true;
     this.connection = call();
@@ -82,7 +79,7 @@ class Side implements ConnectionHandler {
     return this.closes > 0;
   }
 
-  /** The events, with repeats of data as one. */
+  /** The events so far, with consecutive data events merged. */
   get story(): string {
     return this.events.filter((event, i) => event !== 'data' || this.events[i - 1] !== 'data').join(', ');
   }
@@ -127,7 +124,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
       return side;
     }
 
-    /** Listens on a free port; `accept` gives the side of each connection that comes. */
+    /** Listens on a free port. `accept` creates the handler of each new connection. */
     async function listen(accept: () => Side): Promise<Listener> {
       const errors: Error[] = [];
       const listener = harness.server.listen(
@@ -162,7 +159,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
       return { near, far, listener };
     }
 
-    /** Lets everything arrive that is on its way. */
+    /** Waits until everything in flight has arrived. */
     async function roundTrip(): Promise<void> {
       for (let i = 0; i < 3; i++) {
         const { near, far } = await pair();
@@ -185,7 +182,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(first.port).not.toBe(second.port);
       });
 
-      it('tells of a port that is taken, later and by name', async () => {
+      it('reports a port in use asynchronously, naming the address', async () => {
         const { port } = await listen(newSide);
         const errors: Error[] = [];
         const second = harness.server.listen(
@@ -202,7 +199,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         second.close();
       });
 
-      it('stops accepting when closed, and leaves the connections that it has accepted', async () => {
+      it('stops accepting when closed, and keeps accepted connections open', async () => {
         const { near, far, listener } = await pair();
         const { port } = listener;
         listener.close();
@@ -238,7 +235,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         await harness.settle(() => accepted.connection !== null);
       });
 
-      it('tells each connection from the others', async () => {
+      it('keeps connections separate', async () => {
         const accepted: Side[] = [];
         const { port } = await listen(() => {
           const side = newSide();
@@ -255,7 +252,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
       });
     });
 
-    /** A port that was listened on and is no more. */
+    /** A port whose listener has been closed. */
     async function closedListener(): Promise<{ port: number }> {
       const listener = await listen(newSide);
       const { port } = listener;
@@ -264,13 +261,13 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
     }
 
     describe('connecting', () => {
-      it('says when it is open, and names the other side', async () => {
+      it('reports that the connection is open, and names the peer', async () => {
         const { near, far, listener } = await pair();
         expect(near.connection?.remote).toBe(`${harness.host}:${listener.port}`);
         expect(far.connection?.remote).toMatch(/^.+:\d+$/);
       });
 
-      it('closes with an error, and never opens, where nobody listens', async () => {
+      it('closes with an error, without opening, if nobody listens', async () => {
         const { port } = await closedListener();
         const side = connect(port);
         side.use((connection) => connection.write(Uint8Array.of(1)));
@@ -278,7 +275,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(side.story).toBe('close with an error');
       });
 
-      it('keeps what is written before it is open', async () => {
+      it('buffers writes made before the connection is open', async () => {
         const far = newSide();
         const { port } = await listen(() => far);
         const near = connect(port);
@@ -287,7 +284,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect([...far.bytes()]).toEqual([1, 2, 3]);
       });
 
-      it('sends what is written before it is open even when it is closed at once', async () => {
+      it('sends early writes even if the connection is closed at once', async () => {
         const far = newSide();
         const { port } = await listen(() => far);
         const near = connect(port);
@@ -300,7 +297,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(near.events.at(-1)).toBe('close');
       });
 
-      it('never opens when it is destroyed before', async () => {
+      it('never opens a connection that was destroyed first', async () => {
         const { port } = await listen(newSide);
         const side = connect(port);
         side.use((connection) => connection.destroy());
@@ -332,7 +329,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
             near.use((connection) => connection.close());
             other.use((connection) => connection.close());
             await harness.settle(() => near.isClosed && other.isClosed);
-            // The pieces are looked at only now: had their memory been used again, they would differ.
+            // The pieces are compared only now, to detect reuse of their memory.
             expect(other.bytes().equals(sent)).toBe(true);
             expect(near.bytes().equals(answered)).toBe(true);
           }),
@@ -340,7 +337,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         );
       });
 
-      it('are not lost when the connection is closed right behind them', async () => {
+      it('are not lost when the connection is closed right after the write', async () => {
         const { near, far } = await pair();
         const sent = writeAll(near, new Array(8).fill(MEBIBYTE / 2), 3);
         near.use((connection) => connection.close());
@@ -352,7 +349,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect([near.events.at(-1), far.events.at(-1)]).toEqual(['close', 'close']);
       });
 
-      it('go to whoever handles the connection when they arrive', async () => {
+      it('go to the handler that is set when they arrive', async () => {
         const { near, far } = await pair();
         near.use((connection) => connection.write(Uint8Array.of(1)));
         await harness.settle(() => far.byteCount === 1);
@@ -371,7 +368,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         far.connection = null;
       });
 
-      it('of no length are nothing', async () => {
+      it('are not delivered for an empty write', async () => {
         const { near, far } = await pair();
         expect(near.use((connection) => connection.write(new Uint8Array(0)))).toBe(true);
         near.use((connection) => connection.write(Uint8Array.of(1)));
@@ -384,7 +381,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
     });
 
     describe('back-pressure', () => {
-      it('is felt in write, counted, and over when onDrain comes', async () => {
+      it('makes write return false, shows in bufferedBytes, and ends with onDrain', async () => {
         const { near, far } = await pair();
         const isTaken = near.use((connection) => connection.write(pattern(8 * MEBIBYTE, 0)));
         expect(isTaken).toBe(false);
@@ -395,7 +392,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(near.story).toBe('open, drain');
       });
 
-      it('does not bother who writes little', async () => {
+      it('does not affect small writes', async () => {
         const { near, far } = await pair();
         for (let i = 0; i < 20; i++) {
           expect(near.use((connection) => connection.write(Uint8Array.of(i)))).toBe(true);
@@ -406,7 +403,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(near.connection?.bufferedBytes).toBe(0);
       });
 
-      it('reaches the sender when the receiver pauses, and all arrives when it goes on', async () => {
+      it('reaches the sender when the receiver pauses, and everything arrives after resume', async () => {
         const { near, far } = await pair();
         far.use((connection) => connection.pause());
         far.use((connection) => connection.pause());
@@ -422,7 +419,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(near.story).toBe('open, drain');
       });
 
-      it('stops the delivery from inside onData, at once', async () => {
+      it('stops delivery at once when pause is called inside onData', async () => {
         const { near, far } = await pair();
         const sent = writeAll(near, new Array(10).fill(30_000), 5);
         let pauses = 0;
@@ -441,7 +438,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(far.bytes().equals(sent)).toBe(true);
       });
 
-      it('does not hide the end from a receiver that goes on', async () => {
+      it('still delivers the end of the stream after resume', async () => {
         const { near, far } = await pair();
         far.use((connection) => connection.pause());
         near.use((connection) => connection.write(Uint8Array.of(1)));
@@ -454,7 +451,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
       });
     });
 
-    describe('the end', () => {
+    describe('closing', () => {
       it('of one direction leaves the other one open', async () => {
         const { near, far } = await pair();
         near.use((connection) => connection.close());
@@ -468,7 +465,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(near.events.at(-1)).toBe('close');
       });
 
-      it('comes in order when both sides close at once, and may be asked for again', async () => {
+      it('is clean when both sides close at once, and is idempotent', async () => {
         const { near, far } = await pair();
         for (const side of [near, far, near, far]) side.use((connection) => connection.close());
         await harness.settle(() => near.isClosed && far.isClosed);
@@ -480,7 +477,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect([near.events.at(-1), far.events.at(-1)]).toEqual(['close', 'close']);
       });
 
-      it('makes writes and what else is called do nothing', async () => {
+      it('turns writes and all other calls into no-ops', async () => {
         const { near, far } = await pair();
         near.use((connection) => connection.close());
         near.use((connection) => connection.write(Uint8Array.of(1)));
@@ -498,7 +495,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect([near.byteCount, far.byteCount]).toEqual([0, 0]);
       });
 
-      it('comes at once, without an error, to who destroys, and somehow to the other side', async () => {
+      it('by destroy is immediate and error-free locally, and reaches the peer', async () => {
         const { near, far } = await pair();
         near.use((connection) => connection.destroy());
         near.use((connection) => connection.destroy());
@@ -508,7 +505,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         expect(far.story).toMatch(/^(end|close with an error)$/);
       });
 
-      it('may be made from inside any callback', async () => {
+      it('is allowed inside any callback', async () => {
         const accepted: Side[] = [];
         const { port } = await listen(() => {
           const side = newSide();
@@ -551,7 +548,7 @@ function writeAll(side: Side, sizes: readonly number[], salt: number): Buffer {
   return Buffer.from(all.buffer, all.byteOffset, all.length);
 }
 
-/** Bytes that tell their place: no shift of them looks the same. */
+/** A byte pattern that differs from every shifted copy of itself. */
 function pattern(length: number, salt: number): Uint8Array {
   const bytes = new Uint8Array(length);
   let state = salt + 1;

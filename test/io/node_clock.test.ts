@@ -12,7 +12,7 @@ describe('deferred tasks of Node', () => {
     vi.useRealTimers();
   });
 
-  it('that are added during a drain wait for the next turn, so that sockets and disk get theirs', async () => {
+  it('wait for the next turn if added during a drain, so that I/O is not starved', async () => {
     const clock = new NodeClock();
     const ran: string[] = [];
     clock.later(() => {
@@ -41,7 +41,7 @@ describe('deferred tasks of Node', () => {
     expect(ran).toEqual([1, 2, 3, 4]);
   });
 
-  it('refuses delays that are none', () => {
+  it('rejects invalid delays', () => {
     const clock = new NodeClock();
     for (const delayMs of [-1, Number.NaN, Number.POSITIVE_INFINITY]) {
       expect(() => clock.after(delayMs, () => {})).toThrow('a delay is finite and not negative');

@@ -31,7 +31,7 @@ for (const reads of ['mmap', 'pread', 'auto', 'direct'] as const) {
   });
 }
 
-/** As many calls as koffi takes, each of which sleeps for a moment: the thread pool does nothing else until they end. */
+/** Fills the thread pool with as many sleeping calls as koffi accepts. */
 function fillThreadPool(): { readonly sleep: Sleep; readonly ended: () => number; readonly calls: number } {
   const koffi = createRequire(import.meta.url)('koffi') as KoffiCalls;
   const sleep = koffi.load(null).func('int usleep(uint32)');
@@ -80,7 +80,7 @@ function caught(call: () => unknown): DiskError {
 describe('errors of the real disk', () => {
   const disk = new NodeDisk({ reads: 'auto' });
 
-  it('say the operation, the path and the reason once', () => {
+  it('name the operation, the path and the reason once each', () => {
     const path = `${root}/missing`;
     expect(caught(() => disk.open(path, 'random')).message).toBe(
       `open ${path}: ENOENT: no such file or directory`,
@@ -100,7 +100,7 @@ describe('errors of the real disk', () => {
   });
 
   it.skipIf(process.platform === 'win32')(
-    'come when only a part fits: of an append, with the position unmoved; of a preallocation, with no remains',
+    'leave the position unchanged after a partial append, and no file after a partial preallocation',
     async () => {
       // A limit on the size of files stands in for a full disk: the system writes what fits and then refuses.
       const script = fileURLToPath(new URL('limited_process.ts', import.meta.url));
@@ -114,7 +114,7 @@ describe('errors of the real disk', () => {
       ]);
       const told = JSON.parse(stdout);
       expect(told.append).toMatchObject({ errno: 'EFBIG', position: 100_000 });
-      // The part that fitted is there, and counted.
+      // The part that fitted was written, and counts in the size.
       expect(told.append.size).toBeGreaterThan(500_000);
       expect(told.append.size).toBe(told.append.sizeOnDisk);
       expect(told.preallocate).toEqual({ errno: 'EFBIG', names: ['appended'] });
@@ -137,20 +137,20 @@ describe('syncing a real file', () => {
     return Object.assign(new Error('EIO: i/o error, fdatasync'), { code: 'EIO', syscall: 'fdatasync' });
   }
 
-  it('keeps one sync under way, and lets all that are asked for meanwhile share the next', () => {
+  it('runs one sync at a time, and lets all requests made meanwhile share the next', () => {
     const { file, started } = handSynced();
     const answered: number[] = [];
     for (let i = 0; i < 4; i++) file.sync(() => answered.push(i));
     expect(started).toHaveLength(1);
     started[0]?.(null);
-    // The second began when the first had ended, so it covers what was appended before it was asked for.
+    // The second sync started after the first ended, so it covers the appends made before its request.
     expect([started.length, answered]).toEqual([2, [0]]);
     started[1]?.(null);
     expect([started.length, answered]).toEqual([2, [0, 1, 2, 3]]);
     file.close();
   });
 
-  it('answers a failure to all that wait, and does not ask the device again', () => {
+  it('reports a failure to all waiting callers, and does not retry on the device', () => {
     const { file, started } = handSynced();
     const answers: (DiskError | null)[] = [];
     file.append(Uint8Array.of(1));
@@ -165,7 +165,7 @@ describe('syncing a real file', () => {
     file.close();
   });
 
-  it('remembers a failure: nothing is written or vouched for any more', async () => {
+  it('remembers a failure, and fails all later writes and syncs', async () => {
     const { file, started } = handSynced();
     file.append(Uint8Array.of(1));
     const answers: (DiskError | null)[] = [];
@@ -194,7 +194,7 @@ describe('syncing a real file', () => {
     expect(() => writeSync(fd, 'closed')).toThrow(/EBADF/);
   });
 
-  it('is of the real device when nothing stands in for it', async () => {
+  it('uses the real fdatasync by default', async () => {
     const fd = openSync(`${root}/file`, 'wx+');
     let calls = 0;
     const file = new NodeAppendFile(`${root}/file`, fd, 0, 0, (descriptor, done) => {
@@ -211,19 +211,19 @@ describe('syncing a real file', () => {
   });
 });
 
-// Only Linux tells what is open in a file.
+// Only Linux lists open files under /proc.
 describe.skipIf(process.platform !== 'linux' || !canMap())('removing a file', () => {
   const openPaths = (): string[] =>
     readdirSync('/proc/self/fd').flatMap((fd) => {
       try {
         return readlinkSync(`/proc/self/fd/${fd}`);
       } catch {
-        // The one that the list was read through.
+        // This was the descriptor of the listing itself.
         return [];
       }
     });
 
-  it('takes its name at once, and gives its space up behind the call', async () => {
+  it('removes the name at once, and frees the space after the call', async () => {
     const disk = new NodeDisk({ reads: 'pread' });
     const path = `${root}/file`;
     const file = disk.create(path);
@@ -241,7 +241,7 @@ describe.skipIf(process.platform !== 'linux' || !canMap())('removing a file', ()
     await settle(() => ended() === calls);
   });
 
-  it('keeps few open of many that go at once', async () => {
+  it('keeps only a few files open when many are removed at once', async () => {
     const disk = new NodeDisk({ reads: 'pread' });
     const paths = Array.from({ length: 200 }, (_none, n) => `${root}/${n}`);
     for (const path of paths) disk.create(path).close();
@@ -255,7 +255,7 @@ describe.skipIf(process.platform !== 'linux' || !canMap())('removing a file', ()
     await settle(() => ended() === calls);
   });
 
-  it('leaves nothing open of what it could not remove', async () => {
+  it('leaks no descriptor when a removal fails', async () => {
     const disk = new NodeDisk({ reads: 'pread' });
     disk.makeDirectory(`${root}/directory`);
     expect(caught(() => disk.remove(`${root}/directory`)).operation).toBe('remove');
@@ -267,8 +267,8 @@ describe.skipIf(process.platform !== 'linux' || !canMap())('removing a file', ()
 describe.skipIf(!canMap())('mapping a file', () => {
   const disk = new NodeDisk({ reads: 'mmap' });
 
-  // Only Linux tells of its mappings in a file.
-  it.skipIf(process.platform !== 'linux')('gives all of it back behind a close', async () => {
+  // Only Linux lists mappings under /proc.
+  it.skipIf(process.platform !== 'linux')('unmaps the whole file after a close', async () => {
     const path = `${root}/large`;
     const bytes = 9 * 1024 * 1024 + 5;
     write(path, new Uint8Array(bytes).fill(7));
@@ -288,7 +288,7 @@ describe.skipIf(!canMap())('mapping a file', () => {
   });
 
   it.skipIf(process.platform !== 'linux')(
-    'gives it back also while koffi takes no call for the thread pool',
+    'unmaps even when koffi accepts no more asynchronous calls',
     async () => {
       const path = `${root}/file`;
       write(path, new Uint8Array(3 * 1024 * 1024).fill(7));
@@ -308,7 +308,7 @@ describe.skipIf(!canMap())('mapping a file', () => {
     file.close();
   }
 
-  it('hands out views of one memory, without copying', () => {
+  it('returns views of the same memory, without copying', () => {
     write(`${root}/file`, new Uint8Array(100_000).fill(7));
     const file = disk.open(`${root}/file`, 'random');
     const view = file.view(50_000, 10);
@@ -317,7 +317,7 @@ describe.skipIf(!canMap())('mapping a file', () => {
     file.close();
   });
 
-  it.skipIf(process.platform !== 'linux')('ends when the turn of its close is over, not before', async () => {
+  it.skipIf(process.platform !== 'linux')('keeps the mapping until the turn of the close has ended', async () => {
     const path = `${root}/file`;
     write(path, new Uint8Array(5000).fill(7));
     const isMapped = (): boolean => readFileSync('/proc/self/maps', 'utf8').includes(path);
@@ -332,7 +332,7 @@ describe.skipIf(!canMap())('mapping a file', () => {
     await settle(() => !isMapped());
   });
 
-  it('is not done with what is read in order: there an error of the device is an error of the read', () => {
+  it('is not used for in-order access, where a device error must fail the read', () => {
     write(`${root}/file`, new Uint8Array(5000).fill(7));
     const file = disk.open(`${root}/file`);
     expect(file.mapped).toBe(null);
@@ -340,12 +340,12 @@ describe.skipIf(!canMap())('mapping a file', () => {
     file.close();
   });
 
-  it('is refused where the system refuses, instead of being a mapping of nothing', () => {
+  it('fails if the system refuses, instead of returning an invalid mapping', () => {
     expect(mapFile(-1, 4096)).toMatchObject({ ok: false, errno: 'EBADF' });
     expect(mapFile(-1, 0)).toMatchObject({ ok: false, errno: 'EINVAL' });
   });
 
-  it('gives way to reading for a file of more than 2 GiB', () => {
+  it('falls back to pread for a file over 2 GiB', () => {
     const path = `${root}/large`;
     const bytes = MAPPED_BYTES_MAX + 4096;
     write(path, Uint8Array.of(1, 2, 3));
@@ -362,7 +362,7 @@ describe.skipIf(!canMap())('mapping a file', () => {
 });
 
 describe.skipIf(process.platform !== 'linux')('descriptors', () => {
-  it.each(['auto', 'pread'] as const)('are all given back, reads by %s', async (reads) => {
+  it.each(['auto', 'pread'] as const)('are all closed, with reads by %s', async (reads) => {
     const disk = new NodeDisk({ reads });
     const count = (): number => readdirSync('/proc/self/fd').length;
     const before = count();

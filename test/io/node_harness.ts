@@ -1,11 +1,11 @@
-/** The real seams under the compliance suites: a directory of its own under the system's temporary one, the loopback. */
+/** Sets up the real seams for the compliance suites, with a temporary directory and the loopback interface. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const PATIENCE_MS = 10_000;
 
-/** Lets the event loop turn until `isDone` returns true. The limit is for a defect only: no test needs it to be right. */
+/** Runs the event loop until `isDone` returns true. The time limit only catches bugs, and no passing test depends on it. */
 export async function settle(isDone: () => boolean): Promise<void> {
   const startMs = performance.now();
   while (!isDone()) {

@@ -14,7 +14,7 @@ function logger(lines: string[], options: Partial<NodeLoggerOptions> = {}): Node
   });
 }
 
-describe('the log', () => {
+describe('the logger', () => {
   it('writes an event as time, level, name and fields', () => {
     const lines: string[] = [];
     logger(lines).log('info', 'leader-elected', { node: 1, term: 3, ready: true, peer: null });
@@ -25,7 +25,7 @@ describe('the log', () => {
     ]);
   });
 
-  it('quotes what would not be one word', () => {
+  it('quotes values that are not a single word', () => {
     const lines: string[] = [];
     logger(lines).log('warn', 'odd', {
       space: 'no heartbeat',
@@ -52,7 +52,7 @@ describe('the log', () => {
     ]);
   });
 
-  it('never lets a field pass for the time, the level or the event', () => {
+  it('never lets a field overwrite the time, the level or the event', () => {
     const lines: string[] = [];
     logger(lines, { format: 'json' }).log('info', 'e', { level: 'error', event: 'x', time: 1 });
     expect(JSON.parse(lines[0] ?? '')).toEqual({
@@ -78,7 +78,7 @@ describe('the log', () => {
     expect(lines.map((line) => line.split(' ')[1])).toEqual(written);
   });
 
-  it('keeps an event on one printable line, and what it says, whatever its fields hold', () => {
+  it('keeps an event on one printable line without losing content, whatever its fields hold', () => {
     const value = fc.oneof(
       fc.uint16Array({ maxLength: 10 }).map((units) => String.fromCharCode(...units)),
       fc.string({ unit: fc.constantFrom(' ', '"', '=', '\n', '\\', '\u2028', '\u009b', 'é') }),

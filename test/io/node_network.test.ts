@@ -18,7 +18,7 @@ describeNetwork('TCP', () => {
   return { server: network, client: network, host: HOST, settle, cleanup: () => {} };
 });
 
-/** Counts what it is told. */
+/** Records the callbacks that it receives. */
 class Told implements ConnectionHandler {
   opens = 0;
   bytes = 0;
@@ -39,7 +39,7 @@ class Told implements ConnectionHandler {
   }
 }
 
-describe('a TCP connection with a peer that is not ours', () => {
+describe('a TCP connection to a plain socket', () => {
   const network = new NodeNetwork();
   let server: Server | null = null;
   let peer: Socket | null = null;
@@ -78,7 +78,7 @@ describe('a TCP connection with a peer that is not ours', () => {
     connection.destroy();
   });
 
-  it('tells a reset once, as an error with its code and the address', async () => {
+  it('reports a reset once, as an error with its code and the address', async () => {
     const { connection, told, peer } = await connectToPlain();
     peer.resetAndDestroy();
     await settle(() => told.closes.length > 0);
@@ -113,7 +113,7 @@ describe('a TCP connection with a peer that is not ours', () => {
     expect(told.closes).toEqual([null]);
   });
 
-  it('gives up closing with a peer that takes nothing', async () => {
+  it('drops a peer that reads nothing during a close', async () => {
     const { connection, told } = await connectToPlain();
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     connection.write(new Uint8Array(24 * 1024 * 1024));
@@ -124,7 +124,7 @@ describe('a TCP connection with a peer that is not ours', () => {
     expect(told.closes).toEqual([null]);
   });
 
-  it('gives up closing with a peer that takes everything and never closes', async () => {
+  it('drops a peer that reads everything but never closes', async () => {
     const { connection, told, peer } = await connectToPlain();
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     let ended = false;
@@ -141,9 +141,9 @@ describe('a TCP connection with a peer that is not ours', () => {
     expect(told.closes).toEqual([null]);
   });
 
-  it('takes and drops what arrives while it closes, so that the peer is not reset', async () => {
+  it('discards input while it closes, so that the peer gets no reset', async () => {
     const { connection, told, peer } = await connectToPlain();
-    // Closing comes from the peer's end, not from patience.
+    // With fake timers, only the peer's close can end the connection.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     let failure: Error | null = null;
     peer.on('error', (error) => {
@@ -168,9 +168,9 @@ describe('a TCP connection with a peer that is not ours', () => {
 describe('addresses', () => {
   const network = new NodeNetwork();
 
-  it('that nobody listens on are named', async () => {
+  it('appear in the error when nobody listens', async () => {
     const told = new Told();
-    // Port 1 is nobody's on a machine that runs tests.
+    // Nothing listens on port 1 on a test machine.
     network.connect({ host: HOST, port: 1 }, told);
     await settle(() => told.closes.length > 0);
     const [error] = told.closes as EnvelopeError[];
@@ -178,7 +178,7 @@ describe('addresses', () => {
     expect(error?.message).toContain(`${HOST}:1`);
   });
 
-  it('that are none are told as failures, later', async () => {
+  it('that are invalid fail asynchronously', async () => {
     const told = new Told();
     network.connect({ host: HOST, port: 70_000 }, told).write(Uint8Array.of(1));
     const errors: Error[] = [];
@@ -194,7 +194,7 @@ describe('addresses', () => {
     listener.close();
   });
 
-  it('that are taken are told with what to do', async () => {
+  it('that are in use fail with advice', async () => {
     const errors: EnvelopeError[] = [];
     const onError = (error: Error): number => errors.push(error as EnvelopeError);
     const first = network.listen({ host: HOST, port: 0 }, () => {}, onError);
@@ -211,15 +211,15 @@ describe('addresses', () => {
   });
 });
 
-describe('names', () => {
+describe('host names', () => {
   const NAME = 'db-1';
   const here: LookupAddress = { address: HOST, family: 4 };
-  /** Loopback as well; the tests listen on the other one. */
+  /** A second loopback address, on which the tests do not listen. */
   const nobody: LookupAddress = { address: '127.0.0.2', family: 4 };
   /** An address that no machine has. */
   const elsewhere: LookupAddress = { address: '::2', family: 6 };
 
-  /** What each lookup finds, the last one for good; null: that the name is not known. */
+  /** A fake lookup that returns these results in turn and then repeats the last. Null means an unknown name. */
   function lookupThat(...finds: readonly (readonly LookupAddress[] | null)[]): Lookup {
     let count = 0;
     return (host, _options, done) => {
@@ -245,20 +245,20 @@ describe('names', () => {
     return errors[0]?.message ?? port;
   }
 
-  it('that are not known yet are looked up again until a listener has its address', async () => {
+  it("are looked up again until the listener's name resolves", async () => {
     const lines: string[] = [];
     expect(await listenBy(lookupThat(null, [here]), lines)).toBeGreaterThan(0);
     expect(lines).toEqual(['host-not-found']);
   });
 
-  it('that stand for several addresses are listened on at the first that this machine has', async () => {
+  it('with several addresses are listened on at the first local one', async () => {
     expect(await listenBy(lookupThat([elsewhere, here]))).toBeGreaterThan(0);
     expect(await listenBy(lookupThat([elsewhere]))).toMatch(
       /^cannot listen on db-1:0: \w+: .*choose one that it has, or listen on 0\.0\.0\.0/,
     );
   });
 
-  it('are dialled anew each time, at all their addresses', async () => {
+  it('are resolved on each dial, and all their addresses are tried', async () => {
     const listener = new NodeNetwork().listen(
       { host: HOST, port: 0 },
       (connection) => {
@@ -281,7 +281,7 @@ describe('names', () => {
     listener.close();
   });
 
-  it('are dialled at another of their addresses first each time: somebody else may answer at one', async () => {
+  it('are dialled starting with a different address each time', async () => {
     const answering = (text: string): Server => createServer((socket) => socket.end(text));
     const strangers = answering('somebody').listen(0, nobody.address);
     await settle(() => strangers.address() !== null);

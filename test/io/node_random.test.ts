@@ -16,7 +16,7 @@ describe('the randomness of Node', () => {
     );
   });
 
-  it('refuses bounds that are none', () => {
+  it('rejects invalid bounds', () => {
     const random = new NodeRandom();
     for (const bound of [0, -1, 1.5, 2 ** 32 + 1, Number.NaN]) {
       expect(() => random.below(bound)).toThrow(RangeError);
@@ -27,7 +27,7 @@ describe('the randomness of Node', () => {
     const random = new NodeRandom();
     const counts = new Array<number>(6).fill(0);
     for (let i = 0; i < 60_000; i++) counts[random.below(6)]++;
-    // The standard deviation of each is 91: eight of them is beyond chance.
+    // Each count has a standard deviation of 91, and eight deviations cannot happen by chance.
     for (const count of counts) expect(Math.abs(count - 10_000)).toBeLessThan(730);
   });
 
@@ -41,7 +41,7 @@ describe('the randomness of Node', () => {
     expect(low).toBeLessThan(2300);
   });
 
-  it('differs from one to the next', () => {
+  it('differs between instances', () => {
     const draws = Array.from({ length: 100 }, () => new NodeRandom().below(2 ** 32));
     expect(new Set(draws).size).toBe(100);
   });

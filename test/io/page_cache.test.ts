@@ -7,7 +7,7 @@ import { NodeDisk } from '../../src/io/node/disk.ts';
 import { FRAME_BYTES, PageCache } from '../../src/io/node/page_cache.ts';
 import { makeRoot } from './node_harness.ts';
 
-/** The fewest frames that there can be: 16. */
+/** The minimum budget, which gives 16 frames. */
 const TINY = 1;
 const FRAMES = 16;
 
@@ -33,7 +33,7 @@ function makeFile(name: string, length: number, seed: number): { path: string; b
   return { path, bytes };
 }
 
-/** Whether files here can be read past the system's cache: if not, what is read through it is tried instead. */
+/** Whether O_DIRECT works here. If not, the tests exercise the fallback. */
 function isDirect(disk: NodeDisk): boolean {
   return disk.pageCache?.statistics().fallbacks === 0;
 }
@@ -42,8 +42,8 @@ function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-describe('a cache of pages', () => {
-  it('shows the bytes of files, and each view stays right until the turn ends, whatever is read meanwhile', async () => {
+describe('the page cache', () => {
+  it('returns the right bytes, and keeps each view valid until the turn ends', async () => {
     const lengths = [1, 4096, FRAME_BYTES, 3 * FRAME_BYTES + 17, 40 * FRAME_BYTES + 4097];
     const disk = new NodeDisk({ reads: 'direct', pageCacheBytes: TINY });
     const files = lengths.map((length, at) => {
@@ -71,7 +71,7 @@ describe('a cache of pages', () => {
     for (const { file } of files) file.close();
   });
 
-  it('reads a page once, as long as there is room, and keeps what is read often when much is read once', async () => {
+  it('reads a page only once while there is room, and keeps hot pages through a scan', async () => {
     const { path } = makeFile('file', 100 * FRAME_BYTES, 1);
     const disk = new NodeDisk({ reads: 'direct', pageCacheBytes: TINY });
     const file = disk.open(path, 'random');
@@ -100,7 +100,7 @@ describe('a cache of pages', () => {
     file.close();
   });
 
-  it('reads what is long past itself', () => {
+  it('bypasses the cache for long reads', () => {
     const { path, bytes } = makeFile('file', 50 * FRAME_BYTES + 5, 1);
     const disk = new NodeDisk({ reads: 'direct', pageCacheBytes: TINY });
     const file = disk.open(path, 'random');
@@ -110,7 +110,7 @@ describe('a cache of pages', () => {
     file.close();
   });
 
-  it('takes a file that is opened again for another', () => {
+  it('treats a reopened file as a different file', () => {
     const disk = new NodeDisk({ reads: 'direct', pageCacheBytes: TINY });
     const { path } = makeFile('file', 5000, 1);
     disk.open(path, 'random').close();
@@ -120,7 +120,7 @@ describe('a cache of pages', () => {
     file.close();
   });
 
-  it('tells of a file that has become shorter, and of a failed read, and shows nothing for them afterwards', () => {
+  it('reports a truncated file and a failed read, and caches nothing for them', () => {
     const disk = new NodeDisk({ reads: 'direct', pageCacheBytes: TINY });
     const { path } = makeFile('file', 10 * FRAME_BYTES, 1);
     const file = disk.open(path, 'random');

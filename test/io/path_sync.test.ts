@@ -7,7 +7,7 @@ import { makeRoot, settle } from './node_harness.ts';
 
 type Done = (error: DiskError | null) => void;
 
-/** Answers each sync when the test says so. */
+/** A fake disk whose syncs complete when the test says so. */
 class Device {
   readonly pending: { readonly path: string; readonly done: Done }[] = [];
   readonly told: string[] = [];
@@ -20,7 +20,7 @@ class Device {
     this.sync.sync(path, (error) => this.told.push(`${path} ${error === null ? 'durable' : error.errno}`));
   }
 
-  /** Answers all that is asked for, and returns what it was. */
+  /** Completes all pending syncs, and returns their paths. */
   answerAll(): string[] {
     const answered: string[] = [];
     for (let next = this.pending.shift(); next !== undefined; next = this.pending.shift()) {
@@ -32,7 +32,7 @@ class Device {
 }
 
 describe('the sync of a path', () => {
-  it('covers each directory above once, and then the directory alone', () => {
+  it('syncs each ancestor once, and afterwards only the directory', () => {
     const device = new Device();
     device.ask('/a/b/c');
     expect(device.answerAll()).toEqual(['/a/b/c', '/a/b', '/a', '/']);
@@ -43,7 +43,7 @@ describe('the sync of a path', () => {
     expect(device.told).toEqual(['/a/b/c durable', '/a/b/c durable', '/a/b/d durable']);
   });
 
-  it('begins anew when directories have changed, also while it is under way', () => {
+  it('starts over when directories have changed, even during a sync', () => {
     const device = new Device();
     device.ask('/a');
     device.pending.shift()?.done(null);
@@ -53,7 +53,7 @@ describe('the sync of a path', () => {
     expect(device.answerAll()).toEqual(['/a', '/']);
   });
 
-  it('vouches for no path after a directory above one could not be synced', () => {
+  it("reports no path as durable after an ancestor's sync has failed", () => {
     const device = new Device();
     device.ask('/a/b');
     device.ask('/a/c');
@@ -66,7 +66,7 @@ describe('the sync of a path', () => {
     expect(device.told).toEqual(['/a/b EIO', '/a/c EIO', '/a/d EIO']);
   });
 
-  it('is tried again when there was no descriptor for a directory above', () => {
+  it('is retried after running out of descriptors for an ancestor', () => {
     const device = new Device();
     device.ask('/a/b');
     device.pending.shift()?.done(null);
@@ -76,7 +76,7 @@ describe('the sync of a path', () => {
     expect(device.told).toEqual(['/a/b EMFILE', '/a/b durable']);
   });
 
-  it('fails for good when there was no space for the name of a directory, which nobody makes anew', () => {
+  it("fails permanently when an ancestor's sync runs out of space", () => {
     const device = new Device();
     device.ask('/a/b');
     device.pending.shift()?.done(null);
@@ -99,7 +99,7 @@ vi.mock('node:fs', async (original) => {
 });
 
 describe.skipIf(process.platform !== 'linux')('the real disk', () => {
-  it('syncs a directory, and those above it in the same file system, whoever made them', async () => {
+  it('syncs a directory and its ancestors on the same file system, whoever created them', async () => {
     const { root, cleanup } = makeRoot();
     try {
       mkdirSync(`${root}/made/before`, { recursive: true });

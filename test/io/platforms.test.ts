@@ -1,4 +1,4 @@
-/** What differs on systems on which no tests run: their answers are given at the lowest place that can be reached here. */
+/** Covers platforms that the tests do not run on, by faking their behaviour at the lowest reachable level. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -23,7 +23,7 @@ afterEach(() => {
   cleanup();
 });
 
-describe.skipIf(!canMap())('an engine that takes no foreign memory', () => {
+describe.skipIf(!canMap())('an engine that rejects external memory', () => {
   const readsPlainly = async (): Promise<void> => {
     const { NodeDisk } = await import('../../src/io/node/disk.ts');
     writeFileSync(`${root}/table`, 'bytes');
@@ -33,7 +33,7 @@ describe.skipIf(!canMap())('an engine that takes no foreign memory', () => {
     file.close();
   };
 
-  it('has files read when it is that of Electron, which would end the process', async () => {
+  it('falls back to pread on Electron, where mapping would kill the process', async () => {
     const view = vi.fn();
     vi.doMock('../../src/io/node/koffi.ts', async (original) => {
       const { loadKoffi } = await original<typeof import('../../src/io/node/koffi.ts')>();
@@ -48,7 +48,7 @@ describe.skipIf(!canMap())('an engine that takes no foreign memory', () => {
     expect(view).not.toHaveBeenCalled();
   });
 
-  it('has files read when it says so only at the first one, whose mapping is given back', async () => {
+  it('falls back to pread and unmaps the file if the first mapping is rejected', async () => {
     const view = vi.fn(() => {
       throw new Error('External buffers are not allowed');
     });
@@ -66,7 +66,7 @@ describe.skipIf(!canMap())('an engine that takes no foreign memory', () => {
 
 describe('Windows', () => {
   it.skipIf(process.platform === 'win32')(
-    'lets an embedded store write, merge, be copied and be opened again, once at a time',
+    'lets an embedded store write, merge, be copied and be reopened, by one opener at a time',
     () => {
       const { stdout, stderr } = spawnSync(process.execPath, ['--import', LOADER, STORE, root], {
         encoding: 'utf8',
@@ -76,7 +76,7 @@ describe('Windows', () => {
     60_000,
   );
 
-  it('has paths with backslashes, which become slashes; elsewhere they are part of a name', () => {
+  it('converts backslashes in paths to slashes, unlike other systems', () => {
     expect(withSlashes('C:\\data\\store', '\\')).toBe('C:/data/store');
     expect(withSlashes('\\\\server\\share\\store', '\\')).toBe('//server/share/store');
     expect(withSlashes('/data/a\\b', '/')).toBe('/data/a\\b');

@@ -1,4 +1,4 @@
-/** The simulated seams under the suites that the real ones pass: what holds in the simulator holds outside of it. */
+/** Runs the compliance suites of the real seams against the simulated ones. */
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimDisk } from '../../sim/env/disk.ts';
 import { SimNetwork } from '../../sim/env/network.ts';
@@ -46,7 +46,7 @@ for (const [name, driftPpm] of [
 describeNetwork('the simulated network', () => {
   const scheduler = new Scheduler();
   const random = new SimRandom('network compliance');
-  // Faults that the seam's promises allow on a connection that lasts.
+  // The faults that the seam allows on a connection that does not break.
   const faults = { fragmentPermille: 200, mergePermille: 200, longTailPermille: 10, checkMutation: true };
   const network = new SimNetwork({ scheduler, trace: new Trace(), random, faults });
   return {

@@ -9,7 +9,7 @@ import { days, makeAuthority } from '../process/certificates.ts';
 
 const host = '127.0.0.1';
 
-/** A listener that tells each connection who it is, once that has sent all. */
+/** A listener that replies to each connection with its identity, once the client has finished sending. */
 async function listen(options: Partial<NodeTlsOptions> = {}, name = 'node') {
   const authority = await makeAuthority();
   onTestFinished(authority.remove);
@@ -65,7 +65,7 @@ describe('a listener with TLS', () => {
     await vi.waitFor(() => expect(open.size).toBe(0), 5000);
   });
 
-  it("is not taken for a node with a client's certificate", async () => {
+  it("does not accept a client's certificate as a node's", async () => {
     const { tls, ask } = await listen({}, 'ann');
     expect(await ask(tls.dialling)).toBe('refused');
   });
@@ -104,7 +104,7 @@ describe('a listener with TLS', () => {
     await vi.waitFor(() => expect(addresses).toEqual([host]), 5000);
   });
 
-  it('tells when the first certificate of its chain expires', async () => {
+  it('reports the earliest expiry in its chain', async () => {
     const { authority, tls } = await listen();
     const daysLeft = () => Math.round((tls.expiresAtMs - Date.now()) / 86_400_000);
     tls.renew((await authority.issue('node', days(-1, 30))).tls);
@@ -113,18 +113,18 @@ describe('a listener with TLS', () => {
     expect(daysLeft()).toBe(7);
   });
 
-  it('lets handshakes wait for their turn', async () => {
+  it('queues handshakes beyond the limit', async () => {
     const { tls, ask } = await listen({ handshakesMax: 1 });
     expect(await Promise.all([1, 2, 3, 4].map(() => ask(tls.dialling)))).not.toContain('refused');
   });
 
-  it('frees the place of a client that gives up', async () => {
+  it('frees the handshake slot of a client that disconnects', async () => {
     const { tls, ask } = await listen({ handshakesMax: 1, handshakeMs: 3_600_000 });
     expect(await ask({})).toBe('refused');
     expect(await ask(tls.dialling)).toHaveProperty('isNode', true);
   });
 
-  it('ends a handshake that hangs, and frees its place', async () => {
+  it('times out a stuck handshake, and frees its slot', async () => {
     const { tls, ask, port, events } = await listen({ handshakesMax: 1, handshakeMs: 1500 });
     const hanging = connect(port, host).resume();
     hanging.write(Buffer.from([0x16]));

@@ -5,7 +5,7 @@ const CACHE_BYTES = 4096;
 const RECORD_BYTES = 64;
 const RECORDS = 1000;
 
-/** Writes records, each filled with bytes that follow from its number, and looks at some of them. */
+/** Writes records with contents derived from their numbers, and keeps views of some. */
 function run(isKept: (record: number) => boolean): { kept: [number, Uint8Array][]; buffers: number } {
   const buffer = new BatchBuffer(CACHE_BYTES);
   const kept: [number, Uint8Array][] = [];
@@ -33,13 +33,13 @@ function filling(record: number): number {
   return 1 + (record % 251);
 }
 
-describe('the end of the log in memory', () => {
-  it('is written over where nobody has looked', () => {
-    // What the cache holds, the block at hand, and one to spare.
+describe('the batch buffer', () => {
+  it('reuses blocks that were never viewed', () => {
+    // The cached blocks, the current block and one spare.
     expect(run(() => false).buffers).toBeLessThanOrEqual(CACHE_BYTES / 1024 + 2);
   });
 
-  it('may hold what stands behind the first record that it holds, and nothing while it is empty', () => {
+  it('answers mayHold with true from its first record on, and with false while empty', () => {
     const buffer = new BatchBuffer(CACHE_BYTES);
     expect(buffer.mayHold(1, 0)).toBe(false);
     for (let record = 0; record < RECORDS; record++) {
@@ -61,7 +61,7 @@ describe('the end of the log in memory', () => {
     expect(buffer.mayHold(3, 0)).toBe(true);
   });
 
-  it('keeps what was taken, and all behind it, until it is released', () => {
+  it('keeps a taken batch and everything after it until release', () => {
     const buffer = new BatchBuffer(0);
     const taken: Uint8Array[] = [];
     for (let record = 0; record < RECORDS; record++) {
@@ -74,7 +74,7 @@ describe('the end of the log in memory', () => {
     expect(buffer.mayHold(1, 0)).toBe(true);
   });
 
-  it('stays as it was for whoever holds a view of it', () => {
+  it('never changes bytes that a reader has a view of', () => {
     const { kept, buffers } = run((record) => record % 100 === 7);
     expect(buffers).toBeGreaterThan(CACHE_BYTES / 1024 + 2);
     for (const [record, view] of kept) expect(view.every((byte) => byte === filling(record))).toBe(true);

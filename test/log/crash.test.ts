@@ -4,11 +4,11 @@ import type { Log } from '../../src/log/log.ts';
 import { drawsOf, Machine } from './harness.ts';
 import { type Appended, describeLog, GROUPS, Model, type Step, stepsWithCrashes } from './steps.ts';
 
-/** One life of a log across crashes: what was appended since the last start may survive up to any point. */
+/** A log's history across crashes. A crash may keep any prefix of the entries appended since the last start. */
 class Life {
   readonly #machine: Machine;
   #log: Log;
-  /** What the last start has found, and what was appended since. */
+  /** The entries found at the last start, and those appended since. */
   #base = new Model();
   #appended: Appended[] = [];
   #model = new Model();
@@ -49,7 +49,7 @@ class Life {
     }
   }
 
-  /** A crash now, and another one for every start that is not let through. */
+  /** Crashes now, and again during each start that is interrupted. */
   #restart(how: 'crash' | 'kill', seed: number, openingSteps: number): void {
     const machine = this.#machine;
     const durable = new Map(GROUPS.map((group) => [group, this.#log.group(group).durableIndex]));
@@ -64,7 +64,7 @@ class Life {
     this.#adopt(durable);
   }
 
-  /** Finds the prefix of the appended records that the log now holds, and that nothing reported durable is missing. */
+  /** Finds which prefix of the appended records survived, and checks that it includes every durable one. */
   #adopt(durable: Map<number, number>): void {
     const found = describeLog(this.#log);
     const prefix = this.#base.copy();

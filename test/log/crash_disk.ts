@@ -1,11 +1,10 @@
 /**
- * A disk in memory that can crash, with a clock that stands still between the steps of a test.
+ * An in-memory disk that can crash, with a clock that only the test advances.
  *
- * Each file has a durable image and the writes that no completed sync covers; each name the bindings that no completed
- * directory sync covers. `crash` keeps, loses, zeroes or tears each unsynced sector, and each unsynced name, by itself.
- * `kill` ends the process alone: everything is there, but what was not durable still is not.
- * What a failed sync covered stays visible, and no later sync makes it durable: only writing it again does.
- * Views are overwritten as soon as control is back in the loop, so that whoever keeps one is found out.
+ * Each file has a durable image plus its unsynced writes, and each name its unsynced changes. `crash` keeps, loses, zeroes
+ * or tears each unsynced sector and name independently. `kill` ends only the process, so unsynced data stays visible and
+ * unsynced. Data of a failed sync stays visible too, but becomes durable only if rewritten. Views are overwritten after each
+ * turn, which exposes code that keeps them.
  */
 import { DiskError } from '../../src/base/errors.ts';
 import type { Clock, Timer } from '../../src/io/clock.ts';
@@ -19,7 +18,7 @@ const SECTOR_BYTES = 512;
 interface Write {
   readonly number: number;
   readonly offset: number;
-  /** What was written; null for a change of size to `offset`. */
+  /** The bytes written, or null for a resize to `offset`. */
   readonly bytes: Uint8Array | null;
 }
 
@@ -46,7 +45,7 @@ class Inode {
     }
   }
 
-  /** The sync of these writes has failed: everybody still sees them, and nobody will write them. */
+  /** The sync of these writes has failed. They stay visible, but never reach the device. */
   forget(number: number): void {
     this.writes = this.writes.filter((write) => write.number > number);
   }
@@ -55,7 +54,7 @@ class Inode {
     const versions = [this.durable];
     for (const write of this.writes) versions.push(applyWrite(versions[versions.length - 1], write));
     const size = versions[draw(versions.length)].length;
-    // Blocks that are new to the file may hold zeros; one that is overwritten holds what it held, or what it was to hold.
+    // A newly allocated block may hold zeros. An overwritten block holds either its old or its new contents.
     const zeroed = resized(this.durable, Math.max(size, this.durable.length));
     const mode = draw(4);
     const survivor = new Uint8Array(size);
@@ -78,7 +77,7 @@ class Inode {
 interface Binding {
   readonly number: number;
   readonly inode: Inode | null;
-  /** A sync that covered it has failed: no later one does. */
+  /** True after a failed sync. No later sync makes it durable. */
   isForgotten: boolean;
 }
 
@@ -89,19 +88,18 @@ export class CrashDisk implements Disk {
   #isDead = false;
   readonly #completions: (() => void)[] = [];
   #views: Uint8Array[] = [];
-  /** Operations counted by kind. */
   readonly counts = new Map<Operation, number>();
   viewedBytes = 0;
   readonly #unreadable: { readonly path: string; readonly from: number; readonly to: number }[] = [];
   /** An operation of this kind fails when the count to it reaches zero. */
   readonly #failures = new Map<Operation, { after: number; errno: string }>();
 
-  /** Lets the operation after the next `after` ones of its kind fail, and all later ones. */
+  /** Lets `after` more operations of this kind succeed, then fails all further ones. */
   failFrom(operation: Operation, after: number, errno: string): void {
     this.#failures.set(operation, { after, errno });
   }
 
-  /** Nothing fails any more that `failFrom` has asked for. */
+  /** Cancels all failures set up by `failFrom`. */
   heal(): void {
     this.#failures.clear();
   }
@@ -115,7 +113,7 @@ export class CrashDisk implements Disk {
     return this.counts.get(operation) ?? 0;
   }
 
-  /** Calls back what has completed first; false when nothing is under way. */
+  /** Runs the oldest pending completion. Returns false if there is none. */
   completeNext(): boolean {
     const completion = this.#completions.shift();
     if (completion === undefined) return false;
@@ -129,7 +127,7 @@ export class CrashDisk implements Disk {
     this.#views = [];
   }
 
-  /** The disk as the next start of the machine finds it. This one is dead. */
+  /** Returns the disk as it is after a power cut. This instance becomes unusable. */
   crash(draw: Draw): CrashDisk {
     const next = this.#successor();
     const inodes = new Map<Inode, Inode>();
@@ -143,7 +141,7 @@ export class CrashDisk implements Disk {
     return next;
   }
 
-  /** The disk as the next process finds it. This one is dead. */
+  /** Returns the disk as the next process sees it. This instance becomes unusable. */
   kill(): CrashDisk {
     const next = this.#successor();
     next.#names = this.#names;
@@ -155,7 +153,6 @@ export class CrashDisk implements Disk {
     return [...this.#names.keys()].filter((path) => this.exists(path)).sort();
   }
 
-  /** A copy of what a file holds now. */
   contents(path: string): Uint8Array {
     return this.#find(path, 'contents').current.slice();
   }
@@ -168,7 +165,7 @@ export class CrashDisk implements Disk {
     inode.current = inode.durable;
   }
 
-  /** Lets a byte rot under open files. */
+  /** Flips a bit, even in a file that is open. */
   flipBit(path: string, offset: number): void {
     this.#find(path, 'flipBit').current[offset] ^= 1;
   }
@@ -400,7 +397,7 @@ export class ManualClock implements Clock {
     this.#tasks.push(task);
   }
 
-  /** Ends the turn; false when nothing was waiting for that. */
+  /** Runs one deferred task. Returns false if there is none. */
   runTask(): boolean {
     const task = this.#tasks.shift();
     task?.();

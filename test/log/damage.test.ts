@@ -10,17 +10,17 @@ const SEGMENT_HEADER_BYTES = 32;
 const RECORD_HEADER_BYTES = 40;
 const LENGTH_AT = 12;
 
-/** Where the parts of a log are that damage must not pass unnoticed in, by the format's description alone. */
+/** A part of a log in which damage must be detected. It is located from the format's documentation alone. */
 interface Part {
   readonly path: string;
   /** Where the damage is to be reported. */
   readonly offset: number;
   readonly bytes: number;
-  /** Bytes at the end that carry nothing. */
+  /** Trailing bytes that no checksum covers. */
   readonly paddingBytes: number;
 }
 
-/** The records of each segment, up to the last marker of the last one: nothing attests that itself. */
+/** The records of all segments, except the last marker, which nothing attests. */
 function durableParts(disk: CrashDisk): Part[] {
   const parts: Part[] = [];
   for (const name of disk.list(DIRECTORY)) {
@@ -41,7 +41,7 @@ function durableParts(disk: CrashDisk): Part[] {
   return parts.slice(0, -1);
 }
 
-/** A log after some life, at rest, its last marker written. */
+/** An idle log after the given steps, with its last marker written. */
 function build(steps: readonly Step[], segmentBytes: number): { machine: Machine; model: Model } {
   const machine = new Machine({ segmentBytes, cacheBytes: 0 });
   const model = new Model();
@@ -78,7 +78,7 @@ function expectReported(machine: Machine, part: Part, at: number, bit: number): 
   machine.disk.overwrite(part.path, intact);
 }
 
-describe('a flipped bit in what was durable', () => {
+describe('a flipped bit in durable log bytes', () => {
   it('is reported with the file and the record, wherever it is', () => {
     fc.assert(
       fc.property(

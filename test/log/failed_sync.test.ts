@@ -1,6 +1,6 @@
 /**
- * After a failed sync the system shows what it has dropped to everybody, and the next process's own sync succeeds without
- * writing it. So what the log's next opening rests on is written by that opening, or was durable before.
+ * After a failed sync the page cache still serves the dropped bytes, and the next process's sync succeeds without writing
+ * them. So opening a log must rewrite everything that it relies on, unless that was durable before.
  */
 import { describe, expect, it } from 'vitest';
 import type { Log } from '../../src/log/log.ts';
@@ -21,12 +21,12 @@ function append(machine: Machine, log: Log, index: number, bytes = 100): boolean
   return !hasFailed;
 }
 
-/** Another process on the same machine. */
+/** Restarts the process without a power cut. */
 function restartProcess(machine: Machine): void {
   machine.restart(machine.disk.kill());
 }
 
-/** Nothing is left that is not durable. */
+/** Loses everything that is not durable. */
 function cutPower(machine: Machine): void {
   machine.restart(machine.disk.crash(() => 0));
 }
@@ -39,7 +39,7 @@ function indexes(log: Log): number[] {
     .map(({ index }) => index);
 }
 
-describe('what a failed sync has dropped', () => {
+describe('data dropped by a failed sync', () => {
   it.each([
     ['in the middle of a segment', 64 * 1024, 'sync'],
     ['at the beginning of a segment', 256, 'sync'],
@@ -77,7 +77,7 @@ describe('what a failed sync has dropped', () => {
     expect(indexes(machine.open())).toEqual([1, 2]);
   });
 
-  it('may be the marker of a log that was closed: the log goes on behind it', () => {
+  it('may be the marker of a closed log, and the log continues after it', () => {
     const machine = new Machine();
     let log = machine.open();
     append(machine, log, 1);
@@ -90,7 +90,7 @@ describe('what a failed sync has dropped', () => {
     expect(indexes(machine.open())).toEqual([1, 2]);
   });
 
-  it('may be the zeros over a torn tail, which never comes back to life behind new records', () => {
+  it('may be the zeros over a torn tail, which still never reappears after new records', () => {
     const machine = new Machine();
     const log = machine.open();
     for (let index = 1; index <= 3; index++)
@@ -98,7 +98,7 @@ describe('what a failed sync has dropped', () => {
     log.flush();
     machine.finish();
     restartProcess(machine);
-    // The second record has not come to the disk, the third has.
+    // The third record has reached the disk, but the second has not.
     machine.disk.overwrite(SEGMENT_1, machine.disk.contents(SEGMENT_1).fill(0, 544, 1056));
     machine.disk.failFrom('sync', 0, 'EIO');
     expect(machine.tryOpen().ok).toBe(false);
@@ -118,7 +118,7 @@ describe('what a failed sync has dropped', () => {
   it('may be the removal of a segment, which leaves no gap when the next one is removed', () => {
     const machine = new Machine({ segmentBytes: 256 });
     let log = machine.open();
-    // Each has a segment of its own. The one compacted last stays, as what the next ones follow.
+    // Each entry gets its own segment. The last compacted one stays as the log's base.
     for (let index = 1; index <= 5; index++) append(machine, log, index, 300);
     machine.disk.failFrom('syncDirectory', 0, 'EIO');
     log.group(1).compact(2);

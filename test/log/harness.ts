@@ -1,4 +1,4 @@
-/** What the tests of the log share: a log on a disk and a clock that stand still unless they are told to go on. */
+/** Shared by the log's tests: a log on a disk and clock that advance only when the test steps them. */
 import { expect } from 'vitest';
 import type { Outcome } from '../../src/base/errors.ts';
 import type { LogFields, Logger, LogLevel } from '../../src/io/logger.ts';
@@ -53,12 +53,12 @@ export class Machine implements Logger {
     return this.clock.runTask() || this.disk.completeNext();
   }
 
-  /** Runs until nothing is under way, without letting time pass. */
+  /** Runs until no disk operation or task is pending, without advancing time. */
   finish(): void {
     while (this.step()) {}
   }
 
-  /** Runs until nothing will ever happen by itself. */
+  /** Runs until no event is left, including timers. */
   settle(): void {
     do this.finish();
     while (this.clock.runTimer());

@@ -6,7 +6,7 @@ import { DIRECTORY, describeEntry, dump, entry, Machine } from './harness.ts';
 const SEGMENT_1 = `${DIRECTORY}/000001.log`;
 
 describe('a log', () => {
-  it('gives back what was appended, from memory and after a start', () => {
+  it('returns appended entries, from memory and after a restart', () => {
     const machine = new Machine({ segmentBytes: 4096 });
     const log = machine.open();
     const noop = { index: 1, term: 1, kind: EntryKind.Noop, payload: new Uint8Array(0) };
@@ -25,7 +25,7 @@ describe('a log', () => {
     expect(again.group(7)).toBe(group);
   });
 
-  it('goes on across 2^32 entries, and is opened there', () => {
+  it('appends and reopens across index 2^32', () => {
     const machine = new Machine({ segmentBytes: 4096 });
     const log = machine.open();
     const start = 2 ** 32 - 1100;
@@ -60,7 +60,7 @@ describe('a log', () => {
     expect([...log.group(0).entry(1).payload]).toEqual([1, 2, 3]);
   });
 
-  it('writes many appends as one write with one sync, and what comes meanwhile as the next', () => {
+  it('writes a batch with one write and one sync, and later appends as the next batch', () => {
     const machine = new Machine();
     const log = machine.open();
     machine.finish();
@@ -98,7 +98,7 @@ describe('a log', () => {
     expect(log.group(0).durableIndex).toBe(2);
   });
 
-  it('lets an entry at or below the last index replace the suffix, also after a start', () => {
+  it('replaces the suffix on an append at or below the last index, also after a restart', () => {
     const machine = new Machine();
     const log = machine.open();
     for (let index = 1; index <= 5; index++) log.group(1).append(entry(index, 1));
@@ -113,7 +113,7 @@ describe('a log', () => {
     expect(dump(machine.open(), 1)).toEqual([entry(1, 1), entry(2, 1), entry(3, 2)].map(describeEntry));
   });
 
-  it('does not take a replaced suffix for durable when the sync of the old one completes', () => {
+  it('does not count a new suffix as durable when the sync of the old one completes', () => {
     const machine = new Machine();
     const log = machine.open();
     const group = log.group(0);
@@ -129,7 +129,7 @@ describe('a log', () => {
     expect([group.durableIndex, durable]).toEqual([6, [2, 6]]);
   });
 
-  it('refuses an entry that leaves a gap or an earlier term', () => {
+  it('rejects an entry that leaves a gap or has an earlier term', () => {
     const log = new Machine().open();
     log.group(0).append(entry(1, 5));
     expect(() => log.group(0).append(entry(3, 5))).toThrow('does not continue');
@@ -147,7 +147,7 @@ describe('a log', () => {
     expect(() => group.entries(1, 7, 0)).toThrow('the range is in the log');
   });
 
-  it('reads what has left its memory from the files, in many segments, and keeps no view', () => {
+  it('reads evicted entries from many segments, and keeps no view of a file', () => {
     const machine = new Machine({ segmentBytes: 2048, cacheBytes: 0 });
     const log = machine.open();
     const expected: string[] = [];
@@ -170,7 +170,7 @@ describe('a log', () => {
     expect(dump(machine.open(), 0)).toEqual(expected);
   });
 
-  it('reads neighbours together, no more of them than are asked for, also where other groups stand between', () => {
+  it('reads adjacent entries together, but no more than requested, even with other groups in between', () => {
     const machine = new Machine({ segmentBytes: 1 << 20, cacheBytes: 0 });
     const log = machine.open();
     const expected: string[] = [];
@@ -188,7 +188,7 @@ describe('a log', () => {
       expect(found.map(describeEntry)).toEqual(expected.slice(from - 1, from - 1 + found.length));
       return machine.disk.count('view') - before;
     };
-    // 80 bytes and 56 of the other group's each, and a marker now and then: some 270 kB in pieces of 64 KiB.
+    // Each entry takes 80 bytes plus 56 of the other group. With markers that is about 270 kB, read in pieces of 64 KiB.
     expect(viewsOf(1, 1901, Number.POSITIVE_INFINITY)).toBe(4);
     expect(viewsOf(500, 501, Number.POSITIVE_INFINITY)).toBe(1);
     const bytes = machine.disk.viewedBytes;
@@ -201,13 +201,13 @@ describe('a log', () => {
     expect(machine.disk.count('view') - views).toBe(5);
   });
 
-  it('reads what stands before a place that the disk does not read, and says what stands there', () => {
+  it('reads the entries before an unreadable sector, and names the entry in it', () => {
     const machine = new Machine({ segmentBytes: 1 << 20, cacheBytes: 0 });
     const log = machine.open();
     for (let index = 1; index <= 300; index++) log.group(0).append(entry(index, 1, new Uint8Array(24)));
     log.flush();
     machine.finish();
-    // Records of 64 bytes behind the header of the segment, and a batch that is not in memory any more.
+    // Records of 64 bytes follow the segment header. This large entry evicts them from memory.
     log.group(0).append(entry(301, 1, new Uint8Array(100_000)));
     log.flush();
     machine.finish();
@@ -220,7 +220,7 @@ describe('a log', () => {
     expect(() => group.entries(90, 301, Number.POSITIVE_INFINITY)).toThrow(
       `the record of group 0 index 100 term 1 at offset ${32 + 99 * 64} cannot be read`,
     );
-    // All at once, then ten by themselves, then that one again and again.
+    // One read of everything, then ten single reads, then the retries of the bad one.
     expect(machine.disk.count('view') - views).toBeLessThan(20);
   });
 
@@ -242,7 +242,7 @@ describe('a log', () => {
 });
 
 describe('a marker', () => {
-  it('is left by a log at rest, and only once', () => {
+  it('is written by an idle log, and only once', () => {
     const machine = new Machine();
     const log = machine.open();
     log.group(0).append(entry(1, 1));
@@ -271,8 +271,8 @@ describe('a marker', () => {
   });
 });
 
-describe('a log at rest', () => {
-  it('says so once, when all that was written is durable', () => {
+describe('an idle log', () => {
+  it('calls onRest once, when everything written is durable', () => {
     const machine = new Machine();
     const log = machine.open();
     const group = log.group(0);
@@ -293,7 +293,7 @@ describe('a log at rest', () => {
     expect(rests).toEqual([1, 2]);
   });
 
-  it('is not one that is being written to', () => {
+  it('does not call onRest while writes continue', () => {
     const machine = new Machine();
     const log = machine.open();
     let rests = 0;
@@ -332,7 +332,7 @@ describe('segments', () => {
     expect(machine.disk.list(DIRECTORY)).toEqual(['000001.log', '000002.log']);
   });
 
-  it('go on in a plain file, with a warning, when there is no space to allocate', () => {
+  it('fall back to a plain file, with a warning, when preallocation runs out of space', () => {
     const machine = new Machine({ segmentBytes: 1024 });
     machine.disk.failFrom('preallocate', 0, 'ENOSPC');
     const log = machine.open();
@@ -350,13 +350,13 @@ describe('segments', () => {
     expect(dump(machine.open(), 0)).toEqual(before);
   });
 
-  it('are no cause for a warning when the log fills them faster than they can be allocated', () => {
+  it('cause no warning when the log fills them faster than they can be preallocated', () => {
     const machine = new Machine({ segmentBytes: 1024 });
     const log = machine.open();
     for (let index = 1; index <= 4; index++) {
       log.group(0).append(entry(index, 1, new Uint8Array(2000)));
       log.flush();
-      // The sync; the next file is still being made.
+      // Complete the sync. The next file is still being preallocated.
       machine.disk.completeNext();
       while (machine.clock.runTask()) {}
     }
@@ -368,7 +368,7 @@ describe('segments', () => {
     machine.close(log);
   });
 
-  it('hold nothing durable before their name is', () => {
+  it('count as durable only once their name is', () => {
     const machine = new Machine({ segmentBytes: 128, preallocate: 'never' });
     const log = machine.open();
     log.group(0).append(entry(1, 1, new Uint8Array(200)));
@@ -383,7 +383,7 @@ describe('segments', () => {
   });
 });
 
-describe('a failure of the disk', () => {
+describe('a disk failure', () => {
   it('of a sync is final, reported once, and nothing becomes durable afterwards', () => {
     const machine = new Machine();
     const log = machine.open();
@@ -407,7 +407,7 @@ describe('a failure of the disk', () => {
     expect(failures.length).toBe(1);
   });
 
-  it('of a write is reported when the call is over', () => {
+  it('of a write is reported after the call returns', () => {
     const machine = new Machine({ preallocate: 'never' });
     const log = machine.open();
     const failures: Error[] = [];
@@ -422,7 +422,7 @@ describe('a failure of the disk', () => {
     expect(() => log.flush()).toThrow(DiskError);
   });
 
-  it('makes no call throw before it is reported, and nothing durable', () => {
+  it('makes no call throw before it is reported, and makes nothing durable', () => {
     const machine = new Machine({ preallocate: 'never' });
     const log = machine.open();
     const failures: Error[] = [];
@@ -445,7 +445,7 @@ describe('a failure of the disk', () => {
     'syncDirectory',
     'append',
     'create',
-  ] as const)('of a %s while opening is the outcome', (operation) => {
+  ] as const)('of a %s fails the opening', (operation) => {
     const machine = new Machine({ preallocate: 'never' });
     machine.disk.failFrom(operation, 0, 'EIO');
     expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'DISK', errno: 'EIO' } });
@@ -471,7 +471,7 @@ describe('closing', () => {
       const log = machine.open();
       log.group(0).append(entry(1, 1));
       log.flush();
-      // With time to rest, the log leaves a marker that it does not sync.
+      // An idle log writes a marker without syncing it.
       if (rest === 'some') machine.settle();
       else machine.finish();
       expect(machine.close(log)).toBe(null);
@@ -482,14 +482,14 @@ describe('closing', () => {
     }
   });
 
-  it('may be asked for twice', () => {
+  it('may be requested twice', () => {
     const machine = new Machine();
     const log = machine.open();
     expect(machine.close(log)).toBe(null);
     expect(machine.close(log)).toBe(null);
   });
 
-  it('and starting again adds nothing to an unchanged log', () => {
+  it('and reopening add nothing to an unchanged log', () => {
     const machine = new Machine();
     let log = machine.open();
     log.group(0).append(entry(1, 1));

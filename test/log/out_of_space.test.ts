@@ -1,4 +1,4 @@
-/** A log that lacks space, or descriptors, waits and goes on by itself; what it has acknowledged is there after any crash. */
+/** A log that runs out of space or descriptors waits and recovers by itself. Acknowledged entries survive any crash. */
 import { describe, expect, it } from 'vitest';
 import type { Log } from '../../src/log/log.ts';
 import type { Operation } from './crash_disk.ts';
@@ -27,9 +27,9 @@ const LACKING: readonly [Operation, string, number][] = [
 ];
 
 describe('a log', () => {
-  it.each(LACKING)('whose %s says %s waits, in segments of %i bytes', (operation, errno, segmentBytes) => {
+  it.each(LACKING)('waits and retries when %s fails with %s, with segments of %i bytes', (operation, errno, segmentBytes) => {
     for (const preallocate of ['never', 'ahead'] as const) {
-      // A spare is there already: nothing has to be created.
+      // The spare already exists, so no file is created.
       if (operation === 'create' && preallocate === 'ahead') continue;
       const machine = new Machine({ segmentBytes, preallocate, cacheBytes: 0 });
       const log = machine.open();
@@ -45,7 +45,7 @@ describe('a log', () => {
       append(log, 2);
       machine.finish();
       for (let index = 3; index <= 5; index++) append(log, index);
-      // Some tries in vain.
+      // Let several retries fail.
       for (let tries = 0; tries < 4; tries++) {
         machine.clock.runTimer();
         machine.finish();
@@ -66,7 +66,7 @@ describe('a log', () => {
     }
   });
 
-  it('at rest waits with its marker, and what comes then goes behind it', () => {
+  it('retries an idle marker, and appends later entries after it', () => {
     const machine = new Machine({ preallocate: 'never' });
     const log = machine.open();
     append(log, 1);
@@ -82,7 +82,7 @@ describe('a log', () => {
     expect(machine.open().group(1).lastIndex).toBe(2);
   });
 
-  it('closes without waiting for space, with the error', () => {
+  it('closes with the error instead of waiting for space', () => {
     const machine = new Machine();
     const log = machine.open();
     machine.disk.failFrom('sync', 0, 'ENOSPC');
@@ -91,7 +91,7 @@ describe('a log', () => {
     expect(machine.close(log)).toMatchObject({ errno: 'ENOSPC' });
   });
 
-  it('closes whole when there is space again by then', () => {
+  it('closes cleanly if space is available again by then', () => {
     const machine = new Machine();
     const log = machine.open();
     machine.disk.failFrom('sync', 0, 'ENOSPC');
@@ -103,7 +103,7 @@ describe('a log', () => {
     expect(machine.open().group(1).lastIndex).toBe(1);
   });
 
-  it('removes a segment once more whose removal was told to have found no space', () => {
+  it("repeats a segment's removal whose sync ran out of space", () => {
     const machine = new Machine({ segmentBytes: 256 });
     const log = machine.open();
     for (let index = 1; index <= 5; index++) {

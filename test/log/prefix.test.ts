@@ -1,4 +1,4 @@
-/** The front of the log: entries that nobody needs any more, and logs that go on behind a snapshot. */
+/** Tests the front of the log: compaction, and resets after a raft snapshot. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntryKind } from '../../src/log/entry.ts';
@@ -28,7 +28,7 @@ function held(group: GroupLog): [number, number] {
 }
 
 describe('compaction', () => {
-  it('removes the segments that hold nothing else, and keeps the term before the first entry', () => {
+  it('removes fully compacted segments, and keeps the term before the first entry', () => {
     const machine = new Machine(OPTIONS);
     const log = machine.open();
     append(machine, log, 50);
@@ -41,7 +41,7 @@ describe('compaction', () => {
     expect(log.statistics().bytes).toBeLessThan(bytes / 2);
   });
 
-  it('leaves a log that opens again, and goes on', () => {
+  it('leaves a log that reopens and accepts appends', () => {
     const machine = new Machine(OPTIONS);
     const log = machine.open();
     append(machine, log, 50);
@@ -51,7 +51,7 @@ describe('compaction', () => {
     machine.finish();
     const again = machine.open();
     const [first, last] = held(again.group(GROUP));
-    // Whole segments were removed: some entries before 41 are there again.
+    // Only whole segments were removed, so some entries before 41 reappear.
     expect(first).toBeGreaterThan(30);
     expect(first).toBeLessThanOrEqual(41);
     expect(last).toBe(50);
@@ -59,7 +59,7 @@ describe('compaction', () => {
     expect(held(again.group(GROUP))[1]).toBe(60);
   });
 
-  it('keeps what another group needs', () => {
+  it('keeps segments that another group needs', () => {
     const machine = new Machine(OPTIONS);
     const log = machine.open();
     const other = log.group(2);
@@ -73,7 +73,7 @@ describe('compaction', () => {
     expect(held(machine.open().group(2))).toEqual([1, 1]);
   });
 
-  it('finds the log whole behind entries that were superseded before the segments were removed', () => {
+  it('recovers a complete log when entries were superseded before their segments were removed', () => {
     const machine = new Machine(OPTIONS);
     const log = machine.open();
     const group = log.group(GROUP);
@@ -95,7 +95,7 @@ describe('compaction', () => {
     expect(again.lastTerm).toBe(2);
   });
 
-  it('survives a power loss at any step: the log is whole from some entry at or before the first needed', () => {
+  it('keeps every needed entry through a power cut at any step', () => {
     fc.assert(
       fc.property(fc.integer(), fc.nat(40), fc.integer({ min: 1, max: 60 }), (seed, steps, compacted) => {
         const machine = new Machine(OPTIONS);
@@ -114,7 +114,7 @@ describe('compaction', () => {
 });
 
 describe('a reset', () => {
-  it('voids what is there and goes on behind the snapshot, also after a restart', () => {
+  it('discards all entries and continues after the snapshot, also after a restart', () => {
     const machine = new Machine(OPTIONS);
     const log = machine.open();
     append(machine, log, 10);
@@ -132,7 +132,7 @@ describe('a reset', () => {
     expect(again.firstIndex).toBeLessThanOrEqual(100_011);
   });
 
-  it('is there with the next durable flush, with or without entries behind it', () => {
+  it('becomes durable with the next flush, with or without later entries', () => {
     const machine = new Machine(OPTIONS);
     const log = machine.open();
     append(machine, log, 3);
@@ -144,7 +144,7 @@ describe('a reset', () => {
     expect([again.firstIndex, again.lastIndex, again.lastTerm, again.durableIndex]).toEqual([51, 50, 4, 50]);
   });
 
-  it('tells when nobody has to do it again after a crash', () => {
+  it('reports when it is durable', () => {
     const machine = new Machine(OPTIONS);
     const log = machine.open();
     const group = log.group(GROUP);
@@ -157,7 +157,7 @@ describe('a reset', () => {
     group.reset(60, 4);
     expect(group.durableIndex).toBe(60);
     log.flush();
-    // The batch of the first, which is not the last any more, is durable before that of the second.
+    // The first reset's batch becomes durable before the second's.
     while (told.length === 0) {
       expect(group.isResetDurable).toBe(false);
       expect(machine.step()).toBe(true);

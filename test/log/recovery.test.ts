@@ -7,7 +7,7 @@ import { DIRECTORY, describeEntry, dump, entry, Machine } from './harness.ts';
 
 const SEGMENT_1 = `${DIRECTORY}/000001.log`;
 const SEGMENT_2 = `${DIRECTORY}/000002.log`;
-/** A record of 512 bytes, so that one is a sector's worth. */
+/** Makes a record of 512 bytes, the size of one sector. */
 const PAYLOAD = 472;
 
 function big(index: number, term = 1) {
@@ -31,7 +31,7 @@ function change(machine: Machine, path: string, edit: (bytes: Uint8Array) => voi
   machine.disk.overwrite(path, bytes);
 }
 
-/** As a later version might write it: other bytes, under a right checksum. */
+/** Edits a header and fixes its checksum, as if a newer version had written it. */
 function forgeHeader(bytes: Uint8Array, offset: number, edit: (header: Uint8Array) => void): void {
   const header = bytes.subarray(offset, offset + 36);
   edit(header);
@@ -39,7 +39,7 @@ function forgeHeader(bytes: Uint8Array, offset: number, edit: (header: Uint8Arra
 }
 
 describe('a torn tail', () => {
-  it('is cut silently where nothing attests it, however much behind it is intact', () => {
+  it('is cut silently if nothing attests it, even with intact records after it', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => {
       bytes[600] ^= 1;
@@ -57,7 +57,7 @@ describe('a torn tail', () => {
     ).toBe(true);
   });
 
-  it('never comes back to life behind a new record of the same size', () => {
+  it('never reappears after a new record of the same size', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => bytes.fill(0, 544, 1056).fill(0, 1568));
     let log = machine.open();
@@ -69,7 +69,7 @@ describe('a torn tail', () => {
     expect(log.group(5).lastIndex).toBe(2);
   });
 
-  it('is gone for good before the log takes an entry, so that no crash brings it back', () => {
+  it('is durably erased before the log accepts an entry', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => bytes.fill(0, 544, 1056).fill(0, 1568));
     machine.open();
@@ -94,7 +94,7 @@ describe('a torn tail', () => {
     }
   });
 
-  it('includes a segment that was only begun', () => {
+  it('may include a partly created segment', () => {
     const machine = new Machine({ segmentBytes: 512, preallocate: 'never' });
     const log = machine.open();
     log.group(5).append(big(1));
@@ -122,7 +122,7 @@ describe('a torn tail', () => {
 });
 
 describe('the end of a full segment', () => {
-  it('is durable before the next one is begun, the marker of a log at rest included', () => {
+  it('is durable, including an idle marker, before the next segment begins', () => {
     for (const preallocate of ['ahead', 'never'] as const) {
       const machine = new Machine({ segmentBytes: 512, preallocate });
       const log = machine.open();
@@ -167,7 +167,7 @@ describe('damage', () => {
     });
   });
 
-  it('of the last record is told from a torn tail by the marker that a log at rest leaves', () => {
+  it('of the last record is distinguished from a torn tail by the idle marker', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => {
       bytes[1100] ^= 1;
@@ -175,19 +175,19 @@ describe('damage', () => {
     expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'CORRUPTION', offset: 1056 } });
   });
 
-  it('is a lost write under records that were durable', () => {
+  it('is reported for a lost write of durable records', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => bytes.fill(0, 32, 1568));
     expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'CORRUPTION', offset: 32 } });
   });
 
-  it('is a record in the place of another, although it could stand there', () => {
+  it('is reported for a misdirected record, even one that would fit there', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => bytes.copyWithin(1056, 544, 1056));
     expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'CORRUPTION', offset: 1056 } });
   });
 
-  it('is an index that does not follow, under whatever checksum', () => {
+  it('is reported for an index out of sequence, even with a valid checksum', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) =>
       forgeHeader(bytes, 544, (header) => {
@@ -197,7 +197,7 @@ describe('damage', () => {
     expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'CORRUPTION', offset: 544 } });
   });
 
-  it('is known by the next batch where the log has not been at rest', () => {
+  it('is detected through the next batch if the log was never idle', () => {
     const machine = new Machine();
     const log = machine.open();
     for (let index = 1; index <= 2; index++) {
@@ -212,7 +212,7 @@ describe('damage', () => {
     expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'CORRUPTION', offset: 32 } });
   });
 
-  it('is a missing segment, or one cut short', () => {
+  it('is reported for a missing or truncated segment', () => {
     const machine = new Machine({ segmentBytes: 256 });
     const log = machine.open();
     for (let index = 1; index <= 3; index++) {
@@ -231,7 +231,7 @@ describe('damage', () => {
     expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'CORRUPTION', path: SEGMENT_2 } });
   });
 
-  it('that comes while the log is open is found when the entry is read', () => {
+  it('that occurs while the log is open is found when the entry is read', () => {
     const machine = new Machine({ cacheBytes: 0 });
     const log = machine.open();
     for (let index = 1; index <= 30; index++) {
@@ -249,11 +249,11 @@ describe('damage', () => {
 });
 
 describe('a log that a new leader has replaced from early on', () => {
-  // Of the first leader's four entries the last stands in the second segment, before those that replace them.
+  // The first leader's fourth entry is in the second segment, followed by the entries that replace all four.
   for (const damage of ['refuse', 'name'] as const) {
     for (const from of [1, 2, 3, 4]) {
       for (const compactedTo of [0, 1, 2, 3, 5]) {
-        it(`is what it was: from entry ${from} on, compacted to ${compactedTo}, damage: ${damage}`, () => {
+        it(`reopens unchanged: replaced from entry ${from}, compacted to ${compactedTo}, damage: ${damage}`, () => {
           const machine = new Machine({ segmentBytes: 400, cacheBytes: 0, damage });
           const log = machine.open();
           const put = (index: number, term: number): void => {
@@ -269,7 +269,7 @@ describe('a log that a new leader has replaced from early on', () => {
           const { firstIndex } = log.group(0);
           machine.close(log);
           const group = machine.open().group(0);
-          // What was compacted may be seen again.
+          // Compacted entries may reappear.
           expect(group.firstIndex).toBeLessThanOrEqual(firstIndex);
           expect(group.lastIndex).toBe(6);
           expect(group.entries(firstIndex, 7, Number.POSITIVE_INFINITY).map(describeEntry)).toEqual(before);
@@ -279,12 +279,12 @@ describe('a log that a new leader has replaced from early on', () => {
   }
 });
 
-describe('what a later version wrote', () => {
+describe('a record from a newer version', () => {
   it.each([
     ['version 2', 3, 2],
     ['kind 9', 4, 9],
     ['entry kind 77', 5, 77],
-  ])('is refused by name: %s', (what, at, value) => {
+  ])('is rejected with an error that names it: %s', (what, at, value) => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) =>
       forgeHeader(bytes, 544, (header) => {
@@ -299,7 +299,7 @@ describe('what a later version wrote', () => {
 });
 
 describe('a payload that holds bytes of a log', () => {
-  it('is not taken for part of this one', () => {
+  it('is not mistaken for records of this log', () => {
     const other = new Machine();
     const long = other.open();
     for (let index = 1; index <= 10; index++) long.group(5).append(big(index));
@@ -313,7 +313,7 @@ describe('a payload that holds bytes of a log', () => {
     log.flush();
     machine.finish();
     machine.restart(machine.disk.kill());
-    // The header of its record is torn: now everything in the payload is looked at.
+    // Tear the record's header, so that recovery scans the whole payload.
     change(machine, SEGMENT_1, (bytes) => {
       bytes[1608] ^= 1;
     });
@@ -321,7 +321,7 @@ describe('a payload that holds bytes of a log', () => {
     expect(log.group(5).lastIndex).toBe(3);
   });
 
-  it('is not searched for attestations, even where a marker is made up for its place', () => {
+  it('is not searched for attestations, even if it holds a marker forged for that offset', () => {
     const machine = threeRecords();
     let log = machine.open();
     const payload = new Uint8Array(PAYLOAD);

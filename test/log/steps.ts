@@ -1,7 +1,4 @@
-/**
- * Random lives of a log, and the simple model that they are held against: per group a list of entries, to which each
- * append is applied in order.
- */
+/** Random operation sequences for a log, and the model that they are checked against: one list of entries per group. */
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
@@ -19,7 +16,9 @@ export type Step =
 const append = fc.record({
   do: fc.constant('append' as const),
   group: fc.constantFrom(...GROUPS),
-  /** Often the same, so that new records fit over what a crash has left of old ones; about a sector, so that they tear. */
+  /**
+   * Sizes often repeat, so new records line up with leftovers of old ones. They are about a sector long, so they can tear.
+   */
   bytes: fc.oneof(fc.constant(472), fc.nat(40), fc.nat(2000)),
   /** How many entries from the end are replaced; most often none. */
   back: fc.oneof({ weight: 4, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: fc.nat(5) }),
@@ -28,7 +27,7 @@ const append = fc.record({
 const crash = fc.record({
   do: fc.constantFrom('crash' as const, 'crash' as const, 'kill' as const),
   seed: fc.integer(),
-  /** How far the start gets before the next crash; beyond 6 it succeeds. */
+  /** How many steps the opening takes before the next crash. Above 6 it completes. */
   openingSteps: fc.nat(12),
 });
 
@@ -61,7 +60,7 @@ export class Model {
   readonly #groups = new Map<number, Entry[]>();
   #appends = 0;
 
-  /** Makes the entry that a step appends: unlike any before it. */
+  /** Creates a unique entry for an append step. */
   next(step: Step & { do: 'append' }): Appended {
     const entries = this.entries(step.group);
     const index = Math.max(1, entries.length + 1 - step.back);
@@ -90,7 +89,7 @@ export class Model {
     return copy;
   }
 
-  /** The state of `other`, while entries stay unlike those that this one has made. */
+  /** Adopts the state of `other`, while keeping future entries unique. */
   continuedFrom(other: Model): Model {
     const copy = other.copy();
     copy.#appends = this.#appends;

@@ -1,9 +1,9 @@
-/** Which entries a log must give up to need no more than so many bytes. */
+/** Tests `indexWithin`: how far a log must be compacted to fit into a byte budget. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { entry, Machine } from './harness.ts';
 
-it('names the first index in the segments that together have at most so many bytes', () => {
+it('returns the first index of the newest segments that fit into the budget', () => {
   fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 0, max: 900 }), { minLength: 1, maxLength: 60 }),
@@ -27,7 +27,7 @@ it('names the first index in the segments that together have at most so many byt
         group.compact(index);
         machine.settle();
         const after = log.statistics();
-        // What is given up is what had to be: within the bound, or one segment; and nothing where it was within it.
+        // The log now fits into the budget or is one segment. Nothing is removed if it fitted before.
         if (after.segments > 1) expect(after.bytes).toBeLessThanOrEqual(bytes);
         if (before.bytes <= bytes) expect(after.segments).toBeGreaterThanOrEqual(before.segments - 1);
         expect(group.storedBytes).toBe(after.bytes);

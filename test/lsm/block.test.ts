@@ -38,7 +38,7 @@ const items = fc
   .map((list) => list.sort((a, b) => compareBytes(a.key, b.key)));
 
 describe('a block', () => {
-  it('gives back every record in order, and finds each key and the place of any other', () => {
+  it('returns every record in order, and seeks to present and absent keys', () => {
     fc.assert(
       fc.property(items, fc.integer({ min: 1, max: 20 }), item, (list, restartInterval, { key: probe }) => {
         const block = write(list, restartInterval);
@@ -67,13 +67,13 @@ describe('a block', () => {
     );
   });
 
-  it('fails its checksum anywhere but in its place', () => {
+  it('fails its checksum at any other location', () => {
     const block = write([{ key: utf8('k'), sequence: 1, kind: RecordKind.Put, value: utf8('v') }], 16);
     expect(() => verifyBlock(block, { ...PLACE, seed: 78 })).toThrow(CorruptionError);
     expect(() => verifyBlock(new Uint8Array(6), PLACE)).toThrow(CorruptionError);
   });
 
-  it('hands out no record that a flipped bit has changed, with the offset of what is damaged', () => {
+  it('never returns a record with a flipped bit, and reports the offset of the damage', () => {
     const list = ['aa', 'ab', 'abc', 'b'].map((key, n) => ({
       key: utf8(key),
       sequence: 100 + n,
@@ -88,7 +88,7 @@ describe('a block', () => {
         try {
           const reader = new BlockReader(block, PLACE);
           reader.seek(key);
-          // Not found is no answer: the block's own checksum decides about it, and fails.
+          // "Not found" is allowed here, because the block's checksum would catch it.
           if (reader.isAt(key) && compareBytes(reader.value, value) !== 0) expect.fail(`bit ${bit} shows`);
         } catch (error) {
           const isRight = error instanceof CorruptionError && error.offset >= PLACE.offset;

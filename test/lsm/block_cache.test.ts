@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { BlockCache } from '../../src/lsm/block_cache.ts';
 
 describe('a block cache', () => {
-  it('gives back what was put in, or nothing, and keeps to its budget', () => {
+  it('returns the cached block or null, and stays within its budget', () => {
     const step = fc.record({ table: fc.nat(3), block: fc.nat(9), size: fc.integer({ min: 1, max: 40 }) });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 120 }), fc.array(step, { maxLength: 200 }), (budget, steps) => {
@@ -25,7 +25,7 @@ describe('a block cache', () => {
     );
   });
 
-  it('throws out what was not used before what was', () => {
+  it('evicts unused blocks before used ones', () => {
     const cache = new BlockCache(100);
     for (let block = 0; block < 10; block++) cache.add(1, block, new Uint8Array(10));
     for (const block of [0, 2, 4, 6, 8]) cache.get(1, block);

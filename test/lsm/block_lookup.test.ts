@@ -18,12 +18,11 @@ interface Item {
 
 interface Shape {
   readonly restartInterval: number;
-  /** Of all keys; null: of each its own. */
   readonly hash: number | null;
 }
 
 const PLAIN: Shape = { restartInterval: 16, hash: null };
-/** In front of the block and behind it in a larger array. */
+/** Padding before and after the block, within a larger array. */
 const AROUND = 5;
 const ALL = Number.MAX_SAFE_INTEGER;
 
@@ -38,7 +37,7 @@ function write(items: readonly Item[], { restartInterval, hash }: Shape): Uint8A
   return bytes;
 }
 
-/** What the lookup says: the sequence number and the value, or that there is none. */
+/** The lookup's result: sequence number and value, or no match. */
 function find(bytes: Uint8Array, key: Uint8Array, visible: number, known: number, hash = hashKey(key)) {
   const lookup = new BlockLookup('plain');
   const end = bytes.length - AROUND;
@@ -46,12 +45,12 @@ function find(bytes: Uint8Array, key: Uint8Array, visible: number, known: number
   return { sequence: lookup.sequence, value: lookup.value.slice() };
 }
 
-/** What a key has in common with all that are there. */
+/** Length of the prefix that the key shares with all items. */
 function knownOf(items: readonly Item[], key: Uint8Array): number {
   return Math.min(...items.map((item) => sharedBytes(item.key, key)));
 }
 
-/** Few letters and a long common beginning: ends of keys, and what they share, are often the same, and keys have versions. */
+/** A small alphabet and a long common prefix make keys collide often, so that they have several versions. */
 const key = fc
   .tuple(fc.constantFrom('', 'keyforall'), fc.stringMatching(/^[ab]{0,3}$/))
   .map(([prefix, rest]) => utf8(prefix + rest));
@@ -73,7 +72,7 @@ const shape: fc.Arbitrary<Shape> = fc.record({
 });
 
 describe('a lookup in a block', () => {
-  it('finds the newest version that can be seen of each key, and no other key, whatever hints say', () => {
+  it("finds each key's newest visible version and no other key, whatever the hints say", () => {
     fc.assert(
       fc.property(items, shape, key, fc.integer({ min: 0, max: 301 }), (list, written, other, visible) => {
         const bytes = write(list, written);
@@ -86,7 +85,7 @@ describe('a lookup in a block', () => {
           for (const known of [0, knownOf(list, probe)]) {
             expect(find(bytes, probe, visible, known, hash)).toEqual(wanted);
           }
-          // With the hash of another key no hint leads anywhere.
+          // With a wrong hash no hint matches.
           expect(find(bytes, probe, visible, 0, hash ^ 0x5500_0000)).toEqual(wanted);
         }
       }),
@@ -94,13 +93,13 @@ describe('a lookup in a block', () => {
     );
   });
 
-  it('passes over no newer version that a hint cannot be followed to', () => {
+  it('does not skip a newer version whose hint cannot be followed', () => {
     const long = new Uint8Array(200).fill(1);
     const short = utf8('v');
     const name = utf8('a key that is longer than its block says of it');
     const versions = (count: number, make: (at: number) => Uint8Array): Item[] =>
       Array.from({ length: count }, (_none, at) => ({ key: name, sequence: count - at, value: make(at) }));
-    // A length that takes more than a byte hides the newest; or what it shares does, where an older one is a restart point.
+    // The newest version's hint is unusable because of a multi-byte length, or a long shared prefix before a restart point.
     for (const [list, restartInterval] of [
       [versions(2, (at) => (at === 0 ? long : short)), 1],
       [[{ key: name.slice(0, -1), sequence: 1, value: short }, ...versions(2, () => short)], 2],
@@ -117,8 +116,8 @@ describe('a lookup in a block', () => {
     }
   });
 
-  it('takes no key for another that differs from it by what a checksum does not notice', () => {
-    // The polynomial of the checksum, its lowest term in front, in five bytes: keys that differ by it have the same one.
+  it('does not confuse two keys with the same CRC', () => {
+    // Keys that differ by the CRC polynomial (five bytes, lowest term first) have the same checksum.
     const twins = ['kept', 'here'].map((tail) => {
       const one = utf8(`-AAAAA${tail}`);
       const other = one.slice();
@@ -138,7 +137,7 @@ describe('a lookup in a block', () => {
     }
   });
 
-  it('has nothing but right answers in a block of which a bit has flipped, and errors with their place', () => {
+  it('gives a right answer or a located error after any bit flip', () => {
     const list = ['aa', 'ab', 'abc', 'b', 'bc'].map((name, n) => ({
       key: utf8(name),
       sequence: 100 + n,
@@ -151,7 +150,7 @@ describe('a lookup in a block', () => {
       bytes[bit >>> 3] = (bytes[bit >>> 3] ?? 0) ^ (1 << (bit & 7));
       for (const item of list) {
         try {
-          // Not found is no answer: the block's own checksum decides about it.
+          // "Not found" is allowed here, because the block's checksum would catch it.
           const found = find(bytes, item.key, ALL, 0);
           if (found !== null)
             expect(found, `bit ${bit}`).toEqual({ sequence: item.sequence, value: item.value });

@@ -16,8 +16,8 @@ function keysOf(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_none, n) => `${prefix}${n}`);
 }
 
-describe('a filter', () => {
-  it('never denies a key that it was given', () => {
+describe('a Bloom filter', () => {
+  it('has no false negatives', () => {
     for (const count of [0, 1, 7, 1000, 40_000]) {
       const keys = keysOf('key', count);
       const { filter } = build(keys, 10);
@@ -25,7 +25,7 @@ describe('a filter', () => {
     }
   });
 
-  it('denies all but about one of a hundred other keys, at ten bits a key', () => {
+  it('has about 1% false positives at ten bits per key', () => {
     const { filter } = build(keysOf('in', 20_000), 10);
     const wrong = keysOf('out', 20_000).filter((key) => mayContain(filter, hashKey(utf8(key)))).length;
     expect(wrong / 20_000).toBeLessThan(0.02);
@@ -37,7 +37,7 @@ describe('a filter', () => {
     expect(build(keysOf('k', 60_000), 10).steps).toBe(4);
   });
 
-  it('denies everything when it holds nothing, and nothing when it is switched off', () => {
+  it('matches no key when empty, and every key when disabled', () => {
     expect(mayContain(build([], 10).filter, hashKey(utf8('a')))).toBe(false);
     const { filter } = build(['a'], 0);
     expect(filter.length).toBe(0);

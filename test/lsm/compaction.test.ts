@@ -16,7 +16,7 @@ const TINY: Partial<StoreOptions> = {
   reclaimAfterMs: 0,
 };
 
-/** Entries of one write each, in turns. */
+/** Applies entries of one write each, with background work in between. */
 function fill(rig: Rig, store: Store, entries: number, keys: number): void {
   const random = new SimRandom('fill');
   const from = store.appliedIndex;
@@ -29,7 +29,7 @@ function fill(rig: Rig, store: Store, entries: number, keys: number): void {
 }
 
 describe('levelled compaction', () => {
-  it('by itself keeps level 0 short, each level within its limit and tables of the size asked for', () => {
+  it('keeps level 0 short, each level within its limit, and tables at the configured size', () => {
     const rig = new Rig('levelled');
     const store = rig.open(TINY);
     fill(rig, store, 3000, 2000);
@@ -41,7 +41,7 @@ describe('levelled compaction', () => {
       else {
         expect(runs).toBe(1);
         expect(bytes).toBeLessThanOrEqual(4096 * 3 ** (level - 1));
-        // Data, and what a table has beside.
+        // Allows for the data plus the table's metadata.
         expect(bytes / tables).toBeLessThan(2000);
       }
     }
@@ -49,7 +49,7 @@ describe('levelled compaction', () => {
     expect(merges).toBeGreaterThan(50);
   });
 
-  it('only moves tables down where nothing lies below', () => {
+  it('moves tables down without rewriting when they overlap nothing', () => {
     const rig = new Rig('moves');
     const store = rig.open(TINY);
     for (let index = 1; index <= 600; index++) {
@@ -66,7 +66,7 @@ describe('levelled compaction', () => {
     expect(contents(store).length).toBe(600);
   });
 
-  it('merges what could be moved where its tables are small, or hold what a merge may leave out', () => {
+  it('merges movable tables if they are small or hold dead records', () => {
     const merged = (name: string, options: Partial<StoreOptions>, isSeen: boolean): number => {
       const rig = new Rig(name);
       const store = rig.open({ ...TINY, memtableBytes: 1 << 20, levelBytes: 1 << 20, ...options });
@@ -87,7 +87,7 @@ describe('levelled compaction', () => {
     expect(merged('remains', {}, true)).toBeGreaterThan(0);
   });
 
-  it('frees the space of what is deleted by a range without being asked', () => {
+  it('frees the space of a deleted range automatically', () => {
     const rig = new Rig('freed');
     const store = rig.open(TINY);
     fill(rig, store, 1000, 500);
@@ -95,7 +95,7 @@ describe('levelled compaction', () => {
     store.deleteRange(utf8('key'), utf8('kez'));
     store.flush(() => {});
     rig.settle();
-    // Other keys, so that tables come to be merged at all.
+    // Write other keys, to trigger compactions.
     for (let index = 2001; index < 2400; index++) {
       store.beginEntry(index);
       put(store, `key${String(index).padStart(5, '0')}`, 'x'.repeat(40));
@@ -111,7 +111,7 @@ describe('levelled compaction', () => {
 });
 
 describe('size-tiered compaction', () => {
-  it('by itself keeps runs few and writes less than levelled', () => {
+  it('keeps the number of runs low, and writes less than levelled compaction', () => {
     const written = (compaction: 'levelled' | 'size-tiered'): number => {
       const rig = new Rig('tiered');
       const store = rig.open({ ...TINY, compaction, mergeAtTables: 4 });
@@ -130,7 +130,7 @@ describe('size-tiered compaction', () => {
 
 describe('write pressure', () => {
   it('rises to slow, then to stop, while compaction falls behind, and falls again by itself', () => {
-    // Of a compaction that takes many steps, and flushes that take few.
+    // Compactions take many steps here, and flushes few.
     const rig = new Rig('pressure');
     const store = rig.open({
       ...TINY,
@@ -152,12 +152,12 @@ describe('write pressure', () => {
     }
     expect([...seen]).toEqual(['none', 'slow', 'stop']);
     expect(store.writable).toBe(false);
-    // It still takes what must be written.
+    // The store still accepts writes during a stall.
     store.beginEntry(10_000);
     put(store, 'last', 'one');
     rig.settle();
     expect(store.pressure).toBe('none');
-    // Flushes go on while writers wait: it may rise again meanwhile.
+    // Flushes continue while writers wait, so the pressure may rise again.
     expect(writable).toBeGreaterThan(0);
     expect(get(store, 'last')).toBe('one');
   });

@@ -51,7 +51,7 @@ describe('damage', () => {
     const intact = rig.disk.readRaw(table);
     const store = rig.open();
     for (const key of KEYS) get(store, key);
-    // The blocks alone: the rest is kept in memory.
+    // Damage only the data blocks, since the rest is kept in memory.
     const end = new DataView(intact.buffer).getUint32(intact.length - 64, true);
     for (let offset = 0; offset < end; offset++) {
       rig.disk.flipByte(table, offset);
@@ -60,7 +60,7 @@ describe('damage', () => {
     }
   });
 
-  it('that is noted of a table again and again is logged once', () => {
+  it('that is reported repeatedly for one table is logged once', () => {
     const { rig, table } = machineWithTable();
     rig.disk.flipByte(table, 0);
     const events: string[] = [];
@@ -96,7 +96,7 @@ describe('damage', () => {
 
   it('of any byte of the manifest or of CURRENT is reported, or changes nothing', () => {
     const { rig } = machineWithTable();
-    // Each open makes a new manifest: the machine is made anew for each byte that opening survives.
+    // A successful open writes a new manifest, so the machine is rebuilt after each one.
     for (const name of ['CURRENT', 'manifest']) {
       const path = rig.disk.files().find((file) => file.startsWith(`${DIRECTORY}/${name}`)) ?? '';
       const size = rig.disk.readRaw(path).length;
@@ -118,7 +118,7 @@ describe('damage', () => {
     }
   });
 
-  it('of CURRENT that is missing with all tables is told from a store that was never made', () => {
+  it('that removes CURRENT and all tables is distinguished from a new store', () => {
     const { rig } = machineWithTable();
     const disk = rig.disk.attach(rig.process);
     for (const name of disk.list(DIRECTORY)) {
@@ -135,7 +135,7 @@ describe('damage', () => {
     }
   });
 
-  it('of a table that is missing, or of CURRENT that is missing beside tables, is reported by name', () => {
+  it("that removes a table, or CURRENT alone, is reported with the file's name", () => {
     const first = machineWithTable();
     first.rig.disk.attach(first.rig.process).remove(first.table);
     expect(first.rig.tryOpen()).toMatchObject({ message: expect.stringContaining(first.table) });
@@ -144,7 +144,7 @@ describe('damage', () => {
     expect(second.rig.tryOpen()).toBeInstanceOf(CorruptionError);
   });
 
-  it('met by a merge stops the background work and says where', () => {
+  it('found by a merge stops background work, and is reported with its location', () => {
     const { rig, table } = machineWithTable();
     rig.disk.flipByte(table, 20);
     const store = rig.open();
@@ -181,14 +181,14 @@ function readsReportDamage(store: Store, path: string, size: number): boolean {
   return reports > 0;
 }
 
-/** Rot flips a drawn bit: flipping goes on until the byte is again what it was. */
+/** The disk flips a random bit, so keep flipping until the byte is restored. */
 function restore(rig: Rig, path: string, offset: number, intact: Uint8Array): void {
   while (rig.disk.readRaw(path)[offset] !== intact[offset]) rig.disk.flipByte(path, offset);
 }
 
 function expectCorruption(error: unknown, path: string, size: number): void {
   if (!(error instanceof CorruptionError)) throw error;
-  // Not `expect`: thousands of times it takes seconds.
+  // Avoids `expect`, which takes seconds over thousands of calls.
   const isNamed = error.path === path && error.offset >= 0 && error.offset < size;
   if (!isNamed) expect.fail(`${error.message}: not in the file's ${size} bytes`);
 }

@@ -11,7 +11,7 @@ import { openTable } from '../../src/lsm/table_reader.ts';
 import { contents, get, put, Rig } from './rig.ts';
 
 const LONG = process.env.ENVELOPEDB_LONG_TESTS === '1' ? 40 : 1;
-/** All bytes, or every so manieth. */
+/** Long runs damage every byte, others every seventh. */
 const STRIDE = LONG > 1 ? 1 : 7;
 const OPTIONS: Partial<StoreOptions> = {
   memtableBytes: 1 << 20,
@@ -57,7 +57,7 @@ const INTACT = ((): readonly [string, string][] => {
 })();
 const EXPECTED = new Map(INTACT);
 
-/** Right, or an error that names a file; how often it was an error. */
+/** Checks that each read is right or fails with a file's name. Returns the number of failures. */
 function readAll(store: Store): number {
   let errors = 0;
   const attempt = (read: () => void): void => {
@@ -117,14 +117,14 @@ describe('a store of several levels', () => {
           machine = build().rig;
         }
       }
-      // A damaged end of the manifest is what a crash may leave of its last edit: then the state before it counts.
+      // Damage at the end of the manifest looks like a torn edit, so the previous state applies.
       expect(harmless).toBeLessThan(noticed / 10);
     });
   }
 });
 
 describe('the parsers', () => {
-  /** Bytes of a real file with a few changes, or cut short, or anything at all. */
+  /** A real file with a few bytes changed or truncated, or arbitrary bytes. */
   const mangled = (real: Uint8Array): fc.Arbitrary<Uint8Array> =>
     fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
@@ -152,7 +152,7 @@ describe('the parsers', () => {
     return { path, bytes: rig.disk.readRaw(path), number: Number(/(\d+)$/.exec(path)?.[1]) };
   };
 
-  it('of manifests meet any bytes with an error that says so', () => {
+  it('reject any malformed manifest with a descriptive error', () => {
     const { path, bytes, number } = fileOf('/manifest-');
     fc.assert(
       fc.property(mangled(bytes), (input) => onlyKnownErrors(() => readManifest(input, path, number))),
@@ -160,7 +160,7 @@ describe('the parsers', () => {
     );
   });
 
-  it('of tables meet any bytes with an error that says so', () => {
+  it('reject any malformed table with a descriptive error', () => {
     const { path, bytes, number } = fileOf('/table-');
     fc.assert(
       fc.property(mangled(bytes), (input) =>
@@ -183,7 +183,7 @@ describe('the parsers', () => {
     );
   });
 
-  it('of the parts of a table meet bytes that a checksum would let pass with an error that says so', () => {
+  it('reject malformed table sections that have a valid checksum', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(5), (input, count) => {
         onlyKnownErrors(() => decodeProperties(input, 3, 'p', 0));

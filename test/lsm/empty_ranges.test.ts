@@ -14,21 +14,21 @@ function startBelow(ranges: EmptyRanges, end: string, moment = 100): string | nu
 }
 
 describe('ranges known to be empty', () => {
-  it('are found by a key within, from both ends', () => {
+  it('are found from any key inside them, in both directions', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('d'), utf8('g'), 7, 20);
     expect(['c', 'd', 'f', 'g'].map((key) => endAt(ranges, key))).toEqual([null, 'g', 'g', null]);
     expect(['d', 'e', 'g', 'h'].map((key) => startBelow(ranges, key))).toEqual([null, 'd', 'd', null]);
   });
 
-  it('are not for who reads as of an earlier moment', () => {
+  it('are ignored by readers of an earlier moment', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('d'), utf8('g'), 7, 20);
     expect([endAt(ranges, 'e', 6), startBelow(ranges, 'g', 6)]).toEqual([null, null]);
     expect([endAt(ranges, 'e', 7), startBelow(ranges, 'g', 7)]).toEqual(['g', 'd']);
   });
 
-  it('become one where they touch, as of the later moment', () => {
+  it('merge when they touch, and take the later moment', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('a'), utf8('c'), 1, 20);
     ranges.add(utf8('e'), utf8('g'), 2, 20);
@@ -36,7 +36,7 @@ describe('ranges known to be empty', () => {
     expect([endAt(ranges, 'a', 3), endAt(ranges, 'a', 2)]).toEqual(['g', null]);
   });
 
-  it('are cut by a value that is put into them', () => {
+  it('are split by a put', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('a'), utf8('g'), 1, 20);
     ranges.cutAt(utf8('d'));
@@ -45,7 +45,7 @@ describe('ranges known to be empty', () => {
     expect(startBelow(ranges, 'd')).toBe('a\0');
   });
 
-  it('are forgotten when there are too many: short ones before long ones, unless nobody needs those', () => {
+  it('are evicted when there are too many, short ones first unless the long ones are unused', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('long'), utf8('m'), 1, 1000);
     ranges.add(utf8('other'), utf8('p'), 1, 1000);
@@ -62,7 +62,7 @@ describe('ranges known to be empty', () => {
     expect([endAt(ranges, 'long'), endAt(ranges, 'other')]).toEqual(['m', null]);
   });
 
-  it('do not outlast the entry that emptied them when it is taken back', () => {
+  it('are forgotten when the entry that emptied them is rolled back', () => {
     const store = new Rig('taken back').open();
     store.beginEntry(1);
     for (const key of ['a', 'b', 'c']) put(store, key, 'kept');

@@ -1,6 +1,6 @@
 /**
- * Everything that a store can be asked to do, beside a sorted map that is asked the same: each answer is compared. The
- * entries that a log would hold are kept, and applied again after a crash as a replica does it.
+ * Runs every store operation against a sorted map, and compares each answer. It keeps the log entries, and replays them
+ * after a crash as a replica does.
  */
 import fc from 'fast-check';
 import { expect } from 'vitest';
@@ -154,14 +154,13 @@ interface Held {
 
 export class EngineRun {
   readonly rig: Rig;
-  /** Of the next open. */
   options: Partial<StoreOptions>;
   store: Store;
   readonly #entries: (readonly Write[])[] = [];
   #model = new Map<string, string>();
   #held: Held[] = [];
   #iterators: { readonly iterator: StoreIterator; readonly model: Model; readonly range: Range }[] = [];
-  /** Everything that was answered, for runs that should answer alike. */
+  /** All answers so far, for comparing runs. */
   readonly transcript: string[] = [];
 
   constructor(seed: string, options: Partial<StoreOptions>) {
@@ -214,7 +213,7 @@ export class EngineRun {
     this.#check();
   }
 
-  /** Whatever is held is right to the end. */
+  /** Checks the remaining snapshots and iterators. */
   end(): void {
     this.rig.settle();
     this.#checkHeld();
@@ -226,7 +225,7 @@ export class EngineRun {
     this.#held = [];
     this.#work('merge');
     this.#check();
-    // Nothing that is dead is left once nobody can see it.
+    // With no reader left, no dead record may remain.
     expect(this.store.statistics()).toMatchObject({
       entries: this.#model.size,
       tombstones: 0,
@@ -258,13 +257,13 @@ export class EngineRun {
     this.store = this.rig.open(this.options);
     const { flushedIndex } = this.store;
     expect(flushedIndex).toBeLessThanOrEqual(this.#entries.length);
-    // Before anything is applied again the store is as of its flushed index.
+    // Before the replay, the store holds the state as of its flushed index.
     const model = new Map<string, string>();
     for (const writes of this.#entries.slice(0, flushedIndex)) {
       for (const each of writes) applyWrite(model, each);
     }
     this.#compare(this.store.iterator(), sorted(model));
-    // How far the tables go depends on the options.
+    // The flushed index depends on the options, so it is left out of the transcript.
     this.transcript.pop();
     this.#replay();
   }

@@ -1,6 +1,6 @@
 /**
- * A script that takes a store through several levels, with one fault, or one crash, at each place in turn; when time is
- * short at every so manieth.
+ * Runs a script that fills several levels, with one fault or crash at each position in turn. Short runs sample the
+ * positions.
  */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
@@ -10,7 +10,7 @@ import { EngineRun, type Step, type Write } from './engine_run.ts';
 import { type Counted, FailingDisk } from './failing_disk.ts';
 
 const IS_LONG = process.env.ENVELOPEDB_LONG_TESTS === '1';
-/** From one place to the next. */
+/** The distance between tested positions. */
 const STRIDE = IS_LONG ? 1 : 17;
 const PATIENCE_MS = 900_000;
 
@@ -42,7 +42,7 @@ const SCRIPT: readonly Step[] = (() => {
   return steps;
 })();
 
-/** Plays the script; what went wrong, or null. What is not an error of the disk is thrown. */
+/** Plays the script and returns its disk error, or null. Other errors are thrown. */
 function play(run: EngineRun, steps: readonly Step[]): Error | null {
   try {
     for (const one of steps) run.apply(one);
@@ -65,7 +65,7 @@ for (const shape of SHAPES) {
   describe(`a ${shape.compaction} store`, () => {
     for (const then of ['crash', 'reopen'] as const) {
       it(
-        `of which one disk operation fails, whichever it is, says so, and all is right after a ${then}`,
+        `reports any single failed disk operation, and is correct after a ${then}`,
         () => {
           let nth = 1;
           for (let hasFailed = true; hasFailed; nth += STRIDE) {
@@ -80,7 +80,7 @@ for (const shape of SHAPES) {
             }
             if (error === null) error = play(run, SCRIPT);
             ({ hasFailed } = disk);
-            // A file that cannot be removed is nobody's failure; the next open removes it.
+            // A failed removal is not an error. The next open removes the file.
             run.options = { ...TINY, ...shape };
             run.apply({ do: then });
             run.end();
@@ -92,7 +92,7 @@ for (const shape of SHAPES) {
     }
 
     it(
-      'that has no space once, whenever it is, goes on by itself and loses nothing',
+      'recovers by itself from running out of space at any point, and loses nothing',
       () => {
         let nth = 1;
         for (let hasFailed = true; hasFailed; nth += STRIDE) {
@@ -101,7 +101,7 @@ for (const shape of SHAPES) {
           try {
             run.apply({ do: 'reopen' });
           } catch (failure) {
-            // An open that has no space is the caller's to repeat.
+            // The caller must retry an open that ran out of space.
             if (!(failure instanceof DiskError)) throw failure;
             run.apply({ do: 'reopen' });
           }
@@ -115,7 +115,7 @@ for (const shape of SHAPES) {
     );
 
     it(
-      'that crashes at any step is as of an entry that it had, and right once the rest is applied again',
+      'recovers to a whole entry after a crash at any step, and is correct after replay',
       () => {
         let crashes = 0;
         for (let at = 2; at < SCRIPT.length; at += IS_LONG ? 1 : 5) {

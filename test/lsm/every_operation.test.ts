@@ -16,7 +16,7 @@ function apply(store: Store, upTo: number): void {
   }
 }
 
-/** What a store holds that has applied so many entries. */
+/** The store's expected contents after each number of entries. */
 const states: [string, string][][] = [];
 for (let upTo = 0; upTo <= ENTRIES; upTo++) {
   const store = new Rig('states').open(EVERYTHING_FITS);
@@ -24,7 +24,7 @@ for (let upTo = 0; upTo <= ENTRIES; upTo++) {
   states.push(contents(store));
 }
 
-/** Three flushes, two merges and everything read. Whatever is answered must be right; errors end it. */
+/** Three flushes, two merges and a full read. Every answer must be right, and an error ends the script. */
 function script(rig: Rig, store: Store): void {
   const job = (start: (done: (error: Error | null) => void) => void): void => {
     let outcome: Error | null | undefined;
@@ -52,7 +52,7 @@ function script(rig: Rig, store: Store): void {
   expect(contents(store)).toEqual(states[ENTRIES]);
 }
 
-/** After whatever happened, a store on the same disk is as of its flushed index, and right again once replayed. */
+/** Checks that the reopened store matches its flushed index, and is correct after replay. */
 function expectRecovery(rig: Rig, flushedAtLeast: number): void {
   const again = rig.open(TINY);
   expect(again.flushedIndex).toBeGreaterThanOrEqual(flushedAtLeast);
@@ -67,7 +67,7 @@ function expectRecovery(rig: Rig, flushedAtLeast: number): void {
   expect(tables.length).toBe(again.statistics().tables);
 }
 
-describe('a store of which one disk operation fails', () => {
+describe('a store with one failing disk operation', () => {
   for (const then of ['the process ends', 'the machine crashes'] as const) {
     it(`reports it, whichever it is, and nothing is lost or wrong when ${then}`, () => {
       let nth = 1;
@@ -84,7 +84,7 @@ describe('a store of which one disk operation fails', () => {
             error = thrown;
           }
           flushedIndex = opened.flushedIndex;
-          // A file that could not be removed is nobody's failure.
+          // A failed removal is not an error.
           if (error === null && rig.failure !== null) error = rig.failure;
           opened.close();
         }
@@ -93,7 +93,7 @@ describe('a store of which one disk operation fails', () => {
         expectRecovery(rig, flushedIndex);
         if (!disk.hasFailed) break;
       }
-      // The script takes that many operations: none was skipped.
+      // The script has at least this many operations, so the loop did not end early.
       expect(nth).toBeGreaterThan(60);
     });
   }

@@ -4,7 +4,7 @@ import type { ExpiryRule } from '../../src/lsm/expiry.ts';
 import type { Store, StoreOptions } from '../../src/lsm/store.ts';
 import { contents, get, put, Rig } from './rig.ts';
 
-/** `text@9` expires at 9; the key `time` holds what time it is. */
+/** `text@9` expires at time 9. The key `time` holds the current time. */
 const rule: ExpiryRule = {
   timeIn: (read) => Number(fromUtf8(read(utf8('time'))?.slice() ?? utf8('0'))),
   expiresAtMs: (_key, value) => Number(fromUtf8(value.slice()).split('@')[1] ?? 0),
@@ -35,8 +35,8 @@ function work(rig: Rig, store: Store, what: 'flush' | 'merge'): void {
   expect(outcome).toBeNull();
 }
 
-describe('what has expired', () => {
-  it('is dropped by a merge, by the time that the tables hold', () => {
+describe('an expired value', () => {
+  it('is dropped by a merge, according to the time stored in the tables', () => {
     const rig = new Rig('expiry');
     const store = rig.open(OPTIONS);
     write(store, { a: 'x@10', b: 'y@20', c: 'z' });
@@ -50,14 +50,14 @@ describe('what has expired', () => {
     expect(store.statistics()).toMatchObject({ entries: 3, tombstones: 0 });
   });
 
-  it('stays while the tables hold no such time, whatever was applied since: a crash would undo that', () => {
+  it('stays until a flushed time has passed it, since a crash could undo unflushed entries', () => {
     const rig = new Rig('expiry');
     const store = rig.open({ ...OPTIONS, mergeAtTables: 2 });
     write(store, { time: '5', a: 'x@10' });
     work(rig, store, 'flush');
     write(store, { b: 'y' });
     store.flush(() => {});
-    // Into another memtable than the one that is flushed, and merged then.
+    // This goes into the next memtable, so the merge does not see it.
     write(store, { time: '15' });
     rig.settle();
     expect(store.statistics().merges).toBe(1);
@@ -71,7 +71,7 @@ describe('what has expired', () => {
     ]);
   });
 
-  it('leaves a tombstone where something older lies below, which never comes back', () => {
+  it('becomes a tombstone if an older version exists, so that version never reappears', () => {
     const rig = new Rig('expiry');
     const shape = { ...OPTIONS, compaction: 'size-tiered' as const, mergeAtTables: 3 };
     const store = rig.open(shape);
@@ -89,7 +89,7 @@ describe('what has expired', () => {
     expect(store.statistics()).toMatchObject({ entries: 1, tombstones: 0 });
   });
 
-  it('stays as long as a snapshot sees it, and older versions of it that others see stay too', () => {
+  it('stays while a snapshot sees it, as do older versions that other snapshots see', () => {
     const rig = new Rig('expiry');
     const store = rig.open(OPTIONS);
     write(store, { a: 'older' });
@@ -108,7 +108,7 @@ describe('what has expired', () => {
     expect(store.statistics()).toMatchObject({ entries: 1, tombstones: 0 });
   });
 
-  it('goes in the background too, where nothing else is merged, and a table is written anew once', () => {
+  it('is also dropped in the background, by a single rewrite of its table', () => {
     const rig = new Rig('expiry');
     const store = rig.open(OPTIONS);
     write(store, Object.fromEntries(Array.from({ length: 40 }, (_none, n) => [`k${n}`, `v${n}@10`])));
@@ -128,7 +128,7 @@ describe('what has expired', () => {
     ]);
   });
 
-  it('waits in the background for the last snapshot that may see it', () => {
+  it('is dropped in the background only after the last snapshot that may see it', () => {
     const rig = new Rig('expiry');
     const store = rig.open(OPTIONS);
     write(store, { a: 'x@10', b: 'y@10' });
@@ -142,7 +142,7 @@ describe('what has expired', () => {
     expect(store.statistics()).toMatchObject({ merges: 1, entries: 2 });
   });
 
-  it('is not looked for again by a merge of what is one run already', () => {
+  it('causes no second merge once it is dropped and one run remains', () => {
     const rig = new Rig('expiry');
     const store = rig.open(OPTIONS);
     write(store, { a: 'x@10', time: '5' });
@@ -152,7 +152,7 @@ describe('what has expired', () => {
     expect(store.statistics().merges).toBe(merges);
   });
 
-  it('stays when no rule says that it has', () => {
+  it('stays if the store has no expiry rule', () => {
     const rig = new Rig('expiry');
     const store = rig.open({ ...OPTIONS, expiry: null });
     write(store, { a: 'x@10', time: '15' });

@@ -1,10 +1,9 @@
 /**
- * A disk of which one operation fails: the n-th. Reads and `list`, `exists`, `open` count as operations; a `sync` that
- * fails does so in its callback, and nothing that it covers is made durable by it. Some tests let only what changes the
- * disk count, or only what takes space, which then fails with ENOSPC.
+ * A disk whose n-th operation fails, counting from 1. Reads, `list`, `exists` and `open` count too. A failing `sync` reports
+ * through its callback and makes nothing durable. Some tests count only mutations, or only operations that allocate space,
+ * which fail with ENOSPC.
  *
- * Reads that fail once are tried again: where they are to fail, `readsFailForGood` has them fail whenever that file is read
- * from then on.
+ * Failed reads are retried, so `readsFailForGood` makes all later reads of that file fail too.
  */
 import { DiskError } from '../../src/base/errors.ts';
 import type { AppendFile, Disk, ReadFile } from '../../src/io/disk.ts';
@@ -22,10 +21,8 @@ export class FailingDisk implements Disk {
   readonly #counted: Counted;
   hasFailed = false;
   readsFailForGood = false;
-  /** The file of which a read has failed. */
   #unreadable = '';
 
-  /** @param nth From 1. */
   constructor(disk: Disk, nth: number, later: (task: () => void) => void, counted: Counted = 'everything') {
     this.#disk = disk;
     this.#counted = counted;

@@ -20,7 +20,7 @@ const expected = ((): [string, string][] => {
   return contents(store);
 })();
 
-/** Applies everything in bursts, with the background work in between; returns whether it went through. */
+/** Applies all entries in bursts, with background work in between. Returns whether that succeeded. */
 function work(rig: Rig, store: Store): boolean {
   try {
     apply(store, store.appliedIndex + 1);
@@ -34,7 +34,7 @@ function work(rig: Rig, store: Store): boolean {
 
 describe('a store on a failing disk', () => {
   for (const fault of ['writeErrorPerMillion', 'syncErrorPerMillion'] as const) {
-    it(`answers rightly after any run that met ${fault}`, () => {
+    it(`answers correctly after any run with ${fault}`, () => {
       let failed = 0;
       for (let seed = 0; seed < 60; seed++) {
         const rig = new Rig(`${fault} ${seed}`);
@@ -51,7 +51,7 @@ describe('a store on a failing disk', () => {
     });
   }
 
-  it('answers rightly after a crash inside any operation', () => {
+  it('answers correctly after a crash inside any operation', () => {
     let crashed = 0;
     for (let seed = 0; seed < 80; seed++) {
       const rig = new Rig(`inside ${seed}`);
@@ -74,7 +74,7 @@ describe('a store on a failing disk', () => {
     expect(crashed).toBeGreaterThan(20);
   });
 
-  it('holds writers up while too many memtables wait, and lets them go on', () => {
+  it('stalls writers while too many memtables await a flush, then releases them', () => {
     const rig = new Rig('stall');
     const store = rig.open({ memtableBytes: 256, immutableMemtablesMax: 2 });
     let index = 0;
@@ -97,7 +97,7 @@ describe('a store on a failing disk', () => {
     expect(contents(store).length).toBe(index);
   });
 
-  it('removes what a crash left of unfinished tables', () => {
+  it('removes unfinished tables left by a crash', () => {
     const rig = new Rig('orphans');
     const store = rig.open();
     apply(store, 1);

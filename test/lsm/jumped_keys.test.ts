@@ -1,7 +1,6 @@
 /**
- * Readers that go on beside each other and beside writes: none may jump over a key that it should see, whatever others have found
- * to be empty. Iterators over all values and over live ones, of now and of snapshots, move a little at a time while keys are
- * written, deleted and taken back with their entry, expire, and are flushed and merged.
+ * Concurrent readers must never jump over a key that they should see, whatever ranges other readers found empty. Iterators
+ * of all kinds advance a little at a time, while keys are written, deleted, rolled back, expired, flushed and merged.
  */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
@@ -15,7 +14,7 @@ const STEPS = 600;
 const KEYS = 40;
 const NEVER = 1_000_000;
 
-/** What was there at a moment: keys, and when each expires. */
+/** The keys at one moment, and their expiry times. */
 interface Moment {
   readonly expiries: ReadonlyMap<number, number>;
   readonly time: number;
@@ -28,7 +27,7 @@ interface Reader extends Moment {
   /** Keys `[low, end)`. */
   readonly low: number;
   readonly end: number;
-  /** From where it looks for its next key. */
+  /** The position from which it seeks its next key. */
   at: number;
 }
 
@@ -112,7 +111,7 @@ class Run {
     this.#readers.push({ expiries, time, iterator, isLive, reverse, low, end, at: reverse ? end - 1 : low });
   }
 
-  /** @returns whether it is to go on another time. */
+  /** @returns whether the reader has more to read. */
   #goOn(reader: Reader): boolean {
     const { iterator, reverse, low, end } = reader;
     const random = this.#random;
@@ -145,7 +144,7 @@ class Run {
   }
 }
 
-/** By what was there when it began. */
+/** The expected next key, according to the state when the reader began. */
 function nextOf({ expiries, time, isLive, reverse, low, end, at }: Reader): number | 'end' {
   for (let key = at; key >= low && key < end; key += reverse ? -1 : 1) {
     const expiry = expiries.get(key);
@@ -154,7 +153,7 @@ function nextOf({ expiries, time, isLive, reverse, low, end, at }: Reader): numb
   return 'end';
 }
 
-describe('readers beside each other and beside writes', () => {
+describe('readers interleaved with writes', () => {
   it.each(Array.from({ length: SEEDS }, (_none, seed) => seed))('jump over no key, seed %i', (seed) => {
     const run = new Run(`jumped ${seed}`);
     for (let step = 0; step < STEPS; step++) run.step();

@@ -46,7 +46,7 @@ function write(edits: readonly VersionEdit[], number = 3): { bytes: Uint8Array; 
 }
 
 describe('a manifest', () => {
-  it('has the bytes that its page shows', () => {
+  it('has the bytes shown in its documentation', () => {
     const named = { number: 2, level: 0, run: 2, low: utf8('a'), end: utf8('k2') };
     const { bytes } = write([{ flushedIndex: 300, nextFile: 4, added: [named], removed: [] }]);
     const page = readFileSync(new URL('../../docs/formats/manifest.md', import.meta.url), 'utf8');
@@ -61,7 +61,7 @@ describe('a manifest', () => {
     }
   });
 
-  it('gives the state after the last whole edit wherever a crash cuts it, zeros behind or not', () => {
+  it('gives the state after the last whole edit wherever a crash cuts it, with or without trailing zeros', () => {
     const { bytes, ends } = write(EDITS);
     for (let cut = 0; cut <= bytes.length; cut++) {
       const zeroed = bytes.slice();
@@ -78,7 +78,7 @@ describe('a manifest', () => {
     }
   });
 
-  it('reports every flipped bit of what was relied upon, and never gives a wrong state', () => {
+  it('reports every flipped bit in sealed edits, and never gives a wrong state', () => {
     const { bytes, ends } = write(EDITS);
     const lastSeal = ends[ends.length - 2] ?? 0;
     for (let bit = 0; bit < bytes.length * 8; bit++) {
@@ -93,7 +93,7 @@ describe('a manifest', () => {
     const { bytes, ends } = write(EDITS);
     expect(() => readManifest(bytes, PATH, 4)).toThrow(CorruptionError);
     const withoutSecond = new Uint8Array([...bytes.subarray(0, ends[1]), ...bytes.subarray(ends[3])]);
-    // No record behind is intact in its new place, so this is a torn tail: a state that was once true.
+    // No later record is valid at its new offset, so this counts as a torn tail and yields an earlier state.
     expect(readManifest(withoutSecond, PATH, 3)).toEqual(STATES[0]);
   });
 
@@ -106,7 +106,7 @@ describe('a manifest', () => {
     expect(() => readManifest(write([first, fallsBack]).bytes, PATH, 3)).toThrow(/falls/);
   });
 
-  it('reads any bytes without a wrong turn: a state, or an error', () => {
+  it('returns a state or an error for any bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(() => readManifest(bytes, PATH, 3)).toThrow(CorruptionError);

@@ -51,7 +51,7 @@ describe('a memtable', () => {
     expect(fromUtf8(memtable.valueAt(memtable.find(utf8('k'))).slice())).toBe('two');
   });
 
-  it('shows a cursor what was there when it was made, even of the entry under way', () => {
+  it('gives a cursor only the records that existed when it was created, even within one entry', () => {
     const memtable = new Memtable(64);
     add(memtable, 1, 'b', 'old');
     add(memtable, 2, 'd', 'old');
@@ -77,14 +77,14 @@ describe('a memtable', () => {
     expect(() => add(memtable, 1, 'b', '')).toThrow(AssertionError);
   });
 
-  it('finds every key when many came behind those that it has chosen its clues for', () => {
+  it('finds every key after many were added beyond the abbreviation prefix', () => {
     for (let seed = 0; seed < 40; seed++) {
       const random = new SimRandom(`clues ${seed}`);
       const memtable = new Memtable(16 * 1024);
       const added = new Set<string>();
       let group = random.between(250, 290);
       for (let sequence = 1; sequence <= 300; sequence++) {
-        // Behind 299 the keys share less than the clues rest on.
+        // After 299 the keys no longer share the abbreviation prefix.
         if (random.below(5) === 0) group += random.below(3);
         const key = `b${group}/${random.pick(['', 'test/', 'authors/'])}${random.below(40)}`;
         add(memtable, sequence, key, 'v');

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { MemtableFilter } from '../../src/lsm/memtable_filter.ts';
 
-it('holds every key of a full memtable, few others, and none once it is cleared', () => {
+it('matches every key of a full memtable, few other keys, and none once cleared', () => {
   const filter = new MemtableFilter(1024 * 1024);
   const keys = (name: string) => Array.from({ length: 6500 }, (_none, n) => utf8(`${name}:${n}`));
   const held = (name: string) => keys(name).filter((key) => filter.mayHold(key)).length;

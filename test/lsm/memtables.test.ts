@@ -1,4 +1,4 @@
-/** Which memory the memtables of a store keep for later. */
+/** Tests when a store reuses the memory of a flushed memtable. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Memtable } from '../../src/lsm/memtable.ts';
@@ -6,7 +6,7 @@ import { Memtables } from '../../src/lsm/memtables.ts';
 
 const CAPACITY_BYTES = 4096;
 
-/** Until the active memtable is filled by this part. */
+/** Writes until the active memtable is this full. */
 function fill(memtables: Memtables, part: number): void {
   while (memtables.filled < part) {
     const index = memtables.appliedIndex + 1;
@@ -21,7 +21,7 @@ function active(memtables: Memtables): Memtable {
   return newest;
 }
 
-/** Two have been filled, and the first is in tables; the second is filled by this part. */
+/** Fills and flushes one memtable, while the next is filled to `part`. */
 function flushedOne(part: number, beforeItIs: (memtables: Memtables) => void = () => {}) {
   const memtables = new Memtables(CAPACITY_BYTES, 0);
   const first = active(memtables);
@@ -34,7 +34,7 @@ function flushedOne(part: number, beforeItIs: (memtables: Memtables) => void = (
 }
 
 describe('the memtables of a store', () => {
-  it('use one that was flushed again while writes come fast, and what was in it is gone', () => {
+  it('reuse a flushed memtable, emptied, while writes are fast', () => {
     const { memtables, first } = flushedOne(0.5);
     memtables.rotate();
     expect(active(memtables)).toBe(first);
@@ -42,26 +42,26 @@ describe('the memtables of a store', () => {
     expect(first.find(utf8('key-1'))).toBe(0);
   });
 
-  it('keep none where writes come slowly', () => {
+  it('keep no spare while writes are slow', () => {
     const { memtables, first } = flushedOne(0.1);
     memtables.rotate();
     expect(memtables.list()).not.toContain(first);
   });
 
-  it('let go of the one that they keep when writes rest', () => {
+  it('free the spare when writes pause', () => {
     const { memtables, first } = flushedOne(0.5);
     memtables.rest();
     memtables.rotate();
     expect(memtables.list()).not.toContain(first);
   });
 
-  it('keep none whose flush ends when writes rest already', () => {
+  it('keep no spare from a flush that ends after writes have paused', () => {
     const { memtables, first } = flushedOne(0.5, (resting) => resting.rest());
     memtables.rotate();
     expect(memtables.list()).not.toContain(first);
   });
 
-  it('keep one again when writes go on', () => {
+  it('keep a spare again when writes resume', () => {
     const { memtables, first } = flushedOne(0.5, (resting) => {
       resting.rest();
       fill(resting, 0.6);
@@ -70,7 +70,7 @@ describe('the memtables of a store', () => {
     expect(active(memtables)).toBe(first);
   });
 
-  it('look through no more writes for a range found to be empty than it has keys', () => {
+  it('check no more writes for an empty range than the range has dead keys', () => {
     const memtables = new Memtables(CAPACITY_BYTES, 0);
     const moment = memtables.moment();
     memtables.begin(1);

@@ -28,7 +28,7 @@ const OPTIONS = {
   stepBytes: 1 << 20,
 };
 
-/** Keys that begin with an `e` hold when they expire. */
+/** For keys that start with `e`, the value is the expiry time. */
 const RULE: ExpiryRule = {
   timeIn: () => 0,
   expiresAtMs: (key, value) => (fromUtf8(key).startsWith('e') ? Number(fromUtf8(value)) : 0),
@@ -50,7 +50,7 @@ class Tables {
     for (const [key, sequence, value, crc, kind = RecordKind.Put] of rows)
       writer.add(utf8(key), sequence, kind, utf8(value), crc);
     for (const _step of writer.finish()) {
-      // To the end.
+      // Run all steps.
     }
     return this.#finished(number);
   }
@@ -61,7 +61,7 @@ class Tables {
     const input = mergeInput(tables, { below: [], snapshots: [], timeMs: 50 }, RULE);
     const writer = new RunWriter(this.#disk, OPTIONS, input, () => number);
     for (const _step of writer.steps()) {
-      // To the end.
+      // Run all steps.
     }
     return this.#finished(number);
   }
@@ -73,12 +73,12 @@ class Tables {
 }
 
 describe('a merge', () => {
-  it('keeps the checksums of records: what changed in memory before it was written is met by a read', () => {
+  it('keeps record checksums, so a read detects earlier corruption in memory', () => {
     const tables = new Tables();
     const sound = tables.write(1, [['b', 1, 'right']]);
     const first = new TableCursor(sound, 'none');
     first.seekToFirst();
-    // The block has a checksum of what is wrong, as when a bit flips before the block is complete.
+    // The block's checksum covers the wrong bytes, as when a bit flips before the block is finished.
     const changed = tables.write(2, [
       ['a', 2, 'sound'],
       ['b', 1, 'wrong', first.crc],
@@ -95,14 +95,14 @@ describe('a merge', () => {
     expect(merged.properties.records).toBe(3);
   });
 
-  it('does not leave out what changed in memory before it was written', () => {
+  it('does not drop a record that was corrupted in memory', () => {
     const tables = new Tables();
     const other = tables.write(1, [['a', 5, 'newer']]);
     const wrong = 12345;
     const rows: Row[] = [
-      // A value that has become a tombstone: there is nothing below that it would hide.
+      // A value corrupted into a tombstone, which the merge would drop.
       ['b', 1, '', wrong, RecordKind.Tombstone],
-      // One that seems to have expired.
+      // A value corrupted to look expired.
       ['e', 3, '10', wrong],
     ];
     for (const [at, row] of rows.entries()) {
@@ -113,7 +113,7 @@ describe('a merge', () => {
     }
   });
 
-  it('leaves what changed in memory to be met by who gives it on to others', () => {
+  it('lets a verifying iterator detect a record that was corrupted in memory', () => {
     const tables = new Tables();
     const merged = tables.merge(4, [
       tables.write(1, [['a', 2, 'sound']]),
@@ -139,7 +139,7 @@ describe('a merge', () => {
     const tables = new Tables();
     const rows: Row[][] = [[], [], [], []];
     for (let n = 0; n < 600; n++) {
-      // Runs of one source, turns of all, and keys that several have.
+      // Covers long stretches from one source, alternating sources, and keys present in several.
       const source = n < 200 ? n % 4 : (n >> 4) % 4;
       rows[source].push([`k${String(n >> 1).padStart(4, '0')}`, 10_000 - 1000 * source - (n & 1), `${n}`]);
     }

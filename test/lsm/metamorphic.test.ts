@@ -1,4 +1,4 @@
-/** The same operations under other options give the same answers: options are about speed and space alone. */
+/** The same operations give the same answers under any options, which affect only speed and space. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runLength } from '../../sim/env/run_length.ts';
@@ -49,7 +49,7 @@ const OPTION_SETS: readonly Partial<StoreOptions>[] = [
   { ...TINY, compression: 'deflate', blockBytes: 400, tableBytes: 200, blockCacheBytes: 300 },
 ];
 
-/** What it answers; what is wrong throws. */
+/** Returns all answers. A wrong answer throws. */
 function transcriptOf(seed: string, options: Partial<StoreOptions>, steps: readonly Step[]): string[] {
   const run = new EngineRun(seed, { ...KNOWN, ...options });
   for (const one of steps) run.apply(one);

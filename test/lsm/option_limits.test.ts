@@ -1,4 +1,4 @@
-/** Numbers that no store can have are refused by name, before anything is made of them. */
+/** Invalid options are rejected by name, before any file is created. */
 import { describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import type { StoreOptions } from '../../src/lsm/store.ts';
@@ -22,11 +22,11 @@ describe('options of a store', () => {
     const refusal = rig.tryOpen(options as Partial<StoreOptions>);
     expect(refusal).toBeInstanceOf(EnvelopeError);
     expect(refusal).toMatchObject({ code: 'INVALID', message: expect.stringMatching(message) });
-    // Nothing was begun, and the directory can be opened rightly.
+    // Nothing was created, so the directory still opens with valid options.
     expect(rig.tryOpen()).not.toBeInstanceOf(Error);
   });
 
-  it('may be odd', () => {
+  it('may have extreme values', () => {
     const odd = { memtableBytes: 0, blockBytes: 1, stopAtRuns: Number.POSITIVE_INFINITY };
     expect(new Rig('odd').tryOpen(odd)).not.toBeInstanceOf(Error);
   });

@@ -1,4 +1,4 @@
-/** `outOfSpace`: set while something waits for space, whatever that is, and not a moment longer than until it has succeeded. */
+/** Tests that `outOfSpace` is set exactly while some job waits for disk space. */
 import { describe, expect, it } from 'vitest';
 import type { Logger } from '../../src/io/logger.ts';
 import type { Store } from '../../src/lsm/store.ts';
@@ -12,7 +12,7 @@ function run(rig: Rig, us = RETRIES_US): void {
   rig.scheduler.runUntil(rig.scheduler.nowUs + us);
 }
 
-/** An entry with a key of its own, and its flush. */
+/** Writes one entry with a new key, and flushes it. */
 function flushed(rig: Rig, store: Store, index: number): void {
   store.beginEntry(index);
   put(store, `k${index}`, 'x'.repeat(100));
@@ -31,7 +31,7 @@ function twoRuns(seed: string, logger?: Logger): { readonly rig: Rig; readonly s
 }
 
 describe('a store without space', () => {
-  it('tells that an edit of the manifest waits, until it is there', () => {
+  it('reports a waiting manifest edit until it is written', () => {
     const rig = new Rig('edit');
     const store = rig.open(TINY);
     rig.disk.fill(0);
@@ -51,7 +51,7 @@ describe('a store without space', () => {
     expect(rig.failure).toBeNull();
   });
 
-  it('tells that a compaction waits, until it has succeeded, though nothing is flushed since', () => {
+  it('reports a waiting compaction until it succeeds, without needing another flush', () => {
     const { rig, store } = twoRuns('compaction');
     rig.disk.fill(0);
     let isMerged = false;
@@ -66,7 +66,7 @@ describe('a store without space', () => {
     expect(store.outOfSpace).toBeNull();
   });
 
-  it('tells it of a compaction while flushes succeed, and once for all attempts in the log', () => {
+  it('reports a waiting compaction even while flushes succeed, and logs it once', () => {
     const lines: string[] = [];
     const logger: Logger = { log: (_level, event) => lines.push(event) };
     const { rig, store } = twoRuns('both', logger);
@@ -91,7 +91,7 @@ describe('a store without space', () => {
     expect(lines.filter((event) => event === 'store-out-of-space')).toHaveLength(2);
   });
 
-  it('tells nothing any more when the merge that waited was given up', () => {
+  it('clears the report when the waiting merge is cancelled', () => {
     const { rig, store } = twoRuns('given up');
     rig.disk.fill(0);
     const abandon = store.merge(() => {});
@@ -106,7 +106,7 @@ describe('a store without space', () => {
 });
 
 describe.each(['space-at-sync', 'descriptors'] as const)('a store that lacks %s', (shortage) => {
-  it('waits with flushes, compactions and edits of the manifest, and goes on by itself', () => {
+  it('pauses flushes, compactions and manifest edits, and resumes by itself', () => {
     const { rig, store } = twoRuns(shortage);
     rig.disk.lack(shortage);
     let isMerged = false;

@@ -13,7 +13,7 @@ import { contents, DIRECTORY, get, put, Rig, TINY } from './rig.ts';
 const PLACE = { path: '/t/table-1', offset: 64, seed: 5, form: 'unpacked' as const };
 const PACKED: Partial<StoreOptions> = { ...TINY, compressions: [runLength], compression: 'run-length' };
 
-/** A block of these bytes, under a checksum that holds. */
+/** A block of these bytes with a valid checksum. */
 function sealed(bytes: readonly number[]): Uint8Array {
   const block = new Uint8Array(bytes.length + 4);
   block.set(bytes);
@@ -22,7 +22,7 @@ function sealed(bytes: readonly number[]): Uint8Array {
 }
 
 describe('a packed block', () => {
-  it('gives back its contents, compressed or not worth it', () => {
+  it('round-trips its contents, whether or not they compress', () => {
     for (const text of ['a'.repeat(500), 'no byte is like the next']) {
       const block = packBlock(utf8(text), runLength, PLACE.seed);
       expect(block.length).toBeLessThan(text.length < 100 ? text.length + 6 : 50);
@@ -45,7 +45,7 @@ describe('a packed block', () => {
     }
   });
 
-  it('is refused when its length is none, whatever its checksum says', () => {
+  it('is rejected if its length is invalid, even with a valid checksum', () => {
     const lengths = [CONTENTS_BYTES_MAX + 1, Number.MAX_SAFE_INTEGER];
     for (const length of lengths) {
       const varint = new Uint8Array(10);
@@ -54,7 +54,7 @@ describe('a packed block', () => {
         /no length that can be/,
       );
     }
-    // It would give more than it says, or less.
+    // Each of these decompresses to more or fewer bytes than it declares.
     for (const bytes of [[4, 132, 7, 1], [9, 132, 7, 1], [1], [0x80, 1]]) {
       expect(() => unpackBlock(sealed(bytes), runLength, PLACE)).toThrow(CorruptionError);
     }
@@ -79,7 +79,7 @@ describe('a store with compression', () => {
     return expected;
   }
 
-  it('is smaller, and opens with and without it as long as it is known', () => {
+  it('is smaller, and opens with compression on or off as long as the codec is available', () => {
     const rig = new Rig('packed');
     const expected = filled(rig, PACKED);
     const plain = new Rig('plain');
@@ -87,7 +87,7 @@ describe('a store with compression', () => {
     const sizeOf = (of: Rig): number =>
       of.open({ ...TINY, compressions: [runLength] }).statistics().tableBytes;
     expect(sizeOf(rig)).toBeLessThan(0.7 * sizeOf(plain));
-    // New tables are written without, over old ones with, and read side by side.
+    // New uncompressed tables are read together with old compressed ones.
     const store = rig.open({ ...TINY, compressions: [runLength] });
     expect(contents(store)).toEqual(expected);
     store.beginEntry(store.appliedIndex + 1);
@@ -114,7 +114,7 @@ describe('a store with compression', () => {
     expect(blockCacheBytes).toBeGreaterThan(0);
   });
 
-  it('says so when it needs a compression that is not known, and changes nothing', () => {
+  it('reports an unavailable compression, and changes nothing', () => {
     const rig = new Rig('unknown');
     const expected = filled(rig, PACKED);
     const opened = rig.tryOpen({ ...TINY, damagedTables: 'quarantine' });
@@ -127,7 +127,7 @@ describe('a store with compression', () => {
     });
   });
 
-  it('answers rightly or with an error that names the block, whichever byte of a table changes', () => {
+  it('answers correctly or with an error that names the block, whichever byte of a table changes', () => {
     const rig = new Rig('damage');
     const expected = new Map(filled(rig, PACKED));
     const [path = ''] = rig.disk.files().filter((name) => name.startsWith(`${DIRECTORY}/table-`));

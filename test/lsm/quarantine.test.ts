@@ -35,7 +35,7 @@ function storeOfTables(): { rig: Rig; tables: string[] } {
   return { rig, tables };
 }
 
-/** Keys that give errors; all others must be right. */
+/** Returns the keys whose reads fail. All other keys must read correctly. */
 function unreadable(store: Store, path: string): string[] {
   return KEYS.filter((key) => {
     try {
@@ -50,7 +50,7 @@ function unreadable(store: Store, path: string): string[] {
 }
 
 describe('a store with a damaged table', () => {
-  it('tells the log, once, of one that cannot even be opened', () => {
+  it('logs once that the table cannot be opened', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     rig.disk.flipByte(path, rig.disk.readRaw(path).length - 10);
@@ -66,7 +66,7 @@ describe('a store with a damaged table', () => {
     expect(told).toHaveLength(1);
   });
 
-  it('holds nothing for an iterator that it refuses', () => {
+  it('pins nothing for an iterator that fails to open', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     rig.disk.flipByte(path, rig.disk.readRaw(path).length - 10);
@@ -89,7 +89,7 @@ describe('a store with a damaged table', () => {
     expect(lost.length).toBeGreaterThan(1);
     expect(lost.length).toBeLessThan(KEYS.length / 2);
     const [first = '', last = ''] = [lost[0], lost[lost.length - 1]];
-    // They are one range, and ranges beside it can be iterated over.
+    // The lost keys form one range, and the ranges next to it can be iterated.
     expect(KEYS.slice(KEYS.indexOf(first), KEYS.indexOf(last) + 1)).toEqual(lost);
     const before = store.iterator({ lt: utf8(first) });
     let count = 0;
@@ -101,7 +101,7 @@ describe('a store with a damaged table', () => {
     expect(store.statistics().quarantinedTables).toBe(1);
   });
 
-  it('takes writes, which hide the damage where they go, and flushes and compacts what it can', () => {
+  it('accepts writes, which shadow damaged keys, and keeps flushing and compacting the rest', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     rig.disk.flipByte(path, rig.disk.readRaw(path).length - 10);
@@ -129,7 +129,7 @@ describe('a store with a damaged table', () => {
     expect(rig.failure).toBeNull();
   });
 
-  it('puts it aside when a compaction meets the damage, and says so once', () => {
+  it('quarantines the table when a compaction finds the damage, and reports it once', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     rig.disk.flipByte(path, 20);
@@ -149,7 +149,7 @@ describe('a store with a damaged table', () => {
     expect(get(store, 'key00')).toBe('new');
   });
 
-  it('does not open when damage is to be refused', () => {
+  it('does not open without quarantine', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     rig.disk.flipByte(path, rig.disk.readRaw(path).length - 10);
@@ -157,7 +157,7 @@ describe('a store with a damaged table', () => {
   });
 });
 
-/** Opens a store that always has something planned. */
+/** Opens a store whose scrubber always has a timer pending. */
 function openFor(rig: Rig, options: Partial<StoreOptions>): Store {
   const opened: Store[] = [];
   rig.beginOpen(options, (outcome) => {
@@ -170,7 +170,7 @@ function openFor(rig: Rig, options: Partial<StoreOptions>): Store {
 }
 
 describe('the scrubber', () => {
-  it('finds damage to any byte of a table that nobody reads, within the time that its rate gives', () => {
+  it('finds damage to any byte of an unread table, within the time that its rate implies', () => {
     const size = ((): number => {
       const { rig, tables } = storeOfTables();
       return rig.disk.readRaw(tables[0] ?? '').length;
@@ -179,7 +179,7 @@ describe('the scrubber', () => {
       const { rig, tables } = storeOfTables();
       const [path = ''] = tables;
       const total = tables.reduce((sum, table) => sum + rig.disk.readRaw(table).length, 0);
-      // All of it in about two seconds.
+      // One pass takes about two seconds.
       const store = openFor(rig, { ...OPTIONS, scrubBytesPerSecond: total / 2 });
       const damaged: string[] = [];
       store.onDamage = (table) => damaged.push(table.path);
@@ -196,7 +196,7 @@ describe('the scrubber', () => {
     }
   });
 
-  it('finds a record that had changed before its block was complete', () => {
+  it('finds a record that was corrupted before its block was finished', () => {
     const { rig, tables } = storeOfTables();
     const [path = ''] = tables;
     const disk = rig.disk.attach(rig.process);
@@ -205,7 +205,7 @@ describe('the scrubber', () => {
     const table = openTable(disk, path, number);
     const block = bytes.subarray(0, table.bytesOf(0));
     table.close();
-    // The last byte of a value, in a block that is what was written.
+    // Corrupt the last byte of a value, and keep the block's checksum valid.
     const [value] = Buffer.from(block)
       .toString('latin1')
       .match(/value of key\d\d/) ?? [''];
@@ -227,7 +227,7 @@ describe('the scrubber', () => {
     rig.settle();
   });
 
-  it('counts no passes where there is nothing to read', () => {
+  it('counts no passes over an empty store', () => {
     const rig = new Rig('empty');
     const store = openFor(rig, { ...OPTIONS, scrubBytesPerSecond: 1000 });
     rig.scheduler.runUntil(rig.scheduler.nowUs + 2_000_000);
@@ -238,7 +238,7 @@ describe('the scrubber', () => {
 });
 
 describe('a store without space', () => {
-  it('goes on reading, says so, stops writers when its memtables are full, and goes on by itself', () => {
+  it('keeps serving reads, reports the shortage, stalls writers when the memtables are full, and recovers by itself', () => {
     const rig = new Rig('full');
     const store = rig.open({ ...OPTIONS, memtableBytes: 512, tableBytes: 1 << 20 });
     let writable = 0;

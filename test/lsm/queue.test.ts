@@ -1,6 +1,6 @@
 /**
- * A store that is used as a queue: what it costs to find the next key does not grow with the keys that were deleted before
- * it. Counted in records that an iterator looks at, never in time.
+ * When a store is used as a queue, finding the next key must not get slower with the number of deleted keys before it. The
+ * tests count the records that an iterator examines, and never measure time.
  */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -9,14 +9,14 @@ import type { Store } from '../../src/lsm/store.ts';
 import { Rig } from './rig.ts';
 
 const KEYS = 1000;
-/** Each deleted key is up to a tombstone and a value below it; sixteen of them may gather before they are remembered. */
+/** Each deleted key costs up to two records, and sixteen keys may pile up before their range is recorded. */
 const RECORDS_MAX = 64;
 
 class QueueRun {
   readonly rig = new Rig('queue');
   readonly store: Store;
 
-  /** @param memtableBytes Unless said otherwise there are several flushes and compactions while a queue is drained. */
+  /** @param memtableBytes The default causes several flushes and compactions while a queue is drained. */
   constructor(memtableBytes = 8 * 1024) {
     this.store = this.rig.open({ memtableBytes, blockBytes: 512, mergeAtTables: 3 });
   }
@@ -35,7 +35,7 @@ class QueueRun {
     for (let n = 0; n < KEYS; n++) this.put(keyOf(prefix, n));
   }
 
-  /** The first key of the range; null: there is none. Fails when that takes more than a few records. */
+  /** The first key of the range, or null. Fails if finding it takes more than a few records. */
   first(range: IteratorRange): string | null {
     const iterator = this.store.iterator(range);
     try {
@@ -70,7 +70,7 @@ describe('a store as a queue', () => {
     expect(run.take(rangeOf('a'))).toBeNull();
   });
 
-  it('gives its last key so, too', () => {
+  it('gives its last key at constant cost too', () => {
     const run = new QueueRun();
     run.fill('a');
     for (let n = KEYS - 1; n >= 0; n--) {
@@ -79,17 +79,17 @@ describe('a store as a queue', () => {
     expect(run.take({ ...rangeOf('a'), reverse: true })).toBeNull();
   });
 
-  it('goes on so while it is filled at the other end, also when it was empty', () => {
+  it('keeps that cost while it is refilled at the other end, even after being empty', () => {
     const run = new QueueRun();
     let put = 0;
     for (let taken = 0; taken < KEYS; taken++) {
-      // Between none and some dozens wait.
+      // The queue holds between zero and forty keys.
       while (put === taken || (put - taken < 40 && taken % 100 < 50)) run.put(keyOf('a', put++));
       expect(run.take(rangeOf('a'))).toBe(keyOf('a', taken));
     }
   });
 
-  it('keeps many queues beside each other apart', () => {
+  it('handles many queues at once', () => {
     const run = new QueueRun();
     const prefixes = Array.from({ length: 8 }, (_none, n) => `queue-${n}-`);
     for (let n = 0; n < KEYS / 8; n++) for (const prefix of prefixes) run.put(keyOf(prefix, n));
@@ -98,7 +98,7 @@ describe('a store as a queue', () => {
     }
   });
 
-  it('is not forgotten for many short ranges that others find to be empty', () => {
+  it('keeps its empty range when other readers record many short ones', () => {
     const run = new QueueRun(1024 * 1024);
     run.fill('a');
     for (let n = 0; n < KEYS - 1; n++) run.take(rangeOf('a'));
@@ -115,7 +115,7 @@ describe('a store as a queue', () => {
     expect(run.first(rangeOf('a'))).toBe(keyOf('a', KEYS - 1));
   });
 
-  it('knows at once that a range was deleted', () => {
+  it('jumps over a range deletion from the first read on', () => {
     const run = new QueueRun();
     run.fill('a');
     run.write((store) => store.deleteRange(utf8('a'), utf8(keyOf('a', KEYS - 1))));
@@ -123,7 +123,7 @@ describe('a store as a queue', () => {
     expect(run.first({ reverse: true, lt: utf8(keyOf('a', KEYS - 1)) })).toBeNull();
   });
 
-  it('finds a key that was put where all had been deleted', () => {
+  it('finds a key written into a fully deleted range', () => {
     const run = new QueueRun();
     run.fill('a');
     for (let n = 0; n < KEYS - 1; n++) run.take(rangeOf('a'));
@@ -136,7 +136,7 @@ describe('a store as a queue', () => {
     );
   });
 
-  it('is read by one who is held up for a while as values are put elsewhere', () => {
+  it('learns from a reader that pauses while values are written elsewhere', () => {
     const run = new QueueRun(1024 * 1024);
     run.fill('a');
     run.write((store) => {
@@ -151,11 +151,11 @@ describe('a store as a queue', () => {
     expect(fromUtf8(slow.key())).toBe(keyOf('a', KEYS - 1));
     slow.close();
     expect(turns).toBeGreaterThan(10);
-    // What it has found out holds for the others.
+    // Other readers benefit from the range that it found.
     expect(run.first(rangeOf('a'))).toBe(keyOf('a', KEYS - 1));
   });
 
-  it('passes over what has expired once', () => {
+  it('skips expired keys only once', () => {
     const run = new QueueRun();
     run.fill('a');
     const last = keyOf('a', KEYS - 1);
@@ -168,14 +168,14 @@ describe('a store as a queue', () => {
       expect(run.first(live)).toBeNull();
       run.put(keyOf('a', 500));
       expect(run.first(live)).toBe(keyOf('a', 500));
-      // To others it is still there.
+      // Readers of all values still see them.
       expect(run.first({ ...live, values: 'all' })).toBe(keyOf('a', reverse ? KEYS - 2 : 0));
       expect([old.next(), fromUtf8(old.key())]).toEqual([true, keyOf('a', reverse ? KEYS - 2 : 0)]);
       old.close();
     }
   });
 
-  it('does not go through all the versions that a key had', () => {
+  it('does not scan all old versions of a key', () => {
     const run = new QueueRun();
     for (let n = 0; n < 200; n++) run.put('a');
     run.put('b');

@@ -14,7 +14,7 @@ const tombstone = fc
 const list = fc.array(tombstone, { maxLength: 100, size: 'max' });
 const NOTHING_ABOVE = 1000;
 
-/** The newest that covers the key, one by one. */
+/** The newest tombstone that covers the key, by linear search. */
 function coverOf(tombstones: readonly RangeTombstone[], at: Uint8Array, visible: number): number {
   const covering = tombstones.filter(
     ({ gte, lt, sequence }) => sequence <= visible && compareBytes(gte, at) <= 0 && compareBytes(lt, at) > 0,
@@ -23,7 +23,7 @@ function coverOf(tombstones: readonly RangeTombstone[], at: Uint8Array, visible:
 }
 
 describe('a set of range tombstones', () => {
-  it('knows of each key the newest tombstone that covers it, of those that are visible', () => {
+  it('finds the newest visible tombstone that covers each key', () => {
     fc.assert(
       fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {
         const cover = RangeTombstones.of(tombstones)?.coverAt(at, visible) ?? 0;
@@ -32,7 +32,7 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('is in order, without overlaps, and the same when it is made of its own list', () => {
+  it('is sorted and disjoint, and is unchanged when rebuilt from its own list', () => {
     fc.assert(
       fc.property(list, (tombstones) => {
         const set = RangeTombstones.of(tombstones);
@@ -48,7 +48,7 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('is whole again when it has been cut at any key', () => {
+  it('can be split at any key and joined again', () => {
     fc.assert(
       fc.property(list, key, key, (tombstones, border, at) => {
         const parts = [
@@ -62,7 +62,7 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('says the same when tombstones are added one by one', () => {
+  it('gives the same answers when tombstones are added one by one', () => {
     fc.assert(
       fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {
         const [first, ...rest] = tombstones.toSorted((a, b) => a.sequence - b.sequence);
@@ -76,7 +76,7 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('in a memtable says the same while it grows', () => {
+  it('gives the same answers in a growing memtable', () => {
     fc.assert(
       fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {
         const memtable = new Memtable(1024);

@@ -104,7 +104,7 @@ describe.each(['levelled', 'size-tiered'] as const)('an idle %s store', (compact
     expect(contents(bench.store)).toHaveLength(KEYS / 2);
   });
 
-  it('frees what was deleted before a restart', () => {
+  it('frees values that were deleted before a restart', () => {
     const bench = new Bench({ compaction }).fill(100, 2000);
     const before = bench.bytes;
     bench.delete(100);
@@ -162,7 +162,7 @@ describe('under steady load', () => {
     expect(reclaiming).toBe(plain);
   });
 
-  it('a store that is nearly all dead is compacted all the same', () => {
+  it('a store of mostly dead bytes is still compacted', () => {
     const bench = new Bench().fill();
     const before = bench.bytes;
     bench.deleteAll();
@@ -172,7 +172,7 @@ describe('under steady load', () => {
 });
 
 describe('a range tombstone', () => {
-  it('has the tables under it deleted without a merge', () => {
+  it('causes the tables that it covers to be deleted without a merge', () => {
     const bench = new Bench({ reclaimAfterMs: 0, mergeAtTables: 2 }).fill();
     const { merges } = bench.store.statistics();
     bench.entry((store) => put(store, 'z', 'kept'));
@@ -184,7 +184,7 @@ describe('a range tombstone', () => {
   it.each([false, true])('lets an iterator jump over older tables (reverse: %s)', (reverse) => {
     const bench = new Bench({ reclaimAfterMs: 0 }).fill();
     bench.deleteAll();
-    // More keys than the store remembers empty ranges.
+    // Write more keys than the number of empty ranges that the store remembers.
     for (let n = 0; n < 150; n++) bench.entry((store) => put(store, keyAt(n), 'new'));
     const iterator = bench.store.iterator({ reverse });
     let keys = 0;

@@ -64,16 +64,15 @@ export class Rig {
     return store;
   }
 
-  /** Only starts to open: what follows happens as the scheduler steps. */
+  /** Starts opening the store. The opening proceeds as the scheduler steps. */
   beginOpen(options: Partial<StoreOptions>, done: (outcome: Outcome<Store>) => void): void {
     const disk = this.disk.attach(this.process);
     Store.open({ disk, directory: DIRECTORY, clock: this.#clock, logger: silentLogger, ...options }, done);
   }
 
-  /** Runs everything that is planned. */
   settle(): void {
     while (this.scheduler.step()) {
-      // Until nothing is left.
+      // Run until no event is left.
     }
   }
 

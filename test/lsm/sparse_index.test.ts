@@ -21,7 +21,7 @@ function encode(anchors: readonly Anchor[]): Uint8Array {
   return bytes.slice(0, at);
 }
 
-/** Decoded in two steps, so that one goes on where the other has ended. */
+/** Decodes in two steps, to test that the second continues the first. */
 function decode(anchors: readonly Anchor[], minKey: Uint8Array, bytes = encode(anchors)): SparseIndex | null {
   const blocks = anchors.length;
   const maxKey = anchors[blocks - 1].key;
@@ -34,7 +34,7 @@ function decode(anchors: readonly Anchor[], minKey: Uint8Array, bytes = encode(a
   return index;
 }
 
-/** Few different bytes, so that keys share beginnings; the longest ones are longer than a word. */
+/** A small alphabet makes keys share prefixes. The longest keys exceed four bytes. */
 const someKey = fc
   .array(fc.constantFrom(0, 1, 0x7f, 0x80, 0xff), { maxLength: 8 })
   .map((bytes) => Uint8Array.from(bytes));
@@ -44,7 +44,7 @@ const someKeys = fc
   .map(([prefix, rests]) => rests.map((rest) => Uint8Array.from([...prefix, ...rest])).sort(compareBytes));
 
 describe('the index of a table in memory', () => {
-  it('leads every key to the first block whose last key is not below it, and tells where blocks begin', () => {
+  it('maps every key to the first block that ends at or after it, and gives block offsets', () => {
     fc.assert(
       fc.property(
         someKeys,
@@ -87,7 +87,7 @@ describe('the index of a table in memory', () => {
     );
   });
 
-  it('takes no bytes that are no anchors of the table', () => {
+  it("rejects bytes that are not the table's anchors", () => {
     const minKey = Uint8Array.from([1, 2]);
     const anchors = [
       { key: Uint8Array.from([1, 2, 3]), length: 4000 },
@@ -106,14 +106,14 @@ describe('the index of a table in memory', () => {
     expect(decode(anchors, minKey, longer), 'a key that goes beyond the bytes').toBe(null);
   });
 
-  it('keeps of keys of one length nothing but what differs, a number and a place', () => {
+  it('stores only a suffix, a word and an offset per block for equal-length keys', () => {
     const blocks = 1000;
     const anchors = Array.from({ length: blocks }, (_none, n) => {
       const key = new TextEncoder().encode(`bucket/${String(n).padStart(16, '0')}`);
       return { key, length: 4100 };
     });
     const index = decode(anchors, anchors[0].key);
-    // Three digits, the first four bytes of them, where the block ends; and the beginning of all keys, once.
+    // Each block costs three digits, a four-byte word and its end offset. The common prefix is stored once.
     expect(index?.bytes).toBe(blocks * (3 + 4 + 4) + 7 + 13);
   });
 });

@@ -52,7 +52,7 @@ describe('flush', () => {
     expect(store.statistics().flushes).toBe(1);
   });
 
-  it('leaves no tombstone behind in the first table, and no table when there is nothing else', () => {
+  it('drops tombstones from the first table, and writes no table if nothing else remains', () => {
     const rig = new Rig('tombstones');
     const store = rig.open(ROOMY);
     store.beginEntry(1);
@@ -64,7 +64,7 @@ describe('flush', () => {
     expect(get(store, 'a')).toBe(null);
   });
 
-  it('ends the entry: a write behind it that a crash would lose is refused', () => {
+  it('closes the entry, and rejects further writes that a crash would lose', () => {
     const rig = new Rig('ends the entry');
     const store = rig.open(ROOMY);
     expect(() => put(store, 'a', 'before any entry')).toThrow(AssertionError);
@@ -94,7 +94,7 @@ describe('flush', () => {
     expect(contents(again).length).toBe(40);
   });
 
-  it('and merge tell who waits when the store is closed', () => {
+  it('and merge report an error to waiting callers when the store closes', () => {
     const rig = new Rig('closed');
     const store = rig.open(ROOMY);
     fill(store, 1, 5);
@@ -159,7 +159,7 @@ describe('merge', () => {
 });
 
 describe('an iterator', () => {
-  it('shows what was there when it was made, through later writes, flushes and merges', () => {
+  it('sees the state at its creation, through later writes, flushes and merges', () => {
     const rig = new Rig('stable', { poisonViews: true });
     const store = rig.open(ROOMY);
     fill(store, 1, 30);
@@ -184,7 +184,7 @@ describe('an iterator', () => {
     expect(tableFiles(rig).length).toBe(store.statistics().tables);
   });
 
-  it('stands on its memtable when that is flushed and another one is needed', () => {
+  it('keeps its memtable from being reused after the flush', () => {
     const rig = new Rig('memtable used again');
     const options = { ...TINY, memtableBytes: 4096, mergeAtTables: 100 };
     const store = rig.open(options);
@@ -195,7 +195,7 @@ describe('an iterator', () => {
     let index = 40;
     const fillUntil = (flushes: number): void => {
       while (store.statistics().flushes < flushes) {
-        // With half of the next memtable filled when the one before has become tables, that one may be used again.
+        // A flushed memtable may be reused if the next one is half full by then.
         const more = store.statistics().isFlushing ? 30 : 1;
         fill(store, index + 1, index + more);
         index += more;
@@ -213,7 +213,7 @@ describe('an iterator', () => {
     expect(store.statistics().entries).toBe(index);
   });
 
-  it('does not see what the entry under way writes later', () => {
+  it('does not see later writes of the current entry', () => {
     const store = new Rig('mid-entry').open(ROOMY);
     store.beginEntry(1);
     put(store, 'a', '1');
@@ -247,7 +247,7 @@ describe('an iterator', () => {
     expect(iterator.next()).toBe(false);
   });
 
-  it('respects its range, whatever it is told to seek', () => {
+  it('stays within its range after any seek', () => {
     const rig = new Rig('range');
     const store = rig.open(ROOMY);
     fill(store, 1, 9);
@@ -268,7 +268,7 @@ describe('an iterator', () => {
     expect(rest()).toEqual([]);
   });
 
-  it('that has met damage goes on reporting it: nobody passes over keys unknowingly', () => {
+  it('keeps failing after it has hit damage, so that no key is skipped silently', () => {
     const rig = new Rig('sticky');
     const store = rig.open(ROOMY);
     fill(store, 1, 40);
@@ -278,14 +278,14 @@ describe('an iterator', () => {
     const iterator = store.iterator();
     const all = (): void => {
       while (iterator.next()) {
-        // On to the damage.
+        // Iterate until the damage.
       }
     };
     expect(all).toThrow(CorruptionError);
     expect(() => iterator.next()).toThrow(CorruptionError);
     expect(() => iterator.seek(utf8('key 001'))).toThrow(CorruptionError);
     iterator.close();
-    // What does not touch the damage can still be read.
+    // Ranges away from the damage are still readable.
     const range = store.iterator({ gte: utf8('key 030') });
     expect(range.next()).toBe(true);
     range.close();
@@ -293,7 +293,7 @@ describe('an iterator', () => {
 });
 
 describe('the version of a store', () => {
-  it('lets nobody see a table before it is durable', () => {
+  it('exposes no table before it is durable', () => {
     const rig = new Rig('visible');
     const store = rig.open(ROOMY);
     fill(store, 1, 20);

@@ -6,7 +6,7 @@ import { contents, get, put, Rig, TINY } from './rig.ts';
 
 type Write = { readonly key: string; readonly value: string | null };
 
-/** What the caller's log holds: entries of writes. A crash takes nothing of it. */
+/** The caller's log, as entries of writes. It survives every crash. */
 type Entries = readonly (readonly Write[])[];
 
 type Step =
@@ -110,7 +110,7 @@ class Run {
       case 'iterate': {
         const expected = sorted(modelOf(this.#entries));
         const iterator = store.iterator();
-        // What happens meanwhile does not show: more writes, a flush, a merge.
+        // Later writes, a flush and a merge must not affect the result.
         this.#entries.push([
           { key: 'later', value: 'l' },
           { key: 'a', value: null },
@@ -153,7 +153,7 @@ class Run {
     this.#replay();
   }
 
-  /** Applies what the log holds and the store does not. */
+  /** Replays the log entries that the store lacks. */
   #replay(): void {
     for (let index = this.#store.appliedIndex + 1; index <= this.#entries.length; index++) {
       this.#store.beginEntry(index);

@@ -60,7 +60,7 @@ it('holds a flush back until the entry is whole', () => {
   expect(contents(rig.open())).toEqual(AFTER);
 });
 
-it('lets a waiting flush in before the next entry, which may be suspended too', () => {
+it('runs a waiting flush before the next entry, which may be suspended too', () => {
   const { rig, store, finish } = suspended();
   store.flush(() => {});
   finish();

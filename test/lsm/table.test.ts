@@ -63,14 +63,14 @@ class Tables {
     });
     if (tombstones.length > 0) writer.setRangeTombstones(tombstones);
     for (const _step of writer.finish()) {
-      // To the end.
+      // Run all steps.
     }
     file.sync(() => {});
     this.rig.settle();
     return path;
   }
 
-  /** A file with other bytes in the place of one that is there. */
+  /** Replaces an existing file's contents. */
   replace(path: string, bytes: Uint8Array): void {
     this.disk.remove(path);
     this.disk.create(path).append(bytes);
@@ -88,7 +88,7 @@ function documentedBytes(page: string): Uint8Array {
 }
 
 describe('a sorted table', () => {
-  it('has the bytes that its page shows', () => {
+  it('has the bytes shown in its documentation', () => {
     const tables = new Tables();
     const path = tables.write(
       7,
@@ -118,7 +118,7 @@ describe('a sorted table', () => {
     expect(table.verifySections()).toBe(sectionBytes);
   });
 
-  it('finds every key, no other, and goes through all in order, whatever blocks it is made of', () => {
+  it('finds exactly its keys and iterates in order, with any block size', () => {
     const entries = fc
       .dictionary(fc.string({ maxLength: 6 }), fc.option(fc.string({ maxLength: 90 }), { freq: 4 }), {
         minKeys: 1,
@@ -183,7 +183,7 @@ describe('a sorted table', () => {
     }
   });
 
-  it('reports a block that stands in the place of another, intact as it is', () => {
+  it('reports an intact block at the wrong offset', () => {
     const tables = new Tables();
     const one = { ...OPTIONS, blockBytes: 1 };
     const path = tables.write(
@@ -219,7 +219,7 @@ describe('a sorted table', () => {
     }
   });
 
-  it('does not take a key for absent because its block was damaged after its first use', () => {
+  it('does not report a key as absent when its block was damaged after first use', () => {
     const tables = new Tables();
     const path = tables.write(
       1,
@@ -243,12 +243,12 @@ describe('a sorted table', () => {
     ['where another record begins', 3, 5],
     ['how many records there are', 3, 9 + 2],
     ['that there are any', 3, 9 + 3],
-  ])('has hints that are checked with its records, which say %s', (_what, records, at) => {
+  ])('verifies hints along with records, and detects a wrong hint for %s', (_what, records, at) => {
     const tables = new Tables();
     const entries = Array.from({ length: records }, (_none, n) => [`key${n}`, 'v'] as const);
     const path = tables.write(7, entries, { ...OPTIONS, blockBytes: 4096, restartInterval: 16 });
     expect(() => openTable(tables.disk, path, 7).verifyRecords(0)).not.toThrow();
-    // As when it changed in memory before the block had a checksum.
+    // Simulates corruption in memory before the block got its checksum.
     const bytes = tables.rig.disk.readRaw(path).slice();
     const blockBytes = openTable(tables.disk, path, 7).bytesOf(0);
     const hintsAt = blockBytes - 8 - 3 * records;
@@ -276,7 +276,7 @@ describe('a sorted table', () => {
     ).toThrow(AssertionError);
   });
 
-  it('that is missing is damage, by name', () => {
+  it('that is missing is reported as damage, with its name', () => {
     expect(() => openTable(new Tables().disk, '/t/table-9', 9)).toThrow(/\/t\/table-9/);
   });
 });

@@ -25,7 +25,7 @@ function makeTable(): TableReader {
     }
   }
   for (const _step of writer.finish()) {
-    // To the end.
+    // Run all steps.
   }
   file.sync(() => {});
   rig.settle();
@@ -33,7 +33,7 @@ function makeTable(): TableReader {
 }
 
 describe('a cursor over a table', () => {
-  it('goes backwards to the newest version of each key, and leaves alone what it has told the place of', () => {
+  it("steps backwards to each key's newest version, and keeps returned values valid", () => {
     for (const checks of ['each', 'none'] as const) {
       const cursor = new TableCursor(makeTable(), checks);
       const met: string[] = [];
@@ -49,7 +49,7 @@ describe('a cursor over a table', () => {
     }
   });
 
-  it('turns back from an older version, to which it came forwards', () => {
+  it('reverses correctly from an older version that it reached going forwards', () => {
     const cursor = new TableCursor(makeTable(), 'none');
     const place = new ValuePlace();
     cursor.seek(utf8('c'));

@@ -1,6 +1,6 @@
 /**
- * A log that is to name its damage. Groups have the logs that Raft gives a follower: leaders of rising terms, each with a
- * log that goes on from some prefix of an earlier one's, hand over parts of theirs, and replace what does not match.
+ * Tests a log opened with `damage: 'name'`. Each group gets a realistic follower's log: successive leaders extend a prefix
+ * of an earlier leader's log, and replace the follower's conflicting entries.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -17,11 +17,10 @@ const GROUPS = [1, 2, 9];
 const RECORD_HEADER_BYTES = 40;
 const SECTOR_BYTES = 512;
 
-/** The leaders' logs of a group, and the part of the last one that the follower has. */
+/** A group's leaders' logs, and the follower's log. */
 class History {
   readonly #draw: Draw;
   readonly #leaders: Entry[][] = [];
-  /** What the follower holds. */
   entries: Entry[] = [];
   #term = 0;
 
@@ -42,7 +41,7 @@ class History {
     return taken;
   }
 
-  /** Whether some leader made this entry: one of that index and term is always the same. */
+  /** Whether some leader created this entry. Index and term identify it. */
   made(found: Entry): boolean {
     return this.#leaders.some((log) => {
       const one = log[found.index - 1];
@@ -90,7 +89,7 @@ function live(draw: Draw): { machine: Machine; histories: Map<number, History> }
   return { machine, histories };
 }
 
-/** Where the last marker begins: what is before it is known to have been durable. */
+/** The position of the last marker. Everything before it is attested as durable. */
 function attestedUntil(disk: CrashDisk): { path: string; offset: number; paths: string[] } {
   const paths = disk
     .list(DIRECTORY)
@@ -109,7 +108,7 @@ function attestedUntil(disk: CrashDisk): { path: string; offset: number; paths: 
   return { path, offset: last, paths };
 }
 
-/** Bits flip, or sectors read as zeros; some places, all of them attested. */
+/** Flips bits or zeroes sectors in a few attested places. */
 function damage({ disk }: Machine, draw: Draw): void {
   const end = attestedUntil(disk);
   for (let places = 1 + draw(3); places > 0; places--) {
@@ -142,7 +141,7 @@ function expectSound(log: Log, histories: Map<number, History>): void {
   }
 }
 
-/** As peers would. */
+/** Refetches the damaged entries, as a replica would from its peers. */
 function mend(log: Log, histories: Map<number, History>): void {
   for (const [group, history] of histories) {
     const found = log.group(group);
@@ -155,8 +154,8 @@ function mend(log: Log, histories: Map<number, History>): void {
   log.flush();
 }
 
-describe('a log that names its damage', () => {
-  it('claims nothing but what was there, and is whole again when it is mended', () => {
+describe('a log that tolerates damage', () => {
+  it('reports only entries that really existed, and is complete again after refetching', () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         const draw = drawsOf(seed);
@@ -185,7 +184,7 @@ describe('a log that names its damage', () => {
     );
   });
 
-  it('with segments missing names what they held, or refuses by the name of the file', () => {
+  it("identifies the entries of missing segments, or fails with the file's name", () => {
     let named = 0;
     let refused = 0;
     fc.assert(
@@ -193,7 +192,7 @@ describe('a log that names its damage', () => {
         const draw = drawsOf(seed);
         const { machine, histories } = live(draw);
         const { paths } = attestedUntil(machine.disk);
-        // The first may be missing by right, and that there was another behind the last nobody knows.
+        // The first segment may legitimately be missing, and a missing last one cannot be detected.
         const candidates = paths.slice(1, -1);
         if (candidates.length === 0) return;
         const missing = candidates[draw(candidates.length)];

@@ -1,4 +1,4 @@
-/** A range of keys is replaced by what another replica holds of it, while the store goes on. */
+/** Replaces a key range with another replica's records, while the store keeps taking writes. */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { type Model, ModelCursor, tryRanges } from '../../sim/trials/storage/range_trial.ts';
@@ -60,7 +60,7 @@ function drawOptions(random: SimRandom): Partial<StoreOptions> {
   };
 }
 
-/** Breaks a table that is in force, and has the store know it; null: there is none. */
+/** Damages a current table and reports it to the store. Returns null if there is no table. */
 function damageOne(rig: Rig, store: Store, random: SimRandom): KeySpan | null {
   const paths = rig.disk.files().filter((path) => path.includes('/table-'));
   if (paths.length === 0) return null;
@@ -75,12 +75,12 @@ function damageOne(rig: Rig, store: Store, random: SimRandom): KeySpan | null {
   return table === undefined ? null : { low: table.low, end: table.end };
 }
 
-describe('a store that mends a range', () => {
-  it('holds what it should after any history, before and after a restart or a crash', () => {
+describe('a store that repairs a range', () => {
+  it('holds the right data after any history, also after a restart or a crash', () => {
     for (let seed = 0; seed < 40; seed++) expect(tryRanges(new SimRandom(`range ${seed}`))).toBeNull();
   });
 
-  it('is damaged as before, or mended, after a crash at any time', { timeout: 60_000 }, () => {
+  it('is either still damaged or fully repaired after a crash at any time', { timeout: 60_000 }, () => {
     let mended = 0;
     let damaged = 0;
     for (let steps = 0; steps < 60; steps++) {
@@ -105,7 +105,7 @@ describe('a store that mends a range', () => {
       rig.steps(steps);
       rig.crash();
       store = rig.open(options);
-      // What tables cover is all there is: nothing was applied behind it.
+      // No entry was applied after the flush, so the tables hold everything.
       let found: [string, string][] | null = null;
       try {
         found = contents(store);
@@ -122,7 +122,7 @@ describe('a store that mends a range', () => {
     expect(damaged).toBeGreaterThan(5);
   });
 
-  it('goes back to what it was when the mending is given up', () => {
+  it('is unchanged when the repair is cancelled', () => {
     const random = new SimRandom('given up');
     const rig = new Rig('given up');
     const options = { ...drawOptions(random), memtableBytes: 1024 };
@@ -146,7 +146,7 @@ describe('a store that mends a range', () => {
     rig.settle();
     expect(store.quarantined.length).toBe(1);
     expect(rig.disk.files().length).toBeLessThanOrEqual(files + 1);
-    // And can be begun anew.
+    // A new repair can begin.
     let isOver = false;
     store.beginRepair((outcome) => {
       if (!outcome.ok) throw outcome.error;
@@ -162,7 +162,7 @@ describe('a store that mends a range', () => {
   });
 });
 
-describe('an entry that is taken back', () => {
+describe('a rolled-back entry', () => {
   it('leaves nothing, whatever it has written', { timeout: 60_000 }, () => {
     for (let seed = 0; seed < 5; seed++) {
       const random = new SimRandom(`abandon ${seed}`);
