@@ -39,7 +39,7 @@ export class DirectorySync {
   /** Calls `done` later. Success means that all names created since `losses` was read are durable. */
   sync(done: Done, losses = this.#losses): void {
     this.#waiting.push({ losses, done });
-    if (this.#isSyncing) rarely('names of tables wait for the sync of others');
+    if (this.#isSyncing) rarely('a directory sync waits for another');
     else this.#start();
   }
 

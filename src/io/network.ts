@@ -34,7 +34,7 @@ export interface Listener {
 export interface ConnectionHandler {
   /** Called for outgoing connections only. Earlier writes are buffered until then. */
   onOpen?(): void;
-  /** The bytes are the handler's to keep; they are never reused, and nobody may write to them. */
+  /** The handler may keep the bytes, which are never reused, but must not modify them. */
   onData(bytes: Uint8Array): void;
   /** Called when the send buffer has drained, after `write` returned false. */
   onDrain?(): void;
@@ -48,7 +48,7 @@ export interface ConnectionHandler {
 export interface TlsIdentity {
   /** The common name in the peer's verified certificate, or null if it presented none. */
   readonly name: string | null;
-  /** The certificate is that of a node of the cluster. */
+  /** True if the certificate belongs to a node of the cluster. */
   readonly isNode: boolean;
 }
 
@@ -60,7 +60,7 @@ export interface Connection {
   /** The local address that the other side dialled, without the port. Only accepted connections have it. */
   readonly localHost?: string | undefined;
   handler: ConnectionHandler;
-  /** Bytes accepted by `write` that have not left yet. */
+  /** Bytes accepted by `write` but not sent yet. */
   readonly bufferedBytes: number;
   /**
    * Queues bytes, which must not change afterwards. Returns false above the high-water mark, and the caller should then wait

@@ -1,7 +1,6 @@
 /**
- * The randomness seam. Draws decide timers and choices, never secrets.
- *
- * Promise: draws are uniform; from the same seed the same draws follow, on every platform.
+ * The randomness seam, for timers and choices but never for secrets. Draws are uniform, and a seed gives the same draws on
+ * every platform.
  */
 export interface Random {
   /** An integer, 0 <= n < bound; 1 <= bound <= 2^32. */

@@ -12,7 +12,6 @@ export type GroupId = number & { readonly unit?: 'group' };
 export const EntryKind = {
   /** An empty entry that a new leader appends, to commit the entries of earlier terms. */
   Noop: 0,
-  /** A command for the state machine. */
   Command: 1,
   /** A change of membership. */
   Configuration: 2,

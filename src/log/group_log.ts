@@ -126,7 +126,7 @@ export class GroupLog implements LogDamage {
     return this.#state.firstIndexIn(this.#segments.firstWithin(bytes, this.#tail.end));
   }
 
-  /** Compacting alone cannot bring the log within so many bytes: this group's last entry is too far back. */
+  /** True if this group's last entry is so old that compacting alone cannot shrink the log to `bytes`. */
   isBehind(bytes: number): boolean {
     return this.#state.lastSegment < this.#segments.firstWithin(bytes, this.#tail.end);
   }
@@ -137,8 +137,8 @@ export class GroupLog implements LogDamage {
   }
 
   /**
-   * The entry at `index`, `firstIndex <= index <= lastIndex`. Its payload is the caller's to keep, not to write to.
-   * @throws CorruptionError when its bytes are not what was written; DiskError when they can't be read.
+   * The entry at `index`, which must be in the log. The caller may keep its payload, but must not modify it.
+   * @throws CorruptionError, DiskError
    */
   entry(index: Index): Entry {
     return this.#reader.read(this.#state, index);
@@ -160,8 +160,8 @@ export class GroupLog implements LogDamage {
   }
 
   /**
-   * Buffers the entry, of which a copy is taken, for the next `flush` of the log. Its index is between `firstIndex` and
-   * `lastIndex + 1`; one at or below `lastIndex` replaces the suffix from there on. Terms never fall along the log.
+   * Copies the entry into the next batch. Its index must be between `firstIndex` and `lastIndex + 1`, and an existing index
+   * replaces the suffix from there on. Terms must not decrease.
    */
   append(entry: Entry): void {
     this.#builder.append(this.#state, entry);

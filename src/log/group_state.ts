@@ -54,7 +54,7 @@ export class GroupState {
   lastTerm: Term = 0;
   /** Never above `lastIndex`; falls when a suffix is replaced. */
   durableIndex: Index = 0;
-  /** What `durableIndex` becomes when the sync in flight completes; falls with a replaced suffix as well. */
+  /** The next `durableIndex`, once the running sync completes. It also decreases when a suffix is replaced. */
   writtenIndex: Index = 0;
   /** The number of the batch that holds the last reset, or 0 if no reset awaits a sync. */
   resetBatch = 0;
@@ -205,7 +205,6 @@ export class GroupState {
     return Math.min(low, this.lastIndex);
   }
 
-  /** Offset of the record in its segment, in bytes. */
   offsetAt(index: Index): number {
     return this.#page(index).offsets[(index - 1) & PAGE_MASK] * 8;
   }

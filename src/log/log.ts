@@ -211,7 +211,7 @@ export class Log {
     return this.#tail.outOfSpace;
   }
 
-  /** Set from the moment of a failure on, before `onFailure` reports it. */
+  /** The error that stopped the log. It is set before `onFailure` is called. */
   get failure(): Error | null {
     return this.#failure;
   }
@@ -359,7 +359,7 @@ export class Log {
       this.#spare.clear();
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
-      // The next start removes it.
+      // The next opening removes the spare.
     }
     this.#reportClosed();
   }

@@ -27,7 +27,7 @@ import { repeatRemoval } from './segment_list.ts';
 import type { SpareSegment } from './spare_segment.ts';
 
 const PIECE_BYTES = size('log-rewrite-bytes', 256 * 1024, 1024);
-/** No record begins like this. */
+/** No record starts with this byte. */
 const CUT_MARK = new Uint8Array([0xff]);
 /** At most this many damaged places are logged individually. */
 const REPORTED_MAX = 100;

@@ -54,7 +54,7 @@ export function placeSeed(segment: number, offset: number): number {
 
 const TERM_MARKS = 0xffff;
 
-/** 1 to 65535. Terms with the same mark are the same, or a multiple of 65535 apart. */
+/** A 16-bit abbreviation of a term, 1 to 65535. Terms with the same mark are equal or a multiple of 65535 apart. */
 export function termMark(term: number): number {
   return (term % TERM_MARKS) + 1;
 }

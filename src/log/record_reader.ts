@@ -51,7 +51,6 @@ export class RecordReader {
     this.#base = base;
   }
 
-  /** Reads the record at `offset` of the segment. */
   read(offset: number): ReadResult {
     if (!this.readHeader(offset)) return 'header';
     const start = offset - this.#base + RECORD_HEADER_BYTES;
@@ -87,7 +86,6 @@ export class RecordReader {
     return getUint53(this.#view, offset - this.#base + RECORD_HEADER_BYTES);
   }
 
-  /** Size in bytes of the record read last, padding included. */
   get bytes(): number {
     return recordBytes(this.payloadBytes);
   }

@@ -54,13 +54,10 @@ export interface RecoveredLog {
   readonly attestedEnd: number;
   /** The bytes from `position` up to here may be non-zero, and must be zeroed before appending. */
   readonly dirtyEnd: number;
-  /** Where the segment before the last one ends. */
   readonly previousEnd: number;
   /** True if the log ends with a marker or a segment header. */
   readonly endsAttested: boolean;
-  /** Entries read, superseded ones included. */
   readonly records: number;
-  /** The ends of all segments before the last. */
   readonly sealedEnds: number[];
   /** In log order. Empty unless the mode is `name`. */
   readonly damage: readonly CorruptionError[];

@@ -59,7 +59,6 @@ export class SealedSegments {
     this.#reserve = null;
   }
 
-  /** The segment is about to be removed. */
   forget(segment: number): void {
     this.#files.get(segment)?.close();
     this.#files.delete(segment);

@@ -46,7 +46,7 @@ export class SegmentScan {
     return null;
   }
 
-  /** The error for damage at `end`; `why` says how it is known not to be a torn tail. */
+  /** Builds the error for damage at `end`. `why` explains how it is known not to be a torn tail. */
   damage(end: ScanEnd, why: string): CorruptionError {
     return new CorruptionError(this.path, end.offset, `${this.#identify(end)}; ${why}`);
   }

@@ -19,7 +19,7 @@ export function approximateBytes({ runs }: Version, low: Uint8Array | null, end:
   return bytes;
 }
 
-/** At most `count` keys of records within `[low, end)`, live or not, spread evenly over the blocks. Reads only indexes. */
+/** Samples at most `count` keys in `[low, end)`, spread evenly over the blocks. Reads only indexes, so keys may be dead. */
 export function sampleKeys({ runs }: Version, low: Uint8Array, end: Uint8Array, count: number): Uint8Array[] {
   const spans = runs
     .flatMap((run) => run.overlapping(low, end))

@@ -2,7 +2,7 @@
  * Coordinates the background jobs of a store: one flush, one compaction, a range repair, the reclaimer and the scrubber. It
  * starts the jobs that are due, derives the write pressure from their backlog, and stops them all after a failure.
  */
-import { type CorruptionError, EnvelopeError, toError } from '../base/errors.ts';
+import { type CorruptionError, EnvelopeError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
 import { debtBytes, pendingRuns } from './compaction.ts';
@@ -66,14 +66,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
     // Tables that could not be opened raise no event: the owner reads `Store.quarantined`.
     for (const table of tables.version.quarantined)
       if (table.damage !== null) this.#logDamage(table, table.damage);
-    const { clock, scrubBytesPerSecond: bytesPerSecond, logger } = settings;
-    const onDiskError = (table: Table, error: unknown): void => {
-      logger.log('warn', 'table-not-scrubbed', { path: table.path, why: toError(error).message });
-    };
-    const version = () => tables.version;
-    const onDamage = this.onDamage.bind(this);
-    this.scrubber =
-      bytesPerSecond > 0 ? new Scrubber({ clock, bytesPerSecond, version, onDamage, onDiskError }) : null;
+    this.scrubber = settings.scrubBytesPerSecond > 0 ? new Scrubber(settings, tables, this) : null;
   }
 
   get pressure(): WritePressure {

@@ -39,7 +39,6 @@ export function damagedRecord(
 export interface BlockPlace {
   readonly path: string;
   readonly offset: number;
-  /** `placeSeed` of table and offset. */
   readonly seed: number;
   /** Whether the bytes are read as stored, or were decompressed. */
   readonly form: BlockForm;
@@ -65,7 +64,7 @@ export class BlockReader {
   readonly #place: BlockPlace;
   readonly #restarts: number;
   readonly #hints: number;
-  /** Records end and restart points begin here. */
+  /** The offset where the records end and the restart points begin. */
   readonly #recordsEnd: number;
   readonly #varints: VarintReader;
   readonly #checks: RecordChecks;

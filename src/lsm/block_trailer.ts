@@ -29,7 +29,6 @@ export function hintsIn(counts: number): number {
   return counts >= HAS_HINTS ? (counts >>> HINTS_SHIFT) & HINTS_MAX : 0;
 }
 
-/** @param hash `hashKey` of a key. */
 export function fingerprintOf(hash: number): number {
   return hash >>> 24;
 }

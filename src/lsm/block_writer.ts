@@ -55,7 +55,6 @@ export class BlockWriter {
     return this.#records === 0;
   }
 
-  /** Size of the block if it were finished now, in bytes. */
   get sizeBytes(): number {
     return this.#end + HINT_BYTES * this.#hints + 4 * this.#restarts.length + 8;
   }
@@ -64,7 +63,6 @@ export class BlockWriter {
     return this.#end <= HINTED_BYTES_MAX && this.#records <= HINTS_MAX ? this.#records : 0;
   }
 
-  /** A copy of the last key added. */
   get lastKey(): Uint8Array {
     return this.#last.slice(0, this.#lastLength);
   }

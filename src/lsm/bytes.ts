@@ -1,5 +1,3 @@
-/** Little-endian integers in byte arrays. */
-
 export function writeUint32(target: Uint8Array, offset: number, value: number): void {
   target[offset] = value;
   target[offset + 1] = value >>> 8;

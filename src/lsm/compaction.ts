@@ -15,12 +15,13 @@
  * Only runs adjacent in age are merged, and the result replaces the oldest. So a newer run always has the newer version of a
  * key.
  */
+
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { coveredTables } from './covered_tables.ts';
 import type { DeadSpot } from './dead_bytes.ts';
-import type { CompactionStrategy } from './store_options.ts';
+import type { StoreSettings } from './store_options.ts';
 import type { Table } from './table.ts';
 import { keyAfter } from './table_format.ts';
 import type { Run, Version } from './version.ts';
@@ -33,14 +34,6 @@ const SPACE_AMPLIFICATION_MAX = 2;
 const MOVED_PART = 8;
 /** A table is rewritten when 1/4 of its records have expired. */
 const EXPIRED_PART = 4;
-
-export interface CompactionOptions {
-  readonly compaction: CompactionStrategy;
-  readonly mergeAtTables: number;
-  readonly levelBytes: number;
-  readonly levelGrowth: number;
-  readonly tableBytes: number;
-}
 
 export interface Compaction {
   /** One list of tables for each input run, newest first. */
@@ -64,7 +57,7 @@ export interface Expired {
 
 export function chooseCompaction(
   version: Version,
-  options: CompactionOptions,
+  options: StoreSettings,
   expired: Expired,
 ): Compaction | null {
   const choice =
@@ -92,7 +85,7 @@ export function chooseDrop({ runs }: Version, visible: Index): Compaction | null
  */
 export function chooseForDeadSpot(
   { runs }: Version,
-  options: CompactionOptions,
+  options: StoreSettings,
   { table, key }: DeadSpot,
 ): Compaction | null {
   const home = runs.findIndex(({ tables }) => tables.includes(table));
@@ -110,11 +103,7 @@ export function chooseForDeadSpot(
 }
 
 /** Merges all tables into one run. Null if that would gain nothing. */
-export function compactAll(
-  version: Version,
-  options: CompactionOptions,
-  { timeMs }: Expired,
-): Compaction | null {
+export function compactAll(version: Version, options: StoreSettings, { timeMs }: Expired): Compaction | null {
   const { runs } = version;
   const [only] = runs;
   if (only === undefined || (runs.length === 1 && isClean(only, timeMs))) return null;
@@ -129,7 +118,7 @@ export function compactAll(
 }
 
 /** Compaction debt: the bytes by which the levels exceed their limits. */
-export function debtBytes(version: Version, options: CompactionOptions): number {
+export function debtBytes(version: Version, options: StoreSettings): number {
   if (options.compaction !== 'levelled') return 0;
   let debt = 0;
   for (const run of version.runs) {
@@ -139,16 +128,16 @@ export function debtBytes(version: Version, options: CompactionOptions): number 
 }
 
 /** The number of runs that await compaction: those of level 0, or all runs when size-tiered. */
-export function pendingRuns(version: Version, { compaction }: CompactionOptions): number {
+export function pendingRuns(version: Version, { compaction }: StoreSettings): number {
   const { runs } = version;
   return compaction === 'levelled' ? runs.filter(({ level }) => level === 0).length : runs.length;
 }
 
-function limitOf(level: number, { levelBytes, levelGrowth }: CompactionOptions): number {
+function limitOf(level: number, { levelBytes, levelGrowth }: StoreSettings): number {
   return levelBytes * levelGrowth ** (level - 1);
 }
 
-function chooseLevelled(version: Version, options: CompactionOptions): Compaction | null {
+function chooseLevelled(version: Version, options: StoreSettings): Compaction | null {
   const { runs } = version;
   const newest = runs.filter(({ level }) => level === 0);
   const due = runs
@@ -169,7 +158,7 @@ function chooseLevelled(version: Version, options: CompactionOptions): Compactio
 function mergeLevelZero(
   newest: readonly Run[],
   runs: readonly Run[],
-  options: CompactionOptions,
+  options: StoreSettings,
 ): Compaction | null {
   const tables = newest.flatMap((run) => run.tables);
   const low = tables.map((table) => table.low).reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
@@ -177,7 +166,7 @@ function mergeLevelZero(
   const overlapped = runs.find(({ level }) => level === 1)?.overlapping(low, end) ?? [];
   if (isReadable(tables) && isReadable(overlapped)) {
     const kind = overlapped.length === 0 && areMovable(tables, options) ? 'move' : 'merge';
-    if (kind === 'move') sometimes('level 0 moves down as it is');
+    if (kind === 'move') sometimes('level 0 moves down without a rewrite');
     return {
       inputs: [...newest.map((run) => run.tables), overlapped],
       level: 1,
@@ -192,7 +181,7 @@ function mergeLevelZero(
   return count >= Math.max(2, options.mergeAtTables) ? mergeRuns(runs, count) : null;
 }
 
-function areMovable(tables: readonly Table[], { tableBytes }: CompactionOptions): boolean {
+function areMovable(tables: readonly Table[], { tableBytes }: StoreSettings): boolean {
   const sorted = [...tables].sort((a, b) => compareBytes(a.low, b.low));
   return sorted.every((table, at) => {
     const isApart = at === 0 || compareBytes(sorted[at - 1].end, table.low) <= 0;
@@ -222,7 +211,7 @@ function pushDown(run: Run, runs: readonly Run[], candidates = run.tables): Comp
   };
 }
 
-function chooseTiered(all: readonly Run[], options: CompactionOptions): Compaction | null {
+function chooseTiered(all: readonly Run[], options: StoreSettings): Compaction | null {
   const damaged = all.findIndex((run) => !isReadable(run.tables));
   const runs = damaged < 0 ? all : all.slice(0, damaged);
   if (runs.length < Math.max(2, options.mergeAtTables)) return null;
@@ -247,14 +236,13 @@ function chooseExpired(runs: readonly Run[], { timeMs, heldSequence }: Expired):
       const { records, expiring, lastExpiryMs, minSequence } = properties;
       if (expiring === 0 || lastExpiryMs > timeMs || EXPIRED_PART * expiring < records) continue;
       if (minSequence <= heldSequence) continue;
-      sometimes('a table that has expired is written anew');
+      sometimes('an expired table is rewritten');
       return rewrite(table, runs, at);
     }
   }
   return null;
 }
 
-/** Rewrites a table of `runs[at]` in its place. */
 function rewrite(table: Table, runs: readonly Run[], at: number): Compaction {
   const { level, number } = runs[at];
   return { inputs: [[table]], level, run: number, below: runs.slice(at + 1), kind: 'merge' };

@@ -126,7 +126,7 @@ export class Compactor {
   /** Cancels the job that is being built or waits for space. Returns false if there is none. */
   #cancel(): boolean {
     if (this.#build === null && this.#retry === null) return false;
-    rarely('a compaction is given up');
+    rarely('a compaction is cancelled');
     this.#build?.stop();
     this.#build?.discard();
     this.#build = null;

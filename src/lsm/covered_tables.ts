@@ -9,7 +9,7 @@ export function coveredTables(runs: readonly Run[], visible: Index): Table[] {
   for (const [at, run] of runs.slice(0, -1).entries()) {
     for (const { low, end } of deletedSpans(run, visible)) {
       for (const table of runs.slice(at + 1).flatMap((older) => older.overlapping(low, end))) {
-        // A damaged table is left to its repair.
+        // Skip damaged tables, which a repair will replace.
         if (table.damage === null && isWithin(table, low, end)) covered.add(table);
       }
     }

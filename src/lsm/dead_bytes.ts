@@ -29,13 +29,12 @@ const GOLDEN_RATIO = 0.6180339887498949;
 export interface SurveyedState {
   readonly runs: readonly Run[];
   readonly memtables: () => readonly Memtable[];
-  /** Sequence numbers of the held snapshots, ascending. */
   readonly snapshots: readonly Index[];
   /** Null if the store has no expiry rule. */
   readonly expiry: Expiry | null;
 }
 
-/** A table that holds a dead record of this key. */
+/** A dead record's key, and the table that holds it. */
 export interface DeadSpot {
   readonly table: Table;
   readonly key: Uint8Array;
@@ -87,7 +86,7 @@ function deadKeyAt(state: SurveyedState, run: number, table: Table, fraction: nu
     const record = recordAt(reader, block, (offset - reader.startOf(block)) / reader.bytesOf(block));
     return isShadowed(state, run, record.key) || isDeadInTable(state, reader, record) ? record.key : null;
   } catch (error) {
-    // Reads and the scrubber report damage.
+    // Ignore damage here. Reads and the scrubber report it.
     if (error instanceof CorruptionError || error instanceof DiskError) return null;
     throw error;
   }

@@ -24,7 +24,6 @@ interface EmptyRange {
 const RANGES_MAX = size('empty-ranges', 64, 2);
 
 export class EmptyRanges {
-  /** Ascending; they do not overlap. */
   readonly #ranges: EmptyRange[] = [];
   #evictedWorth = 0;
 

@@ -69,7 +69,6 @@ export class Memtable implements NodeKeys {
   #words: Int32Array;
   /** First free word. */
   #end: number;
-  /** The last node of the list. */
   #tail = HEAD;
   readonly #index = new NodeIndex(this);
   readonly #filter: MemtableFilter;

@@ -28,7 +28,6 @@ const CHECKED_RECORDS_MAX = size('empty-range-check-records', 4096, 2);
 /** The assumed number of keys in a deleted range, which is not counted. */
 const DELETED_KEYS = 64;
 
-/** A full memtable, waiting for its flush. */
 export interface Immutable {
   readonly memtable: Memtable;
   /** The log index that is covered once it is flushed. */
@@ -82,7 +81,6 @@ export class Memtables {
     this.#closedIndex = flushedIndex;
   }
 
-  /** The last entry that was begun and is not suspended. */
   get appliedIndex(): Index {
     return this.#appliedIndex;
   }

@@ -163,7 +163,7 @@ export class Reclaimer {
       expiry: rule === null ? null : { rule, timeMs },
     });
     const step = (): void => {
-      // The tables of an earlier version may be closed.
+      // Start over if the version has changed, because its tables may be closed.
       if (this.#tables.version !== version) {
         this.#beginInterval();
         return;
@@ -182,7 +182,7 @@ export class Reclaimer {
 
   #onSurveyed(dead: DeadBytes, load: Load, timeMs: number): void {
     const tableBytes = bytesOfRuns(this.#tables.version.runs);
-    // Under load the early flush is part of a round's cost.
+    // Under load, a round also costs an early flush.
     const flushBytes = load === 'idle' ? 0 : this.#memtables.filled * this.#settings.memtableBytes;
     const liveBytes = tableBytes - dead.bytes + flushBytes;
     if (dead.bytes > Math.max(this.#deadBytesMin, DEAD_PER_LIVE[load] * liveBytes)) {
@@ -206,7 +206,7 @@ export class Reclaimer {
     });
   }
 
-  /** @param timeMs The last survey has seen what expired up to this time. */
+  /** @param timeMs The expiry time that the last survey used. */
   #sleepUntilExpiry(timeMs: number): void {
     this.#state = 'asleep';
     if (this.#settings.expiry === null) return;

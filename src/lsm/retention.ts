@@ -21,7 +21,6 @@ export interface Below {
 }
 
 export interface RetentionOptions {
-  /** Sequence numbers of the snapshots that are held, ascending. */
   readonly snapshots: readonly Index[];
   readonly tombstones: readonly RangeTombstone[];
   readonly below: Below;

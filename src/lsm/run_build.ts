@@ -2,35 +2,21 @@
  * Runs the writing part of a flush or compaction, and opens the new tables. The run is written in short steps on this
  * thread, or by another thread (see `run_builder.ts`).
  */
+
 import { assert } from '../base/assert.ts';
 import { type Outcome, toError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
-import type { Compression } from '../io/compression.ts';
-import type { DirectorySync } from '../io/directory_sync.ts';
-import type { AppendFile, Disk } from '../io/disk.ts';
+import type { AppendFile } from '../io/disk.ts';
 import type { Index } from '../log/entry.ts';
-import type { BlockCache } from './block_cache.ts';
-import type { ExpiryRule } from './expiry.ts';
 import type { Memtable } from './memtable.ts';
 import type { BuildOrder, BuildSource, RunBuilder, StartedBuild } from './run_builder.ts';
 import { flushInput, mergeInput, type RunInput } from './run_input.ts';
-import { RunWriter, type RunWriterOptions } from './run_writer.ts';
+import { RunWriter } from './run_writer.ts';
 import { tablePath } from './store_files.ts';
+import type { StoreSettings } from './store_options.ts';
 import type { KeySpan, Table } from './table.ts';
 import { openTableInSteps, type TableReader, type TableReading } from './table_reader.ts';
-
-export interface RunBuildOptions extends RunWriterOptions {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly blockCache: BlockCache | null;
-  readonly compressions: readonly Compression[];
-  readonly damagedTables: 'refuse' | 'quarantine';
-  readonly names: DirectorySync;
-  /** Writes runs on another thread. If null, this thread writes them in steps. */
-  readonly runBuilder: RunBuilder | null;
-  readonly expiry: ExpiryRule | null;
-}
 
 export interface RunBuildJob {
   readonly nextNumber: () => number;
@@ -66,7 +52,7 @@ const SPARE_NUMBERS = 64;
  * Calls `done` later with the new tables in key order. After an error, partial files may remain: see `discard`.
  * @throws CorruptionError if an input table could not be opened.
  */
-export function startBuild(options: RunBuildOptions, job: FlushOrMerge, done: Done): Build {
+export function startBuild(options: StoreSettings, job: FlushOrMerge, done: Done): Build {
   if (options.runBuilder !== null) return new OrderedRun(options, options.runBuilder, job, done);
   const { source, snapshots, timeMs } = job;
   const context = { snapshots, timeMs, below: job.below.map(({ tables }) => tables) };
@@ -75,9 +61,8 @@ export function startBuild(options: RunBuildOptions, job: FlushOrMerge, done: Do
   return new SteppedRun(options, job, input, done);
 }
 
-/** A run that this thread writes. */
 export class SteppedRun implements Build {
-  readonly #options: RunBuildOptions;
+  readonly #options: StoreSettings;
   readonly #job: RunBuildJob;
   readonly #writer: RunWriter;
   readonly #done: Done;
@@ -87,7 +72,7 @@ export class SteppedRun implements Build {
   #stopped = false;
   steps = 0;
 
-  constructor(options: RunBuildOptions, job: RunBuildJob, input: RunInput, done: Done) {
+  constructor(options: StoreSettings, job: RunBuildJob, input: RunInput, done: Done) {
     this.#options = options;
     this.#job = job;
     this.#writer = new RunWriter(options.disk, options, input, job.nextNumber);
@@ -143,13 +128,13 @@ export class SteppedRun implements Build {
 
 /** A run that another thread writes. */
 class OrderedRun implements Build {
-  readonly #options: RunBuildOptions;
+  readonly #options: StoreSettings;
   readonly #numbers: BuildOrder['numbers'];
   readonly #started: StartedBuild;
   #opening: Opening | null = null;
   #isBuilt = false;
 
-  constructor(options: RunBuildOptions, builder: RunBuilder, job: FlushOrMerge, done: Done) {
+  constructor(options: StoreSettings, builder: RunBuilder, job: FlushOrMerge, done: Done) {
     const { directory, tableBytes, stepBytes, blockBytes, restartInterval, filterBitsPerKey } = options;
     const { source, snapshots, timeMs, below } = job;
     const bytes = isMemtable(source)
@@ -210,7 +195,7 @@ interface NewTables {
  * milliseconds.
  */
 class Opening {
-  readonly #options: RunBuildOptions;
+  readonly #options: StoreSettings;
   readonly #job: RunBuildJob;
   readonly #numbers: readonly number[];
   readonly #done: Done;
@@ -218,7 +203,7 @@ class Opening {
   #steps: Generator<void, TableReader> | null = null;
   #stopped = false;
 
-  constructor(options: RunBuildOptions, job: RunBuildJob, { numbers, losses }: NewTables, done: Done) {
+  constructor(options: StoreSettings, job: RunBuildJob, { numbers, losses }: NewTables, done: Done) {
     this.#options = options;
     this.#job = job;
     this.#numbers = numbers;
@@ -276,12 +261,12 @@ function planStep(clock: Clock, job: RunBuildJob, step: () => void): void {
   else clock.after(0, step);
 }
 
-function discard({ disk, directory }: RunBuildOptions, numbers: readonly number[]): void {
+function discard({ disk, directory }: StoreSettings, numbers: readonly number[]): void {
   for (const number of numbers) {
     try {
       if (disk.exists(tablePath(directory, number))) disk.remove(tablePath(directory, number));
     } catch {
-      rarely('what a failed build has left cannot be removed');
+      rarely('the output of a failed build cannot be removed');
     }
   }
 }

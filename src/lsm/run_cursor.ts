@@ -10,12 +10,10 @@ const EMPTY = new Uint8Array(0);
 
 export interface ReadableTable {
   readonly end: Uint8Array;
-  /** May throw CorruptionError. */
   readonly reader: TableReader;
 }
 
 export class RunCursor implements TwoWayCursor {
-  /** Ascending; they do not overlap. */
   readonly #tables: readonly ReadableTable[];
   readonly #checks: RecordChecks;
   #at = 0;

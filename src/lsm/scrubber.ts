@@ -5,25 +5,21 @@
  * A pass visits the tables in order of their numbers. It pins none of them, and skips those that have been deleted
  * meanwhile.
  */
-import { CorruptionError } from '../base/errors.ts';
-import type { Clock, Timer } from '../io/clock.ts';
+
+import { CorruptionError, toError } from '../base/errors.ts';
+import type { Timer } from '../io/clock.ts';
+import type { BackgroundHost } from './background_host.ts';
+import type { StoreSettings } from './store_options.ts';
 import type { Table } from './table.ts';
+import type { TableSet } from './table_set.ts';
 import type { Version } from './version.ts';
 
 const TICK_MS = 100;
 
-export interface ScrubberOptions {
-  readonly clock: Clock;
-  /** Above 0. */
-  readonly bytesPerSecond: number;
-  readonly version: () => Version;
-  readonly onDamage: (table: Table, error: CorruptionError) => void;
-  /** Reports a read error, which may be temporary. */
-  readonly onDiskError: (table: Table, error: unknown) => void;
-}
-
 export class Scrubber {
-  readonly #options: ScrubberOptions;
+  readonly #options: StoreSettings;
+  readonly #tables: TableSet;
+  readonly #host: BackgroundHost;
   #timer: Timer;
   #lastMs: number;
   /** Bytes that may still be read. Negative after a block that exceeded the budget. */
@@ -37,7 +33,9 @@ export class Scrubber {
   bytes = 0;
   passes = 0;
 
-  constructor(options: ScrubberOptions) {
+  constructor(options: StoreSettings, tables: TableSet, host: BackgroundHost) {
+    this.#tables = tables;
+    this.#host = host;
     this.#options = options;
     this.#lastMs = options.clock.monotonicMs();
     this.#timer = options.clock.after(TICK_MS, this.#tick);
@@ -48,7 +46,7 @@ export class Scrubber {
   }
 
   readonly #tick = (): void => {
-    const { clock, bytesPerSecond } = this.#options;
+    const { clock, scrubBytesPerSecond: bytesPerSecond } = this.#options;
     const nowMs = clock.monotonicMs();
     // Do not catch up after a pause, which would cause a burst of reads.
     const elapsedMs = Math.min(nowMs - this.#lastMs, 2 * TICK_MS);
@@ -78,8 +76,12 @@ export class Scrubber {
       this.#skipPast(table);
       if (error instanceof CorruptionError) {
         this.#damaged.add(table.number);
-        this.#options.onDamage(table, error);
-      } else this.#options.onDiskError(table, error);
+        this.#host.onDamage(table, error);
+      } else
+        this.#options.logger.log('warn', 'table-not-scrubbed', {
+          path: table.path,
+          why: toError(error).message,
+        });
     }
     this.bytes += bytes;
     this.#budget -= bytes;
@@ -88,7 +90,7 @@ export class Scrubber {
 
   /** The undamaged table with the lowest number at or after the pass's position. */
   #currentTable(): Table | null {
-    const version = this.#options.version();
+    const { version } = this.#tables;
     if (version === this.#version && this.#current?.number === this.#table) return this.#current;
     let found: Table | null = null;
     for (const { table } of version.placed()) {

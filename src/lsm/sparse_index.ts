@@ -23,7 +23,6 @@ export class SparseIndex {
   #restsEnd = 0;
   /** The first four bytes of each suffix (`wordAt`). */
   readonly #words: Uint32Array;
-  /** Where in the file each block ends. */
   readonly #ends: Uint32Array | Float64Array;
 
   /**
@@ -175,7 +174,6 @@ export class SparseIndex {
     return at;
   }
 
-  /** A copy of the block's last key. */
   anchor(block: number): Uint8Array {
     const start = this.#restStart(block);
     const end = this.#restStart(block + 1);

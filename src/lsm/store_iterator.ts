@@ -147,7 +147,7 @@ export class StoreIterator {
     try {
       if (this.#isReverse) this.#placeBelow(lower(keyAfter(key), this.#end));
       else this.#placeAt(higher(key, this.#low) ?? EMPTY);
-      // Each source has read a block.
+      // Count one block read for each source.
       for (const cursor of this.#sources.cursors) {
         this.bytes += BYTES_PER_RECORD;
         if (cursor.isValid) this.#weigh(cursor, EMPTY);

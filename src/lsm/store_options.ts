@@ -50,7 +50,7 @@ export interface StoreOptions {
   readonly stopAtDebtBytes?: number;
   /** Bytes of records that background work handles at a time. */
   readonly stepBytes?: number;
-  /** When the disk had no space, background work is tried again after this long. */
+  /** The retry interval for background work when the disk is full. */
   readonly outOfSpaceRetryMs?: number;
   /**
    * How to handle a damaged table. `refuse`: the store does not open, or its background work stops. `quarantine`: reads of
@@ -119,12 +119,9 @@ export interface StoreStatistics {
   /** Compactions that wrote tables, and tables that only moved a level down. */
   readonly merges: number;
   readonly moves: number;
-  /** Bytes of keys and values that writes brought since the store was opened. */
+  /** Key and value bytes written by callers since the store was opened. */
   readonly writtenBytes: number;
-  /**
-   * Bytes of tables written by flushes, and by compactions: both together, divided by `writtenBytes`, are the write
-   * amplification.
-   */
+  /** Table bytes written by flushes and by compactions. Their sum divided by `writtenBytes` is the write amplification. */
   readonly flushedBytes: number;
   readonly mergedBytes: number;
   /** Records in tables and memtables, superseded ones and tombstones included. */

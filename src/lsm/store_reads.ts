@@ -30,7 +30,6 @@ export interface IteratorSources {
  */
 export type Lookup = 'value' | 'deleted' | 'nothing';
 
-/** What a memtable says of a key. */
 export function findInMemtable(
   memtable: Memtable,
   key: Uint8Array,

@@ -34,7 +34,6 @@ export interface Footer {
   readonly rangesOffset: number;
   readonly propertiesOffset: number;
   readonly footerOffset: number;
-  /** The table's number, as in the file's name. */
   readonly table: number;
 }
 
@@ -118,23 +117,14 @@ export function decodeFooter(bytes: Uint8Array, path: string, at: number, table:
 
 /** Encodes the numbers as varints. Each key is prefixed with its length. */
 export function encodeProperties(properties: Properties): Uint8Array {
-  const { minKey, maxKey } = properties;
+  const { records, tombstones, superseded, rangeTombstones, blocks, minSequence, maxSequence } = properties;
+  const { minKey, maxKey, expiring, firstExpiryMs, lastExpiryMs } = properties;
   const bytes = new Uint8Array(12 * VARINT_BYTES_MAX + minKey.length + maxKey.length);
-  let at = writeVarint(bytes, 0, properties.records);
-  at = writeVarint(bytes, at, properties.tombstones);
-  at = writeVarint(bytes, at, properties.superseded);
-  at = writeVarint(bytes, at, properties.rangeTombstones);
-  at = writeVarint(bytes, at, properties.blocks);
-  at = writeVarint(bytes, at, properties.minSequence);
-  at = writeVarint(bytes, at, properties.maxSequence);
-  for (const key of [minKey, maxKey]) {
-    at = writeVarint(bytes, at, key.length);
-    bytes.set(key, at);
-    at += key.length;
-  }
-  at = writeVarint(bytes, at, properties.expiring);
-  at = writeVarint(bytes, at, properties.firstExpiryMs);
-  at = writeVarint(bytes, at, properties.lastExpiryMs);
+  let at = 0;
+  for (const number of [records, tombstones, superseded, rangeTombstones, blocks, minSequence, maxSequence])
+    at = writeVarint(bytes, at, number);
+  at = writeKey(bytes, writeKey(bytes, at, minKey), maxKey);
+  for (const number of [expiring, firstExpiryMs, lastExpiryMs]) at = writeVarint(bytes, at, number);
   return bytes.subarray(0, at);
 }
 
@@ -183,6 +173,12 @@ export function decodeProperties(
   return properties;
 }
 
+function writeKey(bytes: Uint8Array, at: number, key: Uint8Array): number {
+  const start = writeVarint(bytes, at, key.length);
+  bytes.set(key, start);
+  return start + key.length;
+}
+
 function readKey(reader: VarintReader, bytes: Uint8Array): Uint8Array {
   const length = reader.read();
   // A missing or excessive length moves the reader past the end, which the caller detects.
@@ -198,11 +194,7 @@ export function encodeRangeTombstones(tombstones: readonly RangeTombstone[]): Ui
   const bytes = new Uint8Array(size);
   let at = 0;
   for (const { gte, lt, sequence } of tombstones) {
-    for (const key of [gte, lt]) {
-      at = writeVarint(bytes, at, key.length);
-      bytes.set(key, at);
-      at += key.length;
-    }
+    at = writeKey(bytes, writeKey(bytes, at, gte), lt);
     at = writeVarint(bytes, at, sequence);
   }
   return bytes.subarray(0, at);

@@ -37,7 +37,7 @@ export class TableReader {
   readonly end: Uint8Array;
   readonly #filter: Uint8Array;
   readonly #index: SparseIndex;
-  /** One bit per block: it has been checked since the table was opened. */
+  /** One bit per block, set once the block has been verified. */
   readonly #verified: Uint8Array;
   readonly #isPacked: boolean;
   /** Null if the table is uncompressed or its compression is unavailable. */

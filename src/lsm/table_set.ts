@@ -160,7 +160,7 @@ export class TableSet {
     try {
       this.#options.disk.remove(table.path);
     } catch (error) {
-      // The next open removes it.
+      // The next open removes the file.
       const why = error instanceof Error ? error.message : String(error);
       this.#options.logger.log('warn', 'table-not-removed', { path: table.path, why });
     }

@@ -127,9 +127,8 @@ export class TableWriter {
   }
 
   /**
-   * Writes what is left, in steps: filter and index of a large table take a while. At least one record or range tombstone
-   * has been added.
-   * @throws DiskError when the disk refuses a write.
+   * Writes the remaining block and the sections, in steps. The table must have at least one record or range tombstone.
+   * @throws DiskError
    */
   *finish(): Generator<void, void> {
     assert(this.#records + this.#rangeTombstones.length > 0, 'a table is not empty');

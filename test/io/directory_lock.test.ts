@@ -130,26 +130,22 @@ describe("a data directory's lock", () => {
     },
   );
 
-  it.skipIf(process.platform !== 'linux')(
-    'is taken over from a zombie process',
-    async () => {
-      const parent = spawn('sh', ['-c', 'sleep 600 & echo $!; exec sleep 600'], {
-        stdio: ['ignore', 'pipe', 'inherit'],
-      });
-      try {
-        const pid = Number(await new Promise((resolve) => parent.stdout.once('data', resolve)));
-        const stat = (): string[] =>
-          readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
-        process.kill(pid, 'SIGKILL');
-        await vi.waitFor(() => expect(stat()[0]).toBe('Z'), { timeout: 10_000 });
-        writeFileSync(`${root}/LOCK`, `${pid} ${stat()[19]}\n`);
-        lockDirectory(root);
-        expect(holder()).toBe(String(process.pid));
-      } finally {
-        parent.kill('SIGKILL');
-      }
-    },
-  );
+  it.skipIf(process.platform !== 'linux')('is taken over from a zombie process', async () => {
+    const parent = spawn('sh', ['-c', 'sleep 600 & echo $!; exec sleep 600'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    try {
+      const pid = Number(await new Promise((resolve) => parent.stdout.once('data', resolve)));
+      const stat = (): string[] => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
+      process.kill(pid, 'SIGKILL');
+      await vi.waitFor(() => expect(stat()[0]).toBe('Z'), { timeout: 10_000 });
+      writeFileSync(`${root}/LOCK`, `${pid} ${stat()[19]}\n`);
+      lockDirectory(root);
+      expect(holder()).toBe(String(process.pid));
+    } finally {
+      parent.kill('SIGKILL');
+    }
+  });
 
   it.skipIf(process.platform === 'win32')(
     'is taken over from a terminated thread of this process, but not from a live one',

@@ -8,14 +8,14 @@ type Done = (error: DiskError | null) => void;
 /** A fake disk whose syncs complete when the test says so. */
 class Device {
   readonly pending: Done[] = [];
-  readonly told: string[] = [];
+  readonly reported: string[] = [];
   readonly names = new DirectorySync(
     { syncDirectory: (_path: string, done: Done) => this.pending.push(done) } as unknown as Disk,
     '/tables',
   );
 
   ask(name: string): void {
-    this.names.sync((error) => this.told.push(`${name} ${error === null ? 'durable' : error.errno}`));
+    this.names.sync((error) => this.reported.push(`${name} ${error === null ? 'durable' : error.errno}`));
   }
 
   answer(error: DiskError | null): void {
@@ -33,10 +33,10 @@ describe('a directory sync', () => {
     device.ask('c');
     expect(device.pending.length).toBe(1);
     device.answer(null);
-    expect(device.told).toEqual(['a durable']);
+    expect(device.reported).toEqual(['a durable']);
     expect(device.pending.length).toBe(1);
     device.answer(null);
-    expect(device.told).toEqual(['a durable', 'b durable', 'c durable']);
+    expect(device.reported).toEqual(['a durable', 'b durable', 'c durable']);
     expect(device.pending.length).toBe(0);
   });
 
@@ -45,11 +45,11 @@ describe('a directory sync', () => {
     device.ask('a');
     device.ask('b');
     device.answer(EIO);
-    expect(device.told).toEqual(['a EIO', 'b EIO']);
+    expect(device.reported).toEqual(['a EIO', 'b EIO']);
     expect(device.pending.length).toBe(0);
     device.ask('c');
     device.answer(null);
-    expect(device.told).toEqual(['a EIO', 'b EIO', 'c EIO']);
+    expect(device.reported).toEqual(['a EIO', 'b EIO', 'c EIO']);
   });
 
   it('fails only the callers that had created a file before a sync ran out of space', () => {
@@ -58,11 +58,11 @@ describe('a directory sync', () => {
     const { losses } = names;
     device.ask('a');
     device.answer(new DiskError('syncDirectory', '/tables', 'ENOSPC', 'no space'));
-    names.sync((error) => device.told.push(`b ${error?.errno}`), losses);
+    names.sync((error) => device.reported.push(`b ${error?.errno}`), losses);
     device.ask('a anew');
     device.answer(null);
     device.answer(null);
-    expect(device.told).toEqual(['a ENOSPC', 'b ENOSPC', 'a anew durable']);
+    expect(device.reported).toEqual(['a ENOSPC', 'b ENOSPC', 'a anew durable']);
   });
 
   it('accepts a new request from inside a callback', () => {
@@ -70,6 +70,6 @@ describe('a directory sync', () => {
     device.names.sync(() => device.ask('again'));
     device.answer(null);
     device.answer(null);
-    expect(device.told).toEqual(['again durable']);
+    expect(device.reported).toEqual(['again durable']);
   });
 });

@@ -111,11 +111,12 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
       for (const listener of listeners) listener.close();
       for (const side of sides) side.connection?.destroy();
       await harness.settle(() => sides.every((side) => side.connection === null || side.isClosed));
-      const told = sides.map((side) => [side.wrong, side.closes]);
+      const reported = sides.map((side) => [side.wrong, side.closes]);
       harness.cleanup();
-      expect(told, 'each side is told of its close once, last, and of nothing from inside a call').toEqual(
-        sides.map((side) => [[], side.connection === null ? 0 : 1]),
-      );
+      expect(
+        reported,
+        'each side is reported of its close once, last, and of nothing from inside a call',
+      ).toEqual(sides.map((side) => [[], side.connection === null ? 0 : 1]));
     });
 
     function newSide(): Side {

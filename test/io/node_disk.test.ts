@@ -112,12 +112,12 @@ describe('errors of the real disk', () => {
         script,
         root,
       ]);
-      const told = JSON.parse(stdout);
-      expect(told.append).toMatchObject({ errno: 'EFBIG', position: 100_000 });
+      const reported = JSON.parse(stdout);
+      expect(reported.append).toMatchObject({ errno: 'EFBIG', position: 100_000 });
       // The part that fitted was written, and counts in the size.
-      expect(told.append.size).toBeGreaterThan(500_000);
-      expect(told.append.size).toBe(told.append.sizeOnDisk);
-      expect(told.preallocate).toEqual({ errno: 'EFBIG', names: ['appended'] });
+      expect(reported.append.size).toBeGreaterThan(500_000);
+      expect(reported.append.size).toBe(reported.append.sizeOnDisk);
+      expect(reported.preallocate).toEqual({ errno: 'EFBIG', names: ['appended'] });
     },
   );
 });
@@ -317,20 +317,23 @@ describe.skipIf(!canMap())('mapping a file', () => {
     file.close();
   });
 
-  it.skipIf(process.platform !== 'linux')('keeps the mapping until the turn of the close has ended', async () => {
-    const path = `${root}/file`;
-    write(path, new Uint8Array(5000).fill(7));
-    const isMapped = (): boolean => readFileSync('/proc/self/maps', 'utf8').includes(path);
-    const file = disk.open(path, 'random');
-    const other = disk.open(path, 'random');
-    const view = file.view(0, 5000);
-    file.close();
-    file.close();
-    other.close();
-    expect(isMapped()).toBe(true);
-    expect(view[4999]).toBe(7);
-    await settle(() => !isMapped());
-  });
+  it.skipIf(process.platform !== 'linux')(
+    'keeps the mapping until the turn of the close has ended',
+    async () => {
+      const path = `${root}/file`;
+      write(path, new Uint8Array(5000).fill(7));
+      const isMapped = (): boolean => readFileSync('/proc/self/maps', 'utf8').includes(path);
+      const file = disk.open(path, 'random');
+      const other = disk.open(path, 'random');
+      const view = file.view(0, 5000);
+      file.close();
+      file.close();
+      other.close();
+      expect(isMapped()).toBe(true);
+      expect(view[4999]).toBe(7);
+      await settle(() => !isMapped());
+    },
+  );
 
   it('is not used for in-order access, where a device error must fail the read', () => {
     write(`${root}/file`, new Uint8Array(5000).fill(7));

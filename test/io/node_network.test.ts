@@ -19,7 +19,7 @@ describeNetwork('TCP', () => {
 });
 
 /** Records the callbacks that it receives. */
-class Told implements ConnectionHandler {
+class Recorder implements ConnectionHandler {
   opens = 0;
   bytes = 0;
   readonly pieces: Uint8Array[] = [];
@@ -52,7 +52,7 @@ describe('a TCP connection to a plain socket', () => {
   });
 
   /** A connection to a plain socket, whose reading the test controls. */
-  async function connectToPlain(): Promise<{ connection: Connection; told: Told; peer: Socket }> {
+  async function connectToPlain(): Promise<{ connection: Connection; recorder: Recorder; peer: Socket }> {
     server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
       peer = socket.on('error', () => {});
     });
@@ -61,36 +61,36 @@ describe('a TCP connection to a plain socket', () => {
     await settle(() => plain.address() !== null);
     const address = plain.address();
     const port = typeof address === 'object' && address !== null ? address.port : 0;
-    const told = new Told();
-    const connection = network.connect({ host: HOST, port }, told);
-    await settle(() => told.opens === 1 && peer !== null);
-    return { connection, told, peer: peer ?? expect.fail('nobody was accepted') };
+    const recorder = new Recorder();
+    const connection = network.connect({ host: HOST, port }, recorder);
+    await settle(() => recorder.opens === 1 && peer !== null);
+    return { connection, recorder, peer: peer ?? expect.fail('nobody was accepted') };
   }
 
   it('hands over plain bytes, each piece in memory of its own', async () => {
-    const { connection, told, peer } = await connectToPlain();
+    const { connection, recorder, peer } = await connectToPlain();
     for (let i = 1; i <= 3; i++) {
       peer.write(Buffer.alloc(1000, i));
-      await settle(() => told.bytes === i * 1000);
+      await settle(() => recorder.bytes === i * 1000);
     }
-    for (const piece of told.pieces) expect(piece.constructor).toBe(Uint8Array);
-    expect(new Set(told.pieces.map((piece) => piece.buffer)).size).toBe(told.pieces.length);
+    for (const piece of recorder.pieces) expect(piece.constructor).toBe(Uint8Array);
+    expect(new Set(recorder.pieces.map((piece) => piece.buffer)).size).toBe(recorder.pieces.length);
     connection.destroy();
   });
 
   it('reports a reset once, as an error with its code and the address', async () => {
-    const { connection, told, peer } = await connectToPlain();
+    const { connection, recorder, peer } = await connectToPlain();
     peer.resetAndDestroy();
-    await settle(() => told.closes.length > 0);
+    await settle(() => recorder.closes.length > 0);
     connection.write(Uint8Array.of(1));
     connection.destroy();
-    const [error] = told.closes as EnvelopeError[];
-    expect([told.closes.length, error?.code]).toEqual([1, 'ECONNRESET']);
+    const [error] = recorder.closes as EnvelopeError[];
+    expect([recorder.closes.length, error?.code]).toEqual([1, 'ECONNRESET']);
     expect(error?.message).toContain(connection.remote);
   });
 
   it('sends everything before it closes, however slowly the peer reads', async () => {
-    const { connection, told, peer } = await connectToPlain();
+    const { connection, recorder, peer } = await connectToPlain();
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const bytes = 24 * 1024 * 1024;
     connection.write(new Uint8Array(bytes / 2));
@@ -108,24 +108,24 @@ describe('a TCP connection to a plain socket', () => {
       peer.end();
     });
     peer.resume();
-    await settle(() => ended && told.closes.length > 0);
+    await settle(() => ended && recorder.closes.length > 0);
     expect(received).toBe(bytes);
-    expect(told.closes).toEqual([null]);
+    expect(recorder.closes).toEqual([null]);
   });
 
   it('drops a peer that reads nothing during a close', async () => {
-    const { connection, told } = await connectToPlain();
+    const { connection, recorder } = await connectToPlain();
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     connection.write(new Uint8Array(24 * 1024 * 1024));
     connection.close();
     vi.advanceTimersByTime(STALL_MS);
     vi.advanceTimersByTime(STALL_MS);
-    await settle(() => told.closes.length > 0);
-    expect(told.closes).toEqual([null]);
+    await settle(() => recorder.closes.length > 0);
+    expect(recorder.closes).toEqual([null]);
   });
 
   it('drops a peer that reads everything but never closes', async () => {
-    const { connection, told, peer } = await connectToPlain();
+    const { connection, recorder, peer } = await connectToPlain();
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     let ended = false;
     peer.on('end', () => {
@@ -135,14 +135,14 @@ describe('a TCP connection to a plain socket', () => {
     connection.write(Uint8Array.of(1));
     connection.close();
     await settle(() => ended);
-    expect(told.closes).toEqual([]);
+    expect(recorder.closes).toEqual([]);
     vi.advanceTimersByTime(LINGER_MS);
-    await settle(() => told.closes.length > 0);
-    expect(told.closes).toEqual([null]);
+    await settle(() => recorder.closes.length > 0);
+    expect(recorder.closes).toEqual([null]);
   });
 
   it('discards input while it closes, so that the peer gets no reset', async () => {
-    const { connection, told, peer } = await connectToPlain();
+    const { connection, recorder, peer } = await connectToPlain();
     // With fake timers, only the peer's close can end the connection.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     let failure: Error | null = null;
@@ -159,9 +159,9 @@ describe('a TCP connection to a plain socket', () => {
     connection.close();
     peer.on('end', () => peer.end());
     peer.resume();
-    await settle(() => told.closes.length > 0);
+    await settle(() => recorder.closes.length > 0);
     await settle(() => peer.closed);
-    expect([received, failure, told.bytes]).toEqual([300_000, null, 0]);
+    expect([received, failure, recorder.bytes]).toEqual([300_000, null, 0]);
   });
 });
 
@@ -169,27 +169,27 @@ describe('addresses', () => {
   const network = new NodeNetwork();
 
   it('appear in the error when nobody listens', async () => {
-    const told = new Told();
+    const recorder = new Recorder();
     // Nothing listens on port 1 on a test machine.
-    network.connect({ host: HOST, port: 1 }, told);
-    await settle(() => told.closes.length > 0);
-    const [error] = told.closes as EnvelopeError[];
-    expect([told.opens, error?.code]).toEqual([0, 'ECONNREFUSED']);
+    network.connect({ host: HOST, port: 1 }, recorder);
+    await settle(() => recorder.closes.length > 0);
+    const [error] = recorder.closes as EnvelopeError[];
+    expect([recorder.opens, error?.code]).toEqual([0, 'ECONNREFUSED']);
     expect(error?.message).toContain(`${HOST}:1`);
   });
 
   it('that are invalid fail asynchronously', async () => {
-    const told = new Told();
-    network.connect({ host: HOST, port: 70_000 }, told).write(Uint8Array.of(1));
+    const recorder = new Recorder();
+    network.connect({ host: HOST, port: 70_000 }, recorder).write(Uint8Array.of(1));
     const errors: Error[] = [];
     const listener = network.listen(
       { host: HOST, port: 70_000 },
       () => {},
       (error) => errors.push(error),
     );
-    expect([told.closes, errors]).toEqual([[], []]);
-    await settle(() => told.closes.length > 0 && errors.length > 0);
-    expect(told.closes[0]).toBeInstanceOf(Error);
+    expect([recorder.closes, errors]).toEqual([[], []]);
+    await settle(() => recorder.closes.length > 0 && errors.length > 0);
+    expect(recorder.closes[0]).toBeInstanceOf(Error);
     expect(errors[0]?.message).toContain(`cannot listen on ${HOST}:70000`);
     listener.close();
   });
@@ -262,18 +262,18 @@ describe('host names', () => {
     const listener = new NodeNetwork().listen(
       { host: HOST, port: 0 },
       (connection) => {
-        connection.handler = new Told();
+        connection.handler = new Recorder();
       },
       () => {},
     );
     await settle(() => listener.port !== 0);
     const network = new NodeNetwork({ lookup: lookupThat(null, [nobody, here]) });
-    const dial = async (): Promise<Told> => {
-      const told = new Told();
-      const connection = network.connect({ host: NAME, port: listener.port }, told);
-      await settle(() => told.opens + told.closes.length > 0);
+    const dial = async (): Promise<Recorder> => {
+      const recorder = new Recorder();
+      const connection = network.connect({ host: NAME, port: listener.port }, recorder);
+      await settle(() => recorder.opens + recorder.closes.length > 0);
       connection.destroy();
-      return told;
+      return recorder;
     };
     expect((await dial()).closes[0]).toMatchObject({ code: 'ENOTFOUND' });
     expect((await dial()).opens).toBe(1);
@@ -291,10 +291,10 @@ describe('host names', () => {
     const network = new NodeNetwork({ lookup: lookupThat([nobody, here]) });
     const heard: string[] = [];
     for (let dial = 0; dial < 2; dial++) {
-      const told = new Told();
-      const connection = network.connect({ host: NAME, port }, told);
-      await settle(() => told.bytes > 0);
-      heard.push(Buffer.concat(told.pieces).toString());
+      const recorder = new Recorder();
+      const connection = network.connect({ host: NAME, port }, recorder);
+      await settle(() => recorder.bytes > 0);
+      heard.push(Buffer.concat(recorder.pieces).toString());
       connection.destroy();
     }
     expect(heard).toEqual(['somebody', 'we']);

@@ -10,14 +10,16 @@ type Done = (error: DiskError | null) => void;
 /** A fake disk whose syncs complete when the test says so. */
 class Device {
   readonly pending: { readonly path: string; readonly done: Done }[] = [];
-  readonly told: string[] = [];
+  readonly reported: string[] = [];
   readonly sync = new PathSync({
     syncOne: (path, done) => this.pending.push({ path, done }),
     parentOf: (path) => (path === '/' ? null : path.slice(0, path.lastIndexOf('/')) || '/'),
   });
 
   ask(path: string): void {
-    this.sync.sync(path, (error) => this.told.push(`${path} ${error === null ? 'durable' : error.errno}`));
+    this.sync.sync(path, (error) =>
+      this.reported.push(`${path} ${error === null ? 'durable' : error.errno}`),
+    );
   }
 
   /** Completes all pending syncs, and returns their paths. */
@@ -40,7 +42,7 @@ describe('the sync of a path', () => {
     expect(device.answerAll()).toEqual(['/a/b/c']);
     device.ask('/a/b/d');
     expect(device.answerAll()).toEqual(['/a/b/d', '/a/b']);
-    expect(device.told).toEqual(['/a/b/c durable', '/a/b/c durable', '/a/b/d durable']);
+    expect(device.reported).toEqual(['/a/b/c durable', '/a/b/c durable', '/a/b/d durable']);
   });
 
   it('starts over when directories have changed, even during a sync', () => {
@@ -63,7 +65,7 @@ describe('the sync of a path', () => {
     device.pending.shift()?.done(new DiskError('syncDirectory', '/a', 'EIO', 'the sync has failed'));
     device.ask('/a/d');
     device.answerAll();
-    expect(device.told).toEqual(['/a/b EIO', '/a/c EIO', '/a/d EIO']);
+    expect(device.reported).toEqual(['/a/b EIO', '/a/c EIO', '/a/d EIO']);
   });
 
   it('is retried after running out of descriptors for an ancestor', () => {
@@ -73,7 +75,7 @@ describe('the sync of a path', () => {
     device.pending.shift()?.done(new DiskError('syncDirectory', '/a', 'EMFILE', 'too many open files'));
     device.ask('/a/b');
     expect(device.answerAll()).toEqual(['/a/b', '/a', '/']);
-    expect(device.told).toEqual(['/a/b EMFILE', '/a/b durable']);
+    expect(device.reported).toEqual(['/a/b EMFILE', '/a/b durable']);
   });
 
   it("fails permanently when an ancestor's sync runs out of space", () => {
@@ -83,7 +85,7 @@ describe('the sync of a path', () => {
     device.pending.shift()?.done(new DiskError('syncDirectory', '/a', 'ENOSPC', 'no space'));
     device.ask('/a/b');
     device.answerAll();
-    expect(device.told).toEqual(['/a/b ENOSPC', '/a/b EIO']);
+    expect(device.reported).toEqual(['/a/b ENOSPC', '/a/b EIO']);
   });
 });
 

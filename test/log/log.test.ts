@@ -362,9 +362,9 @@ describe('segments', () => {
     }
     machine.finish();
     expect(machine.events.filter(({ level }) => level === 'warn')).toEqual([]);
-    const told = machine.events.filter(({ event }) => event === 'log-segment-not-preallocated');
-    expect(told.length).toBeGreaterThan(0);
-    for (const { fields } of told) expect(fields.why).toContain('written faster than');
+    const notices = machine.events.filter(({ event }) => event === 'log-segment-not-preallocated');
+    expect(notices.length).toBeGreaterThan(0);
+    for (const { fields } of notices) expect(fields.why).toContain('written faster than');
     machine.close(log);
   });
 

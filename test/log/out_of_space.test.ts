@@ -27,7 +27,9 @@ const LACKING: readonly [Operation, string, number][] = [
 ];
 
 describe('a log', () => {
-  it.each(LACKING)('waits and retries when %s fails with %s, with segments of %i bytes', (operation, errno, segmentBytes) => {
+  it.each(
+    LACKING,
+  )('waits and retries when %s fails with %s, with segments of %i bytes', (operation, errno, segmentBytes) => {
     for (const preallocate of ['never', 'ahead'] as const) {
       // The spare already exists, so no file is created.
       if (operation === 'create' && preallocate === 'ahead') continue;
@@ -57,8 +59,8 @@ describe('a log', () => {
       machine.clock.runTimer();
       machine.finish();
       expect([durable(log), failures, recovered, log.outOfSpace]).toEqual([5, [], 1, null]);
-      const told = machine.events.map(({ event }) => event).filter((event) => /space/.test(event));
-      expect(told).toEqual(['log-out-of-space', 'log-has-space']);
+      const reported = machine.events.map(({ event }) => event).filter((event) => /space/.test(event));
+      expect(reported).toEqual(['log-out-of-space', 'log-has-space']);
       append(log, 6);
       machine.finish();
       machine.restart(machine.disk.crash(() => 0));

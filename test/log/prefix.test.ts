@@ -150,19 +150,19 @@ describe('a reset', () => {
     const group = log.group(GROUP);
     expect(group.isResetDurable).toBe(true);
     append(machine, log, 3);
-    const told: number[] = [];
-    group.onDurable = (index) => told.push(index);
+    const reported: number[] = [];
+    group.onDurable = (index) => reported.push(index);
     group.reset(50, 4);
     log.flush();
     group.reset(60, 4);
     expect(group.durableIndex).toBe(60);
     log.flush();
     // The first reset's batch becomes durable before the second's.
-    while (told.length === 0) {
+    while (reported.length === 0) {
       expect(group.isResetDurable).toBe(false);
       expect(machine.step()).toBe(true);
     }
-    expect(told).toEqual([60]);
+    expect(reported).toEqual([60]);
     expect(group.isResetDurable).toBe(true);
     machine.restart(machine.disk.crash(drawsOf(1)));
     expect(machine.open().group(GROUP).lastIndex).toBe(60);

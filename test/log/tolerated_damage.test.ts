@@ -142,7 +142,7 @@ function expectSound(log: Log, histories: Map<number, History>): void {
 }
 
 /** Refetches the damaged entries, as a replica would from its peers. */
-function mend(log: Log, histories: Map<number, History>): void {
+function refetch(log: Log, histories: Map<number, History>): void {
   for (const [group, history] of histories) {
     const found = log.group(group);
     if (found.isOpen) {
@@ -164,7 +164,7 @@ describe('a log that tolerates damage', () => {
         const log = machine.open();
         expectSound(log, histories);
         const fenced = [...histories.keys()].filter((group) => log.group(group).isOpen);
-        mend(log, histories);
+        refetch(log, histories);
         machine.settle();
         for (const group of histories.keys()) {
           if (!fenced.includes(group)) expect(log.group(group).damagedCount).toBe(0);
@@ -210,7 +210,7 @@ describe('a log that tolerates damage', () => {
           }
           for (const group of histories.keys()) expect(outcome.group(group).isOpen).toBe(false);
           expectSound(outcome, histories);
-          mend(outcome, histories);
+          refetch(outcome, histories);
           machine.settle();
           machine.restart(machine.disk.kill());
         }

@@ -150,13 +150,13 @@ describe('damage', () => {
     const store = rig.open();
     store.beginEntry(4);
     store.delete(new TextEncoder().encode(KEYS[0]));
-    let told: Error | null = null;
+    let notices: Error | null = null;
     store.merge((error) => {
-      told = error;
+      notices = error;
     });
     rig.settle();
-    expect(told).toBeInstanceOf(CorruptionError);
-    expect(rig.failure).toBe(told);
+    expect(notices).toBeInstanceOf(CorruptionError);
+    expect(rig.failure).toBe(notices);
   });
 });
 

@@ -32,7 +32,7 @@ function script(rig: Rig, store: Store): void {
       outcome = error;
     });
     rig.settle();
-    if (outcome === undefined) throw new Error('nobody was told how it went');
+    if (outcome === undefined) throw new Error('nobody was reported how it went');
     if (outcome !== null) throw outcome;
   };
   for (const upTo of [8, 16]) {

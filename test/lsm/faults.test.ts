@@ -82,16 +82,16 @@ describe('a store on a failing disk', () => {
       store.beginEntry(++index);
       put(store, `k${index}`, 'v'.repeat(100));
     }
-    let told = false;
+    let reported = false;
     store.onWritable = () => {
-      told = true;
+      reported = true;
     };
     while (!store.writable) {
-      expect(told).toBe(false);
+      expect(reported).toBe(false);
       rig.steps(1);
     }
     // At once, not when everything is flushed.
-    expect(told).toBe(true);
+    expect(reported).toBe(true);
     expect(store.flushedIndex).toBeLessThan(index);
     rig.settle();
     expect(contents(store).length).toBe(index);

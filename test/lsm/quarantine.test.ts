@@ -54,16 +54,16 @@ describe('a store with a damaged table', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     rig.disk.flipByte(path, rig.disk.readRaw(path).length - 10);
-    const told: unknown[] = [];
+    const reported: unknown[] = [];
     const logger: Logger = {
       log: (level, event, fields) => {
-        if (event === 'table-damaged') told.push({ level, path: fields?.path });
+        if (event === 'table-damaged') reported.push({ level, path: fields?.path });
       },
     };
     const store = rig.open({ ...OPTIONS, logger });
-    expect(told).toEqual([{ level: 'error', path }]);
+    expect(reported).toEqual([{ level: 'error', path }]);
     expect(unreadable(store, path).length).toBeGreaterThan(1);
-    expect(told).toHaveLength(1);
+    expect(reported).toHaveLength(1);
   });
 
   it('pins nothing for an iterator that fails to open', () => {
@@ -120,12 +120,12 @@ describe('a store with a damaged table', () => {
     store = rig.open(OPTIONS);
     expect(get(store, lost)).toBe('again 7');
     expect(get(store, 'key00')).toBe('again 7');
-    let told: Error | null = null;
+    let reported: Error | null = null;
     store.merge((error) => {
-      told = error;
+      reported = error;
     });
     rig.settle();
-    expect(told).toBeInstanceOf(CorruptionError);
+    expect(reported).toBeInstanceOf(CorruptionError);
     expect(rig.failure).toBeNull();
   });
 
@@ -136,15 +136,15 @@ describe('a store with a damaged table', () => {
     const store = rig.open(OPTIONS);
     const damaged: string[] = [];
     store.onDamage = (table) => damaged.push(table.path);
-    const told: (Error | null)[] = [];
+    const reported: (Error | null)[] = [];
     store.beginEntry(100);
     put(store, 'key00', 'new');
-    store.merge((error) => told.push(error));
+    store.merge((error) => reported.push(error));
     rig.settle();
-    store.merge((error) => told.push(error));
+    store.merge((error) => reported.push(error));
     rig.settle();
     expect(damaged).toEqual([path]);
-    expect(told).toEqual([expect.any(CorruptionError), expect.any(CorruptionError)]);
+    expect(reported).toEqual([expect.any(CorruptionError), expect.any(CorruptionError)]);
     expect(rig.failure).toBeNull();
     expect(get(store, 'key00')).toBe('new');
   });

@@ -98,13 +98,13 @@ describe('flush', () => {
     const rig = new Rig('closed');
     const store = rig.open(ROOMY);
     fill(store, 1, 5);
-    const told: string[] = [];
-    store.flush((error) => told.push(`flush ${error?.message}`));
-    store.merge((error) => told.push(`merge ${error?.message}`));
+    const reported: string[] = [];
+    store.flush((error) => reported.push(`flush ${error?.message}`));
+    store.merge((error) => reported.push(`merge ${error?.message}`));
     store.close();
-    store.flush((error) => told.push(`later flush ${error?.message}`));
+    store.flush((error) => reported.push(`later flush ${error?.message}`));
     rig.settle();
-    expect(told).toEqual([
+    expect(reported).toEqual([
       'flush the store was closed',
       'merge the store was closed',
       'later flush the store is closed',

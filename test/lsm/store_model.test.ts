@@ -86,17 +86,17 @@ class Run {
       case 'flush':
       case 'merge': {
         const index = store.appliedIndex;
-        let told = false;
+        let reported = false;
         const done = (error: Error | null): void => {
           expect(error).toBeNull();
-          told = true;
+          reported = true;
           // Without writes since, there was nothing to flush.
           if (one.do === 'flush' && modelOf(this.#entries, index).size > 0) return;
         };
         if (one.do === 'flush') store.flush(done);
         else store.merge(done);
         this.#rig.settle();
-        expect(told).toBe(true);
+        expect(reported).toBe(true);
         break;
       }
       case 'reopen':

@@ -32,10 +32,13 @@ function chunkFor(bytes: number): number {
   return Math.max(CHUNK_BYTES_MIN, bytes + CHUNK_BYTES_MIN);
 }
 
-/** @throws RangeError if the length differs. */
-function exactly(bytes: Uint8Array, length: number): Uint8Array {
-  if (bytes.length !== length) throw new RangeError(`${bytes.length} bytes come out of it, not ${length}`);
-  return bytes;
+/** Wraps a zlib function so that it produces exactly the expected length, or throws. */
+function exactly(decompress: NonNullable<Zstd['zstdDecompressSync']>): Compression['decompress'] {
+  return (packed, length) => {
+    const bytes = decompress(packed, { maxOutputLength: Math.max(1, length), chunkSize: chunkFor(length) });
+    if (bytes.length !== length) throw new RangeError(`${bytes.length} bytes come out of it, not ${length}`);
+    return bytes;
+  };
 }
 
 const deflate: Compression = {
@@ -48,11 +51,7 @@ const deflate: Compression = {
       memLevel: bytes.length <= SMALL_BLOCK_BYTES ? 6 : 8,
       chunkSize: chunkFor(bytes.length),
     }),
-  decompress: (bytes, length) =>
-    exactly(
-      inflateRawSync(bytes, { maxOutputLength: Math.max(1, length), chunkSize: chunkFor(length) }),
-      length,
-    ),
+  decompress: exactly(inflateRawSync),
 };
 
 const brotli: Compression = {
@@ -66,11 +65,7 @@ const brotli: Compression = {
       },
       chunkSize: chunkFor(bytes.length),
     }),
-  decompress: (bytes, length) =>
-    exactly(
-      brotliDecompressSync(bytes, { maxOutputLength: Math.max(1, length), chunkSize: chunkFor(length) }),
-      length,
-    ),
+  decompress: exactly(brotliDecompressSync),
 };
 
 function zstdOf({ zstdCompressSync, zstdDecompressSync }: Zstd): Compression[] {
@@ -80,11 +75,7 @@ function zstdOf({ zstdCompressSync, zstdDecompressSync }: Zstd): Compression[] {
       id: 3,
       name: 'zstd',
       compress: (bytes) => zstdCompressSync(bytes, { chunkSize: chunkFor(bytes.length) }),
-      decompress: (bytes, length) =>
-        exactly(
-          zstdDecompressSync(bytes, { maxOutputLength: Math.max(1, length), chunkSize: chunkFor(length) }),
-          length,
-        ),
+      decompress: exactly(zstdDecompressSync),
     },
   ];
 }

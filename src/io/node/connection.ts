@@ -68,10 +68,11 @@ export class NodeConnection implements Connection {
   #attach(socket: Socket): void {
     this.#socket = socket;
     if (socket.connecting || socket.pending)
-      socket.on('encrypted' in socket ? 'secureConnect' : 'connect', () => this.#onOpen());
+      socket.on('encrypted' in socket ? 'secureConnect' : 'connect', () => this.#handlerIfOpen?.onOpen?.());
     socket.on('data', (bytes: Buffer) => this.#onData(bytes));
-    socket.on('drain', () => this.#onDrain());
-    socket.on('end', () => this.#onEnd());
+    socket.on('drain', () => this.#handlerIfOpen?.onDrain?.());
+    // While closing, the socket closes by itself once both directions have ended.
+    socket.on('end', () => this.#handlerIfOpen?.onEnd?.());
     socket.on('finish', () => this.#onFinish());
     socket.on('error', (error: Error) => this.#onError(error));
   }
@@ -139,8 +140,8 @@ export class NodeConnection implements Connection {
     }
   }
 
-  #onOpen(): void {
-    if (this.#state === 'open') this.handler.onOpen?.();
+  get #handlerIfOpen(): ConnectionHandler | null {
+    return this.#state === 'open' ? this.handler : null;
   }
 
   #onData(bytes: Buffer): void {
@@ -148,15 +149,6 @@ export class NodeConnection implements Connection {
     if (this.#state === 'open') {
       this.handler.onData(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
     }
-  }
-
-  #onDrain(): void {
-    if (this.#state === 'open') this.handler.onDrain?.();
-  }
-
-  #onEnd(): void {
-    // While closing, the socket closes by itself once both directions have ended.
-    if (this.#state === 'open') this.handler.onEnd?.();
   }
 
   #onFinish(): void {

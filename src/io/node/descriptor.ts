@@ -47,6 +47,6 @@ export function closeQuietly(fd: number): void {
   try {
     closeSync(fd);
   } catch {
-    // The descriptor is gone either way.
+    // The descriptor is released even if the close fails.
   }
 }

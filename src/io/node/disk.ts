@@ -108,11 +108,7 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string): void {
-    try {
-      renamePath(from, to);
-    } catch (error) {
-      throw toDiskError('rename', from, error, `to ${to}: `);
-    }
+    attempt('rename', from, () => renamePath(from, to), `to ${to}: `);
   }
 
   remove(path: string): void {
@@ -120,11 +116,7 @@ export class NodeDisk implements Disk {
   }
 
   link(from: string, to: string): void {
-    try {
-      linkSync(from, to);
-    } catch (error) {
-      throw toDiskError('link', from, error, `to ${to}: `);
-    }
+    attempt('link', from, () => linkSync(from, to), `to ${to}: `);
   }
 
   renameDirectory(from: string, to: string): void {
@@ -146,11 +138,7 @@ export class NodeDisk implements Disk {
       // Remove it explicitly: not every system replaces an empty directory, and a non-empty one must cause an error.
       this.removeDirectory(to);
     }
-    try {
-      renamePath(from, to);
-    } catch (error) {
-      throw toDiskError('renameDirectory', from, error, `to ${to}: `);
-    }
+    attempt('renameDirectory', from, () => renamePath(from, to), `to ${to}: `);
     this.#pathSync.forget();
   }
 

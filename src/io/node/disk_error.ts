@@ -2,11 +2,11 @@
 import { DiskError } from '../../base/errors.ts';
 
 /** Runs a call that completes before it returns. @throws DiskError naming the operation and the path. */
-export function attempt<T>(operation: string, path: string, call: () => T): T {
+export function attempt<T>(operation: string, path: string, call: () => T, context = ''): T {
   try {
     return call();
   } catch (error) {
-    throw toDiskError(operation, path, error);
+    throw toDiskError(operation, path, error, context);
   }
 }
 

@@ -25,7 +25,6 @@ export function preallocateFile(path: string, bytes: number, done: Done): void {
   });
 }
 
-/** Writes zeros from `at` to `end` and syncs them. */
 function writeZeros(fd: number, at: number, end: number, done: (error: SystemError | null) => void): void {
   if (at === end) {
     fdatasync(fd, done);

@@ -15,7 +15,6 @@ import type { DirectSource, PageCache } from './page_cache.ts';
  */
 export type Reads = 'auto' | 'mmap' | 'pread' | 'direct';
 
-/** @param cache For `direct`. */
 export function openReadFile(path: string, reads: Reads, cache: PageCache | null): ReadFile {
   const fd = attempt('open', path, () => openSync(path, 'r'));
   try {

@@ -13,7 +13,7 @@ export function notifySystemd(state: 'READY=1' | 'STOPPING=1', logger: Logger): 
   if (why !== null) logger.log('warn', 'systemd-not-notified', { socket: path, why });
 }
 
-/** Returns why it failed, or null. */
+/** Returns the reason for a failure, or null on success. */
 function send(path: string, text: string): string | null {
   const koffi = loadKoffi();
   if (koffi === null) return 'the optional package koffi is missing';

@@ -6,10 +6,8 @@ import * as timers from 'node:timers';
 
 export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = timers;
 
-/** Milliseconds since an arbitrary start, with fractions. */
 export const monotonicMs: () => number = performance.now.bind(performance);
 
-/** Milliseconds since the Unix epoch. */
 export const wallMs: () => number = Date.now;
 
 /** Resolves after I/O and timers have had their turn. */

@@ -26,7 +26,7 @@ import { Certificates, type Credentials } from './certificates.ts';
 import { clearTimeout, monotonicMs, setTimeout } from './timers.ts';
 
 export interface NodeTlsOptions {
-  /** A certificate with one of these common names is that of a node. */
+  /** The common names that identify a certificate as a node's. */
   readonly nodeNames: readonly string[];
   readonly logger: Logger;
   readonly handshakeMs?: number;
@@ -137,7 +137,7 @@ export class NodeTls {
         secure.allowHalfOpen = true;
         done(secure, identity);
       });
-      // A client that gives up frees its place at once.
+      // A client that disconnects frees its handshake slot at once.
       socket.allowHalfOpen = false;
       this.#server.emit('connection', socket);
     };

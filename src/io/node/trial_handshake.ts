@@ -17,7 +17,7 @@ export function trialHandshake(
       .on('tlsClientError', fail)
       .on('secureConnection', (socket) => {
         socket.on('error', fail);
-        // The client may still refuse the server, so it has the last word.
+        // The client may still reject the server, so success is decided on the client's side.
         if (isMutual && !socket.authorized) resolve(String(socket.authorizationError));
         else socket.write('.');
       })
