@@ -1,4 +1,4 @@
-/** A backup as one tar file, or on a standard stream (`-`). */
+/** Packs and unpacks a backup as one tar file, or on a standard stream (`-`). */
 import { createReadStream, createWriteStream, existsSync, mkdirSync, renameSync } from 'node:fs';
 import { dirname, posix } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -12,9 +12,9 @@ import { offlineDisk } from './store_directory.ts';
 const PIECE_BYTES = 16 * 1024;
 const { normalize } = posix;
 
-/** A file is durable when it has its name. */
+/** The archive gets its final name only after it is durable. */
 export async function pack(directory: string, to: string): Promise<void> {
-  // The list comes first, so an archive that is cut short always tells what it lacks.
+  // The file list comes first, so a truncated archive always shows which files are missing.
   const names = [LIST, ...storeFiles(offlineDisk(), directory).files];
   const archive = create({ cwd: directory, portable: true, strict: true, gzip: /gz$/i.test(to) }, names);
   if (to === '-') return await pipeline(archive, process.stdout);
@@ -24,10 +24,10 @@ export async function pack(directory: string, to: string): Promise<void> {
 }
 
 /**
- * Takes plain files only.
- * @param member Only this file, beside the list.
- * @returns why the archive ended early, or null. The files before that place are unpacked.
- * @throws EnvelopeError `FORMAT` when it is no backup, or the disk refuses a file
+ * Unpacks regular files only.
+ * @param member Unpacks only this file and the file list.
+ * @returns why the archive ended early, or null. The files before that point are unpacked.
+ * @throws EnvelopeError `FORMAT` if the archive is not a backup, or a file cannot be written.
  */
 export async function unpack(from: string, directory: string, member?: string): Promise<Error | null> {
   const failure = (why: string): Error =>
@@ -43,7 +43,7 @@ export async function unpack(from: string, directory: string, member?: string): 
       sync: true,
       strict: true,
       preserveOwner: false,
-      // Values of zeros, and the preallocated end of a log, shrink by any factor.
+      // Zero-filled values and the preallocated end of a log can compress by any factor.
       maxDecompressionRatio: Number.POSITIVE_INFINITY,
       filter: (path, entry) =>
         'type' in entry &&

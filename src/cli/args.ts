@@ -1,43 +1,17 @@
 /**
- * The command line: a table of commands and options gives parsing, `--help` at the top and for each command, and errors
- * that name what is wrong. Usage errors exit with code 2.
+ * Parses the command line. One table of commands and options drives parsing, `--help` and usage errors, which exit with code
+ * 2.
  *
- * `parseArgs` of Node cuts the words into options and positionals; what they mean, and every message, is decided here.
- * Options may stand before or behind positionals, as `--name value` or `--name=value`; of one that is given several
- * times the last counts; after `--` everything is positional. So is everything from the first word of a command's `rest` on.
+ * Node's `parseArgs` only splits the words. Options may come before or after positionals, as `--name value` or
+ * `--name=value`. If an option is repeated, the last value wins. Everything after `--`, or from the start of a command's
+ * `rest`, is positional.
  */
 
 import { parseArgs } from 'node:util';
 import { closest } from 'fastest-levenshtein';
+import { fill } from '../tools/console/fill.ts';
+import type { OptionSpec } from './options.ts';
 import { formatAmount, parseAmount, unitsOf } from './units.ts';
-
-export type OptionSpec = StringOption | IntegerOption | FlagOption;
-
-interface StringOption {
-  readonly type: 'string';
-  /** Stands for the value in help, in capitals. */
-  readonly valueName: string;
-  readonly default: string;
-  readonly choices?: readonly string[];
-  /** A letter that names the option too. `-h` without a value still asks for help. */
-  readonly short?: string;
-  readonly description: string;
-}
-
-interface IntegerOption {
-  readonly type: 'integer';
-  readonly valueName: string;
-  readonly default: number;
-  /** Smallest and largest value allowed; not negative. */
-  readonly min: number;
-  readonly max: number;
-  readonly description: string;
-}
-
-interface FlagOption {
-  readonly type: 'flag';
-  readonly description: string;
-}
 
 interface Positional {
   readonly name: string;
@@ -57,9 +31,9 @@ export interface CommandSpec {
   readonly name: string;
   readonly summary: string;
   readonly usage: string;
-  /** Those that may be left out come last. */
+  /** Optional positionals come last. */
   readonly positionals: readonly Positional[];
-  /** Its words follow the positionals in their list. */
+  /** These words are appended to the positionals. */
   readonly rest?: Rest;
   readonly options: Readonly<Record<string, OptionSpec>>;
 }
@@ -67,7 +41,7 @@ export interface CommandSpec {
 export type Values = Readonly<Record<string, string | number | boolean>>;
 
 export interface Subcommand extends CommandSpec {
-  /** A failure is thrown, or told by `process.exitCode`. */
+  /** Reports a failure by throwing or by setting `process.exitCode`. */
   readonly run: (values: Values, positionals: readonly string[]) => Promise<void>;
 }
 
@@ -80,15 +54,15 @@ export type Parsed =
   | {
       readonly kind: 'run';
       readonly command: string;
-      /** Every option of the command, its default where it was not given. */
+      /** Every option of the command, with defaults filled in. */
       readonly values: Values;
-      /** Those that were given. */
+      /** Names of the options that were on the command line. */
       readonly given: readonly string[];
       readonly positionals: readonly string[];
     }
   | { readonly kind: 'print'; readonly text: string; readonly exitCode: 0 | 2 };
 
-/** @param argv What stands behind the program's name. */
+/** @param argv The arguments after the program's name. */
 export function parse(argv: readonly string[], specs: readonly CommandSpec[], program: Program): Parsed {
   const [first, second] = argv;
   if (first === undefined) return { kind: 'print', text: overview(specs, program), exitCode: 2 };
@@ -114,14 +88,14 @@ export function parse(argv: readonly string[], specs: readonly CommandSpec[], pr
   }
 }
 
-/** Options that an error lists. */
+/** An error lists the valid options only if there are at most this many. */
 const LISTED_MAX = 12;
 const HELP: readonly string[] = ['--help', '-h'];
 
-/** What the person at the terminal got wrong. */
+/** A mistake on the command line. */
 export class UsageError extends Error {}
 
-/** The options and positionals before the rest, and the words of the rest. */
+/** Splits the arguments into option and positional tokens, and the words of the `rest`. */
 function tokenize(argv: readonly string[], spec: CommandSpec) {
   const options: Record<string, { type: 'string' | 'boolean'; short?: string }> = {};
   for (const [name, option] of Object.entries(spec.options)) {
@@ -141,14 +115,14 @@ function shortOf(option: OptionSpec): string | undefined {
   return option.type === 'string' ? option.short : undefined;
 }
 
-/** What looks like the next option is not the value of this one, unless it is joined to it by `=`. */
+/** A word that starts with a dash is a value only if `=` joins it to its option. */
 function valueIn(token: { value: string | undefined; inlineValue: boolean | undefined }): string | undefined {
   return token.value?.startsWith('-') === true && !token.inlineValue ? undefined : token.value;
 }
 
 function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
   const { tokens, rest } = tokenize(argv, spec);
-  // Whoever asks for help gets it, whatever else is wrong.
+  // A request for help wins over any usage error.
   const asksForHelp = tokens.some(
     (token) =>
       token.kind === 'option' &&
@@ -194,8 +168,8 @@ function unknownOption(rawName: string, spec: CommandSpec): UsageError {
 }
 
 /**
- * @param name As errors call the option.
- * @param text Undefined when it stood there alone.
+ * @param name The option's name in error messages.
+ * @param text Undefined if the option had no value.
  */
 export function optionValue(
   name: string,
@@ -226,7 +200,7 @@ export function optionValue(
   if (option.choices !== undefined && !option.choices.includes(given.toLowerCase())) {
     throw new UsageError(`${name} takes one of ${option.choices.join(', ')}, not '${given}'`);
   }
-  // Of a path blanks may be a part: what reads the value knows.
+  // Spaces may be part of a path, so the caller decides whether to trim.
   return option.choices === undefined ? text : given.toLowerCase();
 }
 
@@ -244,7 +218,7 @@ function overview(specs: readonly CommandSpec[], program: Program): string {
     'Commands:',
     ...lineUp(rows),
     '',
-    `${program.name} COMMAND --help tells the options of a command; ${program.name} --version the version.`,
+    `${program.name} COMMAND --help lists the options of a command; ${program.name} --version the version.`,
     '',
   ].join('\n');
 }
@@ -282,22 +256,12 @@ function describe(option: OptionSpec): string {
 
 const WIDTH = 100;
 
-/** Two columns, the second one wrapped between words so that no line is longer than `WIDTH`. */
+/** Formats two columns, and wraps the second at `WIDTH`. */
 function lineUp(rows: readonly (readonly [string, string])[]): string[] {
   const left = Math.max(...rows.map(([name]) => name.length)) + 4;
-  return rows.flatMap(([name, text]) => {
-    const lines: string[] = [];
-    let line = `  ${name}`.padEnd(left);
-    let isEmpty = true;
-    for (const word of text.split(' ')) {
-      if (!isEmpty && line.length + 1 + word.length > WIDTH) {
-        lines.push(line);
-        line = ' '.repeat(left);
-        isEmpty = true;
-      }
-      line += isEmpty ? word : ` ${word}`;
-      isEmpty = false;
-    }
-    return [...lines, line];
-  });
+  return rows.flatMap(([name, text]) =>
+    fill(text.split(' '), WIDTH - left).map(
+      (line, row) => (row === 0 ? `  ${name}` : '').padEnd(left) + line,
+    ),
+  );
 }

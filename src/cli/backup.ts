@@ -1,6 +1,6 @@
 /**
- * `envelopedb backup DIR TO` and `envelopedb restore FROM DIR`: copy the directory of a store that is not running, check
- * the copy, and let it appear as a whole.
+ * `envelopedb backup DIR TO` and `envelopedb restore FROM DIR`: copy a stopped store, verify the copy, and rename it into
+ * place.
  */
 import { runCopy } from '../embedded/backup/locked_target.ts';
 import { withoutSlash } from '../embedded/backup/paths.ts';
@@ -11,17 +11,17 @@ import { ARCHIVE, withInput } from './backup_input.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
-const OF_A_NODE =
+const NODE_NOTE =
   "this is a node's directory: where others belong to its group, a backup is one of them all, made while none of them runs (docs/backups.md)";
 
-/** @returns what to print. @throws EnvelopeError, CorruptionError, DiskError */
+/** Returns the text to print. */
 export async function runBackup(directory: string, to: string): Promise<string> {
   const note = ARCHIVE.test(to) ? `${to} is a directory: only --from makes archives\n` : '';
   const copy = await withInput(directory, { target: to }, (input) => copyTo('backup', input.directory, to));
   return note + describe(to, copy);
 }
 
-/** @returns what to print. @throws EnvelopeError, CorruptionError, DiskError */
+/** Returns the text to print. */
 export async function runRestore(from: string, directory: string): Promise<string> {
   const copy = await copyTo('restore', from, directory);
   const doubt = copy.hasList
@@ -52,7 +52,7 @@ async function copyTo(purpose: 'backup' | 'restore', from: string, to: string): 
 
 function describe(to: string, { files, bytes, tables, logRecords, isNode, unknown }: StoreCopy): string {
   const lines = unknown.map((name) => `${name}: does not belong to a store, and was not copied`);
-  if (isNode) lines.push(OF_A_NODE);
+  if (isNode) lines.push(NODE_NOTE);
   const extent = `${files} files, ${describeBytes(bytes)}, ${tables} tables, ${logRecords} records of the log`;
   lines.push(`${to}: complete, every checksum holds (${extent})`);
   return `${lines.join('\n')}\n`;

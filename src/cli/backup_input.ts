@@ -1,4 +1,4 @@
-/** What the tools read: a directory, an archive, or an archive on standard input (`-`). */
+/** The input of the offline tools: a directory, an archive, or an archive on standard input (`-`). */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
@@ -7,7 +7,7 @@ import { withScratch } from './scratch.ts';
 
 export const ARCHIVE = /\.(tar|tar\.gz|tgz)$/i;
 const GZIP_MAGIC = '\x1f\x8b\x08';
-/** The checksum in octal, and the mark. The mark alone may be part of a value in a table or a log. */
+/** Matches the octal checksum and the `ustar` magic. The magic alone could be part of a stored value. */
 const TAR_HEADER = /^.{148}[ 0-7]{6}.{103}ustar/s;
 const HEAD_BYTES = 512;
 
@@ -15,7 +15,7 @@ export interface Input {
   readonly directory: string;
   /** Replaces the path of an unpacked archive by the archive's name, in a text for the user. */
   readonly named: (text: string) => string;
-  /** Why only a part of the archive could be unpacked; null unless `onDamage` is `go-on`. */
+  /** Why the archive was only partly unpacked. Always null unless `onDamage` is `go-on`. */
   readonly damage: string | null;
 }
 
@@ -27,7 +27,7 @@ export interface InputOptions {
   readonly onDamage?: 'throw' | 'go-on';
 }
 
-/** By its name or its first bytes. A pipe is one. */
+/** Recognises an archive by its name or its first bytes. A pipe always counts as an archive. */
 export function isArchive(path: string): boolean {
   if (path === '-') return true;
   const stats = statOf(path);
@@ -52,7 +52,10 @@ export function splitMember(path: string): { archive: string; member: string } |
   return { archive, member: path.slice(archive.length).replaceAll('\\', '/').replace(/^\/+/, '') };
 }
 
-/** Runs `use` on the directory, or on the unpacked archive. @throws EnvelopeError `FORMAT`; what `use` throws */
+/**
+ * Runs `use` on the directory, or on the unpacked archive.
+ * @throws EnvelopeError `FORMAT`
+ */
 export async function withInput<T>(
   from: string,
   { target, member, onDamage = 'throw' }: InputOptions,

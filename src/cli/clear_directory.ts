@@ -1,7 +1,6 @@
 /**
- * Empties a node's directory. A crash may come between any two steps, so what the others know the node by goes first, and
- * for good before anything else does: a node that has lost its vote and still has its identity would be let in again, and
- * could vote twice.
+ * Empties a node's directory. A crash may interrupt this at any step, so the identity files are durably removed first.
+ * Otherwise a node that lost its vote but kept its identity would be admitted again, and could vote twice.
  */
 import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { DIRECTORIES, INCOMPLETE, isOfAStore, isOfTheSystem, LIST } from '../embedded/backup/paths.ts';
@@ -9,28 +8,31 @@ import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
 const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change', 'probe.tmp'] as const;
-/** The nodes that this one has met, and checkpoints of vector indexes. */
+/** Identities of known peers, and checkpoints of vector indexes. */
 const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
 
 type Remove = (path: string) => void;
 
-/** Leaves alone what is not of a node. */
+/** Keeps files that do not belong to a node. */
 export function clearDirectory(directory: string, remove: Remove = removeAll): void {
   for (const name of IDENTITIES) if (existsSync(`${directory}/${name}`)) remove(`${directory}/${name}`);
   syncDirectoryNow(directory);
   for (const part of DIRECTORIES)
     if (existsSync(`${directory}/${part}`)) empty(`${directory}/${part}`, part, remove);
-  // A directory of this name is the user's. Where case is ignored, that includes `backup`.
+  // A directory with this name belongs to the user. On case-insensitive file systems that includes `backup`.
   if (lstatSync(`${directory}/${LIST}`, { throwIfNoEntry: false })?.isFile()) remove(`${directory}/${LIST}`);
   for (const part of PARTS) if (existsSync(`${directory}/${part}`)) remove(`${directory}/${part}`);
   for (const name of readdirSync(directory)) if (NUMBERED.test(name)) remove(`${directory}/${name}`);
   if (!existsSync(`${directory}/${INCOMPLETE}`)) return;
-  // No crash may bring back a part of the copy without its marker.
+  // Sync first, so that a crash cannot bring back part of the copy without its marker.
   syncDirectoryNow(directory);
   remove(`${directory}/${INCOMPLETE}`);
 }
 
-/** The directory may be a mount point, or a link to another disk: then it stays. What a link leads to may hold other files too. */
+/**
+ * A mount point or a symbolic link is emptied but not removed. A link's target may also hold unrelated files, which are
+ * kept.
+ */
 function empty(directory: string, part: (typeof DIRECTORIES)[number], remove: Remove): void {
   const isLink = lstatSync(directory).isSymbolicLink();
   for (const name of readdirSync(directory))
@@ -39,7 +41,7 @@ function empty(directory: string, part: (typeof DIRECTORIES)[number], remove: Re
   try {
     rmdirSync(directory);
   } catch {
-    // It is as good empty.
+    // An empty directory does no harm.
   }
 }
 

@@ -1,9 +1,9 @@
 /**
- * `envelopedb cluster`: three nodes on this machine, each a process of its own, as it would be on three machines. Shows
- * who leads, passes their logs through, and stops them in order at Ctrl-C.
+ * `envelopedb cluster`: runs three nodes on this machine as separate processes. It prints the leader, passes the logs
+ * through, and stops the nodes gracefully at Ctrl-C.
  *
- * It starts whole or not at all. Each node holds the other end of a pipe to this process, and stops when the pipe closes:
- * however this process ends, no node outlives it for long (`cluster_node.ts`).
+ * Either all nodes start or none does. Each node stops when its pipe to this process closes, so none outlives it for long
+ * (see `cluster_node.ts`).
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { createServer } from 'node:net';
@@ -17,7 +17,7 @@ import { receiveSignals, requestStop, setStopper } from './stop_request.ts';
 import { stopperOf } from './stopping.ts';
 
 export interface ClusterCommand {
-  /** Of the first node; the others take the next ones. */
+  /** The first node's port. The other nodes use the next two. */
   readonly port: number;
   readonly data: string;
   readonly flags: Values;
@@ -73,7 +73,10 @@ export async function runCluster(command: ClusterCommand): Promise<void> {
   await Promise.all(children.map(ended));
 }
 
-/** @throws EnvelopeError `EADDRINUSE`: before anything is started, or cleared. */
+/**
+ * Runs before any node is started or cleared.
+ * @throws EnvelopeError `EADDRINUSE`
+ */
 async function assertFree(ports: readonly number[]): Promise<void> {
   const taken: number[] = [];
   for (const port of ports) if (await isTaken(port)) taken.push(port);
@@ -86,7 +89,7 @@ async function assertFree(ports: readonly number[]): Promise<void> {
   );
 }
 
-/** Whatever else is wrong with a port, its node will say. */
+/** Detects only a port in use. The node reports any other problem. */
 function isTaken(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -104,7 +107,7 @@ function startNode(port: number, ports: readonly number[], command: ClusterComma
   const entry = fileURLToPath(new URL(`cluster_node${import.meta.url.slice(-3)}`, import.meta.url));
   return fork(entry, [JSON.stringify(node)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    // Their own process groups: a Ctrl-C at the terminal reaches this process alone, which then stops them in order.
+    // Each node gets its own process group. Ctrl-C then reaches only this process, which stops the nodes gracefully.
     detached: true,
   });
 }
@@ -145,7 +148,7 @@ function greeting(leader: string, ports: readonly number[], { data, flags }: Clu
   ].join('\n');
 }
 
-/** A node's first message says that it listens, the second where the leader is. */
+/** A node's first message means that it is listening. The second is the leader's address. */
 function message(child: ChildProcess, number: 1 | 2): Promise<string> {
   let count = 0;
   return new Promise((resolve) =>

@@ -1,6 +1,6 @@
 /**
- * One node of `envelopedb cluster`, in a process of its own: as `envelopedb node`, but it stops in order when the channel to
- * the process that started it closes. The system closes it with that process, whatever ended it.
+ * The process of one node of `envelopedb cluster`. It works like `envelopedb node`, but stops gracefully when the channel to
+ * its parent closes. The system closes that channel however the parent ends.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NodeCommand } from './node.ts';
@@ -23,10 +23,10 @@ try {
   const command = JSON.parse(String(process.argv[2])) as ClusterNodeCommand;
   const node = await runNode({ ...command, join: '', listen: '' });
   // The channel may close while a message is sent.
-  const tell = (message: string | number): unknown => process.send?.(message, () => {});
-  tell('listening');
+  const report = (message: string | number): unknown => process.send?.(message, () => {});
+  report('listening');
   while (node.replica.leader === null) await pause(POLL_MS);
-  tell(node.status().leader_address);
+  report(node.status().leader_address);
 } catch (error) {
   process.stderr.write(`envelopedb: ${error instanceof Error ? error.message : String(error)}\n`);
   process.exit(1);

@@ -1,6 +1,6 @@
 /**
- * Settings from a file and from the environment. Flags win over variables, and those over the file. One name serves all three:
- * `--log-level`, `ENVELOPEDB_LOG_LEVEL`, and `log-level` (or `level` in the table `[log]`).
+ * Reads settings from a file and from the environment. Flags override variables, and variables override the file. All three
+ * share one name: `--log-level`, `ENVELOPEDB_LOG_LEVEL`, and `log-level` (or `level` in the table `[log]`).
  */
 import { readFileSync } from 'node:fs';
 import { closest, distance } from 'fastest-levenshtein';
@@ -20,7 +20,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface Configured {
   readonly values: Values;
-  /** Where each value comes from; none for a default. */
+  /** The source of each value. Defaults have no entry. */
   readonly sources: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
 }
@@ -110,7 +110,7 @@ function readSettings(file: string): Map<string, string> {
   }
 }
 
-/** A configuration file that says the same. Defaults are commented out. */
+/** Formats the settings as a configuration file. Defaults are commented out. */
 export function describeConfiguration({ options }: CommandSpec, { values, sources }: Configured): string {
   let text = '';
   for (const [name, option] of Object.entries(options)) {

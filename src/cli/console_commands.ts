@@ -1,6 +1,8 @@
 /** `envelopedb top` and `envelopedb cli`. Their code is loaded only when they run. */
+
 import { type Address, type Parsed, parseAddress, parseHost, parsePort } from '../base/address.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
+import { ms, textOption } from './options.ts';
 import { accessOf, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
 const DEFAULT_HOST = '127.0.0.1';
@@ -12,20 +14,8 @@ const NODE = {
 } as const;
 /** As in redis-cli. */
 const NODE_FLAGS = {
-  host: {
-    type: 'string',
-    short: 'h',
-    valueName: 'HOST',
-    default: '',
-    description: 'The host, in place of HOST:PORT',
-  },
-  port: {
-    type: 'string',
-    short: 'p',
-    valueName: 'PORT',
-    default: '',
-    description: 'The port, in place of HOST:PORT',
-  },
+  host: { ...textOption('HOST', 'The host, in place of HOST:PORT'), short: 'h' },
+  port: { ...textOption('PORT', 'The port, in place of HOST:PORT'), short: 'p' },
 } as const;
 
 export const CONSOLE_COMMANDS: readonly Subcommand[] = [
@@ -36,14 +26,7 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
     positionals: [NODE],
     options: {
       ...NODE_FLAGS,
-      'interval-ms': {
-        type: 'integer',
-        valueName: 'MS',
-        default: 1000,
-        min: 100,
-        max: 60_000,
-        description: 'Time between two polls of a node',
-      },
+      'interval-ms': ms(1000, 100, 60_000, 'Time between two polls of a node'),
       ...TLS_FLAGS,
       ...LOGIN_FLAGS,
     },
@@ -65,12 +48,7 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
     },
     options: {
       ...NODE_FLAGS,
-      bucket: {
-        type: 'string',
-        valueName: 'NAME',
-        default: 'default',
-        description: 'The bucket to start in',
-      },
+      bucket: textOption('NAME', 'The bucket to start in', 'default'),
       ...TLS_FLAGS,
       ...LOGIN_FLAGS,
     },
@@ -78,7 +56,7 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
       const hasNode = words.length > 0 && !isVerb(words[0]);
       const address = addressOf(hasNode ? words[0] : undefined, values);
       const command = words.slice(hasNode ? 1 : 0);
-      // Node replaces invalid bytes in arguments, so sending the word would write other bytes than were given.
+      // Node replaces invalid UTF-8 in arguments, so sending such a word would store the wrong bytes.
       if (command.some((word) => word.includes('\ufffd')))
         throw new UsageError(
           'an argument is not UTF-8, or holds U+FFFD; pipe the command in, with "\\xNN" for such bytes',
@@ -89,7 +67,7 @@ export const CONSOLE_COMMANDS: readonly Subcommand[] = [
   },
 ];
 
-/** Any other first word is taken for an address, so that one without a port is reported as such. */
+/** Any other first word is treated as an address, so that a missing port gets a clear error. */
 function isVerb(word: string): boolean {
   return /^[a-z_]+(\s|$)/i.test(word) && word.toLowerCase() !== 'localhost';
 }

@@ -1,15 +1,17 @@
-/** Keys and values of the store as people read them. */
+/** Formats keys and values for people. */
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isUserKey, userKeyOf } from '../kv/key_space.ts';
 
-/** `bucket/key`, what is not printable as in JSON. */
+/** Formats a store key as `bucket/key`, with JSON escapes. */
 export function describeKey(name: Uint8Array): string {
   if (!isUserKey(name)) return `(internal ${Buffer.from(name).toString('hex')})`;
   const { bucket, key } = userKeyOf(name);
   return `${escaped(bucket)}/${describeText(key)}`;
 }
 
-/** Printable UTF-8 as it is, controls as in JSON; bytes that are no UTF-8 as `\xNN`, and backslashes and quotes behind a backslash. */
+/**
+ * Keeps printable UTF-8, and escapes control characters, backslashes and quotes as JSON does. Invalid UTF-8 becomes `\xNN`.
+ */
 export function describeText(bytes: Uint8Array): string {
   const text = fromUtf8(bytes);
   if (!text.includes('\ufffd')) return escaped(text);
@@ -22,7 +24,7 @@ export function describeText(bytes: Uint8Array): string {
   return shown;
 }
 
-/** As in JSON, and whatever else a terminal might obey. */
+/** Applies JSON escapes, and also escapes other characters that a terminal might interpret. */
 function escaped(text: string): string {
   return JSON.stringify(text)
     .slice(1, -1)

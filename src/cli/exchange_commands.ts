@@ -1,8 +1,10 @@
 /** `envelopedb export` and `envelopedb import`. Both report on standard error: standard output is for data. */
+
 import { parseAddresses } from '../base/address.ts';
 import type { TransferOptions } from '../tools/exchange/transfer.ts';
 import type { Subcommand, Values } from './args.ts';
 import { given, givenPath } from './given.ts';
+import { choiceOption, seconds, textOption } from './options.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { accessOf, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
@@ -11,21 +13,13 @@ const LINE_MS = 5000;
 const STANDARD_STREAMS = ['-', '/dev/stdin', '/dev/stdout'];
 
 const LINK_FLAGS = {
-  node: {
-    type: 'string',
-    valueName: 'HOST:PORT',
-    default: '127.0.0.1:9001',
-    description: 'Any node of the cluster; or several, separated by commas, to fail over',
-  },
-  bucket: { type: 'string', valueName: 'NAME', default: 'default', description: 'The bucket' },
-  timeout: {
-    type: 'integer',
-    valueName: 'SECONDS',
-    default: 60,
-    min: 1,
-    max: 1800,
-    description: 'How long a request is retried',
-  },
+  node: textOption(
+    'HOST:PORT',
+    'Any node of the cluster; or several, separated by commas, to fail over',
+    '127.0.0.1:9001',
+  ),
+  bucket: textOption('NAME', 'The bucket', 'default'),
+  timeout: seconds(60, 1, 1800, 'How long a request is retried'),
   ...TLS_FLAGS,
   ...LOGIN_FLAGS,
 } as const;
@@ -43,19 +37,13 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
       },
     ],
     options: {
-      format: {
-        type: 'string',
-        valueName: 'FORMAT',
-        default: 'jsonl',
-        choices: ['jsonl', 'redis'],
-        description: 'JSON lines, or commands for redis-cli --pipe',
-      },
-      prefix: {
-        type: 'string',
-        valueName: 'PREFIX',
-        default: '',
-        description: 'Only keys that start with this',
-      },
+      format: choiceOption(
+        'FORMAT',
+        ['jsonl', 'redis'],
+        'JSON lines, or commands for redis-cli --pipe',
+        'jsonl',
+      ),
+      prefix: textOption('PREFIX', 'Only keys that start with this'),
       ...LINK_FLAGS,
     },
     run: runExport,
@@ -68,12 +56,7 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
       { name: 'FILE', description: 'The file to read, whose format is detected; -: standard input' },
     ],
     options: {
-      key: {
-        type: 'string',
-        valueName: 'FIELD',
-        default: '',
-        description: 'Store each JSON object whole, with this field as its key',
-      },
+      key: textOption('FIELD', 'Store each JSON object whole, with this field as its key'),
       ...LINK_FLAGS,
     },
     run: runImport,

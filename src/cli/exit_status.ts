@@ -1,13 +1,13 @@
-/** With which status the program ends after an error. */
+/** Chooses the exit status for an error. */
 import { DiskError } from '../base/errors.ts';
 
 const FAILURE = 1;
 /** `EX_IOERR` of sysexits.h. */
 const DISK_FAILED = 74;
-/** A file system that could not write its own records goes on read-only. */
+/** A file system that fails to write its metadata remounts read-only. */
 const ERRNOS: ReadonlySet<string> = new Set(['EIO', 'EROFS']);
 
-/** One of its own when the disk has failed a write or a sync: to start again at once would not help, and may do harm. */
+/** A failed write or sync gets its own status, because an immediate restart would not help and could do harm. */
 export function exitStatusOf(error: unknown): number {
   const isWrite = error instanceof DiskError && error.operation !== 'view' && error.operation !== 'open';
   return isWrite && ERRNOS.has(error.errno) ? DISK_FAILED : FAILURE;

@@ -1,6 +1,6 @@
 /**
- * Runs a node over the real seams in this process: the edge where callbacks become promises and signals become an
- * orderly stop.
+ * Runs a node in this process on the real disk, network and clock. Callbacks become promises here, and signals a graceful
+ * stop.
  */
 
 import { mkdirSync, statfsSync } from 'node:fs';
@@ -39,24 +39,24 @@ import { version } from './version.ts';
 export type HostOptions = Start & Common;
 
 type Start =
-  /** One of the nodes that the group was founded with. */
+  /** A founding member of the group. */
   | { readonly type: 'founder'; readonly id: number; readonly members: readonly Address[] }
-  /** One that was added later, or is to be added now, by way of a node of the group. */
+  /** A member that joined later, or that joins now through the node `via`. */
   | { readonly type: 'joined'; readonly self: Address; readonly via: Address | null };
 
-/** Of the descriptors that the system allows; half of them where it allows fewer than twice as many. */
+/** File descriptors that clients cannot use. With a low system limit, half of all descriptors are reserved instead. */
 const RESERVED_FILES = 256;
 /**
- * V8 counts buffers towards the next full collection. A node's heap is some 12 MB, and more than that passes through its
- * sockets in a fraction of a second: left alone, a follower under load collects everything five times a second.
- * More than this would take a node with 10,000 busy connections beyond 400 MB.
+ * V8 counts buffers towards the next full collection. A node's heap is about 12 MB, and its sockets pass that much in a
+ * fraction of a second. By default a busy follower would run five full collections a second. A higher value would take a
+ * node with 10,000 busy connections beyond 400 MB.
  */
 const HEAP_GROWTH_PERCENT = 200;
 const LISTEN_POLL_MS = 5;
 
 export interface Common {
   readonly directory: string;
-  /** Where to listen; left out: where the others reach the node. */
+  /** The listen address. Defaults to the address that peers use. */
   readonly listen?: Address | null;
   readonly clear: boolean;
   /** See `settings.ts` and `security_flags.ts`. */
@@ -70,7 +70,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const logger = loggerOf(options);
   logger.log('info', 'starting', { version: version(), nodejs: process.version, directory });
   setStopper(stopperOf(null, logger));
-  // Before anything is written or cleared.
+  // Honour a pending stop signal before anything is written or cleared.
   await receiveSignals();
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
   const security = securityOf(flags);
@@ -83,7 +83,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const lock = lockDirectory(directory);
   if (!options.clear) assertComplete(disk, directory);
   const admin = await openAdminPort(flags, { logger, disk, tls: network.tls });
-  // A group that does not take this node must not cost it what it holds.
+  // Join before clearing, so that the node keeps its data if the group refuses it.
   const anew =
     options.clear && options.type === 'joined' && options.via !== null
       ? await joinAnew(options.via, options.self, accessOf(flags))
@@ -177,12 +177,12 @@ function residentBytes(): number {
   try {
     return process.memoryUsage.rss();
   } catch {
-    // It reads a file, for which no descriptor may be left.
+    // `rss()` opens a file, which fails when no descriptor is left.
     return 0;
   }
 }
 
-/** So many that clients cannot take the descriptors that the node needs for its files: it would end without them. */
+/** Limits connections so that clients cannot use up the descriptors that the node needs for its files. */
 function connectionsMax(wanted: number, logger: Logger): number {
   const files = openFilesMax();
   if (files === null) return wanted;
@@ -217,7 +217,7 @@ async function placeOf(
   return { id, members: [], listen: listen ?? self, address: self, addresses, cluster, identity };
 }
 
-/** The system takes a moment to say whether the address can be had; when it cannot, the node fails. */
+/** Binding is asynchronous. If it fails, the node exits through `onFailure`. */
 async function listening(node: Node): Promise<void> {
   while (node.port === 0) await new Promise((resolve) => setTimeout(resolve, LISTEN_POLL_MS));
 }

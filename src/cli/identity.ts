@@ -1,13 +1,12 @@
 /**
- * Who a node is. Of one that was added to a running group: a file of JSON in its data directory, made durable before the group is
- * told of it. With the directory goes the identity: a node that lost it can only join anew, under a number of its own, so
- * no vote is ever given twice.
+ * Stores a node's identity in its data directory. A node that joins a running group makes `identity.json` durable before it
+ * contacts the group. A node that loses its directory can only rejoin under a new id, so it never votes twice.
  *
- * `identity` is drawn when the directory is made. `node` and `cluster` are what the group answered; until then they are 0,
- * and asking again is safe: the group knows the identity.
+ * `identity` is a random number. `node` and `cluster` are 0 until the group has answered. Asking again is safe, because the
+ * group recognises the identity.
  *
- * Each start writes the file again: after a failed sync, or a kill before one, what it reads may be in the system's memory
- * only, and the node would come back from a power cut as another one.
+ * Every start rewrites the file. After a failed sync or a kill it may exist only in the OS cache, and a power cut would then
+ * change the node's identity.
  */
 
 import { randomInt } from 'node:crypto';
@@ -22,7 +21,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { parseAddress } from '../base/address.ts';
-import { EnvelopeError } from '../base/errors.ts';
+import { EnvelopeError, toError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import type { Address } from '../io/network.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
@@ -31,11 +30,11 @@ import { askToJoin } from './joining.ts';
 
 export interface Identity {
   readonly identity: number;
-  /** 0: not a member yet. */
+  /** The node's id, or 0 if it is not a member yet. */
   readonly node: number;
-  /** See `Hello` in `server/peer_protocol.ts`. */
+  /** The cluster id that peers compare when they connect. */
   readonly cluster: number;
-  /** Where each member is reached, by its number, once `envelopedb readdress` has said so; see docs/consensus.md. */
+  /** Member addresses by id, as set by `envelopedb readdress`. See docs/consensus.md. */
   readonly addresses?: Readonly<Record<string, string>>;
 }
 
@@ -47,20 +46,11 @@ export function drawIdentity(): number {
   return randomInt(1, IDENTITY_MAX);
 }
 
-/** Null: the directory has none, so its node is one of those that the group was founded with, or it is new. */
+/** Returns null for a new directory, and for that of a founding member. */
 export function readIdentity(directory: string): Identity | null {
   const path = `${directory}/${FILE}`;
   if (!existsSync(path)) return null;
-  let fields: Partial<Identity>;
-  try {
-    fields = JSON.parse(readFileSync(path, 'utf8')) as Partial<Identity>;
-  } catch (error) {
-    throw new EnvelopeError(
-      'FORMAT',
-      `${path} is not JSON: ${error instanceof Error ? error.message : error}`,
-    );
-  }
-  const { identity, node, cluster, addresses } = fields;
+  const { identity, node, cluster, addresses } = readJson(path);
   for (const [name, value] of Object.entries({ identity, node, cluster })) {
     if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
       throw new EnvelopeError('FORMAT', `${path}: '${name}' is not a whole number`);
@@ -76,9 +66,9 @@ export function readIdentity(directory: string): Identity | null {
 }
 
 /**
- * Has the group add this node, unless it did before.
+ * Asks the group to add this node, unless it is a member already.
  * @param via Any node of the group.
- * @param self Where the others reach this node.
+ * @param self The address at which peers reach this node.
  */
 export async function join(
   directory: string,
@@ -105,8 +95,8 @@ export async function join(
 }
 
 /**
- * As `join`, of a node whose directory is to be emptied once the group has taken it, and not before: nothing is written
- * here. A node that ends in between is a member without a directory, which must be removed.
+ * Like `join`, but writes nothing: the caller clears the directory after the group has accepted the node. A crash in between
+ * leaves a member without a directory, which the operator must remove.
  */
 export async function joinAnew(via: Address, self: Address, access?: AccessOptions): Promise<Identity> {
   const identity = drawIdentity();
@@ -114,8 +104,8 @@ export async function joinAnew(via: Address, self: Address, access?: AccessOptio
 }
 
 /**
- * Of the data directory of a node that the group was founded with, durable; drawn when the node is started with it first. In
- * a file of its own, so that such a directory is not taken for that of a node that joined.
+ * Returns a founding member's durable identity, and draws it at the first start. A separate file tells founders from joined
+ * nodes.
  */
 export function founderIdentity(directory: string): number {
   const identity = readFounderIdentity(directory) ?? drawIdentity();
@@ -123,29 +113,21 @@ export function founderIdentity(directory: string): number {
   return identity;
 }
 
-/** Null: the directory is new. */
+/** Returns null if the directory is new. */
 function readFounderIdentity(directory: string): number | null {
   const path = `${directory}/${FOUNDER_FILE}`;
   if (!existsSync(path)) {
     assertNoStore(directory);
     return null;
   }
-  let identity: unknown;
-  try {
-    ({ identity } = JSON.parse(readFileSync(path, 'utf8')) as { identity?: unknown });
-  } catch (error) {
-    throw new EnvelopeError(
-      'FORMAT',
-      `${path} is not JSON: ${error instanceof Error ? error.message : error}`,
-    );
-  }
+  const { identity } = readJson(path);
   if (typeof identity !== 'number' || !Number.isSafeInteger(identity) || identity < 1) {
     throw new EnvelopeError('FORMAT', `${path}: 'identity' is not a whole number above 0`);
   }
   return identity;
 }
 
-/** @throws EnvelopeError `STORE` of a log without anything that a node has beside its own. */
+/** @throws EnvelopeError `STORE` if the directory has a log but no vote files. */
 function assertNoStore(directory: string): void {
   if (['vote-a', 'vote-b'].some((name) => existsSync(`${directory}/${name}`))) return;
   const log = `${directory}/log`;
@@ -157,12 +139,11 @@ function assertNoStore(directory: string): void {
   );
 }
 
-/** Durable when it returns. */
+/** The file is durable when this returns. */
 export function writeIdentity(directory: string, identity: Identity): void {
   writeJson(directory, FILE, identity);
 }
 
-/** Durable when it returns. @throws DiskError */
 function writeJson(directory: string, name: string, content: object): void {
   const path = `${directory}/${name}`;
   attempt('write', path, () => {
@@ -176,4 +157,13 @@ function writeJson(directory: string, name: string, content: object): void {
     renameSync(`${path}.new`, path);
     syncDirectoryNow(directory);
   });
+}
+
+function readJson(path: string): Partial<Identity> {
+  try {
+    const { identity, ...rest } = JSON.parse(readFileSync(path, 'utf8'));
+    return { identity, ...rest };
+  } catch (error) {
+    throw new EnvelopeError('FORMAT', `${path} is not JSON: ${toError(error).message}`);
+  }
 }

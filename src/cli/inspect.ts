@@ -1,4 +1,4 @@
-/** `envelopedb inspect FILE`: prints what is in a file of a store, a line for each piece. */
+/** `envelopedb inspect FILE`: prints the contents of a store file, one line per structure. */
 import { existsSync, statSync } from 'node:fs';
 import { EnvelopeError } from '../base/errors.ts';
 import { LIST } from '../embedded/backup/paths.ts';
@@ -14,16 +14,16 @@ export interface InspectCommand {
   readonly file: string;
   readonly json: boolean;
   readonly values: boolean;
-  /** Of records; 0: all. */
+  /** The most records to print. 0 means no limit. */
   readonly limit: number;
 }
 
-/** Values, and what is no store key. */
+/** Fields whose bytes are not store keys. */
 const PLAIN_BYTES: ReadonlySet<string> = new Set(['value']);
-/** Between an offset and what is there; offsets up to 10 GB line up. */
+/** Width of the offset column. Offsets up to 10 GB line up. */
 const OFFSET_DIGITS = 10;
 
-/** @returns whether nothing is damaged, as far as was looked. */
+/** Returns false if the inspected part is damaged. */
 export async function runInspect(command: InspectCommand): Promise<boolean> {
   const packed = isArchive(command.file)
     ? { archive: command.file, member: LIST }
@@ -61,7 +61,7 @@ async function inspectFile({ file, json, values, limit }: InspectCommand): Promi
   return isWhole;
 }
 
-/** `offset  type name=value ...`, records set in under their blocks. */
+/** Formats `offset  type name=value ...`. Records are indented under their blocks. */
 export function itemAsText({ type, offset, depth, fields }: Item): string {
   const head = `${String(offset).padStart(OFFSET_DIGITS)}  ${'  '.repeat(depth)}`;
   if (type === 'damage') return `${head}DAMAGED ${fieldsAsText(fields)}`;
@@ -85,12 +85,12 @@ function fieldAsText(name: string, value: Field): string {
   return `[${value.map((one) => `{${fieldsAsText(one)}}`).join(' ')}]`;
 }
 
-/** It cannot be taken for several fields. */
+/** Whether the text is unambiguous without quotes. */
 function isPlain(text: string): boolean {
   return /^[^\s"=[\]{}]+$/.test(text);
 }
 
-/** One object a line. Bytes are told twice: as text, and, under the name with `Hex` behind it, in hexadecimal. */
+/** Formats one JSON object. Bytes appear twice: as text, and in hexadecimal in a field whose name ends in `Hex`. */
 export function itemAsJson({ type, offset, fields }: Item): string {
   return JSON.stringify({ type, offset, ...fieldsAsJson(fields) });
 }

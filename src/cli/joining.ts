@@ -1,7 +1,7 @@
 /**
- * How a new node has a running group add it. The group may be without a leader, busy with another change, or still starting:
- * where waiting can help the node asks again, for a bounded time, and says what it waits for. Asking twice is safe: the group
- * knows the identity.
+ * Asks a running group to add a new node. The group may be leaderless, still starting, or busy with another change. In those
+ * cases the node retries for a bounded time and prints the reason. Retrying is safe, because the group recognises the
+ * identity.
  */
 
 import { networkInterfaces } from 'node:os';
@@ -14,70 +14,68 @@ import type { AccessOptions } from '../client/seams.ts';
 import { textOf } from '../tools/console/replies.ts';
 import { postponeStop } from './stop_request.ts';
 
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 const PAUSE_MS = 500;
-/** The same reason is told again after this. */
+/** An unchanged reason is printed again at this interval. */
 const REMINDER_MS = 10_000;
-/** A node that stands still does not close its connections; one that runs answers sooner. */
+/** A hung node does not close its connections, so each attempt needs a timeout. */
 const ATTEMPT_MS = 15_000;
 
 export interface JoinRequest {
   readonly identity: number;
   /** Any node of the group. */
   readonly via: Address;
-  /** Where the others reach this node. */
+  /** The address at which peers reach this node. */
   readonly self: Address;
   readonly access?: AccessOptions | undefined;
 }
 
-/** What the group has answered. */
 export interface Membership {
-  /** The number that the node was given. */
+  /** The id that the group assigned. */
   readonly node: number;
-  /** See `Hello` in `server/peer_protocol.ts`. */
+  /** The cluster id that peers compare when they connect. */
   readonly cluster: number;
 }
 
-/** Why an attempt has failed that may succeed later. */
-class NotYet extends Error {}
+class RetryableError extends Error {}
 
-/** @throws EnvelopeError `JOIN` when the group refuses the node, or has not taken it in time. */
+/** @throws EnvelopeError `JOIN` if the group refuses the node or does not add it in time. */
 export async function askToJoin(request: JoinRequest): Promise<Membership> {
   const startedAtMs = performance.now();
-  let told = '';
-  let toldAtMs = 0;
+  let reported = '';
+  let reportedAtMs = 0;
   for (;;) {
     try {
       return await attempt(request);
     } catch (error) {
-      if (!(error instanceof NotYet)) throw error;
+      if (!(error instanceof RetryableError)) throw error;
       const nowMs = performance.now();
-      const leftMs = startedAtMs + PATIENCE_MS - nowMs;
-      if (leftMs <= 0) throw new EnvelopeError('JOIN', givenUp(error.message));
-      if (error.message !== told || nowMs - toldAtMs >= REMINDER_MS) {
-        told = error.message;
-        toldAtMs = nowMs;
+      const leftMs = startedAtMs + TIMEOUT_MS - nowMs;
+      if (leftMs <= 0) throw new EnvelopeError('JOIN', timeoutMessage(error.message));
+      if (error.message !== reported || nowMs - reportedAtMs >= REMINDER_MS) {
+        reported = error.message;
+        reportedAtMs = nowMs;
         const seconds = Math.ceil(leftMs / 1000);
-        process.stderr.write(`envelopedb: waiting to join, for up to ${seconds} s more: ${told}\n`);
+        process.stderr.write(`envelopedb: waiting to join, for up to ${seconds} s more: ${reported}\n`);
       }
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      await new Promise((wake) => setTimeout(wake, PAUSE_MS));
     }
   }
 }
 
-function givenUp(why: string): string {
+function timeoutMessage(why: string): string {
   return (
-    `the group has not added this node within ${PATIENCE_MS / 1000} s: ${why}. Look at the group with ` +
+    `the group has not added this node within ${TIMEOUT_MS / 1000} s: ${why}. Look at the group with ` +
     'envelopedb member list, and name one of its members with --join'
   );
 }
 
-/** @throws NotYet; EnvelopeError when it is of no use to ask again. */
+/** @throws RetryableError, or EnvelopeError if a retry cannot help. */
 async function attempt({ identity, via, self, access }: JoinRequest): Promise<Membership> {
-  const client = await Client.connect(via, access).catch(passes);
-  const patience = setTimeout(() => client.close(), ATTEMPT_MS);
+  const client = await Client.connect(via, access).catch(throwAsRetryable);
+  const timer = setTimeout(() => client.close(), ATTEMPT_MS);
   try {
-    const info = await client.command('INFO').catch(passes);
+    const info = await client.command('INFO').catch(throwAsRetryable);
     if (info.type === 'error') throw refusal(info);
     const text = textOf(info);
     const cluster = Number(/^cluster:(\d+)\r?$/m.exec(text)?.[1]);
@@ -86,19 +84,19 @@ async function attempt({ identity, via, self, access }: JoinRequest): Promise<Me
     }
     assertReachable(self, /^leader_address:(.+?)\r?$/m.exec(text)?.[1] ?? '');
     const words = ['MEMBER', 'ADD', storedAddress(self), String(identity)];
-    // A node that stopped without the answer could be a member and not know it.
-    const reply = await postponeStop(client.command(...words)).catch(passes);
+    // Delay any stop until the reply arrives. Otherwise the node could be a member without knowing it.
+    const reply = await postponeStop(client.command(...words)).catch(throwAsRetryable);
     if (reply.type !== 'integer') throw refusal(reply);
     return { node: reply.value, cluster };
   } finally {
-    clearTimeout(patience);
+    clearTimeout(timer);
     client.close();
   }
 }
 
 /**
- * A node on loopback is reached by those on its own machine alone. It would be taken, never hear of the group, and count.
- * @param leader Its address; anything else where none is known.
+ * Refuses a loopback address when the leader is on another machine. The group would add a member that it can never reach.
+ * @param leader The leader's address. Any other text means that no leader is known.
  * @throws EnvelopeError `USAGE`
  */
 function assertReachable(self: Address, leader: string): void {
@@ -113,16 +111,16 @@ function assertReachable(self: Address, leader: string): void {
   );
 }
 
-/** No connection, or none any more. */
-function passes(error: Error): never {
+/** Connection errors are retryable. An error reply, such as a refused login, is judged by its text. */
+function throwAsRetryable(error: Error): never {
   if (error instanceof EnvelopeError && error.code === 'REPLY')
     throw refusal({ type: 'error', text: error.message });
-  throw new NotYet(error.message);
+  throw new RetryableError(error.message);
 }
 
 function refusal(reply: ClientReply): Error {
   const why = reply.type === 'error' ? reply.text.replace(/^ERR /, '') : `a ${reply.type} reply`;
   if (reply.type === 'error' && (isTransient(reply.text) || reasonOf(reply.text) === 'membership-busy'))
-    return new NotYet(why);
+    return new RetryableError(why);
   return new EnvelopeError('JOIN', `the group does not add this node: ${why}`);
 }

@@ -25,9 +25,9 @@ import { withScratch } from './scratch.ts';
 import { accessOf } from './security_flags.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
-/** @returns what to print. */
+/** Returns the text to print. */
 export async function backUpCluster(to: string, values: Values): Promise<string> {
-  // A backup holds all data, and the users.
+  // A backup holds all data and all users, so only its owner may read it.
   process.umask(0o077);
   if (to === '-') {
     if (process.stdout.isTTY)
@@ -49,7 +49,7 @@ export async function backUpCluster(to: string, values: Values): Promise<string>
 
 async function backUpPacked(directory: string, to: string, values: Values): Promise<string> {
   const disk = offlineDisk();
-  // An earlier attempt was cut off while it packed: its tables are of use, but its state is old.
+  // An earlier attempt was interrupted while packing. Reuse its tables, but fetch the current state.
   if (readList(disk, directory) !== null) disk.renameDirectory(directory, `${directory}.partial`);
   const summary = await fetchTo(directory, values);
   await pack(directory, to);
@@ -101,7 +101,7 @@ interface Place extends Pick<RestoreOptions, 'member'> {
   readonly start: string;
 }
 
-/** @returns what to print. */
+/** Returns the text to print. */
 export async function restore(from: string, directory: string, values: Values): Promise<string> {
   const places = placesOf(directory, values);
   for (const { path } of places ?? [{ path: directory }]) new Target(offlineDisk(), path).assertFree();
@@ -110,7 +110,7 @@ export async function restore(from: string, directory: string, values: Values): 
   );
 }
 
-/** Null: the backup is copied as it is. */
+/** Returns null if the backup is to be copied unchanged. */
 function placesOf(directory: string, values: Values): Place[] | null {
   if (values.peers === '') {
     if (values.node !== 0) throw new UsageError('--node needs --peers');

@@ -15,5 +15,5 @@ function exitOnUnhandledSignals(): void {
 if (['node', 'server', 'cluster'].includes(process.argv[2])) catchStopSignals();
 else if (process.pid === 1) exitOnUnhandledSignals();
 
-// Not awaited: `entry/hold_signals.js` hands over its signals when this module has run.
+// Not awaited: `entry/hold_signals.js` passes on the signals it has held once this module has finished.
 void import('./dispatch.ts');

@@ -1,15 +1,15 @@
-/** `envelopedb member`: who belongs to a running group, and changes of that. Any node takes it to the leader. */
+/** `envelopedb member`: lists or changes the members of a running group. Any node forwards the command to the leader. */
 
 import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
 import type { AccessOptions } from '../client/seams.ts';
-import { fromUtf8 } from '../codec/bytes.ts';
+import { textOf } from '../tools/console/replies.ts';
 import { given } from './given.ts';
 
 export interface MemberCommand {
   readonly action: string;
-  /** host:port for `add`, the number of a node for the others but `list`; null: not given. */
+  /** host:port for `add`, a node id for `remove`, `promote` and `transfer`. Null if omitted. */
   readonly which: string | null;
   /** host:port of any node of the group. */
   readonly node: string;
@@ -26,7 +26,7 @@ const ACTIONS: Readonly<
   transfer: { takes: 'ID', done: 'is to lead' },
 };
 
-/** @returns what is to be printed. @throws EnvelopeError */
+/** Returns the text to print. */
 export async function runMember({ action, which, node, access }: MemberCommand): Promise<string> {
   const spec = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
   if (spec === undefined) {
@@ -48,7 +48,7 @@ export async function runMember({ action, which, node, access }: MemberCommand):
         throw new EnvelopeError('REPLY', reply.text.replace(/^ERR /, ''));
       case 'bulk':
         await warnOfUnreachable(client);
-        return table(reply.value === null ? '' : fromUtf8(reply.value));
+        return table(textOf(reply));
       case 'integer':
         if (action === 'add' && (await isVoter(client, reply.value))) {
           return `node ${reply.value} is a voter already\n`;
@@ -62,10 +62,9 @@ export async function runMember({ action, which, node, access }: MemberCommand):
   }
 }
 
-/** A member that is added again keeps its number and its place. */
+/** A member that is added again keeps its id and its role. */
 async function isVoter(client: Client, id: number): Promise<boolean> {
-  const reply = await client.command('MEMBER', 'LIST');
-  const text = reply.type === 'bulk' && reply.value !== null ? fromUtf8(reply.value) : '';
+  const text = textOf(await client.command('MEMBER', 'LIST'));
   return new RegExp(`^${id} \\S+ voter`, 'm').test(text);
 }
 
@@ -74,11 +73,9 @@ function table(text: string): string {
   return ['NODE ADDRESS ROLE', ...rows].map((row) => `${row}\n`).join('');
 }
 
-/** On standard error: programs read the table. */
+/** Warns on standard error, because programs parse the table on standard output. */
 async function warnOfUnreachable(client: Client): Promise<void> {
-  const reply = await client.command('INFO');
-  if (reply.type !== 'bulk' || reply.value === null) return;
-  for (const line of fromUtf8(reply.value).split('\r\n')) {
+  for (const line of textOf(await client.command('INFO')).split('\r\n')) {
     const problem = /^problem_\d+:(peer-unreachable .*)$/.exec(line)?.[1];
     if (problem !== undefined) process.stderr.write(`${problem}\n`);
   }

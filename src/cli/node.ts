@@ -19,11 +19,11 @@ export interface NodeCommand extends Omit<Common, 'directory' | 'listen'> {
   readonly port: string;
   readonly host: string;
   readonly peers: string;
-  /** host:port of a node of the running group that this one joins; empty: none. */
+  /** host:port of any node of the group to join. Empty if the node does not join. */
   readonly join: string;
-  /** The host to listen on; empty: `host`. */
+  /** The host to listen on. If empty, `host` is used. */
   readonly listen: string;
-  /** Holds a directory for each port. */
+  /** The parent of the `node-PORT` directories. */
   readonly data: string;
 }
 
@@ -50,15 +50,18 @@ export function hostOptionsOf(command: NodeCommand): HostOptions {
   return { ...common, type: 'founder', id: 1 + placeIn(members, self), members };
 }
 
-/** The others look for a node that was readdressed where they were told. @throws EnvelopeError `USAGE` */
+/**
+ * A readdressed node must start at its stored address, because its peers dial that one.
+ * @throws EnvelopeError `USAGE`
+ */
 function assertIsAt(known: Identity | null, self: Address, directory: string): void {
   const stored = known?.addresses?.[known.node];
-  const told = stored === undefined ? null : parseAddress(stored);
-  if (told === null || !told.ok || isSamePlace(told.value, self)) return;
-  const { host, port } = told.value;
+  const parsed = stored === undefined ? null : parseAddress(stored);
+  if (parsed === null || !parsed.ok || isSamePlace(parsed.value, self)) return;
+  const { host, port } = parsed.value;
   throw new EnvelopeError(
     'USAGE',
-    `${directory} is the node that the others reach at ${formatAddress(told.value)}, not ${formatAddress(self)}: start it as ` +
+    `${directory} is the node that the others reach at ${formatAddress(parsed.value)}, not ${formatAddress(self)}: start it as ` +
       `envelopedb node ${port} --host ${host}, or give all nodes other addresses with envelopedb readdress`,
   );
 }
@@ -68,8 +71,8 @@ function isSamePlace(a: Address, b: Address): boolean {
 }
 
 /**
- * Loopback has several names, of which the list may use another than `--host`. For other names nothing is looked up: what they
- * stand for may change.
+ * Returns this node's position in the list. All loopback names count as equal. Other names are not resolved, since DNS may
+ * change.
  * @throws EnvelopeError `USAGE`
  */
 function placeIn(members: readonly Address[], self: Address): number {

@@ -1,4 +1,6 @@
-/** The network of a node with its certificates, which are read again while it runs; and the warning for a node that lies open. */
+/**
+ * Sets up a node's network and TLS certificates, reloads the certificates while it runs, and warns about unprotected nodes.
+ */
 import { X509Certificate } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isLoopback } from '../base/address.ts';
@@ -43,7 +45,10 @@ export async function checkHandshake(
   if (problem !== null) throw unusableTlsFiles(flags, `a handshake with them fails: ${problem}`);
 }
 
-/** Compares contents, since tools replace files, links and whole directories. Refused files are tried again: they may become valid. */
+/**
+ * Polls the files' contents, since tools replace files, links and whole directories. Refused files are retried, as they may
+ * become valid.
+ */
 async function reloadForever(
   flags: SecurityFlags,
   tls: NodeTls,
@@ -57,7 +62,7 @@ async function reloadForever(
     try {
       const next = credentialsOf(flags);
       if (JSON.stringify(next) !== JSON.stringify(current)) {
-        // If the present certificate comes from --tls-ca, clients probably trust nothing else.
+        // If --tls-ca issued the current certificate, clients probably trust no other authority.
         const usual = requirementsOf(flags, next);
         const needsAuthority = usual.needsAuthority || new Certificates(current).hasAuthority;
         const requirements = { ...usual, needsAuthority };
@@ -83,26 +88,26 @@ function nodeNamesOf(flags: SecurityFlags): string[] {
     .filter((name) => name !== '');
 }
 
-/** Whether this node shows its certificate to other nodes. A standalone server has no names for them. */
+/** Whether this node presents its certificate to peers. A standalone server has no peer names. */
 function isMutual(flags: SecurityFlags): boolean {
   return peerTlsStage(flags) !== 'accept' && nodeNamesOf(flags).length > 0;
 }
 
-/** A certificate that only clients see may come from a public authority, while --tls-ca holds that of the clients. */
+/** A certificate that only clients see may come from a public authority, while --tls-ca holds the clients' authority. */
 function requirementsOf(flags: SecurityFlags, credentials: Credentials): Requirements {
   return isMutual(flags)
     ? { purposes: ['serverAuth', 'clientAuth'], needsAuthority: !isPinned(credentials, nodeNamesOf(flags)) }
     : { purposes: ['serverAuth'], needsAuthority: false };
 }
 
-/** Each node signs its own certificate, and --tls-ca lists those of the others. It need not list this node's. */
+/** Whether each node signs its own certificate and --tls-ca lists those of its peers. It need not list this node's. */
 function isPinned({ cert, ca = '' }: Credentials, nodeNames: readonly string[]): boolean {
   const isOfNode = (pem: string): boolean => {
     try {
       const one = new X509Certificate(pem);
       return one.subject === one.issuer && nodeNames.includes(String(one.toLegacyObject().subject?.CN));
     } catch {
-      // Text between certificates, or damage, which `check` names.
+      // Either text between certificates, or damage that `check` reports.
       return false;
     }
   };
@@ -123,7 +128,7 @@ function check(flags: SecurityFlags, credentials: Credentials, requirements: Req
   if (problem !== null) throw new Error(problem);
 }
 
-/** What strangers can do to a node that listens on this host; null: nothing. */
+/** Describes what an unauthenticated stranger could do to a node on this host. Returns null if the node is protected. */
 export function exposureOf(
   host: string,
   { needsLogin, replica }: Pick<Node, 'needsLogin' | 'replica'>,

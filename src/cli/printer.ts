@@ -1,7 +1,7 @@
-/** Lines to a stream that may end sooner than we do: `head` has read enough, a pager was left. */
+/** Writes lines to a stream whose reader may quit early, such as `head` or a pager. */
 import type { Writable } from 'node:stream';
 
-/** Handed over in one piece. */
+/** Output is buffered up to this size. */
 const CHUNK_CHARACTERS = 32 * 1024;
 
 export class Printer {
@@ -15,7 +15,7 @@ export class Printer {
     stream.on('error', this.#onError);
   }
 
-  /** False: nobody reads any more. @throws Error when the stream fails for another reason */
+  /** Returns false once the reader has quit. Throws any other stream error. */
   async line(text: string): Promise<boolean> {
     this.#pending += `${text}\n`;
     if (this.#pending.length >= CHUNK_CHARACTERS) await this.#flush();

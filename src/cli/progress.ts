@@ -1,7 +1,4 @@
-/**
- * Tells how far something is: a bar that is drawn over and over on a terminal, elsewhere a line from time to time, so that
- * a log of it stays short.
- */
+/** Shows progress: a bar on a terminal, and elsewhere an occasional line, so that logs stay short. */
 
 export interface ProgressOutput {
   readonly isTTY?: boolean;
@@ -20,19 +17,19 @@ export class Progress {
   #shownMs = 0;
   #isDrawn = false;
 
-  /** @param nowMs Monotonic. */
+  /** @param nowMs A monotonic clock. */
   constructor(output: ProgressOutput, nowMs: () => number = () => performance.now()) {
     this.#output = output;
     this.#nowMs = nowMs;
   }
 
-  /** @param label What is being done; another one than before begins anew. */
+  /** @param label The current phase. A new label restarts the estimate. */
   readonly show = (label: string, bytes: number, of: number): void => {
     const now = this.#nowMs();
     if (label !== this.#label) {
       this.#label = label;
       this.#beganMs = now;
-      // Nothing is told of what is over at once.
+      // A phase that ends quickly prints nothing.
       this.#shownMs = now;
     }
     const isTerminal = this.#output.isTTY === true;
@@ -52,7 +49,7 @@ export class Progress {
     this.#isDrawn = true;
   };
 
-  /** Takes the bar away. */
+  /** Erases the bar. */
   end(): void {
     if (this.#isDrawn) this.#output.write('\r\x1b[K');
     this.#isDrawn = false;

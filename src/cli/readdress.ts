@@ -1,10 +1,9 @@
 /**
- * `envelopedb readdress DIR --peers LIST`: moves a node that is not running, and with it its group, to other addresses.
+ * `envelopedb readdress DIR --peers LIST`: gives a stopped node new addresses for its whole group.
  *
- * Addresses of members are part of the group's log, which no operator may rewrite. So the new ones are kept beside it, in
- * `identity.json`, which is replaced as a whole: the node goes by them wherever an entry names an old one, and writes them into
- * the next change of membership. The group gets another number, made of the new list: a node that was not told of the list is
- * refused by those that were, and the other way round.
+ * Member addresses are part of the Raft log, which must not be rewritten. So the new ones go into `identity.json`, which is
+ * replaced atomically. They override the addresses in the log, and the next membership change records them. The cluster id
+ * is derived from the new list, so nodes with the new list and nodes without it refuse each other.
  */
 import { basename, dirname } from 'node:path';
 import { type Address, formatAddress, type Parsed, parseAddresses, storedAddress } from '../base/address.ts';
@@ -24,13 +23,13 @@ import { given } from './given.ts';
 import { founderIdentity, type Identity, readIdentity, writeIdentity } from './identity.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
-/** @returns what to print. @throws EnvelopeError, CorruptionError, DiskError */
+/** Returns the text to print. */
 export async function runReaddress(directory: string, peers: string): Promise<string> {
   const list = given('--peers', parsePeers(peers));
   assertStore(offlineDisk(), directory);
   const lock = lockDirectory(directory);
   try {
-    const known = whoIs(directory);
+    const known = identityOf(directory);
     const members = await membersIn(directory, known, lock);
     const addresses = match(list, members, directory);
     const self = addresses.get(known.node);
@@ -55,12 +54,12 @@ interface Member {
 }
 
 interface Listed {
-  /** Null: told by the place in the list. */
+  /** Null: the position in the list identifies the member. */
   readonly id: number | null;
   readonly address: Address;
 }
 
-/** `id=host:port` of each member, or all without `id=`. */
+/** Parses a list of `id=host:port`, or of plain `host:port`. */
 function parsePeers(text: string): Parsed<readonly Listed[]> {
   const ids: (number | null)[] = [];
   const addresses = parseAddresses(
@@ -73,8 +72,8 @@ function parsePeers(text: string): Parsed<readonly Listed[]> {
   return { ok: true, value: addresses.value.map((address, at) => ({ id: ids[at] ?? null, address })) };
 }
 
-/** @throws EnvelopeError `USAGE` of a directory that is not a node's */
-function whoIs(directory: string): Identity {
+/** @throws EnvelopeError `USAGE` if the directory does not belong to a node. */
+function identityOf(directory: string): Identity {
   const known = readIdentity(directory);
   if (known !== null && known.node > 0) return known;
   const node = nodeNumberOf(offlineDisk(), directory);
@@ -82,7 +81,7 @@ function whoIs(directory: string): Identity {
   throw new EnvelopeError('USAGE', `${directory} is not that of a node that has belonged to a cluster`);
 }
 
-/** Opens the node as a start does, and closes it again: nobody is dialled, and nobody can ask it. */
+/** Reads the members by opening the node without a network and closing it again. */
 async function membersIn(
   directory: string,
   { node: id, identity, addresses = {} }: Identity,
@@ -99,7 +98,7 @@ async function membersIn(
         directory,
         disk: new GuardedDisk(offlineDisk(), lock),
         clock: new NodeClock(),
-        network: NOBODY,
+        network: NO_NETWORK,
         random: new NodeRandom(),
         logger: new NodeLogger({ level: 'silent' }),
         store: { compressions: nodeCompressions },
@@ -120,7 +119,7 @@ async function membersIn(
   return members;
 }
 
-const NOBODY: Network = {
+const NO_NETWORK: Network = {
   listen: () => ({ port: 0, close: () => {} }),
   connect: (_address, handler) => ({
     remote: 'nobody',
@@ -134,7 +133,7 @@ const NOBODY: Network = {
   }),
 };
 
-/** @throws EnvelopeError `USAGE` unless the list has each member once, and nobody else */
+/** @throws EnvelopeError `USAGE` unless the list names exactly the members, each once. */
 function match(
   list: readonly Listed[],
   members: readonly Member[],
@@ -147,10 +146,10 @@ function match(
         'the new --peers, in the order of the old; when it is only this one, it is behind, and must be replaced',
     );
   }
-  const isByPlace = list.every(({ id }) => id === null);
+  const isByPosition = list.every(({ id }) => id === null);
   const addresses = new Map<number, Address>();
   for (const [at, { id, address }] of list.entries())
-    addresses.set(id ?? (isByPlace ? members[at]?.id : null) ?? 0, address);
+    addresses.set(id ?? (isByPosition ? members[at]?.id : null) ?? 0, address);
   const isWhole = list.length === members.length && members.every(({ id }) => addresses.has(id));
   if (isWhole) return new Map([...addresses].sort(([a], [b]) => a - b));
   const known = members.map(({ id, address }) => `${id}=${address}`).join(',');

@@ -1,4 +1,4 @@
-/** `envelopedb repair DIR`: makes a new store of what can be read of a damaged one, and says what is lost. */
+/** `envelopedb repair DIR`: builds a new store from the readable parts of a damaged one, and reports what was lost. */
 
 import { EnvelopeError } from '../base/errors.ts';
 import { runCopy } from '../embedded/backup/locked_target.ts';
@@ -16,9 +16,9 @@ import { assertStore, offlineDisk } from './store_directory.ts';
 
 export interface RepairCommand {
   readonly directory: string;
-  /** Empty: `DIRECTORY.repaired`. */
+  /** Defaults to `DIRECTORY.repaired` if empty. */
   readonly to: string;
-  /** Empty: an embedded store, unless the directory is that of a node. */
+  /** If empty, the result is an embedded store, and a node's directory is refused. */
   readonly as: '' | 'store' | 'server';
   readonly log: 'around' | 'until';
 }
@@ -98,7 +98,7 @@ function nodeError(directory: string): EnvelopeError {
   );
 }
 
-export function describeRepair(directory: string, to: string, repair: Repair, isNode: boolean): string {
+function describeRepair(directory: string, to: string, repair: Repair, isNode: boolean): string {
   const { losses, notes, tablesRead, recordsKept, entriesKept } = repair;
   const lines = losses.map(describeLoss);
   lines.push(...notes);
@@ -107,7 +107,7 @@ export function describeRepair(directory: string, to: string, repair: Repair, is
   const lost = losses.filter(({ keys }) => keys !== null).length;
   const places = lost === 1 ? 'place' : 'places';
   const verdict = lost === 0 ? 'nothing is lost' : `something is lost, or may be, in ${lost} ${places}`;
-  const extent = `${recordsKept} keys of ${tablesRead} tables, and ${entriesKept} entries of the log behind them`;
+  const extent = `${recordsKept} keys of ${tablesRead} tables, and ${entriesKept} entries of the log after them`;
   lines.push(`${to}: ${verdict} (${extent}); ${directory} is as it was`);
   return `${lines.join('\n')}\n`;
 }

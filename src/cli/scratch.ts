@@ -1,10 +1,10 @@
-/** Directories that hold an unpacked backup while a command runs. They can be large, so none may be left for good. */
+/** Temporary directories for unpacked backups. They can be large, so none may be left behind. */
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 
-/** The dot lets it lie in the target of a restore, which must look empty. */
+/** The leading dot lets the directory sit inside a restore's target, which must look empty. */
 const PREFIX = '.envelopedb-scratch-';
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
@@ -27,7 +27,7 @@ export async function withScratch<T>(parent: string, use: (path: string) => Prom
   const onSignal = (signal: (typeof SIGNALS)[number]): void => {
     remove();
     process.kill(process.pid, signal);
-    // The first process of a container survives that.
+    // The first process of a container survives its own signal.
     process.exit(128 + constants.signals[signal]);
   };
   for (const signal of SIGNALS) process.on(signal, onSignal);
@@ -43,7 +43,7 @@ function removeAbandoned(parent: string): void {
     for (const name of readdirSync(parent))
       if (name.startsWith(PREFIX)) removeIfAbandoned(join(parent, name));
   } catch {
-    // A directory that may be written but not listed.
+    // The parent may be writable but not listable.
   }
 }
 
@@ -51,11 +51,11 @@ function removeIfAbandoned(directory: string): void {
   try {
     const stats = lstatSync(directory);
     const isOwn = stats.isDirectory() && stats.uid === (process.getuid?.() ?? stats.uid);
-    // Without a lock it is being made or removed just now.
+    // A directory without a lock file is being created or removed right now.
     if (!isOwn || !existsSync(join(directory, 'LOCK'))) return;
     lockDirectory(directory).release();
     rmSync(directory, { recursive: true, force: true });
   } catch {
-    // Its command still runs.
+    // The lock is held, so the directory's command is still running.
   }
 }

@@ -1,62 +1,49 @@
-/** The options for TLS, the cluster secret and logins: their help, and what they come to. */
+/** Declares and interprets the options for TLS, the cluster secret and logins. */
+
 import { readFileSync } from 'node:fs';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { decodeText } from '../codec/text_encoding.ts';
 import { Certificates, type Credentials } from '../io/node/certificates.ts';
 import { type SecurityOptions, STAGES, type Stage } from '../server/security.ts';
-import type { OptionSpec } from './args.ts';
 import { givenPath } from './given.ts';
+import { choiceOption, port, textOption } from './options.ts';
 
 const SECRET_CHARACTERS_MIN = 16;
 
-function text(valueName: string, description: string, usual = ''): OptionSpec {
-  return { type: 'string', valueName, default: usual, description };
-}
-
-function choice(choices: readonly string[], description: string): OptionSpec {
-  return { type: 'string', valueName: 'MODE', default: '', choices, description };
-}
-
 export const TLS_FLAGS = {
-  'tls-cert': text('FILE', 'The certificate to show, with its chain, in PEM'),
-  'tls-key': text('FILE', 'Its private key, in PEM'),
-  'tls-ca': text('FILE', 'The authorities whose certificates are trusted, in PEM'),
+  'tls-cert': textOption('FILE', 'The certificate to present, with its chain, in PEM'),
+  'tls-key': textOption('FILE', 'Its private key, in PEM'),
+  'tls-ca': textOption('FILE', 'The authorities whose certificates are trusted, in PEM'),
 };
 
 export const LOGIN_FLAGS = {
-  user: text('NAME', 'The user to log in as at the node that is asked', 'default'),
-  'password-file': text('FILE', 'Holds the password of that user'),
+  user: textOption('NAME', 'The user to log in as', 'default'),
+  'password-file': textOption('FILE', 'Holds the password of that user'),
 };
 
 export const SERVING_FLAGS = {
   ...TLS_FLAGS,
-  'tls-clients': choice(
+  'tls-clients': choiceOption(
+    'MODE',
     ['accept', 'require', 'certificate'],
     'Whether clients need TLS, or a certificate too (require; with --tls-port, accept)',
   ),
 };
 
 export const PORT_FLAGS = {
-  'tls-port': {
-    type: 'integer',
-    valueName: 'PORT',
-    default: 0,
-    min: 0,
-    max: 65_535,
-    description: 'A second port, for TLS alone; 0: none',
-  },
+  'tls-port': port(0, 0, 65_535, 'A second port, for TLS alone; 0: none'),
 } as const;
 
 export const PEER_FLAGS = {
-  'tls-peers': choice(STAGES, 'Mutual TLS between nodes (with --tls-ca, require)'),
-  'tls-peer-name': text(
+  'tls-peers': choiceOption('MODE', STAGES, 'Mutual TLS between nodes (with --tls-ca, require)'),
+  'tls-peer-name': textOption(
     'NAMES',
     "The common names of nodes' certificates, separated by commas",
     'envelopedb-node',
   ),
-  'cluster-secret-file': text('FILE', 'Holds a secret by which nodes know each other'),
-  'cluster-secret-mode': choice(STAGES, 'The proof of that secret (require)'),
+  'cluster-secret-file': textOption('FILE', 'Holds a secret by which nodes authenticate each other'),
+  'cluster-secret-mode': choiceOption('MODE', STAGES, 'Whether nodes must prove that secret (require)'),
 };
 
 type Name =
@@ -66,7 +53,9 @@ type Name =
   | keyof typeof LOGIN_FLAGS;
 export type SecurityFlags = Readonly<Partial<Record<Name, string | number | boolean>>>;
 
-/** An option that means nothing without another is refused: a node must not run with less protection than was meant. */
+/**
+ * The first option of each pair is refused without the second, so that a node never runs with less protection than intended.
+ */
 const NEEDS: readonly (readonly [Name, Name])[] = [
   ['tls-cert', 'tls-key'],
   ['tls-key', 'tls-cert'],
@@ -77,7 +66,10 @@ const NEEDS: readonly (readonly [Name, Name])[] = [
   ['cluster-secret-mode', 'cluster-secret-file'],
 ];
 
-/** The text in a file, without the blanks around it; undefined: the option is not given. @throws EnvelopeError `USAGE` */
+/**
+ * Returns the trimmed text of the file that an option names, or undefined if the option is not set.
+ * @throws EnvelopeError `USAGE`
+ */
 export function readGiven(flags: SecurityFlags, name: Name): string | undefined {
   if (!flags[name]) return undefined;
   try {
@@ -119,7 +111,10 @@ export function peerTlsStage(flags: SecurityFlags): Stage {
   return flags['tls-ca'] ? ((flags['tls-peers'] || 'require') as Stage) : 'accept';
 }
 
-/** Null: nothing is asked of anybody. @throws EnvelopeError `USAGE` */
+/**
+ * Returns null if neither TLS nor a cluster secret is configured.
+ * @throws EnvelopeError `USAGE`
+ */
 export function securityOf(flags: SecurityFlags): SecurityOptions | null {
   const clients = flags['tls-clients'] || (flags['tls-cert'] && !flags['tls-port'] ? 'require' : 'accept');
   for (const [given, needed] of clients === 'certificate'
@@ -142,7 +137,10 @@ export function securityOf(flags: SecurityFlags): SecurityOptions | null {
   };
 }
 
-/** How a command reaches a node as its client. @throws EnvelopeError `USAGE` */
+/**
+ * The login and TLS settings with which a command connects to a node.
+ * @throws EnvelopeError `USAGE`
+ */
 export function accessOf(flags: SecurityFlags): AccessOptions {
   const password = readGiven(flags, 'password-file');
   const user = String(flags.user ?? 'default').trim();
@@ -154,7 +152,7 @@ export function accessOf(flags: SecurityFlags): AccessOptions {
   };
 }
 
-/** A node closes the connection of an expired certificate without saying why, so the cause is found here. */
+/** Checks the client's certificate here, because a node rejects an expired one without giving a reason. */
 function clientCredentialsOf(flags: SecurityFlags): Credentials {
   const credentials = credentialsOf(flags);
   if (!flags['tls-cert']) return credentials;

@@ -1,4 +1,4 @@
-/** The options that tune a node, and what they come to. Most are named after the field that they set. */
+/** Declares and interprets the options that tune a node. Most are named after the field that they set. */
 
 import { toError } from '../base/errors.ts';
 import { LOG_LEVELS } from '../io/logger.ts';
@@ -18,7 +18,8 @@ import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS, type NodeOptions } from '../server/n
 import { ThreadLuaRunner } from '../threads/thread_lua_runner.ts';
 import { DEFAULT_VECTOR_THREADS, VectorThreads } from '../threads/vector_threads.ts';
 import { THREADS_MAX } from '../vector/lane.ts';
-import { defaultsOf, type OptionSpec, UsageError, type Values } from './args.ts';
+import { defaultsOf, UsageError, type Values } from './args.ts';
+import { bytes, choiceOption, count, ms, type OptionSpec, port, textOption } from './options.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -26,45 +27,33 @@ const GIB = 1024 * MIB;
 const TIB = 1024 * GIB;
 const HOUR_MS = 3_600_000;
 const SEGMENT_BYTES_MAX = 16 * MIB;
-/** Only whole segments are given up, so a full log has at least so many. */
+/** The log is truncated in whole segments, so a full log has at least this many. */
 const SEGMENTS = 8;
-/** In an election timeout: with fewer, one late message costs an election. */
+/** Minimum heartbeats per election timeout. With fewer, one late message causes an election. */
 const HEARTBEATS_MIN = 4;
 
-function integer(valueName: string) {
-  return (usual: number, min: number, max: number, description: string): OptionSpec => ({
-    type: 'integer',
-    valueName,
-    default: usual,
-    min,
-    max,
-    description,
-  });
-}
-const [bytes, ms, count, port] = ['BYTES', 'MS', 'N', 'PORT'].map(integer);
-
 function choice(choices: readonly string[], description: string, usual = choices[0]): OptionSpec {
-  return { type: 'string', valueName: 'NAME', default: usual, choices, description };
+  return choiceOption('NAME', choices, description, usual);
 }
 
-/** Numbers of the store, with its own defaults and limits. */
+/** Help for the store's numeric options. Their defaults and limits come from the store. */
 const STORE = {
   memtableBytes: 'A memtable of this size is flushed',
-  immutableMemtablesMax: 'Writes stall when so many memtables wait for their flush',
+  immutableMemtablesMax: 'Writes stall when this many memtables wait for their flush',
   blockBytes: 'Size of the blocks of a table',
   restartInterval: 'Records between restart points of a block',
   filterBitsPerKey: 'Size of Bloom filters; 0: none',
   tableBytes: 'Size of a table',
-  mergeAtTables: 'So many runs in level 0 are merged',
+  mergeAtTables: 'Level 0 is merged at this many runs',
   levelBytes: 'Size of level 1',
   levelGrowth: 'Factor from one level to the next',
-  slowAtRuns: 'Compaction hurries from so many runs on',
-  stopAtRuns: 'Writes stall from so many runs on',
-  slowAtDebtBytes: 'Compaction hurries when it lags by so much',
-  stopAtDebtBytes: 'Writes stall when it lags by so much',
+  slowAtRuns: 'Compaction speeds up at this many runs',
+  stopAtRuns: 'Writes stall at this many runs',
+  slowAtDebtBytes: 'Compaction speeds up at this backlog',
+  stopAtDebtBytes: 'Writes stall at this compaction backlog',
   stepBytes: 'Background work is done in steps of this size',
   outOfSpaceRetryMs: 'Pause before a table is written again to a full disk',
-  deadRunKeys: 'Scans remember stretches of so many deleted keys',
+  deadRunKeys: 'Scans remember runs of this many deleted keys',
 };
 const STORE_FIELDS = Object.keys(STORE) as (keyof typeof STORE)[];
 
@@ -75,24 +64,19 @@ function flagOf(field: string): string {
 function storeOption(field: keyof typeof STORE): [string, OptionSpec] {
   const [min, max] = LIMITS[field];
   const kind = field.endsWith('Bytes') ? bytes : field.endsWith('Ms') ? ms : count;
-  // A size of a few bytes is one whose unit was forgotten.
+  // Sizes below 1 KiB are refused: the user has probably forgotten the unit.
   return [flagOf(field), kind(DEFAULTS[field], kind === bytes ? KIB : min, Math.min(max, TIB), STORE[field])];
 }
 
 export const SETTINGS = {
   'admin-port': port(0, 0, 65_535, 'HTTP port for /livez, /readyz, /status and /metrics; 0: none'),
-  'admin-host': {
-    type: 'string',
-    valueName: 'HOST',
-    default: '127.0.0.1',
-    description: 'Where that port listens',
-  },
+  'admin-host': textOption('HOST', 'Where that port listens', '127.0.0.1'),
   'log-level': choice(LOG_LEVELS, 'Least severe events that are written to standard error', 'info'),
-  'log-format': choice(['text', 'json'], 'How they are written'),
-  'slowlog-ms': ms(DEFAULT_SLOW_LOG.slowMs, 0, HOUR_MS, 'Commands that take so long are kept for SLOWLOG'),
-  'slowlog-entries': count(DEFAULT_SLOW_LOG.entriesMax, 0, SLOW_ENTRIES_MAX, 'How many are kept'),
+  'log-format': choice(['text', 'json'], 'Format of log events'),
+  'slowlog-ms': ms(DEFAULT_SLOW_LOG.slowMs, 0, HOUR_MS, 'Commands that take this long are kept for SLOWLOG'),
+  'slowlog-entries': count(DEFAULT_SLOW_LOG.entriesMax, 0, SLOW_ENTRIES_MAX, 'Entries that SLOWLOG keeps'),
 
-  'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches and what clients hold'),
+  'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches and client buffers'),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
   'vector-threads': count(DEFAULT_VECTOR_THREADS, 1, THREADS_MAX, 'Threads for vector indexes'),
   'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Pause between the steps of VINDEX CREATE'),
@@ -109,9 +93,9 @@ export const SETTINGS = {
     HOUR_MS,
     'How long a command waits for a leader, from its arrival',
   ),
-  'answer-timeout-ms': ms(DEFAULT_TIMEOUTS.answerMs, 100, HOUR_MS, 'How long it waits for its answer'),
+  'answer-timeout-ms': ms(DEFAULT_TIMEOUTS.answerMs, 100, HOUR_MS, 'How long a command waits for its answer'),
 
-  'heartbeat-ms': ms(DEFAULT_TIMING.heartbeatMs, 10, 10_000, 'How often a leader shows that it is there'),
+  'heartbeat-ms': ms(DEFAULT_TIMING.heartbeatMs, 10, 10_000, 'Interval between heartbeats of a leader'),
   'election-timeout-ms': ms(
     DEFAULT_TIMING.electionTimeoutMs,
     DEFAULT_TIMING.electionTimeoutMs,
@@ -122,16 +106,16 @@ export const SETTINGS = {
     DEFAULT_CLOCK_DRIFT_PPM_MAX,
     0,
     500_000,
-    'How far the pace of a clock may be off, in millionths; 0: unknown, so no leases',
+    'Bound on clock drift, in parts per million; 0: unknown, so no leases',
   ),
   'clock-settling-ms': ms(
     SETTLING_MS,
     0,
     24 * HOUR_MS,
-    'So long after a start, expiry follows a wall clock that is set ahead',
+    'For this long after a start, expiry follows a wall clock that is set ahead',
   ),
   'append-bytes-max': bytes(DEFAULT_FLOW.appendBytesMax, KIB, 8 * MIB, 'Size of one append to a follower'),
-  'append-entries-max': count(DEFAULT_FLOW.appendEntriesMax, 1, 16_384, 'Entries in it'),
+  'append-entries-max': count(DEFAULT_FLOW.appendEntriesMax, 1, 16_384, 'Entries in one append'),
   'appends-per-turn-max': count(
     DEFAULT_FLOW.appendsPerTurnMax,
     1,
@@ -139,7 +123,12 @@ export const SETTINGS = {
     'Appends to a follower in one turn of the event loop',
   ),
   'in-flight-max': count(DEFAULT_FLOW.inFlightMax, 1, 4096, 'Unanswered appends to a follower'),
-  'in-flight-bytes-max': bytes(DEFAULT_FLOW.inFlightBytesMax, KIB, 64 * MIB, 'Their size'),
+  'in-flight-bytes-max': bytes(
+    DEFAULT_FLOW.inFlightBytesMax,
+    KIB,
+    64 * MIB,
+    'Total size of unanswered appends to a follower',
+  ),
   'uncommitted-bytes-max': bytes(
     DEFAULT_FLOW.uncommittedBytesMax,
     KIB,
@@ -157,7 +146,7 @@ export const SETTINGS = {
     DEFAULT_SNAPSHOT_LIMITS.logTailEntries,
     0,
     10_000_000,
-    'Entries that are kept for such nodes',
+    'Entries that are kept for lagging nodes',
   ),
   'log-cache-bytes': bytes(CACHE_BYTES_DEFAULT, 64 * KIB, GIB, 'The end of the log that stays in memory'),
   'log-preallocate': choice(['ahead', 'never'], 'Whether files of the log are allocated before their use'),
@@ -171,30 +160,22 @@ export const SETTINGS = {
     DEFAULT_SNAPSHOT_LIMITS.chunkBytes,
     KIB,
     8 * MIB,
-    'The pieces that they are sent in',
+    'Size of a chunk of a snapshot or repair',
   ),
 
-  'scrub-bytes-per-second': bytes(
-    4 * MIB,
-    0,
-    GIB,
-    'How fast tables are read through, over and over, to find damage; 0: never',
-  ),
+  'scrub-bytes-per-second': bytes(4 * MIB, 0, GIB, 'How fast tables are scrubbed for damage; 0: never'),
   'read-tables': choice(
     ['mapped', 'pieces'],
-    'Mapped into memory where that is possible; or in pieces, for a disk that fails to read some',
+    'Map tables into memory if possible, or read them in pieces on a disk with bad sectors',
   ),
   'page-cache-bytes': bytes(
     0,
     0,
     3 * GIB,
-    "Read tables past the system's cache, into one of this size; 0: use the system's",
+    "Size of a page cache that bypasses the system's; 0: use the system's",
   ),
   'block-cache-bytes': bytes(0, 0, TIB, 'Cache of blocks; 0: none, or 32MiB with compression'),
-  compression: choice(
-    ['none', ...nodeCompressions.map(({ name }) => name)],
-    'How the tables that are written from now on are compressed',
-  ),
+  compression: choice(['none', ...nodeCompressions.map(({ name }) => name)], 'Compression of new tables'),
   compaction: choice(['levelled', 'size-tiered'], 'How tables are merged'),
   ...Object.fromEntries(STORE_FIELDS.map(storeOption)),
 } satisfies Record<string, OptionSpec>;
@@ -205,7 +186,7 @@ export function diskOptionsOf(values: Values): NodeDiskOptions {
   return { reads: values['read-tables'] === 'pieces' ? 'pread' : 'auto' };
 }
 
-/** @throws UsageError when settings do not go together. */
+/** @throws UsageError if settings conflict. */
 export function tuningOf(given: Values): Partial<NodeOptions> {
   const values = { ...defaultsOf(SETTINGS), ...given };
   const number = (name: keyof typeof SETTINGS): number => Number(values[name]);
@@ -231,7 +212,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
       backfillPauseMs: number('vector-backfill-pause-ms'),
     },
     luaRunner: new ThreadLuaRunner(),
-    // The page cache belongs to the disk, which the node does not look into.
+    // The disk owns the page cache, so the node's budget excludes it.
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
     slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },
     log: {

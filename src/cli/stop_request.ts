@@ -1,7 +1,7 @@
 /**
- * The request to stop `node`, `server` or `cluster`. It can come at any moment of a start, so it is remembered until the command
- * says what stopping means, and each phase of the start may replace that. This module imports nothing: it runs before the rest
- * of the program has loaded.
+ * Tracks the request to stop `node`, `server` or `cluster`. A request can arrive at any point of startup, so it is kept
+ * until a stopper is set. Each startup phase may replace the stopper. This module has no imports, because it runs before the
+ * rest has loaded.
  */
 
 export interface Stopper {
@@ -33,19 +33,19 @@ export function requestStop(why: string): void {
   stopIfRequested();
 }
 
-/** Says how to stop from now on. A request that waits is executed at once. */
+/** Replaces the stopper. A pending request is executed at once. */
 export function setStopper(next: Stopper): void {
   stopper = next;
   stopIfRequested();
 }
 
-/** Signals arrive through the event loop. This lets those in that were sent while the process computed. */
+/** Lets the event loop deliver signals that arrived while the process was busy. */
 export async function receiveSignals(): Promise<void> {
   // The first turn may be past its poll phase already.
   for (let turn = 0; turn < 2; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** A stop waits for `work`, and for what its callers do with the result in the same turn. */
+/** Delays a stop until `work` has settled and its callers have handled the result in the same turn. */
 export async function postponeStop<T>(work: Promise<T>): Promise<T> {
   postponements++;
   try {

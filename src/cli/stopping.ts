@@ -1,4 +1,4 @@
-/** What a request to stop does to the process of a node. */
+/** Stops a node's process on request. */
 import type { Logger } from '../io/logger.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
 import type { Node } from '../server/node.ts';
@@ -8,8 +8,8 @@ import type { Stopper } from './stop_request.ts';
 const SECOND_SIGNAL_STATUS = 130;
 
 /**
- * @param node Null until it has recovered. It has promised nothing to anybody then, and recovery may end between any two of
- * its steps, so the process exits at once. A node that is open may vote and lead before it listens, so it stops in order.
+ * @param node Null during recovery, which is crash-safe, so the process exits at once. An open node may vote and lead even
+ * before it listens, so it stops gracefully.
  */
 export function stopperOf(node: Node | null, logger: Logger): Stopper {
   const exit = (error: Error | null): void => {

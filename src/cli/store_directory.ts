@@ -1,11 +1,11 @@
-/** What commands that work on a store's directory, offline, have in common. */
+/** Helpers for the commands that work on a stopped store's directory. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { EnvelopeError } from '../base/errors.ts';
 import { assertComplete } from '../embedded/backup/paths.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { isStore } from '../tools/inspect/verify.ts';
 
-/** Files are gone through once, and an error in reading one is an error, where a mapping would end the process. */
+/** Uses pread: each file is read only once, and an I/O error in a mapping would kill the process. */
 export function offlineDisk(): NodeDisk {
   return new NodeDisk({ reads: 'pread' });
 }

@@ -1,9 +1,11 @@
 /** The commands that change a cluster's members and users, and those that work on data directories. */
+
 import { type Subcommand, UsageError } from './args.ts';
 import { runBackup } from './backup.ts';
 import { givenPath } from './given.ts';
 import { runInspect } from './inspect.ts';
 import { runMember } from './member.ts';
+import { bytes, choiceOption, count, textOption } from './options.ts';
 import { runReaddress } from './readdress.ts';
 import { runRepair } from './repair.ts';
 import { accessOf, LOGIN_FLAGS, readGiven, TLS_FLAGS } from './security_flags.ts';
@@ -13,7 +15,7 @@ import { runVerify } from './verify.ts';
 export const TOOL_COMMANDS: readonly Subcommand[] = [
   {
     name: 'member',
-    summary: 'Tell who belongs to a running cluster, and change that',
+    summary: 'List or change the members of a running cluster',
     usage: 'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID [options]',
     positionals: [
       {
@@ -23,12 +25,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       { name: 'WHICH', description: 'The address of a new node, or the number of a member', optional: true },
     ],
     options: {
-      node: {
-        type: 'string',
-        valueName: 'HOST:PORT',
-        default: '127.0.0.1:9001',
-        description: 'Any node of the cluster',
-      },
+      node: textOption('HOST:PORT', 'Any node of the cluster', '127.0.0.1:9001'),
       ...TLS_FLAGS,
       ...LOGIN_FLAGS,
     },
@@ -44,21 +41,11 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     usage: 'envelopedb user DIR NAME [options]',
     positionals: [
       { name: 'DIR', description: 'The data directory of a node, running or not, such as ./data/node-9001' },
-      { name: 'NAME', description: 'The user; it is made if need be, and turned on' },
+      { name: 'NAME', description: 'The user; it is created if necessary, and enabled' },
     ],
     options: {
-      'password-file': {
-        type: 'string',
-        valueName: 'FILE',
-        default: '',
-        description: 'Holds the password; without it one is made up and printed',
-      },
-      rules: {
-        type: 'string',
-        valueName: 'RULES',
-        default: '',
-        description: "Rules to add, as for ACL SETUSER: '~* +@all'",
-      },
+      'password-file': textOption('FILE', 'Holds the password; without it one is generated and printed'),
+      rules: textOption('RULES', "Rules to add, as for ACL SETUSER: '~* +@all'"),
     },
     run: async (values, [directory, name]) => {
       await runUser({
@@ -75,13 +62,10 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     usage: 'envelopedb readdress DIR --peers LIST',
     positionals: [{ name: 'DIR', description: "The node's data directory, such as ./data/node-9001" }],
     options: {
-      peers: {
-        type: 'string',
-        valueName: 'LIST',
-        default: '',
-        description:
-          'The new host:port of every member, in the order of member list, or each as ID=HOST:PORT; the same list for the directories of all nodes',
-      },
+      peers: textOption(
+        'LIST',
+        'The new host:port of every member, in the order of member list, or each as ID=HOST:PORT; the same list for the directories of all nodes',
+      ),
     },
     run: async (values, [directory]) => {
       process.stdout.write(await runReaddress(givenPath(directory), String(values.peers)));
@@ -117,27 +101,12 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       },
     ],
     options: {
-      from: {
-        type: 'string',
-        valueName: 'HOST:PORT',
-        default: '',
-        description: 'Any node of a running cluster',
-      },
-      base: {
-        type: 'string',
-        valueName: 'DIR',
-        default: '',
-        description:
-          'An earlier backup of that node, or its archive: tables that it has are not fetched again',
-      },
-      'bytes-per-second': {
-        type: 'integer',
-        valueName: 'BYTES',
-        default: 2 ** 26,
-        min: 1024,
-        max: 2 ** 40,
-        description: 'How fast tables are fetched',
-      },
+      from: textOption('HOST:PORT', 'Any node of a running cluster'),
+      base: textOption(
+        'DIR',
+        'An earlier backup of that node, or its archive: tables that it has are not fetched again',
+      ),
+      'bytes-per-second': bytes(2 ** 26, 1024, 2 ** 40, 'How fast tables are fetched'),
       ...TLS_FLAGS,
       ...LOGIN_FLAGS,
     },
@@ -156,7 +125,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'restore',
-    summary: 'Make a store, a server or a new cluster of a backup, and check every byte of it',
+    summary: 'Verify a backup and turn it into a store, a server or a new cluster',
     usage: 'envelopedb restore FROM DIR [options]',
     positionals: [
       {
@@ -167,27 +136,9 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       { name: 'DIR', description: 'The data directory to make: it does not exist, or is empty' },
     ],
     options: {
-      peers: {
-        type: 'string',
-        valueName: 'LIST',
-        default: '',
-        description: 'host:port of every node of a new cluster; each gets DIR/node-PORT',
-      },
-      node: {
-        type: 'integer',
-        valueName: 'N',
-        default: 0,
-        min: 0,
-        max: 65_535,
-        description: 'Only the node at this place of the list, from 1; 0: all',
-      },
-      as: {
-        type: 'string',
-        valueName: 'KIND',
-        default: '',
-        choices: ['server'],
-        description: 'Make a standalone server of the backup of a cluster',
-      },
+      peers: textOption('LIST', 'host:port of every node of a new cluster; each gets DIR/node-PORT'),
+      node: count(0, 0, 65_535, 'Restore only the node at this position in the list, from 1; 0: all'),
+      as: choiceOption('KIND', ['server'], "Turn a cluster's backup into a standalone server"),
     },
     run: async (values, [from, directory]) => {
       const { restore } = await import('./live_backup.ts');
@@ -196,7 +147,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'repair',
-    summary: 'Make a new store of what can be read of a damaged one, and say what is lost',
+    summary: 'Salvage a damaged store into a new one, and report what is lost',
     usage: 'envelopedb repair DIR [options]',
     positionals: [
       {
@@ -205,27 +156,21 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       },
     ],
     options: {
-      to: {
-        type: 'string',
-        valueName: 'NEWDIR',
-        default: '',
-        description: 'The directory to make: it does not exist, or is empty (default DIR.repaired)',
-      },
-      as: {
-        type: 'string',
-        valueName: 'KIND',
-        default: '',
-        choices: ['store', 'server'],
-        description:
-          "Of a node's directory, what to make of its data: an embedded store, or a standalone server's",
-      },
-      log: {
-        type: 'string',
-        valueName: 'RULE',
-        default: 'around',
-        choices: ['around', 'until'],
-        description: 'Writes behind a lost one are carried out all the same, or left out',
-      },
+      to: textOption(
+        'NEWDIR',
+        'The directory to make: it does not exist, or is empty (default DIR.repaired)',
+      ),
+      as: choiceOption(
+        'KIND',
+        ['store', 'server'],
+        "Turn a node's data into an embedded store or a standalone server",
+      ),
+      log: choiceOption(
+        'RULE',
+        ['around', 'until'],
+        'Whether writes after a lost one are applied or dropped',
+        'around',
+      ),
     },
     run: async (values, [directory]) => {
       const { text, isLossless } = await runRepair({
@@ -240,7 +185,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'inspect',
-    summary: 'Print what is in a file of a store: a table, a log segment, a manifest, term and vote',
+    summary: 'Print the contents of a store file: a table, a log segment, a manifest, term and vote',
     usage: 'envelopedb inspect FILE [options]',
     positionals: [
       {
@@ -251,15 +196,8 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     ],
     options: {
       json: { type: 'flag', description: 'One JSON object a line, with bytes in hexadecimal as well' },
-      values: { type: 'flag', description: 'Values too, not only how long they are' },
-      limit: {
-        type: 'integer',
-        valueName: 'N',
-        default: 0,
-        min: 0,
-        max: Number.MAX_SAFE_INTEGER,
-        description: 'Stop after so many records; 0: go through all',
-      },
+      values: { type: 'flag', description: 'Print values, not only their lengths' },
+      limit: count(0, 0, Number.MAX_SAFE_INTEGER, 'Stop after this many records; 0: no limit'),
     },
     run: async ({ json, values, limit }, [file]) => {
       const command = {

@@ -1,6 +1,6 @@
-/** Amounts as people write them: `256MiB`, `1.5 GB`, `2s`. */
+/** Parses and formats amounts with units: `256MiB`, `1.5 GB`, `2s`. */
 
-/** By the name that an option gives its value; largest first. */
+/** Units by the option's `valueName`, largest first. */
 const UNITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   BYTES: {
     TiB: 2 ** 40,
@@ -20,7 +20,7 @@ export function unitsOf(kind: string): string[] {
   return Object.keys(UNITS[kind] ?? {});
 }
 
-/** Null: it is neither a whole number nor a number with a unit of this kind. */
+/** Returns null unless the text is a whole number, or a number with a unit of this kind. */
 export function parseAmount(text: string, kind: string): number | null {
   if (/^\d+$/.test(text)) return Number(text);
   const [, number, written = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]+)$/i.exec(text) ?? [];

@@ -1,6 +1,6 @@
 /**
- * `envelopedb user`: changes a user without a login, for a lost password. The right to do so is the right to write into a node's data
- * directory: the command leaves a file there, and the node takes it to the group, at once or after its next start.
+ * `envelopedb user`: resets a lost password without a login. It needs only write access to a node's data directory. The
+ * command leaves a file there, and the node proposes the change to its group, at once or after its next start.
  */
 import { chownSync, existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -14,22 +14,21 @@ import { nodeSecrets } from '../io/node/secrets.ts';
 import { COMMAND_TABLE } from '../protocol/commands.ts';
 import type { Node } from '../server/node.ts';
 
-/** One line: the name and the rules, with passwords as hashes. */
+/** This file holds one line: the user's name and rules, with hashed passwords. */
 const FILE = 'user-change';
-const LOOK_MS = 500;
-const PATIENCE_MS = 15_000;
+const POLL_MS = 500;
+const TIMEOUT_MS = 15_000;
 const PASSWORD_BYTES = 24;
 
 export interface UserCommand {
   readonly directory: string;
   readonly name: string;
-  /** Undefined: one is made up and printed. */
+  /** If undefined, a random password is generated and printed. */
   readonly password: string | undefined;
-  /** Further rules, separated by blanks. */
+  /** Additional ACL rules, separated by spaces. */
   readonly rules: string;
 }
 
-/** @throws EnvelopeError */
 export async function runUser({ directory, name, password, rules }: UserCommand): Promise<void> {
   const path = `${directory}/${FILE}`;
   if (!existsSync(`${directory}/vote-a`))
@@ -63,19 +62,19 @@ export async function runUser({ directory, name, password, rules }: UserCommand)
     );
     return;
   }
-  for (let waitedMs = 0; existsSync(path); waitedMs += LOOK_MS / 10) {
-    if (waitedMs > PATIENCE_MS)
+  for (let waitedMs = 0; existsSync(path); waitedMs += POLL_MS / 10) {
+    if (waitedMs > TIMEOUT_MS)
       throw new EnvelopeError('REPLY', `the change still waits in ${path}; the log of the node says why`);
-    await pause(LOOK_MS / 10);
+    await pause(POLL_MS / 10);
   }
   process.stderr.write(`${name} has the new password\n`);
 }
 
-/** The node's side. Doing a change twice is as doing it once, so it is repeated until it is acknowledged. */
+/** Runs in the node and polls for the file. The change is idempotent, so it is retried until it is acknowledged. */
 export async function serveUserChanges(node: Node, directory: string, logger: Logger): Promise<void> {
   const path = `${directory}/${FILE}`;
   let problem = '';
-  for (; !node.isStopped; await pause(LOOK_MS, null, { ref: false })) {
+  for (; !node.isStopped; await pause(POLL_MS, null, { ref: false })) {
     if (!existsSync(path)) continue;
     try {
       const [user, ...rules] = readFileSync(path, 'utf8').trim().split(' ');

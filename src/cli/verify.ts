@@ -1,4 +1,4 @@
-/** `envelopedb verify DIR`: reads all files of an archive, or of a store that nobody has open, and says what is damaged. */
+/** `envelopedb verify DIR`: reads all files of an archive or a stopped store, and reports any damage. */
 import type { Damage, Verification } from '../tools/inspect/verify.ts';
 import { verifyStore } from '../tools/inspect/verify_store.ts';
 import { type Input, withInput } from './backup_input.ts';
@@ -6,7 +6,7 @@ import { describeKey } from './describe.ts';
 import { Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
-/** @returns whether nothing is damaged. */
+/** Returns false if there is damage. */
 export function runVerify(from: string): Promise<boolean> {
   return withInput(from, {}, verifyInput);
 }
@@ -21,7 +21,7 @@ async function verifyInput({ directory, named }: Input): Promise<boolean> {
   return found.damage.length === 0;
 }
 
-/** A line for each damaged place, and one for all. */
+/** One line per damaged place, then a summary. */
 export function describeVerification(directory: string, found: Verification): string {
   const lines = found.damage.map(describeDamage);
   for (const path of found.leftovers) lines.push(`${path}: not in use, the next start removes it`);

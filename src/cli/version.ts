@@ -1,14 +1,14 @@
-/** Which version of the product this is. */
+/** Reads the product's version from package.json. */
 import { readFileSync } from 'node:fs';
 
 export function version(): string {
-  // From the sources and from `dist/src/cli` alike, the nearest package.json above is the project's.
+  // The root is two levels above the sources, and three above `dist/src/cli`.
   for (const up of ['../../', '../../../']) {
     try {
       const text = readFileSync(new URL(`${up}package.json`, import.meta.url), 'utf8');
       return (JSON.parse(text) as { version: string }).version;
     } catch {
-      // Not here: one level up.
+      // Try the next level.
     }
   }
   return 'unknown';

@@ -1,9 +1,9 @@
 /**
- * A small client for Node programs and tests: one connection, commands answered in order.
+ * A small client for Node programs and tests. It has one connection, and replies arrive in order.
  *
- * It never repeats a command by itself: when the connection breaks, whatever was sent and not answered is rejected with
- * `ClientError` code `CONNECTION`, and whether a write among it took effect is unknown. What is asked of a connection that
- * has ended is rejected with code `CLOSED`: it was not sent, and may be asked elsewhere.
+ * It never retries. When the connection breaks, unanswered commands are rejected with `ClientError` code `CONNECTION`, and
+ * writes among them may or may not have taken effect. Later commands are rejected with code `CLOSED`: they were not sent and
+ * are safe to retry.
  */
 import type { Address } from '../base/address.ts';
 import { ClientError } from './client_error.ts';
@@ -13,15 +13,15 @@ import { type AccessOptions, seamsFor } from './seams.ts';
 
 export { ClientError };
 
-/** What a read is content with, as `READ` and `CONSISTENCY` take it: see docs/commands.md. */
+/** The consistency level of a read, as in `READ` and `CONSISTENCY`. See docs/commands.md. */
 export type ReadChoice =
   | { readonly consistency: 'linearizable' | 'lease' }
   | ({ readonly consistency: 'stale' } & StaleChoice);
 
 export interface StaleChoice {
-  /** Everything that was acknowledged so long before the read is in the answer; the server's default is 10 s. */
+  /** The read sees every write acknowledged at least this long ago. The server's default is 10 s. */
   readonly maxAgeMs?: number;
-  /** So is everything up to this revision. */
+  /** The read sees every write up to this revision. */
   readonly minRevision?: number;
 }
 
@@ -37,8 +37,8 @@ export class Client {
   }
 
   /**
-   * @param options A number is `timeoutMs`.
-   * @throws ClientError `CONNECTION` when nobody answers within `timeoutMs`, `REPLY` when the login is refused.
+   * @param options A number means `timeoutMs`.
+   * @throws ClientError `CONNECTION` if the node does not answer within `timeoutMs`, `REPLY` if the login is refused.
    */
   static connect(address: Address, options: number | ConnectOptions = {}): Promise<Client> {
     const { timeoutMs = 5000, ...access } = typeof options === 'number' ? { timeoutMs: options } : options;
@@ -51,8 +51,8 @@ export class Client {
   }
 
   /**
-   * Sends one command as a RESP array, so that keys and values may hold any bytes.
-   * @throws ClientError `CONNECTION` or `CLOSED`; an error that the server answers is a reply.
+   * Sends one command as a RESP array, so that keys and values may hold any bytes. Error replies are returned, not thrown.
+   * @throws ClientError `CONNECTION` or `CLOSED`
    */
   command(...parts: readonly (string | Uint8Array)[]): Promise<ClientReply> {
     return new Promise((resolve, reject) => {
@@ -63,14 +63,14 @@ export class Client {
     });
   }
 
-  /** @throws ClientError `REPLY` with the server's words. */
+  /** @throws ClientError `REPLY` with the server's message. */
   async set(key: string | Uint8Array, value: string | Uint8Array): Promise<void> {
     await this.#ask('SET', key, value);
   }
 
   /**
-   * Null when there is no such key. The bytes are the caller's.
-   * @param choice Left out: as this connection reads, see `setConsistency`.
+   * Returns null if the key does not exist. The caller owns the bytes.
+   * @param choice Defaults to the connection's level; see `setConsistency`.
    */
   async get(key: string | Uint8Array, choice?: ReadChoice): Promise<Uint8Array | null> {
     const read = choice === undefined ? [] : ['READ', ...wordsOf(choice)];
@@ -80,8 +80,8 @@ export class Client {
   }
 
   /**
-   * A stale read, with the revision that it was answered at. Handed to the next read as `minRevision`, at whatever node,
-   * it keeps that one from seeing less; so does the revision of a write for what it wrote.
+   * A stale read that also returns the revision it saw. Pass that revision, or a write's, as `minRevision` of a later read
+   * on any node, and that read will see nothing older.
    */
   async getStale(
     key: string | Uint8Array,
@@ -95,7 +95,7 @@ export class Client {
     return { revision: revision.value, value: value.value };
   }
 
-  /** What reads of this connection keep to from now on that say nothing else. */
+  /** Sets the default consistency level for this connection's reads. */
   async setConsistency(choice: ReadChoice): Promise<void> {
     await this.#ask('CONSISTENCY', ...wordsOf(choice));
   }
@@ -112,8 +112,8 @@ export class Client {
   }
 
   /**
-   * Writes only if the key still has this revision; 0: only if there is no such key.
-   * @returns the revision written; null when another was there, and nothing was written.
+   * Writes only if the key still has this revision. Revision 0 means that the key must not exist.
+   * @returns the new revision, or null if the condition failed.
    */
   async setIfRevision(
     key: string | Uint8Array,
@@ -124,7 +124,7 @@ export class Client {
     return reply.type === 'integer' ? reply.value : null;
   }
 
-  /** Whether the key was there. */
+  /** Returns whether the key existed. */
   async delete(key: string | Uint8Array): Promise<boolean> {
     const reply = await this.#ask('DEL', key);
     return reply.type === 'integer' && reply.value > 0;

@@ -1,7 +1,7 @@
 import { EnvelopeError } from '../base/errors.ts';
 
 /**
- * `code` is `REPLY` for an error that the server answered with, `CONNECTION` when there was no answer or no connection, and
- * `CLOSED` for what was not sent.
+ * `code` is `REPLY` for an error reply, `CONNECTION` if the connection failed or timed out, and `CLOSED` if the command was
+ * not sent.
  */
 export class ClientError extends EnvelopeError {}

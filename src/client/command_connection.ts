@@ -1,7 +1,6 @@
 /**
- * One connection to a node, over which commands are answered in order, by callbacks. It repeats nothing: when it ends, what
- * was sent and not answered is told `CONNECTION`, since nobody knows whether it was carried out. What is asked after that is
- * told `CLOSED`: it was not sent, and may be asked elsewhere.
+ * One connection to a node, with replies delivered in order to callbacks. It never retries. When it ends, unanswered
+ * commands fail with `CONNECTION`, since they may have been executed. Later commands fail with `CLOSED`: they were not sent.
  */
 import { type Address, formatAddress } from '../base/address.ts';
 import { type Outcome, toError } from '../base/errors.ts';
@@ -19,10 +18,10 @@ export class CommandConnection {
   readonly #connection: Connection;
   readonly #reader = new ReplyReader();
   readonly #waiting = new Queue<Done>();
-  /** Why nothing is sent any more; null: it is. */
+  /** Why the connection ended, or null while it is usable. */
   #ended: string | null = null;
 
-  /** @param onOpened Told once: null when it is open, or why there is no connection within `timeoutMs`. */
+  /** @param onOpened Called once, with null on success, or with an error within `timeoutMs`. */
   constructor(
     { network, clock, login }: ClientSeams,
     address: Address,
@@ -40,7 +39,7 @@ export class CommandConnection {
       this.#end('no answer');
       report(`${formatAddress(address)}: no answer`);
     });
-    // Without an answer the connection has ended, which is told there.
+    // If AUTH gets no reply, `onClose` or the timer reports the failure.
     const onLogin: Done = (outcome) => {
       if (!outcome.ok) return;
       const reply = outcome.value;
@@ -50,7 +49,7 @@ export class CommandConnection {
     this.#connection = network.connect(address, {
       onOpen: () => (login === undefined ? report(null) : this.ask(['AUTH', ...login], onLogin)),
       onData: (bytes) => this.#onData(bytes),
-      // The server answers nothing more, and need not take what is on its way to it.
+      // The server will send no more replies, and may ignore commands in transit.
       onEnd: () => this.#end('the server has ended the connection'),
       onClose: (error) => {
         this.#end('the connection was lost');

@@ -1,4 +1,4 @@
-/** A client whose writes take effect once, whatever happens to connections and leaders: see `once_writer.ts`. */
+/** A client whose writes take effect exactly once, despite lost connections and leader changes. See `once_writer.ts`. */
 
 import { OnceWriter } from './once_writer.ts';
 import type { ClientReply } from './reply_reader.ts';
@@ -7,9 +7,9 @@ import { type AccessOptions, seamsFor } from './seams.ts';
 export interface OnceOptions extends AccessOptions {
   /** Any nodes of the cluster; tried in turn. */
   readonly addresses: readonly { readonly host: string; readonly port: number }[];
-  /** Given up after this: whether the write takes effect is unknown then. */
+  /** A write fails after this time, and its outcome is then unknown. */
   readonly timeoutMs?: number;
-  /** A session is gone when it has not been used for so long; the client opens another when it needs one. */
+  /** A session expires after this much idle time. The client then opens a new one when needed. */
   readonly idleMs?: number;
 }
 
@@ -26,10 +26,10 @@ export class OnceClient {
   }
 
   /**
-   * Writes are carried out in the order of these calls.
-   * @param parts A command that writes, as `SESSION DO` takes it.
-   * @throws ClientError `CONNECTION` when no answer came in time, or none before the session expired: the write may or may
-   * not take effect; `CLOSED` after `close`. An error that the server answers is a reply.
+   * Writes are executed in the order of these calls. Error replies are returned, not thrown.
+   * @param parts A write command that `SESSION DO` accepts.
+   * @throws ClientError `CONNECTION` if no reply came before the timeout or the session's expiry: the write may or may not
+   * take effect. `CLOSED` after `close`.
    */
   write(...parts: readonly (string | Uint8Array)[]): Promise<ClientReply> {
     return new Promise((resolve, reject) => {
@@ -40,7 +40,7 @@ export class OnceClient {
     });
   }
 
-  /** When all writes are answered, ends the session, as far as a node can be reached, and the connection. */
+  /** Waits for pending writes, tries to close the session, and closes the connection. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#writer.close(resolve);

@@ -1,11 +1,9 @@
 /**
- * Writes that take effect once, whatever happens to connections and leaders: each has a number in a session of the cluster,
- * and is repeated under it, at one node after the other, until an answer comes. By callbacks, over the seams.
+ * Exactly-once writes, with callbacks over the seams. Each write gets a number in a cluster session. It is retried under
+ * that number, on one node after another, until a reply arrives. One write is in flight at a time; the others wait in order.
  *
- * One write at a time is under way; those that wait are sent in the order in which they were asked.
- *
- * A session expires when it is not used. Another is opened then, and what was certainly not carried out in the old one is
- * sent there. Of a write that was sent and never answered nobody can tell any more: it is reported and not repeated.
+ * An idle session expires. The writer then opens a new one, and resends a write only if it was certainly not executed. A
+ * write that was sent but never answered is reported as an unknown outcome.
  */
 
 import type { Address } from '../base/address.ts';
@@ -24,7 +22,7 @@ export interface OnceWriterOptions {
   readonly idleMs: number;
 }
 
-/** A session that was idle for this part of its time is left to expire: what is sent then should not find it gone. */
+/** A session that was idle for this share of its lifetime is replaced, so that it cannot expire under a write. */
 const IDLE_PART_MAX = 0.5;
 const POLICY = { dialMs: 5000, replyMs: 5000, errorCodes: 'optional' } as const;
 
@@ -35,7 +33,7 @@ interface Job {
 
 interface Answer {
   readonly reply: ClientReply;
-  /** Why an attempt before this one may have been carried out all the same; null: none was. */
+  /** The error of an earlier attempt that may have been executed, or null if there was none. */
   readonly doubt: string | null;
 }
 
@@ -46,13 +44,12 @@ export class OnceWriter {
   readonly #jobs = new Queue<Job>();
   #isBusy = false;
   #session: number | null = null;
-  /** Of the last write in the session. */
+  /** The number of the session's last write. */
   #number = 0;
   /** When the session was last known to be used. */
   #usedAtMs = 0;
-  /** Told when all is done; null: it is not to be closed. */
+  /** Callbacks that wait for `close` to finish. Null until `close` is called. */
   #onClosed: (() => void)[] | null = null;
-  /** All is done, and whoever waited for it has been told. */
   #isClosed = false;
 
   constructor(options: OnceWriterOptions, seams: ClientSeams) {
@@ -61,11 +58,7 @@ export class OnceWriter {
     this.#link = new Link({ ...POLICY, addresses: options.addresses }, seams);
   }
 
-  /**
-   * @param parts A command that writes, as `SESSION DO` takes it.
-   * @param done Told the answer, be it an error of the server; ClientError `CONNECTION` when none came in time, or before the
-   * session expired: the write may or may not take effect; `CLOSED`: it was not sent.
-   */
+  /** @param done Receives the reply, which may be an error reply, or a ClientError as described at `OnceClient.write`. */
   write(parts: CommandParts, done: Job['done']): void {
     if (this.#onClosed !== null) {
       done({ ok: false, error: new ClientError('CLOSED', 'not sent: the client was closed') });
@@ -75,7 +68,7 @@ export class OnceWriter {
     this.#next();
   }
 
-  /** When all writes have been answered, ends the session, as far as a node can be reached, and the connection. */
+  /** Waits for pending writes, tries to close the session, and closes the connection. */
   close(done: () => void): void {
     if (this.#isClosed) {
       done();
@@ -142,7 +135,7 @@ export class OnceWriter {
     });
   }
 
-  /** An answer that was lost leaves a session behind that nobody uses, and that expires. */
+  /** Opens a session if needed. If the reply to SESSION OPEN is lost, the unused session expires. */
   #useSession(deadlineMs: number, done: (outcome: Outcome<number>) => void): void {
     const { idleMs } = this.#options;
     const sentAtMs = this.#nowMs();

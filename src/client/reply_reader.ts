@@ -1,8 +1,7 @@
 /**
- * Cuts a byte stream of replies (the text dialect and RESP2 share their forms) into replies. RESP3's types are
- * handed out as RESP2 would have sent them.
+ * Parses a stream of replies in the text dialect, RESP2 or RESP3. RESP3 types are converted to their RESP2 forms.
  *
- * A bulk that is longer than what has arrived is kept in the pieces it came in and put together once.
+ * The chunks of a long bulk string are kept as they arrive and joined once.
  */
 import { concatBytes, fromUtf8 } from '../codec/bytes.ts';
 
@@ -14,7 +13,7 @@ export type ClientReply =
   /** An integer that a number cannot hold exactly. */
   | { readonly type: 'big-integer'; readonly value: bigint }
   | { readonly type: 'bulk'; readonly value: Uint8Array | null }
-  /** Null: in place of a list, as of a transaction that was not carried out. */
+  /** Null items mean a nil array, such as the reply to an aborted EXEC. */
   | { readonly type: 'array'; readonly items: readonly ClientReply[] | null };
 
 /** An array whose items are still coming. */
@@ -25,7 +24,7 @@ interface OpenArray {
 
 const CR = 0x0d;
 const LF = 0x0a;
-/** A reply's first line is short: more than this without an end is not a reply. */
+/** A longer line without a line ending is a protocol error. */
 const LINE_BYTES_MAX = 1024 * 1024;
 const ARRAY_ITEMS_MAX = 16 * 1024 * 1024;
 const ARRAY_DEPTH_MAX = 32;
@@ -33,11 +32,11 @@ const ARRAY_DEPTH_MAX = 32;
 export class ReplyReader {
   #pieces: Uint8Array[] = [];
   #bytes = 0;
-  /** Length of the bulk whose first line was read; -1 outside of one. */
+  /** Length of the bulk string being read, or -1 between bulk strings. */
   #bulkLength = -1;
-  /** Bytes at its start that name the format of a verbatim string. */
+  /** Length of a verbatim string's format prefix. */
   #formatBytes = 0;
-  /** The outermost first. */
+  /** Incomplete arrays, outermost first. */
   readonly #arrays: OpenArray[] = [];
 
   push(bytes: Uint8Array): void {
@@ -47,8 +46,8 @@ export class ReplyReader {
   }
 
   /**
-   * The next reply, null when more bytes are needed.
-   * @throws Error when the bytes are not a reply; the stream is of no use any more.
+   * Returns the next reply, or null if more bytes are needed.
+   * @throws Error on a protocol error. The stream is unusable afterwards.
    */
   next(): ClientReply | null {
     for (;;) {
@@ -60,7 +59,10 @@ export class ReplyReader {
     }
   }
 
-  /** Puts a reply where it belongs, and an array that this completes, and so on; null while an array is open. */
+  /**
+   * Adds the reply to the innermost open array and closes every array that is then complete. Returns null while one stays
+   * open.
+   */
   #close(reply: ClientReply): ClientReply | null {
     let closed = reply;
     for (let array = this.#arrays.at(-1); array !== undefined; array = this.#arrays.at(-1)) {
@@ -72,7 +74,7 @@ export class ReplyReader {
     return closed;
   }
 
-  /** A reply that is no array, or that an array has begun whose items follow. */
+  /** Returns a complete reply, `array` after the header of a non-empty array, or null if more bytes are needed. */
   #nextPart(): ClientReply | 'array' | null {
     if (this.#bulkLength < 0) {
       const line = this.#takeLine();
@@ -84,7 +86,7 @@ export class ReplyReader {
     }
     if (this.#bytes < this.#bulkLength + 2) return null;
     const whole = this.#whole();
-    // Programs call `toString` of what a client gives them: that must not hang on how the bytes came.
+    // Always a Buffer, however the bytes arrived, because programs call `toString` on it.
     const value = Buffer.from(whole.buffer, whole.byteOffset, this.#bulkLength);
     if (whole[this.#bulkLength] !== CR || whole[this.#bulkLength + 1] !== LF) {
       throw new Error('a bulk reply does not end where it should');
@@ -105,7 +107,7 @@ export class ReplyReader {
     return 'array';
   }
 
-  /** Null when the line starts a bulk: its bytes follow. */
+  /** Returns null for the header of a bulk string. */
   #parseLine(line: string): ClientReply | null {
     const rest = line.slice(1);
     switch (line[0]) {

@@ -1,4 +1,4 @@
-/** What clients reach the world by: the process's own, unless a simulation gives them others. */
+/** The network and clock of clients: the real ones, unless the simulator supplies its own. */
 import type { ConnectionOptions } from 'node:tls';
 import type { Clock } from '../io/clock.ts';
 import type { Network } from '../io/network.ts';
@@ -12,12 +12,12 @@ export interface ClientSeams {
   readonly login?: readonly [user: string, password: string];
 }
 
-/** How a client proves who it is, and knows the node. */
+/** Login and TLS settings of a client. */
 export interface AccessOptions {
-  /** `default` unless said. */
+  /** Defaults to the user `default`. */
   readonly user?: string;
   readonly password?: string;
-  /** Connects with TLS. Texts or bytes in PEM; without `ca` the system's authorities are trusted. */
+  /** Enables TLS. Values are PEM text or bytes. Without `ca`, the system's authorities are trusted. */
   readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key', string | Uint8Array | undefined>>> & {
     readonly servername?: string;
   };

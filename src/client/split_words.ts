@@ -7,12 +7,12 @@ import type { Parsed } from '../base/address.ts';
 const BLANKS = ' \t\r\n';
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' };
 
-/** @param endOfLiteral Asked where a word starts: the end of a word that is taken as it stands, or null. */
+/** @param endOfLiteral Called at the start of each word. Returns the word's end if it is to be taken literally, or null. */
 export function splitWords(
   line: Buffer,
   endOfLiteral?: (text: string, start: number) => number | null,
 ): Parsed<Buffer[]> {
-  // One character a byte, and a blank that ends the last word.
+  // Latin-1 gives one character per byte. The added space ends the last word.
   const text = `${line.toString('latin1')} `;
   const bytes = Buffer.allocUnsafe(text.length);
   const words: Buffer[] = [];

@@ -1,4 +1,4 @@
-/** `bit`, as Lua BitOp has it: operations on signed integers of 32 bits. */
+/** The `bit` library of Lua BitOp: operations on signed 32-bit integers. */
 import { type Library, numberIn, type Value } from './values.ts';
 
 function folding(combine: (a: number, b: number) => number): (...args: Value[]) => number {

@@ -1,15 +1,18 @@
-/** What the running script may still spend. Counted, not timed: a script ends the same way on every machine and in the simulator. */
+/**
+ * The step and memory budget of the running script. Steps are counted, not timed, so a script ends the same way on every
+ * machine.
+ */
 
 import { STEPS_MAX, TooLongInPlace } from '../kv/evaluation.ts';
 
-/** All strings that a script makes, whether or not it keeps them. Tables are bounded by steps. */
+/** Limit on the total size of all strings that a script creates, including garbage. The step limit bounds tables. */
 const BYTES_MAX = 128 * 1024 * 1024;
 
-/** What a script may use between two pauses. */
+/** The work that a script may do between two pauses. */
 export interface Share {
-  /** From here on it pauses at its next instruction, unless a library function has called it. */
+  /** After this many steps the script pauses at its next instruction, unless it is inside a library callback. */
   readonly pauseSteps: number;
-  /** Beyond these it is given up, to be run elsewhere. */
+  /** A script that exceeds these without pausing is aborted and rerun on a thread. */
   readonly steps: number;
   readonly bytes: number;
 }
@@ -23,7 +26,7 @@ export class Budget {
   #steps = 0;
   #bytes = 0;
   #share = WHOLE;
-  /** Since the last pause; the steps include what commands have cost. */
+  /** Usage since the last pause. The steps include the cost of commands. */
   #shareSteps = 0;
   #shareBytes = 0;
   /** Why the script must end. It is thrown again at each step, so `pcall` does not help. */
@@ -60,7 +63,7 @@ export class Budget {
     this.spendShare(steps);
   }
 
-  /** For work that takes time, and does not count towards the limit. */
+  /** Charges work to the current share, but not to the script's step limit. */
   spendShare(steps: number): void {
     this.#shareSteps += steps;
     if (this.#shareSteps > this.#share.steps) this.#end ??= new TooLongInPlace();

@@ -14,7 +14,7 @@ import {
   type Value,
 } from './values.ts';
 
-/** An array may have holes up to this length, and beyond it as long as it is half full. */
+/** An array with holes is accepted up to this length, or at any length if it is at least half full. */
 const SPARSE_SAFE = 10;
 const STEP_BYTES = 4;
 
@@ -45,7 +45,7 @@ function encode(value: Value, budget: Budget): string {
   return `{${[...value].map(([key, item]) => `${encode(stringIn(key), budget)}:${encode(item, budget)}`).join()}}`;
 }
 
-/** 0: it is an object. */
+/** Returns 0 if the table encodes as an object. */
 function arrayLength(table: Table): number {
   let length = 0;
   for (const key of table.keys()) {
@@ -58,7 +58,7 @@ function arrayLength(table: Table): number {
 }
 
 function parse(text: string): unknown {
-  // Strings are bytes: what an escape stands for must become its UTF-8.
+  // Lua strings are bytes, so `\u` escapes must decode to UTF-8.
   const asBytes = (escapes: string): string =>
     JSON.stringify(textOf(utf8(JSON.parse(`"${escapes}"`)))).slice(1, -1);
   try {

@@ -1,4 +1,4 @@
-/** Between replies and Lua's values, by the rules that Redis has for RESP2. */
+/** Converts between replies and Lua values, by Redis' rules for RESP2. */
 
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
@@ -6,7 +6,7 @@ import { decodeScriptError } from '../kv/result_codec.ts';
 import { itemsInResp2, type Reply } from '../protocol/reply.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
 
-/** Nodes forward answers in MessagePack, which nests 100 deep, two for each list. */
+/** Nodes forward results in MessagePack, which allows 100 levels of nesting. Each list takes two. */
 const ANSWER_DEPTH_MAX = 30;
 
 export function tagged(tag: 'ok' | 'err', text: string): Table {
@@ -46,7 +46,7 @@ export function resultOfValue(value: Value, depth = 0): Result {
   if (typeof status === 'string') return { type: 'word', word: fromUtf8(bytesOf(status)) };
   if (depth >= ANSWER_DEPTH_MAX)
     throw new LuaError(`the answer is nested more than ${ANSWER_DEPTH_MAX} deep`);
-  // `script_cursors.ts` relies on it: a map in a script's result holds its cursors.
+  // `script_cursors.ts` relies on this check: it uses a map result to carry cursors.
   if (['double', 'map', 'set', 'big_number', 'verbatim_string'].some((tag) => value.has(tag)))
     throw new LuaError('scripts answer in the types of RESP2 only');
   const items: Result[] = [];

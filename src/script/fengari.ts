@@ -51,16 +51,16 @@ export type Api = {
 
 export interface Fengari {
   readonly lua: Api;
-  /** With the libraries `base`, `string`, `table` and `math`. */
+  /** Creates a state with the libraries `base`, `string`, `table` and `math`. */
   newState(): State;
   /** Pushes the function, or an error and returns false. Refuses bytecode. */
   compile(state: State, source: Uint8Array, name: string): boolean;
 }
 
-/** Bytes that a loop gets through in the time of a step. */
+/** A loop over this many bytes costs one step. */
 const STEP_BYTES = 32;
 const STACK_SLOTS_MAX = 20_000;
-/** Tables and closures take memory. */
+/** Creating a table or a closure costs extra steps, which bounds their memory. */
 const OBJECT_STEPS = 16;
 
 type Load = (name: string) => ReturnType<NodeJS.Require>;
@@ -93,7 +93,7 @@ function before<Args extends unknown[]>(
   charge: (...args: Args) => void,
 ): void {
   const original = module[name];
-  // No arrow: fengari calls some of them with `new`.
+  // Not an arrow function, because fengari calls some of these with `new`.
   module[name] = function charged(...args) {
     charge(...args);
     return original(...args);
@@ -101,7 +101,7 @@ function before<Args extends unknown[]>(
 }
 
 function adjustStrings(load: Load, budget: Budget): void {
-  // First: it and `luaconf` import each other.
+  // Load `defs` first, because it and `luaconf` import each other.
   const definitions = load('defs');
   Object.assign(load('luaconf'), {
     LUA_COMPAT_FLOATSTRING: true,
@@ -117,7 +117,7 @@ function adjustStrings(load: Load, budget: Budget): void {
   const strings = load('lstring');
   for (const name of ['luaS_new', 'luaS_bless'])
     before(strings, name, (_state: State, bytes: Uint8Array) => budget.allocate(bytes.length));
-  // fengari's own text for a string, by which it keys tables and orders, is the same for "\x01\x23" and "\x12\x03".
+  // fengari's own string hash, used for table keys and ordering, is the same for "\x01\x23" and "\x12\x03".
   strings.luaS_hash = (bytes: Uint8Array) => `|${textOf(bytes)}`;
   strings.luaS_hashlongstr = (string: LuaString) => {
     budget.spend(string.realstring.length / STEP_BYTES);
@@ -132,7 +132,7 @@ function adjustNumbers(load: Load, budget: Budget): void {
   objects.luaO_str2num = (bytes: Uint8Array, slot: Slot) => {
     budget.spend(bytes.length);
     const read = parse(bytes, slot);
-    // Read again: a hexadecimal one has wrapped around.
+    // Parse the text again, because a hexadecimal integer may have wrapped around.
     if (read > 0 && slot.ttisinteger()) slot.setfltvalue(Number(textOf(bytes)) || Number(slot.value));
     return read;
   };
@@ -195,7 +195,7 @@ function instructionHook(load: Load, budget: Budget): (state: State) => void {
       for (const slot of stack.slice(ci.l_base + B, ci.l_base + C + 1))
         if (slot.ttisstring()) budget.allocate(slot.svalue().length);
     } else if (opcode >= OP_ADD && opcode <= OP_MOD && B < 256) {
-      // `#` still makes integers. From 256 on an operand is a constant.
+      // The `#` operator still yields integers. Operands from 256 up are constants.
       const slot = stack[ci.l_base + B];
       if (slot.ttisinteger()) slot.setfltvalue(Number(slot.value));
     }
@@ -209,7 +209,7 @@ function assemble(load: Load, budget: Budget): Fengari {
     charge(state);
     if (budget.isPauseDue && lua.lua_isyieldable(state)) lua.lua_yield(state, 0);
   };
-  /** Patterns backtrack: the subject is replaced by one that charges for each look at it. */
+  /** Patterns can backtrack, so the subject is wrapped in a proxy that charges for each access. */
   const meterSubject = (state: State): void => {
     const [subject, pattern]: Uint8Array[] = [1, 2].map((at) => auxiliary.luaL_checkstring(state, at));
     const steps = 1 + pattern.length / STEP_BYTES;

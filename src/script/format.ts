@@ -1,4 +1,7 @@
-/** `string.format` as C prints. fengari's own differs in `%g`, `%e` and in `%x` beyond 32 bits, which would change what scripts store. */
+/**
+ * `string.format` with C's output. fengari's own differs in `%g`, `%e` and in `%x` beyond 32 bits, which would change what
+ * scripts store.
+ */
 import { formatGeneral, LuaError, numberIn, stringIn, type Value, withLongExponent } from './values.ts';
 
 const ITEM = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.?)/gs;

@@ -1,7 +1,7 @@
 /**
- * Runs the script of an evaluation. It first runs in place, in slices, since a thread triples the cost of `redis.call`. But Lua cannot
- * pause within a library function: a pattern, `cjson`, a callback of `table.sort`, a long scan. A script that stays there beyond its
- * share is given up, and its evaluation begins again with `lua_runner.ts`.
+ * Runs a script. It starts on the main thread ("in place"), in slices, because a worker thread triples the cost of
+ * `redis.call`. Lua cannot pause inside a library function, such as a pattern match, `cjson`, a `table.sort` callback or a
+ * long scan. A script that exceeds its share there is aborted, and restarts through `lua_runner.ts`.
  */
 import { maybe } from '../base/rare.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation.ts';
@@ -21,12 +21,14 @@ export interface InterpreterOptions extends ScriptSetting {
 
 /** Compiling this much takes a few milliseconds. */
 export const IN_PLACE_SOURCE_BYTES = 8 * 1024;
-/** It pauses after some 25 calls of `redis.call`. */
+/** A script pauses after about 25 calls of `redis.call`. */
 const IN_PLACE: Share = { pauseSteps: 2000, steps: 30_000, bytes: 8 * 1024 * 1024 };
-/** A command of more than a few parts is also timed: steps do not show the size of the values that a scan passes. */
+/**
+ * A command with more slices than this is also timed, because steps do not reflect the size of the values that a scan reads.
+ */
 const UNTIMED_PARTS = 3;
 const COMMAND_MS = 25;
-/** Copying a word of KEYS or ARGV counts as this many bytes more. */
+/** The overhead, in bytes, charged for copying each element of KEYS or ARGV. */
 const WORD_BYTES = 512;
 const READ_ONLY = /^#!lua\b.*no-writes/;
 

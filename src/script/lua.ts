@@ -1,8 +1,8 @@
 /**
- * Lua, with the libraries that Redis gives to scripts. It knows commands only as words and replies.
+ * Lua with the libraries that Redis gives to scripts. Commands are only words and replies here.
  *
- * One sandbox serves each thread; it is loaded when the first script comes. It holds one script at a time: a script that pauses is
- * given up if another one, or a source to compile, comes meanwhile.
+ * Each thread has one sandbox, loaded for its first script. It holds one script at a time: a paused script is aborted if
+ * another one runs or compiles meanwhile.
  */
 
 import { createHash } from 'node:crypto';
@@ -26,17 +26,17 @@ import { Sandbox } from './sandbox.ts';
 import { bytesOf, type Library, LuaError, listOf, numberIn, stringIn, textOf, type Value } from './values.ts';
 
 export interface LuaJob {
-  /** `compile` only tells whether the source is valid. */
+  /** `compile` only checks that the source is valid. */
   readonly action: 'run' | 'compile';
   readonly source: Uint8Array;
   readonly keys: readonly Uint8Array[];
   readonly args: readonly Uint8Array[];
-  /** For `math.random`. */
+  /** Seeds `math.random`. */
   readonly seed: number;
 }
 
 export interface LuaEnding extends ScriptEnding {
-  /** Of running, not of compiling: they do not depend on what was compiled before. */
+  /** Execution steps only. Compilation is excluded, so the count does not depend on the cache. */
   readonly steps: number;
 }
 
@@ -46,7 +46,7 @@ interface Running {
   readonly call: Call;
   /** `math.randomseed` replaces it. */
   random: () => number;
-  /** What `call` has thrown, such as damage: not the script's doing. */
+  /** An error thrown by `call`, such as corruption. It is not the script's fault. */
   callError: unknown;
 }
 
@@ -61,7 +61,7 @@ const INEXACT_CURSOR = 'ERR the cursor is too large for a number of Lua: pass it
 const budget = new Budget();
 let fengari: Fengari | null = null;
 let sandbox: Sandbox | null = null;
-/** The script that has the sandbox. */
+/** The script that owns the sandbox. */
 let running: Running | null = null;
 
 /** The name of a script for EVALSHA. */
@@ -69,7 +69,7 @@ export function digestOf(source: Uint8Array): string {
   return createHash('sha1').update(source).digest('hex');
 }
 
-/** Loads the interpreter in two turns, which take some tens of milliseconds each. It yields the same if that was done before. */
+/** Loads the interpreter in two turns of some tens of milliseconds each. It yields twice even if already loaded. */
 export function* loadLua(): Work<void> {
   fengari ??= loadFengari(budget);
   yield 'wait';
@@ -77,14 +77,15 @@ export function* loadLua(): Work<void> {
   yield 'wait';
 }
 
-/** Runs a script to its end. @throws what `call` has thrown. */
+/** Runs a script to its end. Errors thrown by `call` propagate. */
 export function runLua(job: LuaJob, call: Call): LuaEnding {
   return finish(runJob(job, call, null));
 }
 
 /**
- * Runs a script that pauses each time it has used its share. `call` reports what a command costs to `onCost`.
- * @throws TooLongInPlace when the script cannot pause in time, and what `call` has thrown.
+ * Runs a script that pauses whenever it has used its share. `call` reports each command's cost to `onCost`; its errors
+ * propagate.
+ * @throws TooLongInPlace if the script cannot pause in time.
  */
 export function* runLuaInSlices(
   job: LuaJob,
@@ -139,7 +140,7 @@ function* whileRunning(script: Running, work: Work<Value>): Work<Value> {
   throw new TooLongInPlace();
 }
 
-/** The sandbox, with a full budget. */
+/** Returns the sandbox and resets the budget. */
 function enter(): Sandbox {
   budget.renew();
   fengari ??= loadFengari(budget);
@@ -154,7 +155,9 @@ function enter(): Sandbox {
   return sandbox;
 }
 
-/** A defect of the interpreter fails the script, not the node: a client would take it from one leader to the next. */
+/**
+ * An interpreter bug fails only the script. If it crashed the node, a retrying client would crash one leader after another.
+ */
 function failureOf(error: unknown): Result {
   if (error instanceof LuaError) {
     const { value } = error;
@@ -166,7 +169,7 @@ function failureOf(error: unknown): Result {
       ),
     );
   }
-  // The interpreter was interrupted at an arbitrary point.
+  // The interpreter was interrupted at an arbitrary point, so discard it.
   sandbox = null;
   if (error instanceof OverBudget) return errorResult('invalid', error.message);
   return errorResult('internal', `the interpreter has failed: ${toError(error).message}`);
@@ -184,7 +187,7 @@ function protectedCall(...words: Value[]): Value {
     budget.spend(ARGUMENT_STEPS + Math.min(String(word).length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
   if (words.length === 0 || words.some((word) => typeof word !== 'string' && typeof word !== 'number'))
     return tagged('err', 'ERR Lua redis lib command arguments must be strings or integers');
-  // Such a number has lost digits, and would name another key.
+  // A cursor this large has lost digits, and would point to the wrong key.
   if (typeof words[1] === 'number' && words[1] > Number.MAX_SAFE_INTEGER && /^scan$/i.test(String(words[0])))
     return tagged('err', INEXACT_CURSOR);
   const script = current();
@@ -204,7 +207,7 @@ const REDIS: Library = {
     if (value instanceof Map && value.has('err')) throw new LuaError(value);
     return value;
   },
-  // A single word would pass for a code.
+  // A single word would be mistaken for an error code, so it gets `ERR`.
   error_reply: (text) =>
     tagged(
       'err',
@@ -221,7 +224,7 @@ const REDIS: Library = {
     if (version !== 2) throw new LuaError('scripts see the types of RESP2 only');
     return null;
   },
-  // Effects are what is replicated anyway, and clients do not write to the node's log.
+  // No-ops: effects are always replicated, and clients may not write to the node's log.
   replicate_commands: () => true,
   log: () => null,
   LOG_DEBUG: 0,

@@ -1,10 +1,13 @@
-/** The seam through which scripts run that would hold the event loop for too long. The real one is `threads/thread_lua_runner.ts`. */
+/**
+ * The interface for running scripts that would block the event loop too long. Production uses
+ * `threads/thread_lua_runner.ts`.
+ */
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type LuaEnding, type LuaJob, runLua } from './lua.ts';
 
 export interface LuaRunner {
-  /** @param call Answers `redis.call`. What it throws ends the script and is passed on. */
+  /** @param call Executes `redis.call`. An error from it ends the script and propagates. */
   run(job: LuaJob, call: (words: readonly Uint8Array[]) => Work<Reply>): Work<LuaEnding>;
 }
 

@@ -2,7 +2,9 @@
  * One Lua state, in which scripts run one after another. They see a fixed list of globals, all read-only, so no script leaves anything
  * for the next, and none reaches files, the process or other code.
  */
+
 import { assert } from '../base/assert.ts';
+import { size } from '../base/sizes.ts';
 import { TooLongInPlace } from '../kv/evaluation.ts';
 import type { Work } from '../kv/work.ts';
 import type { Budget } from './budget.ts';
@@ -19,7 +21,7 @@ import {
   type Value,
 } from './values.ts';
 
-/** Returns the environment of scripts, and the table in which KEYS and ARGV are set. */
+/** This Lua code returns the scripts' environment, the table that holds KEYS and ARGV, and the table of compiled scripts. */
 const PRELUDE = `
 local function refuse() error('Attempt to modify a readonly table', 2) end
 local function readonly(t) return setmetatable({}, {__index = t, __newindex = refuse, __metatable = false}) end
@@ -48,20 +50,20 @@ setmetatable(globals, {__index = function(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
 end})
 return globals._G, globals, {}`;
-/** What the prelude has returned stays at the bottom of the stack. */
+/** Stack positions of the prelude's results, which stay at the bottom of the stack. */
 const [ENVIRONMENT, GLOBALS, COMPILED] = [1, 2, 3];
-/** Compiled scripts are all dropped when their sources have more bytes. */
-const COMPILED_BYTES_MAX = 1024 * 1024;
+/** The cache of compiled scripts is cleared when their sources exceed this size. */
+const COMPILED_BYTES_MAX = size('compiled-script-bytes', 1024 * 1024, 300);
 const SCRIPT_OVERHEAD_BYTES = 100;
 
 export class Sandbox {
   readonly #fengari: Fengari;
   readonly #lua: Api;
   readonly #main: State;
-  /** Whose stack values go to and come from: the main state, or the coroutine of a script. */
+  /** The state whose stack is in use: the main state, or a script's coroutine. */
   #state: State;
   readonly #budget: Budget;
-  /** Places in the table `COMPILED`, by source. */
+  /** Maps a source to its index in the table `COMPILED`. */
   readonly #compiled = new Map<string, number>();
   #compiledBytes = 0;
 
@@ -97,7 +99,7 @@ export class Sandbox {
     this.#state = state;
     const known = this.#compiled.get(source);
     if (known !== undefined) return known;
-    if (this.#compiledBytes > COMPILED_BYTES_MAX) {
+    if (this.#compiledBytes > COMPILED_BYTES_MAX.value) {
       this.#compiled.clear();
       this.#compiledBytes = 0;
       lua.lua_newtable(state);
@@ -115,8 +117,8 @@ export class Sandbox {
   }
 
   /**
-   * @throws LuaError when the script fails, and what the budget throws. Neither leaves anything for the next script, which can
-   * reach nothing that this one has changed.
+   * A failed script leaves no state that the next script could see.
+   * @throws LuaError if the script fails. Budget errors propagate.
    */
   run(script: number, keys: Table, args: Table): Value {
     const [lua, state] = [this.#lua, this.#main];
@@ -124,7 +126,7 @@ export class Sandbox {
       this.#prepare(state, script, keys, args);
       const status = lua.lua_pcall(state, 0, 1, 0);
       this.#budget.spend(0);
-      // A negative status: fengari has thrown an exception of JavaScript.
+      // A negative status means that fengari threw a JavaScript exception.
       if (status < 0) throw new LuaError('a library function was given an argument beyond its range');
       return this.#outcome(state, status);
     } finally {
@@ -132,7 +134,7 @@ export class Sandbox {
     }
   }
 
-  /** As `run`, in a coroutine that pauses when the budget says so. Once the sandbox is used otherwise, it must not be resumed. */
+  /** Like `run`, but in a coroutine that pauses when the budget asks. Do not resume it after another use of the sandbox. */
   *runInSlices(script: number, keys: Table, args: Table): Work<Value> {
     const [lua, main] = [this.#lua, this.#main];
     const coroutine = lua.lua_newthread(main);
@@ -160,12 +162,14 @@ export class Sandbox {
       lua.lua_setfield(state, GLOBALS, name);
     }
     lua.lua_rawgeti(state, COMPILED, script);
-    // Each time: a script can assign to `_ENV`.
+    // Reset the environment on every run, because a script can assign to `_ENV`.
     lua.lua_pushvalue(state, ENVIRONMENT);
     lua.lua_setupvalue(state, -2, 1);
   }
 
-  /** In a coroutine `pcall` does not catch an exception of JavaScript. A script that meets one is left to `run`, where it does. */
+  /**
+   * In a coroutine, `pcall` cannot catch a JavaScript exception. A script that hits one is rerun with `run`, where it can.
+   */
   #resume(coroutine: State): number {
     let status: number | null = null;
     try {

@@ -1,4 +1,4 @@
-/** The scripts that one node has been sent, by digest. As with Redis, a client that hears NOSCRIPT sends the source again. */
+/** One node's LRU cache of script sources, by digest. As in Redis, a client that gets NOSCRIPT sends the source again. */
 import { printable } from '../protocol/arguments.ts';
 import { digestOf } from './lua.ts';
 
@@ -6,7 +6,7 @@ export const SCRIPT_CACHE_BYTES = 32 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;
 
 export class ScriptCache {
-  /** The one used longest ago is first. */
+  /** Least recently used first. */
   readonly #sources = new Map<string, Uint8Array>();
   #bytes = 0;
 

@@ -1,4 +1,7 @@
-/** `redis.call` of one running script: its words go through the command table and the user's rights, as those of a connection do. */
+/**
+ * Executes `redis.call` for one script. Calls pass through the command table and the ACL check, like a connection's
+ * commands.
+ */
 
 import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
@@ -35,7 +38,7 @@ export class ScriptCalls {
   constructor(script: Script, store: ScriptStore, setting: ScriptSetting, seed: number) {
     const { bucket, mode, rules } = script;
     this.cursors = new ScriptCursors(script, setting.cursors);
-    // Not the sequence of `math.random`.
+    // A different seed keeps this independent of `math.random`.
     this.#random = fractions(~seed);
     this.#setting = setting;
     this.#store = store;

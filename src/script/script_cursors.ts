@@ -1,39 +1,39 @@
 /**
- * Scan cursors in scripts. A script keeps numbers in doubles and prints them with 14 digits, so its cursors are short: the leader
- * remembers the key under a number, as any node does for a client of RESP.
+ * Scan cursors in scripts. Lua prints numbers with 14 digits, so scripts get short cursors: the leader remembers the key
+ * under a number, as any node does for a RESP client.
  *
- * The client may be connected to another node. So the keys travel: a request carries those of the cursors that its words name, and the
- * result those of the last cursors that the script got. Both nodes then know the numbers.
+ * The client may be connected to another node. So a request carries the keys of the cursors that it mentions, and a result
+ * carries the keys of the script's latest cursors. Both nodes can then resolve them.
  *
- * A node of an earlier version names no user in the request. Its scripts get the long cursors that it can read.
+ * Requests from older nodes name no user. Their scripts get long cursors, which those nodes understand.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Request, Script } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 
-/** The cursors of a node. */
+/** A node's table of short cursors. */
 export interface CursorMemory {
   readonly isEmpty: boolean;
-  /** Gives the key a number of 14 digits. */
+  /** Assigns the key a 14-digit cursor. */
   rememberForScript(key: Uint8Array, user: string): bigint;
-  /** Takes over a cursor that another node gave out. */
+  /** Records a cursor that another node issued. */
   learn(cursor: bigint, key: Uint8Array, user: string): void;
   find(cursor: bigint, user: string): Uint8Array | null;
 }
 
 type Carried = NonNullable<Script['cursors']>[number];
 
-/** Of one request or result. */
+/** Limits on the cursors that one request or result carries. */
 const CARRIED_MAX = 100;
 const CARRIED_BYTES_MAX = 256 * 1024;
-/** Cursors are looked for in words up to this length, and in so many bytes in all. */
+/** The search for cursors skips longer words, and stops after `SEARCHED_BYTES_MAX`. */
 const WORD_BYTES_MAX = 4096;
 const SEARCHED_BYTES_MAX = 256 * 1024;
-/** Of remembered cursors: those of scripts, and those of RESP. */
+/** Script cursors have 14 digits, and RESP cursors up to 16. */
 const [DIGITS_MIN, DIGITS_MAX] = [14, 16];
 const [ZERO, NINE] = [0x30, 0x39];
 
-/** At the client's node: the script as it is sent to the leader. */
+/** On the client's node: adds the user and any mentioned cursors to a script before it goes to the leader. */
 export function withCursors(script: Script, user: string, memory: CursorMemory): Script {
   if (memory.isEmpty) return { ...script, user };
   const carried = new CarriedCursors();
@@ -50,13 +50,13 @@ export function withCursors(script: Script, user: string, memory: CursorMemory):
   return { ...script, user, cursors: carried.all };
 }
 
-/** At the client's node: learns the cursors that came with the results of scripts, and returns the result without them. */
+/** On the client's node: records the cursors attached to script results, and returns the result without them. */
 export function takeCursors(request: Request, result: Result, memory: CursorMemory): Result {
   if (request.type === 'program' && result.type === 'transaction') {
     const results = result.results.map((item, at) => takeCursors(request.steps[at], item, memory));
     return { ...result, results };
   }
-  // No script can answer with a map itself.
+  // A script cannot return a map, so a map always carries cursors.
   if (request.type !== 'script' || request.user === undefined || result.type !== 'map') return result;
   const { items } = result;
   for (let at = 2; at < items.length; at += 2) {
@@ -80,7 +80,7 @@ export class ScriptCursors {
     for (const { cursor, key } of cursors) memory().learn(BigInt(cursor), key, user);
   }
 
-  /** Null: the script gets long cursors. */
+  /** Null if the script must use long cursors. */
   get remember(): ((key: Uint8Array) => bigint) | null {
     const user = this.#user;
     if (user === undefined) return null;
@@ -95,7 +95,7 @@ export class ScriptCursors {
     return this.#user === undefined ? null : this.#memory().find(cursor, this.#user);
   }
 
-  /** A map: the script's result under `ok`, then the key of each cursor. */
+  /** Wraps the result in a map: the result under `ok`, then each cursor with its key. */
   attachTo(result: Result): Result {
     const { all } = this.#given;
     if (all.length === 0 || result.type === 'error' || result.type === 'script-error') return result;
@@ -107,7 +107,7 @@ export class ScriptCursors {
   }
 }
 
-/** Keeps the last few. */
+/** Keeps the most recent cursors, within the limits. */
 class CarriedCursors {
   readonly all: Carried[] = [];
   #bytes = 0;
@@ -120,7 +120,7 @@ class CarriedCursors {
   }
 }
 
-/** The runs of digits that are as long as a remembered cursor. */
+/** Finds the numbers that have as many digits as a short cursor. */
 function numbersIn(word: Uint8Array): bigint[] {
   const numbers: bigint[] = [];
   let start = 0;

@@ -1,14 +1,14 @@
-/** Lua's values as the libraries here see them. A string has one character for each byte. */
+/** Lua values as JavaScript values. A string has one character per byte. */
 
 export const JSON_NULL = Symbol('cjson.null');
-/** A function, or whatever else cannot leave the interpreter. */
+/** Stands for a value that cannot leave the interpreter, such as a function. */
 export const OPAQUE = Symbol('opaque');
 
 export type Value = null | boolean | number | string | Table | typeof JSON_NULL | typeof OPAQUE;
 export type Table = Map<Value, Value>;
 export type Library = Readonly<Record<string, Value | ((...args: Value[]) => Value)>>;
 
-/** Tables within tables; one that holds itself ends here too. */
+/** Maximum nesting of tables. It also stops cyclic tables. */
 export const DEPTH_MAX = 200;
 
 /** Thrown by a library function: an error that the script may catch. */
@@ -38,7 +38,7 @@ export function formatNumber(number: number): string {
   return Number.isInteger(number) && Math.abs(number) < 1e14 ? String(number) : formatGeneral(number, 14);
 }
 
-/** C's `%g` with so many digits. */
+/** C's `%g` with the given number of digits. */
 export function formatGeneral(number: number, digits: number): string {
   if (!Number.isFinite(number)) return String(number).toLowerCase().replace('inity', '');
   const scientific = number.toExponential(digits - 1);

@@ -1,4 +1,4 @@
-// Runs a thread from the sources: Node 20 does not hand a loader down to worker threads.
+// Runs a thread from the TypeScript sources. Node 20 does not pass loaders on to worker threads.
 import { register } from 'tsx/esm/api';
 
 register();

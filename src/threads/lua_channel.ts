@@ -1,6 +1,6 @@
 /**
- * One end of the channel between the main thread and the Lua thread. Both ends receive without the event loop: the thread because
- * `redis.call` must return its answer, the main thread because a turn of its loop for each call would take far longer than the call.
+ * One end of the channel between the main thread and the Lua thread. Both ends receive synchronously. The Lua thread must,
+ * because `redis.call` returns its reply. The main thread does so because an event loop turn costs far more than a call.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import type { Result } from '../kv/result.ts';
@@ -12,7 +12,7 @@ export interface Word {
   readonly value: Uint8Array;
 }
 
-/** Its items are the source, the keys and the arguments. Each call is then answered by a `Reply`. */
+/** Starts a script. The items are its source, keys and arguments. */
 export interface JobMessage extends Pick<LuaJob, 'action' | 'seed'> {
   readonly type: 'job';
   readonly keyCount: number;
@@ -25,7 +25,7 @@ export type ThreadMessage =
 
 export interface ChannelEnd {
   readonly port: MessagePort;
-  /** In shared memory: how many pieces have been sent to this end, and to the other. */
+  /** Shared counters of the pieces sent to this end and to the other end. */
   readonly sentHere: Int32Array;
   readonly sentThere: Int32Array;
 }
@@ -40,10 +40,10 @@ export function send({ port, sentThere }: ChannelEnd, { nodes, buffers }: Piece)
   Atomics.notify(sentThere, 0);
 }
 
-/** Blocks for up to `timeoutMs`. Null: nothing has come. */
+/** Blocks for up to `timeoutMs`. Returns null if nothing arrived. */
 export function receive({ port, sentHere }: ChannelEnd, timeoutMs: number): Piece['nodes'] | null {
   for (;;) {
-    // Read before the port, so that a piece which comes in between ends the wait.
+    // Read the counter before the port, so that a piece arriving in between ends the wait.
     const sent = Atomics.load(sentHere, 0);
     const received = receiveMessageOnPort(port);
     if (received !== undefined) return received.message;

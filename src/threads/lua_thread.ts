@@ -15,22 +15,22 @@ import { PieceJoiner, piecesOf, type Tree } from './pieces.ts';
 assert(parentPort !== null, 'this file runs as a thread');
 const parent = parentPort;
 
-// The first message brings the channel, and each further one announces a job. Between jobs the thread rests in its event loop,
+// The first message brings the channel, and each later one announces a job. Between jobs the thread idles in its event loop,
 // where garbage is collected.
 parent.once('message', (channel: ChannelEnd) => parent.on('message', () => runJob(channel)));
 
 function runJob(channel: ChannelEnd): void {
-  const { action, seed, keyCount, items } = hear<JobMessage>(channel);
+  const { action, seed, keyCount, items } = receiveMessage<JobMessage>(channel);
   const [source, ...words] = items.map(({ value }) => value);
   const job = { action, seed, source, keys: words.slice(0, keyCount), args: words.slice(keyCount) };
   const { end, steps, result } = runLua(job, (call) => {
-    tell(channel, { type: 'call', items: call.map(wordOf) });
-    return hear(channel);
+    sendMessage(channel, { type: 'call', items: call.map(wordOf) });
+    return receiveMessage(channel);
   });
-  tell(channel, { type: 'end', end, steps, items: [result] });
+  sendMessage(channel, { type: 'end', end, steps, items: [result] });
 }
 
-function hear<Message extends Tree>(channel: ChannelEnd): Message {
+function receiveMessage<Message extends Tree>(channel: ChannelEnd): Message {
   const joiner = new PieceJoiner();
   for (;;) {
     const tree = joiner.add(receive(channel, Number.POSITIVE_INFINITY) ?? []);
@@ -38,6 +38,6 @@ function hear<Message extends Tree>(channel: ChannelEnd): Message {
   }
 }
 
-function tell(channel: ChannelEnd, message: ThreadMessage): void {
+function sendMessage(channel: ChannelEnd, message: ThreadMessage): void {
   for (const piece of piecesOf(message)) send(channel, piece);
 }

@@ -1,30 +1,29 @@
-/** What a store's thread and the thread that writes its runs send each other. */
+/** The messages between a store's thread and the thread that writes its tables. */
 import { CorruptionError, DiskError, EnvelopeError } from '../base/errors.ts';
 import type { Reads } from '../io/node/read_file.ts';
 import type { BuildOrder } from '../lsm/run_builder.ts';
 
-/** What the writing thread is started with. */
+/** The writer thread's `workerData`. */
 export interface WriterSettings {
   readonly reads: Reads;
 }
 
-/** The thread is to end when it has nothing left to do. */
+/** Tells the thread to exit once it is idle. */
 export const END = 'end';
 
 export interface BuildMessage {
   readonly id: number;
   readonly order: BuildOrder;
-  /** A word of `Phase`, and how many steps were done: both threads change them atomically. */
+  /** Shared words that both threads access atomically: the `Phase`, and the number of steps done. */
   readonly phase: Int32Array;
 }
 
 /**
- * `Waiting` goes to `Begun` by the writer, or to `Cancelled` by the store, whoever is first. `Begun` goes to `Stopping` by the
- * store, or to `Ended` by the writer; `Stopping` to `Ended`. Nothing is written but in `Begun` and `Stopping`.
+ * The writer moves `Waiting` to `Begun`, unless the store first moves it to `Cancelled`. The store may move `Begun` to
+ * `Stopping`. The writer moves `Begun` or `Stopping` to `Ended`, and writes files only in those two phases.
  */
 export const Phase = { Waiting: 0, Begun: 1, Stopping: 2, Ended: 3, Cancelled: 4 } as const;
 
-/** Of a build's shared words: the first is its phase. */
 export const PHASE_WORDS = 2;
 export const STEPS_WORD = 1;
 
@@ -32,17 +31,12 @@ export type BuildReply =
   | { readonly id: number; readonly type: 'built'; readonly numbers: readonly number[] }
   | { readonly id: number; readonly type: 'failed'; readonly error: SentError };
 
-/** An error in a form that goes from thread to thread whole. */
-export type SentError =
-  | { readonly type: 'corruption'; readonly path: string; readonly offset: number; readonly message: string }
-  | {
-      readonly type: 'disk';
-      readonly operation: string;
-      readonly path: string;
-      readonly errno: string;
-      readonly message: string;
-    }
-  | { readonly type: 'other'; readonly code: string; readonly message: string };
+/** An error as plain data, so that its class and fields survive `postMessage`. */
+export type SentError = { readonly message: string } & (
+  | { readonly type: 'corruption'; readonly path: string; readonly offset: number }
+  | { readonly type: 'disk'; readonly operation: string; readonly path: string; readonly errno: string }
+  | { readonly type: 'other'; readonly code: string }
+);
 
 export function sentError(error: unknown): SentError {
   if (error instanceof CorruptionError) {
@@ -77,7 +71,7 @@ export function receivedError(sent: SentError): EnvelopeError {
   }
 }
 
-/** The constructors put it there again. */
+/** Removes the prefix that the error's constructor adds again. */
 function withoutHead(message: string, head: string): string {
   return message.startsWith(head) ? message.slice(head.length) : message;
 }

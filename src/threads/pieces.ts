@@ -1,6 +1,6 @@
 /**
- * Passes a tree, such as a reply or a result, to another thread in pieces. A list may have hundreds of thousands of items, and
- * `postMessage` would copy them in one go, each with the whole buffer that its bytes are a view of.
+ * Passes a tree, such as a reply or a result, to another thread in pieces. A list may have hundreds of thousands of items.
+ * `postMessage` would copy them all at once, each with its whole underlying buffer.
  */
 import { bytesOf, textOf } from '../script/values.ts';
 
@@ -16,7 +16,7 @@ type Flat = Omit<Tree, 'items'> & { readonly itemCount?: number; readonly latin1
 export interface Piece {
   /** In preorder. */
   readonly nodes: Flat[];
-  /** To be transferred. */
+  /** The transfer list for `postMessage`. */
   readonly buffers: ArrayBuffer[];
 }
 
@@ -59,13 +59,13 @@ function flatten(node: Tree, buffers: ArrayBuffer[]): Flat {
   return { type, value: copy };
 }
 
-/** Puts one tree together again. */
+/** Reassembles one tree from its pieces. */
 export class PieceJoiner {
   /** The lists that still lack items, the innermost last. */
   readonly #open: { readonly items: Tree[]; readonly itemCount: number }[] = [];
   #root: Tree | null = null;
 
-  /** Returns the tree with its last piece, and null before. */
+  /** Returns the tree once its last piece has arrived, and null before. */
   add(nodes: readonly Flat[]): Tree | null {
     const open = this.#open;
     for (const flat of nodes) {

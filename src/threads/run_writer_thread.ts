@@ -1,7 +1,7 @@
 /**
- * The thread that writes runs for a store. It takes orders as they come and works on all of them in turn, a step of each at a
- * time: a flush, for which writers may be waiting, does not stand behind a long compaction. As long as there is a flush, it
- * gets most of the steps: what compactions put off then is no more in the end, and they are not put off for ever.
+ * The thread that writes a store's tables. It interleaves all builds step by step, so a flush never waits behind a long
+ * compaction. Flushes get most of the steps, because writers may be waiting for them. Compactions slow down but never
+ * starve.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { AppendFile } from '../io/disk.ts';
@@ -25,15 +25,15 @@ const settings = workerData as WriterSettings;
 // Merges read each block once, in order.
 const disk = new NodeDisk({ reads: settings.reads, pageCacheBytes: 1024 * 1024, poolThreads: 1 });
 
-/** Of so many turns that a compaction gets beside a flush it uses one. */
+/** While a flush runs, a compaction takes one step in this many turns. */
 const TURNS_PER_STEP = 4;
-/** Under way. */
+/** The number of flushes in progress. */
 let flushes = 0;
 
 class Work {
   /**
-   * A flushed memtable is freed only when this thread has collected its view of it, and V8 does not count shared memory towards
-   * a collection. This counts in its place; its pages are never touched, so they take no memory.
+   * A flushed memtable is freed only after this thread collects its view of it, but shared memory does not trigger V8's
+   * collector. This buffer of the same size does. Its pages are never touched, so it uses no memory.
    */
   readonly ballast: ArrayBuffer | null;
   readonly #message: BuildMessage;
@@ -82,7 +82,7 @@ class Work {
     );
   }
 
-  /** Does nothing more once the store has said stop; what goes wrong is the store's to know. */
+  /** Runs the task unless the store has stopped the build. Errors are sent to the store. */
   #guarded(task: () => void): void {
     try {
       if (Atomics.load(this.#message.phase, 0) === Phase.Stopping) this.#end(null);

@@ -14,9 +14,9 @@ export function startThread(thread: keyof typeof JOBS, workerData: object): Work
 }
 
 /**
- * Node hands no loader down to threads, so sources are run through `from_sources.mjs`. Bundlers leave these files out, and those
- * that make CommonJS also drop `import.meta.url`.
- * @throws EnvelopeError `UNSUPPORTED` when the file is not there.
+ * Node passes no loader on to threads, so sources run through `from_sources.mjs`. Bundlers omit the thread files, and
+ * CommonJS bundlers also drop `import.meta.url`.
+ * @throws EnvelopeError `UNSUPPORTED` if the file is missing.
  */
 export function threadEntry(thread: keyof typeof JOBS): URL {
   const here: string | undefined = import.meta.url;

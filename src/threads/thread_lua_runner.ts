@@ -1,7 +1,7 @@
 /**
- * Runs long scripts on a thread, one at a time. The thread has only the interpreter. It sends each `redis.call` here and blocks until
- * the answer comes, so the interpreter never has to yield. The thread starts with the first long script, and does not keep the
- * process alive. A script that is given up takes the thread with it.
+ * Runs long scripts on a thread, one at a time. The thread has only the interpreter. It sends each `redis.call` here and
+ * blocks for the reply, so the interpreter never has to yield. The thread starts with the first long script and does not
+ * keep the process alive. Aborting a script terminates the thread.
  */
 import { MessageChannel, type Worker } from 'node:worker_threads';
 import { toError } from '../base/errors.ts';
@@ -25,18 +25,18 @@ type Call = Parameters<LuaRunner['run']>[1];
 interface Thread {
   readonly worker: Worker;
   readonly channel: ChannelEnd;
-  /** Why it has ended; null: it runs. */
+  /** Why the thread ended, or null while it runs. */
   failure: Error | null;
 }
 
 /** How long the main thread blocks for the next call before it turns to other work. */
 const BLOCK_MS = 2;
-/** What passing a node of a message costs, in the steps of `Work`. */
+/** The cost of passing one tree node to or from the thread, in `Work` steps. */
 const NODE_STEPS = 2;
 
 export class ThreadLuaRunner implements LuaRunner {
   #thread: Thread | null = null;
-  /** In order of arrival; the first one has the thread. */
+  /** In order of arrival. The first job is running. */
   readonly #jobs: LuaJob[] = [];
 
   *run(job: LuaJob, call: Call): Work<LuaEnding> {
@@ -49,7 +49,7 @@ export class ThreadLuaRunner implements LuaRunner {
     }
   }
 
-  /** Ends the thread. A script that runs fails, and the next one starts another thread. */
+  /** Ends the thread. A running script fails, and the next script starts a new thread. */
   close(): void {
     const thread = this.#thread;
     if (thread === null) return;
@@ -70,14 +70,14 @@ export class ThreadLuaRunner implements LuaRunner {
     let hasEnded = false;
     try {
       thread.worker.postMessage(null);
-      yield* tell(thread, messageOf(job));
+      yield* sendMessage(thread, messageOf(job));
       for (;;) {
-        const message = yield* hear(thread);
+        const message = yield* receiveMessage(thread);
         if (message instanceof Error) return failed(message);
         hasEnded = message.type === 'end';
         if (message.type === 'end')
           return { end: message.end, steps: message.steps, result: message.items[0] };
-        yield* tell(thread, yield* call(message.items.map(({ value }) => value)));
+        yield* sendMessage(thread, yield* call(message.items.map(({ value }) => value)));
       }
     } finally {
       if (!hasEnded) this.close();
@@ -104,14 +104,14 @@ function messageOf({ action, seed, source, keys, args }: LuaJob): JobMessage {
   return { type: 'job', action, seed, keyCount: keys.length, items: [source].concat(keys, args).map(wordOf) };
 }
 
-function* tell({ channel }: Thread, message: Tree): Work<void> {
+function* sendMessage({ channel }: Thread, message: Tree): Work<void> {
   for (const piece of piecesOf(message)) {
     send(channel, piece);
     yield piece.nodes.length * NODE_STEPS;
   }
 }
 
-function* hear(thread: Thread): Work<ThreadMessage | Error> {
+function* receiveMessage(thread: Thread): Work<ThreadMessage | Error> {
   const joiner = new PieceJoiner();
   while (thread.failure === null) {
     const nodes = receive(thread.channel, BLOCK_MS);

@@ -1,6 +1,6 @@
 /**
- * Has runs written by a thread of their own (see `run_writer_thread.ts`), which is started with the first order, or when one
- * is announced, and keeps the process from ending only while it works.
+ * Writes tables on a worker thread (see `run_writer_thread.ts`). The thread starts with `prepare` or the first build, and
+ * keeps the process alive only while it works.
  */
 
 import type { Worker } from 'node:worker_threads';
@@ -22,7 +22,7 @@ import { startThread, threadEntry } from './thread_entry.ts';
 
 type Done = (outcome: Outcome<readonly number[]>) => void;
 
-/** How long a stop waits for the thread before it says that something is wrong: a sync of a slow disk may take seconds. */
+/** How long a stop waits for the thread. A sync on a slow disk may take seconds. */
 const STOP_MS = 60_000;
 const THREAD = 'run_writer_thread';
 
@@ -33,8 +33,8 @@ export class ThreadRunBuilder implements RunBuilder {
   #orders = 0;
 
   /**
-   * @param reads How the tables to be merged are read.
-   * @throws EnvelopeError `UNSUPPORTED` when the file that the thread runs is not there.
+   * @param reads How a compaction reads its input tables.
+   * @throws EnvelopeError `UNSUPPORTED` if the thread's file is missing.
    */
   constructor(reads: Reads) {
     threadEntry(THREAD);
@@ -43,7 +43,7 @@ export class ThreadRunBuilder implements RunBuilder {
 
   prepare(): void {
     this.#worker ??= this.#start();
-    this.#rest();
+    this.#unrefIfIdle();
   }
 
   build(order: BuildOrder, done: Done): StartedBuild {
@@ -59,17 +59,14 @@ export class ThreadRunBuilder implements RunBuilder {
       },
       stop: () => {
         if (this.#waiting.delete(id)) stop(phase);
-        this.#rest();
+        this.#unrefIfIdle();
       },
     };
   }
 
-  /**
-   * Ends the thread, and says when it has: when it has given back what it had mapped, which would stay until the process
-   * ends if it were cut off. No build may be under way.
-   */
+  /** Waits for the thread to exit by itself, since terminating it would leak its mappings. No build may be in progress. */
   async close(): Promise<void> {
-    assert(this.#waiting.size === 0, 'a thread is ended when it has nothing to do', {
+    assert(this.#waiting.size === 0, 'the writer thread is closed only when idle', {
       builds: this.#waiting.size,
     });
     const worker = this.#worker;
@@ -87,28 +84,27 @@ export class ThreadRunBuilder implements RunBuilder {
     worker.on('message', (reply: BuildReply) => {
       const done = this.#waiting.get(reply.id);
       this.#waiting.delete(reply.id);
-      this.#rest();
+      this.#unrefIfIdle();
       if (reply.type === 'built') done?.({ ok: true, value: reply.numbers });
       else done?.({ ok: false, error: receivedError(reply.error) });
     });
-    worker.on('error', (error) => this.#onGone(worker, error.message));
-    worker.on('exit', (code) => this.#onGone(worker, `exit code ${code}`));
+    worker.on('error', (error) => this.#onExit(worker, error.message));
+    worker.on('exit', (code) => this.#onExit(worker, `exit code ${code}`));
     return worker;
   }
 
-  /** A thread that has nothing to do keeps no process from ending. */
-  #rest(): void {
+  #unrefIfIdle(): void {
     if (this.#waiting.size === 0) this.#worker?.unref();
   }
 
-  /** Files that it was writing are there in part, and nobody writes them any more. */
-  #onGone(worker: Worker, why: string): void {
+  /** Fails all pending builds. Their files stay half written. */
+  #onExit(worker: Worker, why: string): void {
     if (this.#worker !== worker) return;
     this.#worker = null;
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     const what = `the thread that writes tables has ended: ${why}`;
-    // To begin, a thread needs some: who has ordered a run orders it again later.
+    // A thread needs file descriptors to start. Report a lack of them as a disk error, so that the store retries.
     const lacking = /\bE[MN]FILE\b/.exec(why)?.[0];
     const error =
       lacking === undefined
@@ -118,11 +114,11 @@ export class ThreadRunBuilder implements RunBuilder {
   }
 }
 
-/** Returns when the other thread does nothing more for the build. */
+/** Blocks until the writer thread has stopped working on the build. */
 function stop(phase: Int32Array): void {
   if (Atomics.compareExchange(phase, 0, Phase.Waiting, Phase.Cancelled) === Phase.Waiting) return;
   Atomics.compareExchange(phase, 0, Phase.Begun, Phase.Stopping);
   const outcome =
     Atomics.load(phase, 0) === Phase.Ended ? 'not-equal' : Atomics.wait(phase, 0, Phase.Stopping, STOP_MS);
-  assert(outcome !== 'timed-out', 'a thread that writes tables ends a build when it is told to');
+  assert(outcome !== 'timed-out', 'the writer thread stops a build on request');
 }

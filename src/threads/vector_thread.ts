@@ -19,7 +19,7 @@ port.on('message', (message: TaskMessage) => {
   take(message);
   while (!queue.isIdle) {
     queue.step();
-    // A search must not wait for the end of a long piece of building.
+    // Check for new tasks after each step, so that a search does not wait for a long build.
     const next = receiveMessageOnPort(port);
     if (next !== undefined) take(next.message);
   }

@@ -17,7 +17,7 @@ import { startThread } from './thread_entry.ts';
 
 export interface TaskMessage {
   readonly id: number;
-  /** As this thread numbers them; `opening` comes with the first task in each. */
+  /** The arena's number on this thread. `opening` accompanies the first task for each arena. */
   readonly arena: number;
   readonly opening: Pick<Arena, 'spec' | 'memory'> | null;
   readonly task: Task;
@@ -50,7 +50,7 @@ export class VectorThreads implements VectorWorkers {
     for (const thread of this.#all) thread.release(arena);
   }
 
-  /** Tasks under way fail. */
+  /** Tasks in progress fail. */
   close(): void {
     for (const thread of this.#all) thread.end(new EnvelopeError('CLOSED', 'the store is closed'));
   }
@@ -64,7 +64,7 @@ class Thread {
   #releasedBytes = 0;
   #tasks = 0;
   readonly #running = new Map<number, Done>();
-  /** They wait for the replacement, which uses the same lanes. */
+  /** Tasks that wait for the replacement thread, which uses the same lanes. */
   readonly #held: [Arena, Task, Done][] = [];
 
   constructor(number: number) {
@@ -101,7 +101,7 @@ class Thread {
 
   release(arena: Arena): void {
     if (this.#arenas.has(arena)) this.#releasedBytes += arena.words.byteLength;
-    this.#rest();
+    this.#onMaybeIdle();
   }
 
   end(error: Error): void {
@@ -117,7 +117,7 @@ class Thread {
       const done = this.#running.get(id);
       this.#running.delete(id);
       done?.({ ok: true, value: numbers });
-      this.#rest();
+      this.#onMaybeIdle();
     });
     worker.on('error', (error) => {
       if (this.#worker === worker) this.end(error);
@@ -125,7 +125,7 @@ class Thread {
     return worker;
   }
 
-  #rest(): void {
+  #onMaybeIdle(): void {
     if (this.#running.size > 0) return;
     this.#worker?.unref();
     if (this.#releasedBytes < RELEASED_BYTES_MAX) return;

@@ -1,7 +1,7 @@
 /**
- * The memory of one index: a shared WebAssembly memory that only grows, addressed in 32-bit words. It begins with scratch space
- * for each lane (see `lane.ts`); the index owns the rest. Where WebAssembly SIMD or the address space for it is missing, the
- * arena is a plain buffer with the scalar kernel, and no other thread can use it.
+ * The memory of one index: a shared WebAssembly memory that only grows, addressed in 32-bit words. It starts with scratch
+ * space for each lane (see `lane.ts`), and the index owns the rest. Without WebAssembly SIMD or enough address space, the
+ * arena is a plain buffer with the scalar kernel, which other threads cannot use.
  */
 import { PAGE_BYTES, PAGES_MAX } from './assembler.ts';
 import { CODE, type Kernel, type Shape, scalarKernel } from './kernel.ts';
@@ -24,9 +24,9 @@ const { WebAssembly: wasm } = globalThis as unknown as {
 
 const PAGE_WORDS = PAGE_BYTES / 4;
 export const ARENA_WORDS_MAX = (PAGES_MAX - 1) * PAGE_WORDS;
-/** Points that a lane can list for one call of the kernel. */
+/** The most points that a lane can pass to one kernel call. */
 export const LIST_WORDS = 2 * LINKS_MAX + 16;
-/** Up to here floats take little more room than bytes, and 8 bits would be coarser than the gaps between neighbours. */
+/** Vectors this short are not quantized. It would save little, and 8 bits would be too coarse to tell neighbours apart. */
 const UNQUANTIZED_DIMENSIONS = 16;
 
 const modules = new Map<string, object>();
@@ -41,7 +41,7 @@ export function shapeOf({ dimensions, metric, quantization }: VectorSpec): Shape
     : { kind: 'int8', codeWords: wordsFor(8) };
 }
 
-/** Null: this process cannot have one. */
+/** Returns null if this process cannot allocate shared WebAssembly memory. */
 export function sharedMemoryFor(spec: VectorSpec): SharedMemory | null {
   try {
     moduleFor(shapeOf(spec));
@@ -66,7 +66,7 @@ export class Arena {
   readonly pointWords: number;
   /** The first word that the index owns. */
   readonly start: number;
-  /** `reserve` replaces the views: do not keep one across it, or across a pause. */
+  /** `reserve` replaces these views, so do not keep one across that call or a pause. */
   words: Int32Array = new Int32Array(0);
   floats: Float32Array = new Float32Array(0);
   int8: Int8Array = new Int8Array(0);
@@ -85,7 +85,7 @@ export class Arena {
     this.reserve(this.start);
   }
 
-  /** The scratch space of a lane: a list of points, their ranks `LIST_WORDS` further on, then one point. */
+  /** The address of a lane's scratch space: a list of points, their ranks `LIST_WORDS` later, then one point. */
   listOf(lane: number): number {
     return lane * (2 * LIST_WORDS + this.pointWords + 16);
   }
@@ -94,7 +94,10 @@ export class Arena {
     return this.listOf(lane) + 2 * LIST_WORDS;
   }
 
-  /** Makes the views reach to `end`; new words are 0. @throws RangeError when there is no memory for it. */
+  /**
+   * Grows the views to cover `end`. New words are 0.
+   * @throws RangeError when out of memory.
+   */
   reserve(end: number): void {
     if (end <= this.words.length) return;
     if (end > ARENA_WORDS_MAX) throw new RangeError('an index has 4 GiB at most');
@@ -109,7 +112,7 @@ export class Arena {
 }
 
 function grown(memory: SharedMemory, end: number, pages: number): SharedArrayBuffer {
-  // Growing by nothing shows this thread what another one has added.
+  // `grow(0)` lets this thread see the pages that another thread has added.
   const present = memory.grow(0);
   if (present * PAGE_WORDS < end) memory.grow(pages - present);
   return memory.buffer;

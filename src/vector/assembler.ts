@@ -57,18 +57,18 @@ export const returnIf = (condition: Code, value: Code): Code => [
 
 /** `for (local = from; local !== to; local += step) body` */
 export function repeat(local: number, from: Code, to: Code, step: number, body: readonly Code[]): Code {
-  const goesOn = i32.ne(get(local), to);
+  const continues = i32.ne(get(local), to);
   const loop = [
     0x03,
     NO_RESULT,
     ...body.flat(),
     ...set(local, i32.add(get(local), int(step))),
-    ...goesOn,
+    ...continues,
     0x0d,
     0,
     END,
   ];
-  return [...set(local, from), ...goesOn, 0x04, NO_RESULT, ...loop, END];
+  return [...set(local, from), ...continues, 0x04, NO_RESULT, ...loop, END];
 }
 
 export const i32 = {

@@ -1,20 +1,20 @@
-/** The nearest points met so far, in order of rank; among equals the first one met stays in front. */
+/** The nearest points found so far, sorted by rank. Among equal ranks the earlier point comes first. */
 
 const EXPANDED = 1 << 31;
 const RANK_MAX = 0x7fff_ffff;
-/** Up to so many places a loop makes room faster than `copyWithin`. */
+/** Up to this many entries, a loop shifts them faster than `copyWithin`. */
 const LOOP_PLACES_MAX = 96;
 
 export class Beam {
   size = 0;
-  /** Only a rank below this gets in. */
+  /** Only ranks below this may be added. */
   limit = RANK_MAX;
   #capacity = 0;
-  /** All points before this place are expanded. */
+  /** All points before this position are expanded. */
   #cursor = 0;
-  /** Rank and point by turns. */
+  /** Alternating ranks and points. */
   #words = new Int32Array(0);
-  /** The same memory, to move both at once. Points are below 2^30, so no pair reads as NaN. */
+  /** The same memory as pairs, to move a rank and its point at once. Points are below 2^30, so no pair reads as NaN. */
   #pairs = new Float64Array(0);
 
   reset(capacity: number): void {
@@ -36,7 +36,7 @@ export class Beam {
     return this.#words[2 * place + 1] & ~EXPANDED;
   }
 
-  /** `rank` is below `limit`. */
+  /** The caller must check that `rank` is below `limit`. */
   add(rank: number, point: number): void {
     const words = this.#words;
     const pairs = this.#pairs;
@@ -44,7 +44,7 @@ export class Beam {
     const last = this.size - 1;
     let place = 0;
     for (let span = last; span > 0; span >>= 1) {
-      // Without a branch: the processor would guess half of them wrong.
+      // Branchless binary search: a branch would be mispredicted half the time.
       place += -Number(words[2 * (place + (span >> 1))] <= rank) & (span - (span >> 1));
     }
     if (last - place > LOOP_PLACES_MAX) pairs.copyWithin(place + 1, place, last);
@@ -55,7 +55,7 @@ export class Beam {
     if (this.size === this.#capacity) this.limit = words[2 * last];
   }
 
-  /** The nearest point that this has not returned yet; 0: none. */
+  /** Returns the nearest point that is not yet expanded, or 0 if there is none. */
   expand(): number {
     const words = this.#words;
     for (let place = this.#cursor; place < this.size; place++) {

@@ -7,7 +7,9 @@
  * | 4 n   | the words                                                 |
  * | 4     | CRC-32 of all before                                      |
  */
+
 import { toError } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Clock } from '../io/clock.ts';
 import type { AppendFile, Disk } from '../io/disk.ts';
@@ -15,15 +17,15 @@ import type { Arena } from './arena.ts';
 import { bytesOf } from './floats.ts';
 import type { Steps } from './structure.ts';
 
-/** Raise it when the layout of an arena changes, or the way in which a structure is built. */
+/** Increase this when an arena's layout or the build algorithm changes. */
 const FORMAT = 2;
 const HEADER_BYTES = 48;
 const CRC_BYTES = 4;
-const CHUNK_WORDS = 64 * 1024;
-/** Synced in parts of so many chunks: one long sync would hold up those of the log. */
+const CHUNK_WORDS = size('vector-checkpoint-chunk-words', 64 * 1024, 1024);
+/** Sync after this many chunks, because one long sync would delay the log's syncs. */
 const CHUNKS_PER_SYNC = 2;
 
-/** The generation and the last change in it: each a sequence number, and the checksum of the history up to there. */
+/** Identifies a generation and its last built change. Each has a sequence number and a checksum of the history up to it. */
 export type Stamp = readonly [base: number, baseChain: number, built: number, chain: number];
 
 export interface CheckpointOrder {
@@ -31,12 +33,12 @@ export interface CheckpointOrder {
   readonly clock: Pick<Clock, 'later'>;
   readonly path: string;
   readonly arena: Arena;
-  /** The words before it must not change meanwhile. */
+  /** The words before this address must not change during the write. */
   readonly end: number;
   readonly stamp: Stamp;
 }
 
-/** Returns a function that gives it up; `done` is not called then. */
+/** Returns a function that cancels the write. `done` is not called after that. */
 export function writeCheckpoint(order: CheckpointOrder, done: (error: Error | null) => void): () => void {
   const { disk, clock, path } = order;
   const fresh = `${path}.new`;
@@ -85,15 +87,18 @@ function* chunksOf({ arena, end, stamp }: CheckpointOrder): Generator<Uint8Array
   const header = new Uint8Array(Float64Array.of(FORMAT, end - arena.start, ...stamp).buffer);
   let crc = crc32(header);
   yield header;
-  for (let at = arena.start; at < end; at += CHUNK_WORDS) {
-    const chunk = bytesOf(arena.words.subarray(at, Math.min(end, at + CHUNK_WORDS)));
+  for (let at = arena.start; at < end; at += CHUNK_WORDS.value) {
+    const chunk = bytesOf(arena.words.subarray(at, Math.min(end, at + CHUNK_WORDS.value)));
     crc = crc32(chunk, crc);
     yield chunk;
   }
   return bytesOf(Int32Array.of(crc));
 }
 
-/** Unless it is `read`, the arena is of no use afterwards. @throws DiskError */
+/**
+ * The arena is unusable unless the result is `read`.
+ * @throws DiskError
+ */
 export function* readCheckpoint(
   disk: Disk,
   path: string,
@@ -109,8 +114,8 @@ export function* readCheckpoint(
     if (!Number.isInteger(words) || file.size !== HEADER_BYTES + 4 * words + CRC_BYTES) return 'damaged';
     arena.reserve(arena.start + words);
     let crc = crc32(header);
-    for (let at = 0; at < words; at += CHUNK_WORDS) {
-      const chunk = file.view(HEADER_BYTES + 4 * at, 4 * Math.min(CHUNK_WORDS, words - at));
+    for (let at = 0; at < words; at += CHUNK_WORDS.value) {
+      const chunk = file.view(HEADER_BYTES + 4 * at, 4 * Math.min(CHUNK_WORDS.value, words - at));
       crc = crc32(chunk, crc);
       bytesOf(arena.words).set(chunk, 4 * (arena.start + at));
       yield;

@@ -16,7 +16,7 @@ export function compileFilter(text: string): Filter {
   return (attributes) => attributes !== undefined && run(steps, stack, attributes);
 }
 
-/** The paths of the fields that a filter reads, each once. @throws as `compileFilter` */
+/** The distinct paths of the fields that a filter reads. Throws like `compileFilter`. */
 export function selectorsOf(text: string): (readonly string[])[] {
   const paths = new FilterParser(text)
     .parse()

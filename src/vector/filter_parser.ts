@@ -8,7 +8,7 @@ import { BINARY_OPERATORS, type BinaryOperator, type Scalar, Tuple, type Value }
 
 /** In UTF-16 code units, like the positions in error messages. */
 export const FILTER_LENGTH_MAX = 1 << 20;
-/** Operators and pairs of parentheses together. Bounds the nesting, and the steps run for each element. */
+/** Limit on operators plus pairs of parentheses. It bounds the nesting and the work per element. */
 export const FILTER_OPERATORS_MAX = 1 << 14;
 
 export type Step =

@@ -6,12 +6,12 @@ import { COMPONENT_MAX, type Metric } from './spec.ts';
 
 export const FLOAT_BYTES = 4;
 
-/** A view. */
+/** Returns a view of the same memory. */
 export function bytesOf(words: Float32Array | Int32Array): Uint8Array {
   return new Uint8Array(words.buffer, words.byteOffset, words.byteLength);
 }
 
-/** A copy. */
+/** Returns a copy. */
 export function floatsOf(bytes: Uint8Array): Float32Array {
   return new Float32Array(new Uint8Array(bytes).buffer);
 }
@@ -19,7 +19,7 @@ export function floatsOf(bytes: Uint8Array): Float32Array {
 let lent = new Float32Array(0);
 let lentBytes = bytesOf(lent);
 
-/** As `floatsOf`, in memory that the next call overwrites. */
+/** Like `floatsOf`, but the next call overwrites the result. */
 export function lendFloats(bytes: Uint8Array): Float32Array {
   if (lentBytes.length !== bytes.length) {
     lent = new Float32Array(bytes.length / FLOAT_BYTES);
@@ -29,7 +29,7 @@ export function lendFloats(bytes: Uint8Array): Float32Array {
   return lent;
 }
 
-/** Null: all components are usable. */
+/** Returns an error message, or null if all components are in range. */
 export function componentProblem(vector: Float32Array): string | null {
   for (let at = 0; at < vector.length; at++) {
     if (!(Math.abs(vector[at]) <= COMPONENT_MAX))
@@ -67,7 +67,7 @@ export function distance(metric: Metric, a: Float32Array, b: Float32Array): numb
   return sum === 0 ? 1 : 1 - Math.max(-1, Math.min(1, sum / Math.sqrt(squaresA * squaresB)));
 }
 
-/** Brings an estimate into the range of `distance`. */
+/** Clamps an estimate to the range of `distance`. */
 export function clamped(metric: Metric, estimate: number): number {
   if (metric === 'ip') return estimate;
   return Math.max(0, metric === 'cosine' ? Math.min(2, estimate) : estimate);

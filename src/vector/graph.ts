@@ -1,8 +1,10 @@
 /**
- * An HNSW graph as an index structure. A change is first loaded: it gets its record, and searches compare it directly. Later it
- * is built into the graph with its batch. The borders of batches depend on the count of changes alone.
+ * An HNSW graph as an index structure. A change is first loaded: it gets a record, which searches compare directly. Later
+ * its batch is built into the graph. Batch boundaries depend only on the number of changes.
  */
+
 import { assert } from '../base/assert.ts';
+import { size } from '../base/sizes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Arena } from './arena.ts';
 import { bytesOf, scramble } from './floats.ts';
@@ -36,22 +38,22 @@ export type GraphTask = GraphSearch | GraphPick | GraphLinkBack | GraphSettle;
 
 const BATCH_MIN = 4;
 const BATCH_MAX = 64;
-/** A batch is this part of the graph, within those bounds. */
+/** A batch holds 1/64 of the changes built so far, within the bounds above. */
 const BATCH_SHIFT = 6;
-/** The centre is the median of so many first changes. */
+/** The centre for quantization is the median of this many initial changes. */
 const CENTRE_CHANGES = 15;
-/** In one step; attributes may be long. */
-const LOADED_BYTES_MAX = 256 * 1024;
-const ANCHOR_EVERY = 32;
+/** Bounds the bytes read in one load step, since attributes may be long. */
+const LOADED_BYTES_MAX = size('graph-load-bytes', 256 * 1024, 512);
+const ANCHOR_EVERY = size('graph-anchor-records', 32, 2);
 const COUNTED_AT_ONCE = 4096;
 
 export class Graph implements Structure<GraphTask> {
   readonly arena: Arena;
   readonly #history: History;
   loaded: number;
-  /** After the last record. */
+  /** The address after the last record. */
   #end: number;
-  /** Every `ANCHOR_EVERY`th record before `#countedEnd`, to find one by its sequence number. */
+  /** A sparse index for lookups by sequence number: every `ANCHOR_EVERY`th record before `#countedEnd`. */
   readonly #anchors: number[] = [];
   #countedEnd: number;
   #records = 0;
@@ -113,17 +115,17 @@ export class Graph implements Structure<GraphTask> {
       before,
       Math.ceil(STEP_WORK / (1000 + 6 * this.arena.spec.dimensions)),
       this.#append,
-      LOADED_BYTES_MAX,
+      LOADED_BYTES_MAX.value,
     );
     return this.loaded > before;
   }
 
   build(threads: number, limit: number): Build<GraphTask> | null {
-    const size = this.#batchSize;
-    if (this.#history.isSuperseded || this.#records - this.builtChanges < size) return null;
+    const batchSize = this.#batchSize;
+    if (this.#history.isSuperseded || this.#records - this.builtChanges < batchSize) return null;
     const batch = [this.builtEnd];
-    while (batch.length < size) batch.push(nextRecord(this.arena, batch[batch.length - 1]));
-    return sequenceOf(this.arena, batch[size - 1]) > limit ? null : this.#buildBatch(batch, threads);
+    while (batch.length < batchSize) batch.push(nextRecord(this.arena, batch[batch.length - 1]));
+    return sequenceOf(this.arena, batch[batchSize - 1]) > limit ? null : this.#buildBatch(batch, threads);
   }
 
   search(query: Float32Array, effort: number): GraphTask {
@@ -200,7 +202,7 @@ export class Graph implements Structure<GraphTask> {
     words[start + State.Changes] += batch.length;
   }
 
-  /** False: too few changes yet. Inner products change with the origin, so they keep it. */
+  /** Returns false while there are too few changes. Inner products depend on the origin, so their centre stays 0. */
   #findCentre(): boolean {
     const { spec, shape, floats, start } = this.arena;
     const vectors: Float32Array[] = [];
@@ -243,13 +245,13 @@ export class Graph implements Structure<GraphTask> {
 
   #count(): void {
     for (let left = COUNTED_AT_ONCE; left > 0 && this.#countedEnd < this.#end; left--) {
-      if (this.#records++ % ANCHOR_EVERY === 0) this.#anchors.push(this.#countedEnd);
+      if (this.#records++ % ANCHOR_EVERY.value === 0) this.#anchors.push(this.#countedEnd);
       if (!has(this.arena, this.#countedEnd, Flag.Removal)) this.#nodes++;
       this.#countedEnd = nextRecord(this.arena, this.#countedEnd);
     }
   }
 
-  /** 0: there is no such record. */
+  /** Returns the record's address, or 0 if there is none. */
   #find(sequence: number): number {
     const { arena } = this;
     let [low, high] = [0, this.#anchors.length];
@@ -264,7 +266,7 @@ export class Graph implements Structure<GraphTask> {
   }
 }
 
-/** One node in `links` reaches each next level. */
+/** Each level holds one in `links` of the nodes of the level below. */
 function drawLevel(name: Uint8Array, links: number): number {
   let level = 0;
   for (let draw = (scramble(crc32(name, 1)) + 1) * links; draw <= 2 ** 32; draw *= links) level++;

@@ -28,10 +28,10 @@ import type { Numbers, Steps } from './structure.ts';
 
 export interface GraphPick {
   readonly type: 'graph-pick';
-  /** The batch. */
+  /** The batch's address range. */
   readonly from: number;
   readonly end: number;
-  /** This task's share of it. */
+  /** The batch's nodes that this task handles. */
   readonly nodes: Numbers;
 }
 
@@ -66,7 +66,7 @@ export function* pick(arena: Arena, lane: Lane, { from, nodes }: GraphPick): Ste
       keepDiverse(arena, lane, node, level, links);
       for (const neighbour of neighboursOf(arena, node, level)) edges.push(node, neighbour, level);
     }
-    // `settle` puts it on the chain of this twin.
+    // If an existing node has the same code, `settle` chains this node to it.
     arena.words[node + OTHER] = twinOf(arena, lane, node);
     if (arena.words[node + OTHER] !== 0) edges.length = before;
   }
@@ -113,20 +113,20 @@ function keepDiverse(arena: Arena, lane: Lane, node: number, level: number, coun
     if (kernel.anyNearer(candidate, links, count, beam.rankAt(place)) === 0)
       words[links + count++] = candidate;
   }
-  // One central node would otherwise be the only link of all around it, and could link back to few of them.
+  // Fill up to half of M. Otherwise a central node would be its neighbours' only link, and could link back to few of them.
   for (let place = 0; place < beam.size && count < arena.spec.links >> 1; place++) {
     const candidate = beam.pointAt(place);
     let at = 0;
     while (at < count && words[links + at] !== candidate) at++;
     if (at === count && !has(arena, candidate, Flag.Unlinked)) words[links + count++] = candidate;
   }
-  // A removed neighbour still leads somewhere.
+  // A link to a removed node is better than none: that node keeps its own links.
   if (count === 0 && beam.size > 0) words[links + count++] = beam.pointAt(0);
   lane.work += (beam.size * count * distanceWork(arena)) >> 2;
   for (const max = linksMax(arena, level); count < max; count++) words[links + count] = 0;
 }
 
-/** The first node in the beam with the same code; 0: none. */
+/** Returns the first node in the beam with the same code, or 0. */
 function twinOf(arena: Arena, { beam }: Lane, node: number): number {
   const { words, pointWords } = arena;
   const own = arena.kernel.rank(node, node);
@@ -157,8 +157,8 @@ function link(arena: Arena, lane: Lane, node: number, to: number, level: number)
 }
 
 /**
- * Each neighbour drops the node and links up with the nearest other neighbour that it lacks. The node keeps its own links, for
- * walks that reach it by a one-way link.
+ * Removes a node. Each neighbour drops it and links to the nearest other neighbour that it is not yet linked to. The node
+ * keeps its own links, for searches that reach it by a one-way link.
  */
 function* remove(arena: Arena, lane: Lane, node: number): Steps<void> {
   arena.words[node] |= Flag.Removed;
@@ -168,7 +168,7 @@ function* remove(arena: Arena, lane: Lane, node: number): Steps<void> {
   for (let level = levelOf(arena, node); level >= 0; level--) {
     const around = neighboursOf(arena, node, level).filter((other) => !has(arena, other, Flag.Unlinked));
     if (arena.words[entry] === node && around.length > 0) arena.words[entry] = around[0];
-    // A lone neighbour may have no other way out.
+    // Keep the link of a lone neighbour, which may have no other.
     if (around.length < 2) continue;
     for (const neighbour of around) {
       bridge(arena, lane, neighbour, node, around, level);

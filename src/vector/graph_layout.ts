@@ -16,7 +16,7 @@ import { lengthOf } from './floats.ts';
 import { BIAS, CODE, SCALE } from './kernel.ts';
 import type { VectorSpec } from './spec.ts';
 
-/** From `arena.start` on. `Last` is the last record that is built. */
+/** Word offsets from `arena.start`. `Last` holds the address of the last built record. */
 export const State = { Entry: 0, Last: 1, Changes: 2, Digest: 3, Centre: 4 } as const;
 
 export const Flag = {
@@ -25,7 +25,9 @@ export const Flag = {
   Removed: 2,
   /** Its neighbours have dropped it, and no new node picks it. */
   Unlinked: 4,
-  /** It has the code of an earlier node, and hangs on that one's chain: equal nodes would fill each other's links. */
+  /**
+   * The node has the same code as an earlier node and is chained to it. Otherwise equal nodes would fill each other's links.
+   */
   Twin: 8,
 } as const;
 
@@ -60,7 +62,7 @@ export function writeName(arena: Arena, node: number, name: Uint8Array): void {
   arena.int8.set(name, 4 * nameAt(arena, node));
 }
 
-/** A copy; null: only the store has it. */
+/** Returns a copy of the name, or null if it was too long to be kept in the arena. */
 export function nameOf(arena: Arena, node: number): Uint8Array | null {
   const name = new Uint8Array(nameBytes(arena, node));
   const start = 4 * nameAt(arena, node);
@@ -106,7 +108,7 @@ export function nextRecord(arena: Arena, record: number): number {
     : nameAt(arena, record) + ((nameBytes(arena, record) + 3) >> 2);
 }
 
-/** Live vectors that a graph has room for, beside half as many removed ones. Replicas must agree on it. */
+/** How many live vectors fit in a graph, leaving room for half as many removed ones. Replicas must agree on this number. */
 export function graphCapacity(spec: VectorSpec): number {
   return Math.floor(
     ARENA_WORDS_MAX /
@@ -120,7 +122,7 @@ export function distanceWork({ shape, memory }: Arena): number {
   return 32 + (memory === null ? 8 * shape.codeWords : shape.codeWords >> 1);
 }
 
-/** Cosine compares vectors at length 1. 0 for the zero vector. */
+/** The factor that normalizes a vector for the cosine metric. It is 1 for other metrics, and 0 for a zero vector. */
 export function unitFactor({ metric }: VectorSpec, vector: Float32Array): number {
   const length = metric === 'cosine' ? lengthOf(vector) : 1;
   return length === 0 ? 0 : 1 / length;
@@ -135,7 +137,7 @@ export function encode(arena: Arena, point: number, vector: Float32Array): void 
   floats[point + BIAS] = factor === 0 ? 0.5 : 0;
   if (shape.kind === 'int8') quantize(arena, point, vector, factor);
   else if (shape.kind === 'bits') {
-    // Against 0, all vectors without negative components would have one code.
+    // Compare with the mean: against 0, all non-negative vectors would get the same code.
     const mean = vector.reduce((sum, part) => sum + part) / vector.length;
     words.fill(0, code, code + shape.codeWords);
     for (let at = 0; at < vector.length; at++) words[code + (at >> 5)] |= Number(vector[at] > mean) << at;

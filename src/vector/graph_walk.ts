@@ -1,4 +1,5 @@
 /** Searches a graph: algorithms 2 and 5 of Malkov and Yashunin, "Hierarchical Navigable Small World graphs" (2018). */
+import { size } from '../base/sizes.ts';
 import { type Arena, LIST_WORDS } from './arena.ts';
 import {
   distanceWork,
@@ -28,11 +29,11 @@ export interface GraphSearch {
   readonly end: number;
 }
 
-const SCANNED_AT_ONCE = 32;
+const SCANNED_AT_ONCE = size('graph-scan-records', 32, 2);
 
 /** Fills the beam of a lane with the nodes nearest to a point. */
 export class Walk {
-  /** Nodes that `scan` has met a removal of. */
+  /** Nodes whose removal records `scan` has seen. */
   readonly removed = new Set<number>();
   readonly #arena: Arena;
   readonly #lane: Lane;
@@ -40,7 +41,7 @@ export class Walk {
   /** Links to this address and above are not followed. */
   readonly #end: number;
   readonly #list: number;
-  /** Addresses shifted by this still differ from node to node. */
+  /** Shifting a node's address by this gives a unique index into `visited`. */
   readonly #shift: number;
   readonly #distanceWork: number;
   #level = 0;
@@ -55,7 +56,10 @@ export class Walk {
     this.#distanceWork = distanceWork(arena);
   }
 
-  /** Empties the beam, then searches a level from `entry` on, if that reaches it. Returns the entry for the level below. */
+  /**
+   * Clears the beam and searches one level from `entry`, if that node is on the level. Returns the entry for the level
+   * below.
+   */
   *search(entry: number, level: number, effort: number): Steps<number> {
     const lane = this.#lane;
     lane.beam.reset(effort);
@@ -68,12 +72,12 @@ export class Walk {
     return lane.beam.pointAt(0);
   }
 
-  /** Offers the beam every node from `from` to `to` that reaches `level`. */
+  /** Offers the beam every node between `from` and `to` that is on `level`. */
   *scan(from: number, to: number, level: number): Steps<void> {
     const arena = this.#arena;
     for (let record = from; record < to; ) {
       let count = 0;
-      for (; record < to && count < SCANNED_AT_ONCE; record = nextRecord(arena, record)) {
+      for (; record < to && count < SCANNED_AT_ONCE.value; record = nextRecord(arena, record)) {
         if (has(arena, record, Flag.Removal)) this.removed.add(arena.words[record + OTHER]);
         else if (levelOf(arena, record) >= level) arena.words[this.#list + count++] = record;
       }
@@ -82,7 +86,7 @@ export class Walk {
     }
   }
 
-  /** The hot loop. False: the level is done. */
+  /** The hot loop. Returns false when the level is exhausted. */
   #advance(): boolean {
     const lane = this.#lane;
     const { beam, visited, mark } = lane;
@@ -100,7 +104,7 @@ export class Walk {
         const next = words[at];
         if (next === 0) break;
         if (next >= end) continue;
-        // Listed always and counted if new: a branch here is unpredictable.
+        // Always write the node, but count it only if unvisited. A branch here would be unpredictable.
         words[list + count] = next;
         count += Number(visited[next >> shift] !== mark);
         visited[next >> shift] = mark;
@@ -138,10 +142,10 @@ export function* searchGraph(
   yield* walk.scan(from, end, 0);
   const { beam } = lane;
   const found: number[] = [];
-  // A node may be met twice: on a chain, or while its batch is being built.
+  // A node may be found twice: through a twin chain, or while its batch is being built.
   const skipped = walk.removed;
   for (let place = 0; place < beam.size && found.length < 2 * count; place++) {
-    // A count of bits says too little about the distance to rule a candidate out.
+    // A Hamming distance is too rough to rule out a candidate.
     const estimate = arena.shape.kind === 'bits' ? Number.NaN : distanceOf(beam.rankAt(place));
     for (
       let node = beam.pointAt(place);

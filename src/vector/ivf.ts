@@ -1,7 +1,7 @@
 /**
- * An inverted file of product-quantized vectors as an index structure (Jégou, Douze and Schmid, "Product quantization for nearest
- * neighbor search", 2011). It is trained once, on a sample of the vectors with which the generation began. From then on tasks
- * encode additions, and this thread applies the changes one by one, in order. So the borders of batches leave no trace.
+ * An inverted file of product-quantized vectors (Jégou, Douze and Schmid, "Product quantization for nearest neighbor
+ * search", 2011). It is trained once, on a sample of the generation's initial vectors. After that, tasks encode additions
+ * and this thread applies the changes in order. So the result does not depend on batch boundaries.
  */
 import { assert } from '../base/assert.ts';
 import type { Arena } from './arena.ts';
@@ -16,16 +16,16 @@ import type { Build, Change, History, Numbers, Structure } from './structure.ts'
 
 export type IvfTask = IvfSearch | IvfEncode | IvfAssign | IvfTrain;
 
-/** A batch is a multiple of this, so replicas come to rest at the same change. */
+/** Batch sizes are multiples of this, so idle replicas stop at the same change. */
 const BATCH_UNIT = 16;
 const BATCH_MAX = 1024;
-/** The vectors of a batch are copied to the threads in one step. */
+/** Bounds a batch, whose vectors are copied to the threads in one step. */
 const BATCH_FLOATS_MAX = 128 * 1024;
-/** Nanoseconds. */
+/** Estimated costs in nanoseconds. */
 const APPEND_WORK = 1000;
 const REMOVAL_WORK = 2500;
 
-/** `target` is 0 in an addition. */
+/** A change that waits to be applied. `target` is 0 for an addition. */
 interface Pending {
   readonly sequence: number;
   readonly target: number;
@@ -78,7 +78,7 @@ export class Ivf implements Structure<IvfTask> {
     return this.#state(State.Additions) * this.#layout.codeBytes;
   }
 
-  /** Only building makes a change searchable. */
+  /** There is nothing to load: only building makes a change searchable. */
   load(): boolean {
     return false;
   }
@@ -189,7 +189,7 @@ export class Ivf implements Structure<IvfTask> {
     this.#advanceTo(last);
   }
 
-  /** Each outcome holds `share` additions. */
+  /** Applies the changes in order. Each element of `outcomes` holds `share` encoded additions. */
   *#apply(changes: readonly Pending[], outcomes: readonly Numbers[], share: number): Build<IvfTask> {
     const { arena } = this;
     const length = encodedWords(this.#layout);

@@ -15,28 +15,28 @@ import { CODE } from './kernel.ts';
 import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
 
-/** It writes only to its lane. Its outcome is an `Encoded` for each vector. */
+/** A task that returns an `Encoded` for each vector. It writes only to its lane. */
 export interface IvfEncode extends IvfOrder {
   readonly type: 'ivf-encode';
   readonly sequences: readonly number[];
-  /** One after the other. */
+  /** The vectors, concatenated. */
   readonly vectors: Float32Array;
 }
 
-/** 32-bit integers. `Bias` and `Scale` are the words of the slot. */
+/** Word offsets in an encoded vector. `Bias` and `Scale` are copied to its slot. */
 export const Encoded = { Centroid: 0, Bias: 1, Scale: 2, Code: 3 } as const;
 
-/** A vector is compared with so many centroids at most, from so many nearest groups. */
+/** A vector is compared with at most this many centroids, from its `COMPARED_GROUPS` nearest groups. */
 const COMPARED_CENTROIDS = 256;
 const COMPARED_GROUPS = 24;
-/** Bounds the scale where the codewords say next to nothing about a direction. */
+/** Bounds the scale for a direction that the codewords approximate badly. */
 const AGREEMENT_MIN = 1 / 64;
 
 export function encodedWords({ codeBytes }: IvfLayout): number {
   return Encoded.Code + Math.ceil(codeBytes / 4);
 }
 
-/** Returns the term that puts a zero vector at cosine distance 1 from unit vectors. */
+/** Writes the vector to a point. Returns the term that puts a zero vector at cosine distance 1 from unit vectors. */
 export function writePoint({ floats, spec }: Arena, point: number, vector: Float32Array): number {
   const factor = unitFactor(spec, vector);
   for (let at = 0; at < vector.length; at++) floats[point + CODE + at] = vector[at] * factor;
@@ -57,7 +57,7 @@ export function rankGroups(layout: IvfLayout, lane: Lane, point: number, count: 
   lane.work += groupCount * distanceWork(arena);
 }
 
-/** The nearest one in the nearest groups. */
+/** Finds the nearest centroid within the nearest groups. */
 export function nearestCentroid(layout: IvfLayout, lane: Lane, point: number): number {
   const { arena } = layout;
   const { words, kernel } = arena;
@@ -81,7 +81,7 @@ export function nearestCentroid(layout: IvfLayout, lane: Lane, point: number): n
   return nearest;
 }
 
-/** Replaces a point by its residual at length 1, and returns the length that the residual had. */
+/** Replaces a point by its normalized residual, and returns the residual's original length. */
 export function toDirection({ floats, spec }: Arena, point: number, centroid: number): number {
   const end = CODE + spec.dimensions;
   let squares = 0;
@@ -94,10 +94,10 @@ export function toDirection({ floats, spec }: Arena, point: number, centroid: nu
   return Math.sqrt(squares);
 }
 
-/** Squares of gaps between directions are at most 4, so at this scale they leave 4 bits of an integer for the codeword. */
+/** Squared distances between unit vectors are at most 4. At this scale an integer has 4 bits left for the codeword. */
 const GAP_SCALE = 1 << 24;
 
-/** For the dimensions `from` to `to` of a direction. Four codewords at a time, and no branch that depends on them. */
+/** Finds the nearest codeword for the dimensions `from` to `to`. It compares four at a time, without branches. */
 export function nearestCodeword(
   { arena, codebook }: IvfLayout,
   point: number,

@@ -20,10 +20,10 @@ import {
 } from './assembler.ts';
 import { CODEWORDS, type IvfLayout, TILE_SLOTS } from './ivf_layout.ts';
 
-/** Writes a word to `sums` for each slot of so many tiles. The table has a byte for each codeword. Addresses count words. */
+/** Writes one word to `sums` for each slot in `tiles` tiles. The table has one byte per codeword. Addresses count words. */
 export type SumTiles = (table: number, codes: number, tiles: number, sums: number) => void;
 
-/** Two entries are added in a byte. */
+/** The sum of two table entries must fit in a byte. */
 export const ENTRY_MAX = 127;
 
 const { WebAssembly: wasm } = globalThis as unknown as {

@@ -17,7 +17,7 @@
  */
 import { ARENA_WORDS_MAX, type Arena } from './arena.ts';
 
-/** From `arena.start` on. `End` is the end of the heap, and 0 before training. */
+/** Word offsets from `arena.start`. `End` holds the end of the heap, or 0 before training. */
 export const State = {
   End: 0,
   BuiltHigh: 1,
@@ -39,10 +39,10 @@ export const TWO_TO_32 = 0x1_0000_0000;
 export const PAGE_UNIT = 256;
 
 const PAGES = Math.ceil(Math.sqrt(ARENA_WORDS_MAX / (SLOT_WORDS + 1) / PAGE_UNIT));
-/** With these two, the table of a query and the sums of a block fit into the scratch space of a lane. */
+/** These two limits make a query's table and a block's sums fit in a lane's scratch space. */
 const CODE_BYTES_MAX = 96;
 const BLOCK_TILES_MAX = 16;
-/** A subspace has one dimension while the code stays within this, and two or more from there on. */
+/** Subspaces have one dimension as long as the code fits in this many bytes, and otherwise two or more. */
 const FINE_CODE_BYTES = 32;
 const LISTS_MAX = 8192;
 const LIST_SIZE_MIN = 128;
@@ -50,7 +50,7 @@ const SAMPLE_WORDS_MAX = 32 << 20;
 const SAMPLES_PER_LIST_MIN = 16;
 const SAMPLES_PER_LIST_MAX = 48;
 
-/** Common to all tasks. The layout follows from `baseSize`. */
+/** Fields common to all IVF tasks. `baseSize` determines the layout. */
 export interface IvfOrder {
   readonly baseSize: number;
   readonly end: number;
@@ -114,7 +114,7 @@ export class IvfLayout {
     return this.heap + sample * this.arena.pointWords;
   }
 
-  /** The first dimension of a subspace, which is the end of the one before. */
+  /** The first dimension of a subspace. */
   borderOf(subspace: number): number {
     return ((subspace * this.arena.spec.dimensions) / this.subspaces) | 0;
   }
@@ -123,14 +123,14 @@ export class IvfLayout {
     return block + 1 + place * SLOT_WORDS;
   }
 
-  /** In bytes. The further bytes of the code follow `TILE_SLOTS` apart. */
+  /** The byte address of a code's first byte. Its other bytes follow at intervals of `TILE_SLOTS`. */
   codeAt(block: number, place: number): number {
     const column = place % TILE_SLOTS;
     return 4 * this.slotAt(block, this.blockSlots) + (place - column) * this.codeBytes + column;
   }
 }
 
-/** 0: the slot is empty. */
+/** Returns 0 for an empty slot. */
 export function sequenceIn({ words }: Arena, slot: number): number {
   return (words[slot + Slot.Scale] & 0xffff) * TWO_TO_32 + (words[slot + Slot.Sequence] >>> 0);
 }

@@ -59,7 +59,9 @@ function newEntry(arena: Arena): number {
   return entryOf(arena, addition);
 }
 
-/** Clears the words: they may hold the sample, which an arena that was read from a checkpoint does not have. */
+/**
+ * Clears the new words. They may still hold the training sample, and an arena loaded from a checkpoint would then differ.
+ */
 function allocate(arena: Arena, length: number): number {
   const address = arena.words[arena.start + State.End];
   arena.reserve(address + length);

@@ -24,17 +24,20 @@ export interface IvfSearch extends IvfOrder {
   readonly type: 'ivf-search';
   readonly query: Float32Array;
   readonly effort: number;
-  /** Later additions are left out. */
+  /** The search ignores additions after this sequence number. */
   readonly loaded: number;
   readonly additions: number;
 }
 
-/** A list counts as so many average ones at most, so that one full of duplicates or removed vectors does not end the search. */
+/**
+ * A list is charged as at most this many average lists, so that one full of duplicates or removed vectors cannot end the
+ * search.
+ */
 const CHARGED_LISTS_MAX = 3;
-/** Above the number of every list. */
+/** Greater than any list number. */
 const LIST_SPAN = 65_536;
 
-/** Vectors to scan. At effort 100 they are a third of 100,000, a fifth of a million and a ninth of 10 million. */
+/** How many vectors to scan. Effort 100 gives a third of 100,000, a fifth of a million and a ninth of 10 million. */
 function budgetOf(additions: number, effort: number): number {
   return (effort * Math.sqrt(additions * Math.sqrt(additions))) / 16;
 }
@@ -85,7 +88,7 @@ export function* searchIvf(arena: Arena, lane: Lane, task: IvfSearch): Steps {
   return found;
 }
 
-/** For each list the rank of its centroid times `LIST_SPAN` plus its number, nearest first. */
+/** Returns `rank * LIST_SPAN + list` for each list, sorted by the distance of its centroid. */
 function* rankLists(layout: IvfLayout, lane: Lane, point: number): Steps<Float64Array> {
   const { arena } = layout;
   const isProduct = arena.spec.metric === 'ip';

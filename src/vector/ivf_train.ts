@@ -1,6 +1,6 @@
 /**
- * Trains centroids and codebook on the sample, by Lloyd's k-means. The centroids are grouped anew in each round, and samples find
- * their centroid through the groups, as vectors do later. Only that search is split among threads: all sums have one order.
+ * Trains the centroids and the codebook on the sample, with Lloyd's k-means. Each round regroups the centroids, and samples
+ * find their centroid through the groups. Only that search runs in parallel, so floats are always summed in the same order.
  */
 import type { Arena } from './arena.ts';
 import { scramble } from './floats.ts';
@@ -10,14 +10,14 @@ import { CODE } from './kernel.ts';
 import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
 
-/** Notes the nearest centroid of a part of the samples, in the first word of each. */
+/** A task that stores the nearest centroid in the first word of each sample in its part. */
 export interface IvfAssign extends IvfOrder {
   readonly type: 'ivf-assign';
   readonly part: number;
   readonly parts: number;
 }
 
-/** Round 0 seeds the centroids, each further one moves them, and `LAST_ROUND` trains the codebook instead. */
+/** A training round. Round 0 seeds the centroids, later rounds move them, and `LAST_ROUND` trains the codebook. */
 export interface IvfTrain extends IvfOrder {
   readonly type: 'ivf-train';
   readonly round: number;
@@ -28,7 +28,7 @@ const GROUP_ROUNDS = 2;
 const CODEBOOK_ROUNDS = 10;
 const CODEBOOK_SAMPLES = 2048;
 
-/** Points that follow each other in the arena. */
+/** Consecutive points in the arena. */
 interface Points {
   readonly first: number;
   readonly count: number;
@@ -67,12 +67,14 @@ export function* train(arena: Arena, lane: Lane, { baseSize, round }: IvfTrain):
   return [];
 }
 
-/** One of `count`, from stretch `at` of so many equal stretches. */
+/** Splits `count` items into `stretches` equal ranges, and draws an index from range number `at`. */
 function drawFrom(count: number, at: number, stretches: number, seed: number): number {
   return Math.floor((at * count + (scramble(scramble(seed) + at) % count)) / stretches);
 }
 
-/** Moves each mean to the middle of the points that name it in their first word. One that no point names takes a point's place. */
+/**
+ * Moves each mean to the average of the points whose first word refers to it. A mean without points moves to a drawn point.
+ */
 function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, seed: number): Steps<void> {
   const { pointWords } = arena;
   const { dimensions } = arena.spec;
@@ -115,7 +117,7 @@ function listMembers({ arena, groups, members, centroids, heap }: IvfLayout): vo
   }
 }
 
-/** Also sets the origin. It overwrites the samples that it uses. */
+/** Trains the codebook and sets the origin. It overwrites the samples that it uses. */
 function* trainCodebook(layout: IvfLayout, lane: Lane): Steps<void> {
   const { arena, sampleCount } = layout;
   const { dimensions, metric } = arena.spec;
@@ -142,7 +144,7 @@ function* trainCodebook(layout: IvfLayout, lane: Lane): Steps<void> {
       yield* moveCodewords(layout, lane, points, subspace, round);
 }
 
-/** As `moveMeans`. Round 0 assigns no point, and so seeds all codewords. */
+/** Like `moveMeans`, for codewords. Round 0 assigns no points, and so seeds all codewords. */
 function* moveCodewords(
   layout: IvfLayout,
   lane: Lane,

@@ -1,19 +1,20 @@
 /**
- * Distances between points in an arena: the contract, and the scalar version. `simd_kernel.ts` gives the same bits.
+ * The interface for distances between points in an arena, and its scalar version. `simd_kernel.ts` gives identical bits.
  *
- * A point is a run of 32-bit words: three that the index uses, a scale, a bias, then the code, padded with zeros to 16 bytes.
- * All addresses count words. A distance is a 32-bit float, passed as a rank: an integer of the same order, which V8 need not box.
+ * A point is a sequence of 32-bit words: three for the index's own use, a scale, a bias, and the code, zero-padded to 16
+ * bytes. Addresses count words. A distance is a 32-bit float. It is passed as a rank: an integer that sorts the same way,
+ * and that V8 need not box.
  */
 
 export const SCALE = 3;
 export const BIAS = 4;
 export const CODE = 5;
-/** Independent sums of four lanes each; they fix the order in which floats are added. */
+/** The number of independent four-lane sums. It fixes the order in which floats are added. */
 export const SUMS = 4;
 
 export interface Shape {
   /**
-   * The distance is both biases and:
+   * The distance is the sum of both biases and one of these terms:
    * - `int8`: minus both scales times the dot product of the bytes;
    * - `squares`: half the sum of the squared differences of floats;
    * - `products`: minus the dot product of floats;

@@ -1,9 +1,12 @@
-/** The scratch state of one task at a time. Lane 0 is for tasks that end within a turn; each `TaskQueue` has two more. */
+/**
+ * A lane is the scratch state of one running task. Lane 0 serves tasks that finish within a turn. Each `TaskQueue` has two
+ * more.
+ */
 import { Beam } from './beam.ts';
 
 export const THREADS_MAX = 16;
 export const LANES_MAX = 3 + 2 * THREADS_MAX;
-/** A task pauses after about so many nanoseconds of work. Work is estimated, never timed. */
+/** A task pauses after about this many nanoseconds of work. Work is estimated, never timed. */
 export const STEP_WORK = 250_000;
 
 export class Lane {
@@ -12,14 +15,14 @@ export class Lane {
   /** A node was visited if its byte equals `mark`. */
   visited = new Uint8Array(0);
   mark = 0;
-  /** Since the last pause. */
+  /** Work done since the last pause. */
   work = 0;
 
   constructor(number: number) {
     this.number = number;
   }
 
-  /** True once for each `STEP_WORK`. */
+  /** Returns true once per `STEP_WORK`. */
   mustPause(): boolean {
     if (this.work < STEP_WORK) return false;
     this.work = 0;

@@ -1,6 +1,6 @@
 /**
- * The kernel of `kernel.ts` in WebAssembly SIMD, assembled for one length of code. It uses no relaxed
- * and no fused instruction: results are the same on every processor.
+ * The kernel of `kernel.ts` in WebAssembly SIMD, assembled for one code length. It avoids relaxed and fused instructions, so
+ * results are the same on every processor.
  */
 import {
   assemble,
@@ -23,9 +23,9 @@ import {
 import { BIAS, CODE, SCALE, type Shape, SUMS } from './kernel.ts';
 
 const CACHE_LINE_BYTES = 64;
-/** Past this the processor's own prefetcher has caught on. */
+/** Beyond this many bytes, the hardware prefetcher takes over. */
 const TOUCHED_BYTES_MAX = 1024;
-/** The places of these routines in the module. */
+/** Function indexes in the module. */
 const RANK = 0;
 const RANK_TWO = 1;
 
@@ -38,8 +38,8 @@ export function simdKernel(shape: Shape): Uint8Array {
 }
 
 /**
- * Takes a point and `count` others. One rank is returned; two are written to the address that follows. Two at once share the
- * loads of the point, which saves a third of the time.
+ * Assembles the routine that compares a point with `count` others. It returns one rank, or writes two to its last argument.
+ * Comparing two at once shares the point's loads, which saves a third of the time.
  */
 function rank({ kind, codeWords }: Shape, count: 1 | 2): Routine {
   const parameters = 2 * count;
@@ -84,7 +84,7 @@ function rank({ kind, codeWords }: Shape, count: 1 | 2): Routine {
       ...i32.xor(get(bits), i32.shrUnsigned(i32.shrSigned(get(bits), int(31)), int(1))),
     ];
   });
-  // V8 does all loads of a loop's body first: a longer one would run out of registers.
+  // Keep the loop body short: V8 does all its loads first, and would run out of registers.
   const roundBytes = SUMS * loadBytes;
   const restBytes = (4 * codeWords) % roundBytes;
   const body = [

@@ -11,7 +11,7 @@ export interface VectorSpec {
   readonly dimensions: number;
   readonly metric: Metric;
   readonly quantization: Quantization;
-  /** HNSW's M: links of a node on each upper level. Level 0 has twice as many. */
+  /** HNSW's M: the links per node on each upper level. Level 0 has twice as many. */
   readonly links: number;
   /** HNSW's efConstruction: candidates among which a new node picks its neighbours. */
   readonly buildEffort: number;
@@ -25,14 +25,14 @@ export const DIMENSIONS_MAX = 65_536;
 export const LINKS_MIN = 4;
 export const LINKS_MAX = 256;
 export const EFFORT_MAX = 1_000_000;
-/** Results of one search. */
+/** The most results that one search returns. */
 export const COUNT_MAX = 100_000;
 /** Sums of squares of such numbers still fit into a 32-bit float. */
 export const COMPONENT_MAX = 1e15;
-/** Candidates that an index returns at most. A search that needs more scans the store. */
+/** The most candidates that an index returns. A search that needs more scans the store. */
 export const CANDIDATES_MAX = 16_384;
 
-/** Null: the settings are valid. */
+/** Returns an error message, or null if the settings are valid. */
 export function specProblem({
   dimensions,
   metric,

@@ -1,6 +1,6 @@
 /**
- * The contract of an index structure. A structure follows the history of one collection, and is a function of that history
- * alone: timing, threads and restarts change no byte of what it has built. It proposes candidates for `Search`.
+ * The interface of an index structure. A structure depends only on the history of its collection: timing, threads and
+ * restarts change none of its bytes. It supplies the candidates for a search.
  */
 import type { Arena } from './arena.ts';
 
@@ -15,27 +15,32 @@ export type Change =
   /** `target` is the sequence number of the addition. */
   | { readonly type: 'remove'; readonly sequence: number; readonly target: number };
 
-/** The history of a generation: the vectors that were there when it began, then every change since. */
+/** The history of a generation (one build of an index): the vectors at its start, then every later change. */
 export interface History {
-  /** The last sequence number when the generation began, and the vectors then. Only numbers up to `base` have gaps. */
+  /** The last sequence number and the vector count at the generation's start. Only numbers up to `base` have gaps. */
   readonly base: number;
   readonly baseSize: number;
-  /** The last sequence number now. */
+  /** The latest sequence number. */
   readonly sequence: number;
-  /** A newer generation has begun. This one now shows only additions that are still live, and serves until it is overtaken. */
+  /**
+   * A newer generation has begun. This one shows only additions that are still live, and serves until the new one catches
+   * up.
+   */
   readonly isSuperseded: boolean;
   /**
-   * Hands over up to `count` changes that follow `after`, in order. It ends early after `bytesMax` of records.
+   * Passes up to `count` changes after `after` to `take`, in order. It stops early after `bytesMax` of records.
    * @throws CorruptionError, DiskError
    */
   read(after: number, count: number, take: (change: Change) => void, bytesMax?: number): void;
 }
 
-/** The outcome of a task. A search gives sequence numbers and estimated distances by turns, nearest first. */
+/** A task's result. For a search: alternating sequence numbers and estimated distances, nearest first. */
 export type Numbers = readonly number[];
-/** A task under way: it yields to pause. */
+/** A running task, which yields to pause. */
 export type Steps<T = Numbers> = Generator<void, T, void>;
-/** A piece of building: it yields tasks that may run side by side (none: it only pauses), and is resumed with their outcomes. */
+/**
+ * One build step. It yields tasks that may run in parallel, and is resumed with their results. An empty list only pauses.
+ */
 export type Build<Task> = Generator<readonly Task[], void, readonly Numbers[]>;
 
 export interface Structure<Task> {
@@ -46,28 +51,28 @@ export interface Structure<Task> {
   readonly built: number;
   readonly builtChanges: number;
   readonly builtEnd: number;
-  /** Equal wherever the same generation is built equally far. */
+  /** Equal on all replicas that have built the same generation up to the same change. */
   readonly digest: number;
-  /** So many changes may stay unbuilt until more arrive. */
+  /** This many changes may stay unbuilt until more arrive. */
   readonly slack: number;
   readonly levels: number;
   readonly memoryBytes: number;
   /** The part of `memoryBytes` that holds vectors. */
   readonly codeBytes: number;
-  /** Makes more changes searchable, for about `STEP_WORK`. False: there was nothing to do. @throws as `History.read` */
+  /** Makes more changes searchable, for about `STEP_WORK`. Returns false if there were none. Throws like `History.read`. */
   load(): boolean;
-  /** The next piece, for `threads` threads and no further than the sequence number `limit`. One runs at a time. */
+  /** Returns the next build step, for `threads` threads and up to sequence number `limit`. Only one may run at a time. */
   build(threads: number, limit: number): Build<Task> | null;
-  /** Finds up to `effort` candidates. It may run beside a `Build`. */
+  /** Returns a task that finds up to `effort` candidates. It may run during a `Build`. */
   search(query: Float32Array, effort: number): Task;
   /**
-   * For a structure that can answer without the store. The task gives places for `nameAt` instead of sequence numbers: up to
-   * `count` different ones, all live as of `loaded`. Null: it cannot now.
+   * A search that needs no store reads. The task returns up to `count` distinct addresses for `nameAt`, all live as of
+   * `loaded`. Returns null if the structure cannot do this now.
    */
   searchPlaces?(query: Float32Array, effort: number, count: number): Task | null;
   nameAt?(place: number): Uint8Array | null;
   /** The nanoseconds that a search takes, roughly. */
   searchWork(effort: number): number;
-  /** The neighbours of an addition, from the top level down; null: it is not in a graph. */
+  /** The neighbours of an addition, from the top level down. Null if it is not in a graph. */
   linksOf(sequence: number): number[][] | null;
 }

@@ -1,4 +1,7 @@
-/** The index structures, and the tasks that they hand to threads. A task is plain data; `end` says how much arena it reads. */
+/**
+ * The index structures, and the tasks that they give to threads. A task is plain data. Its `end` bounds the addresses it
+ * reads.
+ */
 import { Queue } from '../base/queue.ts';
 import type { Arena } from './arena.ts';
 import { Graph, type GraphTask } from './graph.ts';

@@ -1,15 +1,15 @@
-/** The seam through which indexes have their tasks run, and the version of it that needs no thread. */
+/** The interface through which indexes run their tasks, and an implementation without threads. */
 import type { Outcome } from '../base/errors.ts';
 import type { Arena } from './arena.ts';
 import type { Numbers } from './structure.ts';
 import { type Task, TaskQueue } from './tasks.ts';
 
 export interface VectorWorkers {
-  /** Tasks that can run side by side. */
+  /** How many tasks can run in parallel. */
   readonly threads: number;
-  /** `done` comes later. After a failure the task may be half done. */
+  /** Calls `done` asynchronously. A failed task may be half done. */
   run(arena: Arena, task: Task, done: (outcome: Outcome<Numbers>) => void): void;
-  /** No further task names this arena. */
+  /** Declares that no further task will use this arena. */
   release(arena: Arena): void;
 }
 
@@ -20,7 +20,7 @@ export class SteppedWorkers implements VectorWorkers {
   readonly #schedule: (step: () => void) => void;
   #isPlanned = false;
 
-  /** @param thread Whose lanes it uses. */
+  /** @param thread The number of the thread whose lanes to use. */
   constructor(schedule: (step: () => void) => void, thread = 0) {
     this.#schedule = schedule;
     this.#queue = new TaskQueue(thread);

@@ -38,7 +38,7 @@ const SPECS: readonly CommandSpec[] = [
 
 const run = (...argv: string[]): Parsed => parse(argv, SPECS, PROGRAM);
 
-/** The text of a usage error, which every one of them ends in the same way. */
+/** Returns the message of a usage error, after checking the ending that all of them share. */
 function usageError(...argv: string[]): string {
   const parsed = run(...argv);
   if (parsed.kind !== 'print') return expect.fail('this was taken for a good command line');
@@ -69,7 +69,7 @@ describe('a command line', () => {
     expect(run('stop')).toEqual({ kind: 'run', command: 'stop', values: {}, given: [], positionals: [] });
   });
 
-  it('takes options before and behind the arguments, joined or apart, the last of several', () => {
+  it('takes options before and after arguments, with or without =, and keeps the last of repeated ones', () => {
     const argv = ['serve', '--data', 'a', '--nodes=5', '80', '--clear', '--level', 'error', '--data=b'];
     expect(run(...argv)).toMatchObject({
       kind: 'run',
@@ -78,16 +78,16 @@ describe('a command line', () => {
     });
   });
 
-  it('takes everything behind -- as arguments', () => {
+  it('treats everything after -- as arguments', () => {
     expect(run('serve', '--clear', '--', '--data')).toMatchObject({ positionals: ['--data'] });
   });
 
-  it('takes a value with a dash in front when it is joined to its option', () => {
+  it('accepts a value that starts with a dash if = joins it to its option', () => {
     expect(run('serve', '80', '--data=--odd')).toMatchObject({ values: { data: '--odd' } });
     expect(usageError('serve', '80', '--data', '--clear')).toBe('--data needs a value: --data DIR');
   });
 
-  it('gives every whole number within the bounds back, and nothing else', () => {
+  it('accepts exactly the whole numbers within the bounds', () => {
     fc.assert(
       fc.property(fc.oneof(fc.integer({ min: -20, max: 20 }).map(String), fc.string()), (text) => {
         const parsed = run('serve', '80', `--nodes=${text}`);
@@ -98,7 +98,7 @@ describe('a command line', () => {
     );
   });
 
-  it('takes a number or a choice with the blanks of a file or a variable around it, and a path as it is', () => {
+  it('trims white space around a number or a choice, but not around a path', () => {
     expect(run('serve', '80', '--nodes', ' 5\r\n', '--level', '\ufefferror ', '--data', ' d ')).toMatchObject(
       {
         values: { nodes: 5, level: 'error', data: ' d ' },
@@ -153,7 +153,7 @@ describe('a usage error', () => {
     [['serve', '80', '--nodes', '10'], "--nodes takes a whole number from 1 to 9, not '10'"],
     [['serve', '80', '--nodes', '1e0'], "--nodes takes a whole number from 1 to 9, not '1e0'"],
     [['serve', '80', '--level', 'loud'], "--level takes one of info, error, not 'loud'"],
-  ])('of %j names what is wrong', (argv, message) => {
+  ])('for %j names the mistake', (argv, message) => {
     expect(usageError(...argv)).toBe(message);
   });
 
@@ -168,7 +168,7 @@ describe('a usage error', () => {
 });
 
 describe('help', () => {
-  it('tells the version', () => {
+  it('prints the version', () => {
     expect(printed('--version')).toBe('1.2.3\n');
   });
 
@@ -200,7 +200,7 @@ describe('help', () => {
     );
   });
 
-  it('is given in every way that one may ask, whatever else is wrong', () => {
+  it('is printed for every form of the request, even with other mistakes', () => {
     const help = printed('serve', '--help');
     expect(printed('serve', '-h')).toBe(help);
     expect(printed('help', 'serve')).toBe(help);

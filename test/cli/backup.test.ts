@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { open } from '../../src/index.ts';
 import { runCli } from './run_cli.ts';
 
-/** Each starts several processes, which takes seconds where others are at work. */
+/** Each test starts several processes, which takes seconds on a busy machine. */
 vi.setConfig({ testTimeout: 120_000 });
 
 let root = '';
@@ -23,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe('envelopedb backup and restore', () => {
-  it('carry a store over, and leave nothing else behind', async () => {
+  it('copy a store and leave no other files', async () => {
     const made = await runCli(['backup', `${root}/db/`, `${root}/copy`]);
     expect([made.code, made.stderr]).toEqual([0, '']);
     expect(made.stdout).toMatch(
@@ -39,7 +39,7 @@ describe('envelopedb backup and restore', () => {
     await db.close();
   });
 
-  it('refuse a store that is open, a target that is not empty, and what is no store', async () => {
+  it('refuse an open store, a non-empty target, and a directory that is not a store', async () => {
     const db = await open(`${root}/db`);
     const locked = await runCli(['backup', `${root}/db`, `${root}/none`]);
     await db.close();
@@ -63,7 +63,7 @@ describe('envelopedb backup and restore', () => {
     expect(readdirSync(`${root}/db/tables`)).not.toContain('copy.partial');
   });
 
-  it('say which byte of a store is damaged, and what was not copied', async () => {
+  it('report the offset of damage, and the files that were not copied', async () => {
     const [table = ''] = readdirSync(`${root}/db/tables`).filter((name) => name.startsWith('table-'));
     const path = `${root}/db/tables/${table}`;
     const whole = readFileSync(path);

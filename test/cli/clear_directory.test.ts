@@ -1,4 +1,4 @@
-/** What is left of a node's directory when emptying it is interrupted. */
+/** Clearing a node's directory, also when it is interrupted. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,12 +19,12 @@ beforeEach(() => {
 
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-it('removes all that is of a node, and nothing else', () => {
+it('removes all files of a node, and nothing else', () => {
   clearDirectory(directory);
   expect(readdirSync(directory)).toEqual(['of-somebody-else']);
 });
 
-it('removes only the files of a store from a directory that log links to', () => {
+it('removes only store files from the target of a linked log directory', () => {
   const disk = join(directory, 'other-disk');
   mkdirSync(join(disk, 'photos'), { recursive: true });
   for (const name of ['000001.log', 'spare.tmp', 'system.log']) writeFileSync(join(disk, name), '');
@@ -42,7 +42,7 @@ it('removes the file BACKUP, but not a directory of that name', () => {
   expect(readdirSync(directory)).toEqual(['BACKUP', 'of-somebody-else']);
 });
 
-it('never leaves an identity beside votes that are gone, wherever it ends', () => {
+it('never leaves an identity without its votes, wherever it is interrupted', () => {
   let isWhole = false;
   for (let steps = 0; !isWhole; steps++) {
     let left = steps;
@@ -53,7 +53,7 @@ it('never leaves an identity beside votes that are gone, wherever it ends', () =
       });
       isWhole = true;
     } catch {
-      // As it would be found at the next start.
+      // The directory is now as the next start would find it.
     }
     const has = (name: string): boolean => existsSync(join(directory, name));
     if (has('founder.json') || has('identity.json')) {

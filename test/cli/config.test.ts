@@ -39,7 +39,7 @@ describe('settings', () => {
     TEXT,
     `\uFEFF${TEXT.replaceAll('\n', ' \r\n')}`,
     Buffer.from(`\uFEFF${TEXT}`, 'utf16le'),
-  ])('are read as people save them: %#', (content) => {
+  ])('are read from files in the forms that people save: %#', (content) => {
     expect(load(content).values).toMatchObject({
       peers: 'a:1,ä:2',
       'memory-bytes': 3 * 2 ** 29,
@@ -66,7 +66,7 @@ describe('settings', () => {
     expect(() => tuningOf(load(content).values)).toThrow(why);
   });
 
-  it('pass over the variables of others, and warn of a misspelt one', () => {
+  it('ignore unrelated variables, and warn of a misspelt one', () => {
     const { sources, warnings } = load('', {
       ENVELOPEDB_PORT: 'tcp://10.0.0.1:9001',
       ENVELOPEDB_SERVICE_HOST: 'a',
@@ -79,17 +79,17 @@ describe('settings', () => {
     ]);
   });
 
-  it('are printed as a file that says the same', () => {
+  it('are printed as an equivalent configuration file', () => {
     const first = load(TEXT, { ENVELOPEDB_DATA: 'a "b" \\ #c\nd' }, '--log-bytes', '1234567');
     expect(load(describeConfiguration(spec, first)).values).toEqual(first.values);
   });
 
-  it('each reach the node, and stand in the manual', () => {
+  it('all reach the node and appear in the manual', () => {
     const manual = readFileSync('docs/cli.md', 'utf8');
     const made = (values: Record<string, string | number>) => [tuningOf(values), diskOptionsOf(values)];
     for (const [name, option] of Object.entries(SETTINGS)) {
       expect(manual).toContain(`\`${name}\``);
-      // The process tests have these.
+      // The process tests cover these.
       if (/^(admin-|log-(level|format))/.test(name) || option.type === 'flag') continue;
       const other =
         option.type === 'integer' ? option.default + 1 : String('choices' in option && option.choices?.[1]);
@@ -97,7 +97,7 @@ describe('settings', () => {
     }
   });
 
-  it('take any amount back that they print, and fail on any file with a usage error only', () => {
+  it('parse every amount that they print, and fail on a bad file only with a usage error', () => {
     const amounts = fc
       .tuple(fc.nat(5000), fc.constantFrom(1, 1000, 1024, 60_000, 2 ** 30))
       .map(([a, b]) => a * b);

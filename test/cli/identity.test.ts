@@ -12,7 +12,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-it('stays what it is, and is written again by each start, which may have read it from memory alone', () => {
+it('keeps the identity and rewrites its file at each start, in case it was never synced', () => {
   const identity = founderIdentity(directory);
   const { ino } = statSync(join(directory, 'founder.json'));
   expect(founderIdentity(directory)).toBe(identity);
@@ -20,7 +20,7 @@ it('stays what it is, and is written again by each start, which may have read it
   expect(readdirSync(directory)).toEqual(['founder.json']);
 });
 
-it('names the file that the disk does not take', () => {
+it('names the file that could not be written', () => {
   mkdirSync(join(directory, 'founder.json.new'));
   const refusal = { code: 'DISK', errno: 'EISDIR', path: `${directory}/founder.json` };
   expect(() => founderIdentity(directory)).toThrow(expect.objectContaining(refusal));

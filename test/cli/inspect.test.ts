@@ -1,4 +1,4 @@
-/** `envelopedb inspect` as a process: exit codes, and what it does when nobody reads on. */
+/** `envelopedb inspect` as a process: exit codes, and a reader that quits early. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { open } from '../../src/index.ts';
 import { type Finished, runCli, startCli } from './run_cli.ts';
 
-/** Each starts several processes, which takes seconds where others are at work. */
+/** Each test starts several processes, which takes seconds on a busy machine. */
 vi.setConfig({ testTimeout: 120_000 });
 
 let root = '';
@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe('envelopedb inspect', () => {
-  it('prints a file, exits with 0 when it is whole, and with 1 when it is damaged', async () => {
+  it('prints a file, and exits with 0 if it is intact and 1 if it is damaged', async () => {
     const whole = await runCli(['inspect', table, '--limit', '2']);
     expect([whole.code, whole.stderr]).toEqual([0, '']);
     expect(whole.stdout).toMatch(/put sequence=1 key=users\/user-0 /);
@@ -42,7 +42,7 @@ describe('envelopedb inspect', () => {
     expect(damaged.stdout).toMatch(/^ {9}0 {2}DAMAGED the checksum of a data block does not match$/m);
   });
 
-  it("does not take a table for an archive because it has tar's mark at that offset", async () => {
+  it("does not mistake a table for an archive when it has tar's magic at that offset", async () => {
     const db = await open(`${root}/words`, { background: 'steps' });
     await db.bucket('b').put('k', 'x'.repeat(400));
     await db.flush();
@@ -55,7 +55,7 @@ describe('envelopedb inspect', () => {
     expect([stdout, stderr]).toEqual([expect.stringContaining('kind=table'), '']);
   });
 
-  it('says what is wrong with what it is given', async () => {
+  it('explains what is wrong with a bad argument', async () => {
     const missing = await runCli(['inspect', `${root}/none`]);
     expect([missing.code, missing.stdout, missing.stderr]).toEqual([
       1,
@@ -75,7 +75,7 @@ describe('envelopedb inspect', () => {
     child.stderr.on('data', (bytes: Buffer) => {
       stderr += bytes.toString();
     });
-    // What `head` does: it reads a little and goes.
+    // Like `head`: read a little and quit.
     child.stdout.once('data', () => child.stdout.destroy());
     const code = await new Promise<Finished['code']>((resolve) => child.on('close', resolve));
     expect([code, stderr]).toEqual([0, '']);

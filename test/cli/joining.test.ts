@@ -1,4 +1,4 @@
-/** What ends `--join` at once, since waiting would not help. `test/process/join_waits.test.ts` has what is waited for. */
+/** Errors that make `--join` fail at once. `test/process/join_waits.test.ts` covers the ones that it retries. */
 import { createServer, type Server } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { askToJoin } from '../../src/cli/joining.ts';
@@ -9,7 +9,7 @@ afterEach(() => {
   server?.close();
 });
 
-/** Asks a server that gives these replies, one to each command. */
+/** Joins through a fake node that sends these replies, one per command. */
 async function join(host: string, ...replies: readonly string[]): Promise<unknown> {
   const left = [...replies];
   const listening = createServer((socket) => {
@@ -26,12 +26,12 @@ function bulk(text: string): string {
   return `$${text.length}\r\n${text}\r\n`;
 }
 
-it('is given its number and that of the cluster', async () => {
+it('gets its node id and the cluster id', async () => {
   const info = bulk('cluster:77\r\nleader_address:127.0.0.1:9001\r\n');
   expect(await join('127.0.0.1', info, ':4\r\n')).toEqual({ node: 4, cluster: 77 });
 });
 
-it('ends when the group refuses it for good', async () => {
+it('fails when the group refuses the node permanently', async () => {
   const refusal =
     '-ERR 127.0.0.1:9004 is node 3 already, with another data directory: remove node 3 first\r\n';
   await expect(join('127.0.0.1', bulk('cluster:77\r\n'), refusal)).rejects.toMatchObject({
@@ -40,13 +40,13 @@ it('ends when the group refuses it for good', async () => {
   });
 });
 
-it('ends when it is asked of something else than a node', async () => {
+it('fails when the address does not belong to a node', async () => {
   await expect(join('127.0.0.1', bulk('redis_version:7\r\n'))).rejects.toThrow(
     'does not say to which cluster',
   );
 });
 
-it('ends when the others could not reach it: it would be a member that never answers', async () => {
+it('fails when the other nodes could not reach the new one', async () => {
   const info = bulk('cluster:77\r\nleader_address:db-1.example:9001\r\n');
   await expect(join('127.0.0.1', info, ':4\r\n')).rejects.toThrow(
     'the nodes of the group are on other machines (db-1.example:9001 leads) and cannot reach 127.0.0.1:9004: say with --host',

@@ -1,4 +1,4 @@
-/** What `envelopedb member` says, asked of a real node. */
+/** The output of `envelopedb member` against a real node. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** What `envelopedb node` makes of what it is told. */
+/** How `envelopedb node` interprets its options. */
 import { describe, expect, it } from 'vitest';
 import { hostOptionsOf, type NodeCommand } from '../../src/cli/node.ts';
 
@@ -37,13 +37,13 @@ describe('a node finds itself in --peers', () => {
       '127.0.0.1:9003 is not in --peers (127.0.0.1:9001, 127.0.0.1:9002): say with PORT and',
     ],
     [{ peers: 'db-1:9001,db-2:9001' }, '127.0.0.1:9001 is not in --peers (db-1:9001, db-2:9001)'],
-    // Both may be meant.
+    // The host matches both entries.
     [{ peers: '127.0.0.1:9001,[::1]:9001', host: 'localhost' }, 'localhost:9001 is not in --peers'],
     [{ host: 'db 1' }, "--host: 'db 1' has a blank"],
     [{ peers: 'a:1,b:x' }, "--peers: 'b:x' is not host:port: 'x' is not a port, a number from 1 to 65535"],
     [{ join: 'db-1' }, "--join: 'db-1' is not host:port"],
     [{ listen: 'a:1' }, '--listen: '],
-  ])('or is told why not: %j', (command, why) => {
+  ])('or reports why it cannot: %j', (command, why) => {
     expect(() => placeOf(command)).toThrow(why);
   });
 });

@@ -1,4 +1,4 @@
-/** Which TLS files a node takes, at its start and while it runs. */
+/** Which TLS files a node accepts, at startup and while it runs. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { generate } from 'selfsigned';
 import { afterAll, describe, expect, it, vi } from 'vitest';
@@ -75,7 +75,7 @@ async function selfSigned() {
   return { cert, key };
 }
 
-/** As `openssl x509 -addtrust serverAuth -addtrust clientAuth` writes it. */
+/** Marks the certificate as `openssl x509 -addtrust serverAuth -addtrust clientAuth` does. */
 function markedTrusted(cert: string): string {
   const purposes = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
   const text = Buffer.concat([new X509Certificate(cert).raw, purposes]).toString('base64');
@@ -124,9 +124,9 @@ describe('a node that starts', () => {
     ['an intermediate that is marked as trusted', { ...chained, ca: markedTrusted(intermediate.cert) }],
     ['the self-signed certificates of the other nodes as authorities', { ...pinned, ca: otherPinned.cert }],
     ['no authorities', { ...chained, ca: undefined }],
-  ])('takes %s', (name, files) => start(flagsOf(name, files)));
+  ])('accepts %s', (name, files) => start(flagsOf(name, files)));
 
-  it('takes a server certificate of any authority when it has no peers', async () => {
+  it('accepts a server certificate from any authority when it has no peers', async () => {
     const files = { ...(await issued(only('serverAuth'), foreign)), ca: ours.ca };
     await start(flagsOf('public', files, ''));
     await expect(start(flagsOf('public', { ...files, ca: expired.ca }, ''))).rejects.toThrow('expired');
@@ -134,7 +134,7 @@ describe('a node that starts', () => {
 });
 
 describe.concurrent('a node that runs', () => {
-  it('keeps its files and names the cause when unusable ones replace them', async () => {
+  it('keeps its certificates and logs the cause when unusable files replace them', async () => {
     const cases = [...UNUSABLE, ['standalone', ofForeign, /no chain/, ''] as const];
     await Promise.all(
       cases.map(async ([name, files, why, peerName]) => {
@@ -149,7 +149,7 @@ describe.concurrent('a node that runs', () => {
     );
   });
 
-  it('takes a certificate as soon as it becomes valid', async () => {
+  it('loads a certificate as soon as it becomes valid', async () => {
     const files = await issued({ ...days(0, 1), notBeforeDate: new Date(Date.now() + 5000) });
     const { events } = running('early');
     flagsOf('early', files);
@@ -158,7 +158,7 @@ describe.concurrent('a node that runs', () => {
   });
 });
 
-it('a command that asks a node says that its own certificate has expired', async () => {
+it('a client command reports that its own certificate has expired', async () => {
   const files = await issued(days(-2, -1));
   expect(() => accessOf(flagsOf('client', files))).toThrow("'CN=node' expired on");
 });

@@ -18,7 +18,7 @@ function shown(isTTY: boolean): {
 const MIB = 1024 * 1024;
 
 describe('progress', () => {
-  it('is a bar on a terminal, drawn ten times a second at most, and taken away at the end', () => {
+  it('is a bar on a terminal, redrawn at most ten times a second and erased at the end', () => {
     const { written, progress, at } = shown(true);
     for (let ms = 0; ms <= 1000; ms += 10) {
       at(ms);
@@ -34,7 +34,7 @@ describe('progress', () => {
     expect(written).toHaveLength(11);
   });
 
-  it('is a line from time to time where there is no terminal, and none for what is over at once', () => {
+  it('is an occasional line without a terminal, and silent for quick work', () => {
     const { written, progress, at } = shown(false);
     for (let ms = 0; ms <= 12_000; ms += 100) {
       at(ms);
@@ -50,7 +50,7 @@ describe('progress', () => {
     expect(written).toHaveLength(2);
   });
 
-  it('begins anew with another label, and takes nothing for the whole of nothing', () => {
+  it('restarts with a new label, and shows 0 of 0 bytes as complete', () => {
     const { written, progress, at } = shown(true);
     progress.show('copying', 0, 10);
     at(5000);

@@ -1,4 +1,4 @@
-/** What `envelopedb readdress` leaves alone; `test/process/readdress.test.ts` moves a cluster with it. */
+/** The directories that `envelopedb readdress` refuses. `test/process/readdress.test.ts` moves a cluster with it. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-it('refuses what is no directory of a node', async () => {
+it('refuses a directory that does not belong to a node', async () => {
   await expect(runReaddress(join(root, 'none'), PEERS)).rejects.toThrow('there is no directory');
   await expect(runReaddress(root, PEERS)).rejects.toThrow('holds no store');
   const store = await open(root);
@@ -33,7 +33,7 @@ it('refuses what is no directory of a node', async () => {
   expect(readdirSync(root)).toEqual(before);
 });
 
-it('refuses a node whose cluster never changed, and one that is damaged', async () => {
+it('refuses a node whose membership never changed, and a damaged node', async () => {
   const [port = 0] = await freePorts(1);
   const server = startCli(['server', '--port', String(port), '--data', root, '--log-level', 'silent']);
   const client = await eventually('a server', 30_000, () =>

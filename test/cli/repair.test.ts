@@ -1,4 +1,4 @@
-/** `envelopedb repair` as a process, and what comes of it. */
+/** `envelopedb repair` as a process, and the stores that it makes. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { HardStateFile } from '../../src/replica/hard_state_file.ts';
 import { freePorts } from '../process/ports.ts';
 import { runCli, startCli } from './run_cli.ts';
 
-/** Each starts several processes, which takes seconds where others are at work. */
+/** Each test starts several processes, which takes seconds on a busy machine. */
 vi.setConfig({ testTimeout: 120_000 });
 
 let root = '';
@@ -39,7 +39,7 @@ function damage(part: string, offset: number): string {
   return path;
 }
 
-/** Lets the directory be that of a node: it has a term and a vote. */
+/** Adds vote files, which turn the directory into a node's. */
 async function makeNode(): Promise<void> {
   const disk = new NodeDisk({ reads: 'pread' });
   await new Promise<void>((resolve, reject) => {
@@ -51,7 +51,7 @@ async function makeNode(): Promise<void> {
   });
 }
 
-/** Tries until the server takes connections; the test's own limit ends it. */
+/** Retries until the server accepts connections, or the test times out. */
 async function whenListening(port: number): Promise<Client> {
   for (;;) {
     try {
@@ -67,7 +67,7 @@ describe('envelopedb repair', () => {
     const { code, stdout, stderr } = await runCli(['repair', `${root}/db`]);
     expect([code, stderr]).toEqual([0, '']);
     expect(stdout).toBe(
-      `${root}/db.repaired: nothing is lost (100 keys of 1 tables, and 1 entries of the log behind them); ${root}/db is as it was\n`,
+      `${root}/db.repaired: nothing is lost (100 keys of 1 tables, and 1 entries of the log after them); ${root}/db is as it was\n`,
     );
     expect(readdirSync(root).sort()).toEqual(['db', 'db.repaired']);
     const within = await runCli(['repair', `${root}/db`, '--to', `${root}/db/log/new`]);
@@ -81,7 +81,7 @@ describe('envelopedb repair', () => {
     await db.close();
   });
 
-  it('says which keys are concerned, and exits with 1', async () => {
+  it('names the affected keys, and exits with 1', async () => {
     const path = damage('table-', 300);
     const { code, stdout } = await runCli(['repair', `${root}/db`, '--to', `${root}/new`]);
     expect(code).toBe(1);
@@ -111,7 +111,7 @@ describe('envelopedb repair', () => {
     expect(readdirSync(`${root}/db.repaired`).sort()).toEqual(['log', 'tables']);
   });
 
-  it('makes the directory of a standalone server, which starts with it', async () => {
+  it('makes a directory on which a standalone server starts', async () => {
     await makeNode();
     damage('CURRENT', 3);
     const made = await runCli(['repair', `${root}/db`, '--as', 'server']);

@@ -1,4 +1,4 @@
-/** The command line as a process of its own. */
+/** Runs the command line in a child process. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import { PROGRAM } from '../loader.ts';

@@ -23,8 +23,8 @@ const flagsOf = (save = SAVED[0][1]) => ({
 
 afterAll(remove);
 
-describe('the options of security', () => {
-  it.each(SAVED)('take files with %s', (_name, save) => {
+describe('the security options', () => {
+  it.each(SAVED)('accept files with %s', (_name, save) => {
     expect(securityOf(flagsOf(save))).toEqual({
       clientsNeed: 'tls',
       peersNeed: 'certificate',
@@ -42,12 +42,12 @@ describe('the options of security', () => {
     [{ 'tls-key': 'nowhere' }, '--tls-key nowhere: ENOENT'],
     [{ 'tls-ca': file('key', tls.key) }, 'cannot be used'],
     [{ 'tls-peer-name': 'other' }, "its common name is 'node'"],
-  ])('refuse case %# with its cause', (change, why) => {
+  ])('refuse invalid combination %# and name the cause', (change, why) => {
     const flags = { ...flagsOf(), ...change };
     expect(() => [securityOf(flags), networkOf(flags, silentLogger)]).toThrow(why);
   });
 
-  it('warn of what a node beyond loopback lacks', () => {
+  it('warn about missing protection when a node listens beyond loopback', () => {
     const node = (needsLogin: boolean) => ({ needsLogin, replica: { isAlone: false } }) as Node;
     expect(exposureOf('localhost', node(false), {})).toBeNull();
     expect(exposureOf('0.0.0.0', node(false), {})).toContain(

@@ -1,4 +1,4 @@
-/** What a client says of commands that get no answer. */
+/** The errors of a client whose commands get no reply. */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -37,7 +37,7 @@ it('names the address once when nobody listens there', async () => {
 });
 
 describe('a command without an answer', () => {
-  it('is of unknown outcome when it was sent before the connection ended', async () => {
+  it('has an unknown outcome if it was sent before the connection ended', async () => {
     const { client, socket } = await connected();
     const answer = client.command('SET', 'k', '1');
     socket.once('data', () => socket.resetAndDestroy());
@@ -51,12 +51,12 @@ describe('a command without an answer', () => {
     });
   });
 
-  it('is not sent once the server has said that it answers nothing more', async () => {
+  it('is not sent after the server has half-closed the connection', async () => {
     const { client, socket } = await connected();
     const first = client.command('GET', 'k');
     socket.once('data', () => socket.end('+OK\r\n'));
     expect(await first).toEqual({ type: 'simple', text: 'OK' });
-    // The client has heard it, and ends its own side.
+    // The client has seen the half-close, and closes its own side.
     await once(socket, 'close');
     await expect(client.command('SET', 'k', '2')).rejects.toMatchObject({
       code: 'CLOSED',
@@ -64,9 +64,9 @@ describe('a command without an answer', () => {
     });
   });
 
-  it('is of unknown outcome when the server ends the connection without taking it', async () => {
+  it('has an unknown outcome if the server ends the connection without reading it', async () => {
     const { client, socket } = await connected();
-    // More than the sockets hold.
+    // More than the socket buffers hold.
     const answer = client.command('SET', 'k', new Uint8Array(64 * 1024 * 1024));
     socket.end();
     await expect(answer).rejects.toMatchObject({
@@ -85,7 +85,7 @@ describe('a command without an answer', () => {
     });
   });
 
-  it('is of unknown outcome when the client is closed meanwhile', async () => {
+  it('has an unknown outcome if the client is closed while it waits', async () => {
     const { client } = await connected();
     const answer = client.command('SET', 'k', '1');
     client.close();
@@ -95,7 +95,7 @@ describe('a command without an answer', () => {
     });
   });
 
-  it('is not sent behind an answer that makes no sense', async () => {
+  it('is not sent after a malformed reply', async () => {
     const { client, socket } = await connected();
     const answer = client.command('GET', 'k');
     socket.once('data', () => socket.write('?\r\n'));

@@ -1,4 +1,4 @@
-/** Which answers a client whose writes take effect once does not take for the last word. */
+/** Which error replies the exactly-once client retries. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { OnceClient } from '../../src/client/once_client.ts';
@@ -8,7 +8,7 @@ import { BEING_REBUILT, ODD_ONE_OUT } from '../../src/replica/refusal.ts';
 
 const HOST = '127.0.0.1';
 
-describe('a client whose writes take effect once', () => {
+describe('the exactly-once client', () => {
   let server: Server | null = null;
   let commands: string[] = [];
 
@@ -18,8 +18,8 @@ describe('a client whose writes take effect once', () => {
   });
 
   /**
-   * Answers each command with the next of these, but for the first of a connection, by which the client asks for codes: that it
-   * is answered as an earlier version would, which knows none.
+   * A fake node that answers each command with the next of these replies. It rejects `ERRORS CODES`, as an older version
+   * would.
    */
   async function nodeThatAnswers(
     replies: string[],
@@ -50,7 +50,7 @@ describe('a client whose writes take effect once', () => {
     ['waits for damaged entries', MENDING],
     ['is being rebuilt', BEING_REBUILT],
     ['differs from what a majority', ODD_ONE_OUT],
-  ])('asks again when a node %s', async (words, refusal) => {
+  ])('retries when a node %s', async (words, refusal) => {
     expect(textOf(refusal)).toContain(words);
     const replies = [':7', textOf(refusal), '+OK', '+OK'];
     const client = new OnceClient({ addresses: [{ host: HOST, port: await nodeThatAnswers(replies) }] });
@@ -65,7 +65,7 @@ describe('a client whose writes take effect once', () => {
     ['UNKNOWN words', 2],
     ['CORRUPTION words', 1],
     ['ERR words', 1],
-  ])('decides by the code whether it asks again: %s', async (refusal, times) => {
+  ])('decides by the error code whether to retry: %s', async (refusal, times) => {
     const port = await nodeThatAnswers([':7', `-${refusal}`, '+OK', '+OK'], '+OK');
     const client = new OnceClient({ addresses: [{ host: HOST, port }] });
     const answer = times === 1 ? { type: 'error', text: refusal } : { type: 'simple', text: 'OK' };
@@ -74,7 +74,7 @@ describe('a client whose writes take effect once', () => {
     expect(commands.filter((command) => command.includes('SET'))).toHaveLength(times);
   });
 
-  it('asks again when a node takes no more connections', async () => {
+  it('retries when a node has too many connections', async () => {
     let connections = 0;
     const port = await nodeThatAnswers([':7', '+OK', '+OK']);
     server?.on('connection', (socket: Socket) => {
@@ -89,14 +89,14 @@ describe('a client whose writes take effect once', () => {
     await client.close();
   });
 
-  it('hands on an error that asking again would not cure', async () => {
+  it('returns an error that a retry would not fix', async () => {
     const port = await nodeThatAnswers([':7', '-ERR not an integer', '+OK']);
     const client = new OnceClient({ addresses: [{ host: HOST, port }] });
     expect(await client.write('INCR', 'k')).toEqual({ type: 'error', text: 'ERR not an integer' });
     await client.close();
   });
 
-  it('is closed as often as one likes, and refuses writes from then on', async () => {
+  it('can be closed repeatedly, and refuses writes afterwards', async () => {
     const client = new OnceClient({ addresses: [{ host: HOST, port: await nodeThatAnswers([]) }] });
     await client.close();
     await client.close();

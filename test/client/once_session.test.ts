@@ -1,7 +1,4 @@
-/**
- * A client whose writes take effect once, when its session expires: the server's real code answers, and its time is moved on
- * by the test.
- */
+/** The exactly-once client when its session expires. Real server code answers, on a clock that the test advances. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { OnceClient, type OnceOptions } from '../../src/client/once_client.ts';
@@ -11,13 +8,13 @@ import { ServerRig } from '../server/rig.ts';
 
 const HOST = '127.0.0.1';
 const IDLE_MS = 10_000;
-/** What a client says first. */
+/** The client's first command on each connection. */
 const ERRORS_CODES = '*2\r\n$6\r\nERRORS\r\n$5\r\nCODES\r\n';
 
-/** A loopback port behind which a simulated node answers, within the call that asks. */
+/** A loopback port in front of a simulated node, which answers synchronously. */
 class Door {
   readonly rig = new ServerRig(1);
-  /** What becomes of the next commands; those behind them are answered. */
+  /** Faults for the next commands. Later commands are answered normally. */
   readonly fates: ('lose the answer' | 'lose the command' | 'refuse')[] = [];
   port = 0;
   readonly #server: Server;
@@ -27,7 +24,7 @@ class Door {
     this.#server = createServer((socket) => {
       const client = this.rig.connect(1);
       socket.on('data', (bytes) => {
-        // Sent with the first command of a connection, or by itself.
+        // ERRORS CODES may arrive alone, or together with the first command.
         const isAboutErrors = bytes.includes('ERRORS');
         if (isAboutErrors) socket.write(client.ask(bytes.subarray(0, ERRORS_CODES.length)));
         const command = isAboutErrors ? bytes.subarray(ERRORS_CODES.length) : bytes;
@@ -52,7 +49,7 @@ class Door {
     return new OnceClient({ addresses: [{ host: HOST, port: this.port }], idleMs: IDLE_MS, ...options });
   }
 
-  /** Its value as the node has it. */
+  /** Reads the key directly from the node. */
   get(key: string): string {
     return this.rig.connect(1).ask(`GET ${key}\n`);
   }
@@ -66,14 +63,14 @@ class Door {
       if (fate === undefined) socket.write(answer);
       else {
         socket.destroy();
-        // The client finds out when the session is gone.
+        // Let the session expire. The client learns of it with its next write.
         this.rig.run(IDLE_MS + 1000);
       }
     }
   }
 }
 
-describe('a client whose writes take effect once, and whose session has expired', () => {
+describe('the exactly-once client, after its session has expired,', () => {
   let door: Door | null = null;
 
   afterEach(() => {
@@ -83,7 +80,7 @@ describe('a client whose writes take effect once, and whose session has expired'
   const one = { type: 'integer', value: 1 };
   const two = { type: 'integer', value: 2 };
 
-  it('goes on in another session', async () => {
+  it('continues in a new session', async () => {
     door = await new Door().open();
     const client = door.client();
     expect(await client.write('INCR', 'n')).toEqual(one);
@@ -92,7 +89,7 @@ describe('a client whose writes take effect once, and whose session has expired'
     await client.close();
   });
 
-  it('sends there what was refused before, or never left it', async () => {
+  it('resends in the new session a write that was refused or never sent', async () => {
     door = await new Door().open();
     const client = door.client();
     expect(await client.write('INCR', 'n')).toEqual(one);
@@ -121,7 +118,7 @@ describe('a client whose writes take effect once, and whose session has expired'
     await client.close();
   });
 
-  it('leaves nothing open when it was idle for long and its connection is dead', async () => {
+  it('reports no unknown outcome after a long idle time with a dead connection', async () => {
     door = await new Door().open();
     let idleMs = 0;
     const { network, clock } = NODE_SEAMS;

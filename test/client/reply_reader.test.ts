@@ -41,8 +41,8 @@ function expected(sent: Reply): unknown {
   }
 }
 
-describe('a reader of replies', () => {
-  it('reads what a server writes, in whatever pieces it arrives', () => {
+describe('the reply reader', () => {
+  it("reads a server's replies however the bytes are split", () => {
     fc.assert(
       fc.property(fc.array(reply, { maxLength: 5 }), fc.integer({ min: 1, max: 7 }), (replies, piece) => {
         const bytes = concatBytes(replies.map((reply) => writeReply(reply)));
@@ -57,7 +57,7 @@ describe('a reader of replies', () => {
     );
   });
 
-  it('refuses what is no reply', () => {
+  it('throws on bytes that are not a reply', () => {
     for (const text of ['?\r\n', '*x\r\n', '*-2\r\n', ':x\r\n', '$-5\r\n', '*1\r\n'.repeat(33)]) {
       const reader = new ReplyReader();
       reader.push(utf8(text));

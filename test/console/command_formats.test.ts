@@ -40,7 +40,7 @@ describe.each(['2', '3'])('a reply in RESP%s', (protocol) => {
     expect(show(`${search} NOCONTENT`)).toBe('1) "doc"  0.7071068');
   });
 
-  it('has every number of a vector, in filled lines', () => {
+  it('shows every number of a vector, in wrapped lines', () => {
     const show = prompt(protocol);
     expect(show('VEMB s b')).toBe('[0.3, -0.4]');
     expect(show('VEMB s none')).toBe('(nil)');
@@ -63,7 +63,7 @@ describe.each(['2', '3'])('a reply in RESP%s', (protocol) => {
     expect(show('RANGE a b')).toBe('1) (nil)\n2) "a"    "1"\n   "aaa"  {\n            "n": 1\n          }');
   });
 
-  it('lets no stored control character through', () => {
+  it('escapes every stored control character', () => {
     const show = prompt(protocol);
     const json = '{"t":"\x9b2J\u202e"}';
     show(`VADD s VALUES 2 1 1 ${HOSTILE} SETATTR ${json}`);

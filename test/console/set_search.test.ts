@@ -6,7 +6,7 @@ import { SetSearch } from '../../src/tools/console/top/set_search.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';
 
-it('finds each vector set once, across pages and buckets, although a page fails', async () => {
+it('finds each vector set once, across pages and buckets, even if a page fails', async () => {
   const rig = new ServerRig(1);
   const client = rig.connect(rig.leader());
   const ask: Ask = async (...parts) => {

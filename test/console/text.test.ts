@@ -61,7 +61,7 @@ describe('the prompt', () => {
     );
   });
 
-  it('fills lines with the numbers of a vector, and changes no JSON by it', () => {
+  it('wraps the numbers of a vector without changing the JSON', () => {
     expect(prettyJson(utf8('{"a":[1,2],"b":[1.0,-2,3e5,4,5,6],"c":[1,"x"]}'), 16)?.join('\n')).toBe(
       '{\n  "a": [1, 2],\n  "b": [\n    1.0, -2,\n    3e5, 4, 5, 6\n  ],\n  "c": [\n    1,\n    "x"\n  ]\n}',
     );

@@ -13,7 +13,7 @@ import type { EngineRig } from '../embedded/rig.ts';
 import { flip, makeStore, replace } from './store_rig.ts';
 
 const LONG = process.env.ENVELOPEDB_LONG_TESTS === '1' ? 40 : 1;
-/** All bytes of a table, or every so manieth. */
+/** Damage every byte of a table in long runs, and otherwise every fifth. */
 const STRIDE = LONG > 1 ? 1 : 5;
 
 function look(rig: EngineRig, path: string, values: InspectOptions['values'] = 'hidden'): Item[] {
@@ -32,7 +32,7 @@ function count(items: readonly Item[], type: string): number {
   return items.filter((item) => item.type === type).length;
 }
 
-/** As `makeStore`, with term and vote, a fetched snapshot and the marks of a node beside it. */
+/** Like `makeStore`, plus a node's votes, fetched snapshot and marker files. */
 function makeNode(): EngineRig {
   const rig = makeStore();
   rig.process.run(() => {
@@ -57,7 +57,7 @@ function makeNode(): EngineRig {
 }
 
 describe('inspecting', () => {
-  it('tells every part of a table, and every record in it', () => {
+  it('lists every section and every record of a table', () => {
     const rig = makeStore();
     const tables = find(rig, '/table-');
     const items = tables.flatMap((path) => look(rig, path));
@@ -76,7 +76,7 @@ describe('inspecting', () => {
     expect(text).toMatch(/^ +\d+ {4}range-tombstone sequence=42 from=b\/k010 to=b\/k020$/m);
   });
 
-  it('shows values when they are asked for, with what is kept beside them', () => {
+  it('shows values and their metadata on request', () => {
     const rig = makeStore();
     const text = find(rig, '/table-')
       .flatMap((path) => look(rig, path, 'shown'))
@@ -86,7 +86,7 @@ describe('inspecting', () => {
     expect(text).toMatch(/key=b\/expires valueBytes=\d+ revision=53 value=soon expiresAtMs=1\d+$/m);
   });
 
-  it('names the records of the log, and what they do', () => {
+  it("lists the log's records and their writes", () => {
     const rig = makeStore();
     const items = find(rig, '.log').flatMap((path) => look(rig, path, 'shown'));
     const text = items.map(itemAsText).join('\n');
@@ -100,7 +100,7 @@ describe('inspecting', () => {
     expect(text).toMatch(/ {2}end zerosBehind=\d+$/m);
   });
 
-  it('tells the edits of a manifest and what they come to', () => {
+  it("lists a manifest's edits and the resulting state", () => {
     const rig = makeStore();
     const [path = ''] = find(rig, '/manifest-');
     const items = look(rig, path);
@@ -116,7 +116,7 @@ describe('inspecting', () => {
     expect(look(rig, current).map(itemAsText)[1]).toMatch(/current manifest=\d+$/);
   });
 
-  it('tells terms and votes, and a fetched snapshot', () => {
+  it('lists terms and votes, and a fetched snapshot', () => {
     const rig = makeNode();
     const votes = look(rig, '/db/vote-b').map(itemAsText);
     expect(votes.at(-1)).toBe('        48    vote group=1 node=2 generation=2 term=7 vote=3');
@@ -130,7 +130,7 @@ describe('inspecting', () => {
     ]);
   });
 
-  it('tells what a node knows of other members, and who agrees where it is odd', () => {
+  it('lists the identities of peers, and the agreeing nodes in a divergence marker', () => {
     const rig = makeNode();
     expect(look(rig, '/db/identity-3').map(itemAsText)).toEqual([
       '         0  file path=/db/identity-3 kind=identity-of-member bytes=13',
@@ -143,7 +143,7 @@ describe('inspecting', () => {
     );
   });
 
-  it('gives machines one object a line, with bytes as text and in hexadecimal', () => {
+  it('prints one JSON object per line, with bytes as text and in hexadecimal', () => {
     const rig = makeStore();
     const [path = ''] = find(rig, '/table-');
     const items = look(rig, path, 'shown').map((item) => JSON.parse(itemAsJson(item)) as object);
@@ -160,14 +160,14 @@ describe('inspecting', () => {
     });
   });
 
-  it('refuses what is no file of a store', () => {
+  it('refuses a file that does not belong to a store', () => {
     const rig = makeStore();
     replace(rig, '/db/other', new Uint8Array(100));
     expect(() => look(rig, '/db/other')).toThrow(/other is no file of a store/);
     expect(() => look(rig, '/db/missing')).toThrow(/no such file/);
   });
 
-  it('knows tables, segments and votes under any name', () => {
+  it('recognises tables, segments and vote files under any name', () => {
     const rig = makeNode();
     for (const part of ['/table-', '000002.log', 'vote-a']) {
       const [path = ''] = find(rig, part);
@@ -179,7 +179,7 @@ describe('inspecting', () => {
   });
 });
 
-describe('inspecting what is damaged', () => {
+describe('inspecting damaged files', () => {
   it('shows damage wherever a byte of a table has changed, and all records of the other blocks', () => {
     const rig = makeStore();
     for (const path of find(rig, '/table-')) {
@@ -204,7 +204,7 @@ describe('inspecting what is damaged', () => {
     }
   });
 
-  it('names a log entry whose payload is damaged, and shows those behind it', () => {
+  it('names a log entry whose payload is damaged, and shows the later ones', () => {
     const rig = makeStore();
     const path = find(rig, '.log').at(-1) ?? '';
     const entries = look(rig, path).filter(({ type }) => type === 'entry');
@@ -236,7 +236,7 @@ describe('inspecting what is damaged', () => {
     }
   });
 
-  it('meets any bytes under any name with items or an error that says what is wrong', () => {
+  it('returns items or a clear error for any bytes under any name', () => {
     const rig = makeNode();
     const samples = [
       '/table-',
@@ -266,7 +266,7 @@ describe('inspecting what is damaged', () => {
     const anything = fc
       .tuple(sample, fc.uint8Array({ maxLength: 300 }))
       .map(([{ path }, bytes]) => ({ path, bytes }));
-    // The right beginning, so that more than the magic number is looked at.
+    // Start with real bytes, so that parsing gets past the magic number.
     const begun = fc
       .tuple(sample, fc.nat(80), fc.uint8Array({ maxLength: 300 }))
       .map(([{ path, bytes }, kept, rest]) => ({

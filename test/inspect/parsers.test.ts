@@ -1,7 +1,7 @@
 /**
- * Whatever is in the files, those who read them answer with what they have read or with an error of ours: never with
- * another exception, never with none in a reasonable time. Bytes are changed under their checksums, and bytes are made for
- * which the checksums hold. Manifests and tables have a test of their own besides, in `test/lsm/damage_levels.test.ts`.
+ * Fuzzes the file parsers. For any bytes they must return a result or throw an `EnvelopeError`, in reasonable time. The
+ * tests corrupt real files, and also build nonsense with valid checksums. `test/lsm/damage_levels.test.ts` has more for
+ * manifests and tables.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -31,7 +31,7 @@ import { log as writes } from '../kv/arbitrary_writes.ts';
 import { runs } from '../long.ts';
 import { makeStore, replace } from './store_rig.ts';
 
-/** What the parser returns, or null for an error of ours; anything else is thrown on. */
+/** Returns the parser's result, or null for an `EnvelopeError`. Rethrows any other error. */
 function answer<T>(parse: () => T): T | null {
   try {
     return parse();
@@ -53,7 +53,7 @@ function inProcess(rig: EngineRig, task: () => void): void {
   if (failure !== null) throw failure;
 }
 
-/** Real bytes with a few changes, cut short, grown longer, with zeros over a part, or anything. */
+/** Generates real bytes that are edited, truncated, extended or partly zeroed, or random bytes. */
 function mangled(real: Uint8Array): fc.Arbitrary<Uint8Array> {
   const place = fc.nat(Math.max(0, real.length - 1));
   return fc.oneof(
@@ -69,8 +69,8 @@ function mangled(real: Uint8Array): fc.Arbitrary<Uint8Array> {
   );
 }
 
-describe('a store whose files hold anything', () => {
-  it('is verified, inspected, opened and repaired with an answer or an error of ours', () => {
+describe('a store whose files hold arbitrary bytes', () => {
+  it('is verified, inspected, opened and repaired without an unexpected exception', () => {
     const rig = makeStore('anything');
     const originals = rig.disk.files().map((path) => ({ path, bytes: rig.disk.readRaw(path) }));
     const changes = fc
@@ -121,7 +121,7 @@ describe('the parser of the log', () => {
     payload: fc.uint8Array({ maxLength: 40 }),
   });
 
-  /** A segment of records that make no sense together, each with checksums that hold. */
+  /** Builds a segment of inconsistent records with valid checksums. */
   function segmentOf(
     segment: number,
     previousEnd: number,
@@ -147,7 +147,7 @@ describe('the parser of the log', () => {
     return bytes.subarray(0, at);
   }
 
-  it('meets records of which all checksums hold, and which make no sense, with an answer or an error of ours', () => {
+  it('throws no unexpected exception for inconsistent records with valid checksums', () => {
     const rig = makeStore('log');
     let [read, refused] = [0, 0];
     fc.assert(
@@ -182,7 +182,7 @@ describe('the parser of the log', () => {
 });
 
 describe('the parser of term and vote', () => {
-  it('meets any bytes with an answer or an error of ours', () => {
+  it('throws no unexpected exception for any bytes', () => {
     const rig = makeStore('votes');
     inProcess(rig, () => {
       HardStateFile.open(
@@ -234,10 +234,10 @@ describe('the parser of a fetched snapshot', () => {
     .tuple(fc.constantFrom(1, 2, 2, 3, 9), fc.uint8Array({ maxLength: 30 }))
     .map(([kind, content]) => Uint8Array.of(kind, ...content));
 
-  it('meets frames of which all checksums hold, and any bytes, with an answer or an error of ours', () => {
+  it('throws no unexpected exception for frames with valid checksums, or any bytes', () => {
     const rig = makeStore('snapshot');
     const frames = fc.array(body, { maxLength: 6 }).map((bodies) => concatBytes(bodies.map(writeFrame)));
-    /** With the end that says that nothing is missing. */
+    /** These files also have a valid end frame. */
     const ended = fc.array(body, { maxLength: 6 }).map((bodies) => {
       const checksum = bodies.reduce((sum, one) => crc32(one, sum), 0);
       const end = new Uint8Array(5);
@@ -262,7 +262,7 @@ describe('the parser of a fetched snapshot', () => {
     );
   });
 
-  it('meets any records with an answer or an error of ours', () => {
+  it('throws no unexpected exception for any records', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         answer(() => {
@@ -275,25 +275,25 @@ describe('the parser of a fetched snapshot', () => {
   });
 });
 
-describe('the parsers of what a log entry, an edit and a value hold', () => {
-  it('meet any bytes with an answer or an error of ours', () => {
+describe('the parsers of log entries, manifest edits and stored values', () => {
+  it('throw no unexpected exception for any bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.constantFrom(1, 2, 3, 4), (bytes, operation) => {
         answer(() => decodeWrite(bytes));
-        // As an operation that there is, so that its fields are looked at.
+        // Start with a valid operation code, so that its fields are parsed.
         answer(() => decodeWrite(Uint8Array.of(operation, 0, ...bytes)));
         answer(() => decodeEdit(bytes, 'manifest-1', 0));
         answer(() => decodeStored(bytes).value);
         const isBatch = answer(() => checkEdits(bytes) ?? true) === true;
         const reader = new BatchReader(bytes);
-        // What has been checked is read without an error.
+        // A batch that passed validation must be readable.
         if (isBatch) while (reader.next()) reader.key.slice();
       }),
       { numRuns: runs(2000) },
     );
   });
 
-  it('meet a write with a few bytes changed, or cut short, with an answer or an error of ours', () => {
+  it('throw no unexpected exception for a corrupted or truncated write', () => {
     fc.assert(
       fc.property(
         writes

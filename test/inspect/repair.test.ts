@@ -1,4 +1,4 @@
-/** What is repaired is right, or said to be lost or uncertain: never silently wrong. */
+/** After a repair, each key is either correct or reported as possibly lost. None is silently wrong. */
 import { describe, expect, it } from 'vitest';
 import { runLength } from '../../sim/env/run_length.ts';
 import { compareBytes, utf8 } from '../../src/codec/bytes.ts';
@@ -15,7 +15,7 @@ import { close, flip, flush, makeStore, putOf, replace, TUNING, writeAll } from 
 type Contents = Record<string, string>;
 
 const TO = '/repaired';
-/** Rounds that one simulated machine is good for: its disk remembers all that was ever on it, and gets slower. */
+/** Rounds per simulated machine. Its disk remembers everything ever written, and so gets slower. */
 const ROUNDS_MAX = 50;
 
 function repaired(
@@ -56,7 +56,7 @@ function images(rig: EngineRig): Map<string, Uint8Array> {
   return new Map(filesUnder(rig, '/db').map((path) => [path, rig.disk.readRaw(path)]));
 }
 
-/** So that another repair can be tried. */
+/** Removes the repaired directory, so that another repair can run. */
 function clear(rig: EngineRig, directory = TO): void {
   rig.process.run(() => {
     const disk = rig.disk.attach(rig.process);
@@ -76,7 +76,7 @@ function covers({ keys }: Loss, name: string): boolean {
   );
 }
 
-/** Keys that do not hold what they should, and of which no loss says so. */
+/** Finds keys that have a wrong value and that no reported loss covers. */
 function silentlyWrong(expected: Contents, found: Contents, losses: readonly Loss[]): string[] {
   const names = new Set([...Object.keys(expected), ...Object.keys(found)]);
   return [...names].filter(
@@ -88,14 +88,14 @@ function isCertain({ losses }: Repair): boolean {
   return losses.every(({ keys }) => keys === null);
 }
 
-/** As `makeStore`, and what is in it. */
+/** Like `makeStore`, and also returns the store's contents and files. */
 function start(): { rig: EngineRig; expected: Contents; before: Map<string, Uint8Array> } {
   const rig = makeStore('repair');
   const expected = contents(rig, '/db');
   return { rig, expected, before: images(rig) };
 }
 
-/** As `start`, but the tables have been merged, so that what deletes hid is gone, and another flush lies above. */
+/** Like `start`, but with compacted tables, so deleted values are really gone, and one more flush on top. */
 function startCompacted(): ReturnType<typeof start> {
   const rig = makeStore('compacted');
   const engine = rig.mustOpen();
@@ -112,7 +112,7 @@ function startCompacted(): ReturnType<typeof start> {
   return { rig, expected, before: images(rig) };
 }
 
-/** As `start`, with tables whose blocks are compressed. */
+/** Like `start`, but with compressed tables. */
 function startCompressed(): ReturnType<typeof start> {
   const store = { ...TUNING.store, compression: runLength.name };
   const rig = makeStore('compressed', { ...TUNING, store, compressions: [runLength] }, 'x'.repeat(60));
@@ -121,13 +121,13 @@ function startCompressed(): ReturnType<typeof start> {
 }
 
 /** Puts the files back as they were. */
-function mend(rig: EngineRig, before: ReadonlyMap<string, Uint8Array>): void {
+function restoreFiles(rig: EngineRig, before: ReadonlyMap<string, Uint8Array>): void {
   for (const path of filesUnder(rig, '/db')) if (!before.has(path)) rig.disk.loseName(path);
   for (const [path, bytes] of before) replace(rig, path, bytes);
 }
 
 describe('a repaired store', () => {
-  it('is the same as before when nothing is damaged, and the old one is left as it is', () => {
+  it('equals an undamaged original, which stays unchanged', () => {
     const { rig, expected, before } = start();
     const repair = repaired(rig);
     expect(repair).toMatchObject({ losses: [], notes: [] });
@@ -143,7 +143,7 @@ describe('a repaired store', () => {
     ['compacted', startCompacted],
     ['compressed', startCompressed],
   ] as const)
-    it(`is right, or says where it may not be, whatever byte of a ${kind} store has changed`, () => {
+    it(`is correct outside the reported losses, whichever byte of a ${kind} store is damaged`, () => {
       let { rig, expected } = begin();
       let [certain, narrow, unbounded] = [0, 0, 0];
       for (const path of filesUnder(rig, '/db')) {
@@ -166,7 +166,7 @@ describe('a repaired store', () => {
           flip(rig, path, offset);
         }
       }
-      // Not everything is given up for lost.
+      // The repair must not pass by declaring everything lost.
       expect(certain).toBeGreaterThan(10);
       expect(narrow).toBeGreaterThan(20);
       expect(unbounded).toBeGreaterThan(10);
@@ -174,7 +174,7 @@ describe('a repaired store', () => {
       expect(unbounded).toBeLessThan(all / 2);
     }, 300_000);
 
-  it('is right, or says where it may not be, when several places are damaged at once', () => {
+  it('is correct outside the reported losses when several places are damaged', () => {
     let { rig, expected, before } = start();
     const paths = [...before.keys()];
     let differences = 0;
@@ -190,7 +190,7 @@ describe('a repaired store', () => {
       expect([round, silentlyWrong(expected, found, repair.losses)]).toEqual([round, []]);
       if (JSON.stringify(found) !== JSON.stringify(expected)) differences++;
       clear(rig);
-      mend(rig, before);
+      restoreFiles(rig, before);
     }
     expect(differences).toBeGreaterThan(5);
   }, 300_000);
@@ -246,19 +246,19 @@ describe('a repaired store', () => {
     expect(lost.length).toBeLessThan(12);
   });
 
-  it('is put together from the tables that are there when the manifest is lost', () => {
+  it('is rebuilt from the existing tables when the manifest is lost', () => {
     for (const part of ['/CURRENT', '/manifest-']) {
       const { rig, expected } = start();
       rig.disk.loseName(file(rig, part));
       const { losses } = repaired(rig);
       expect(losses).toHaveLength(1);
       expect(losses[0]?.effect).toMatch(/put together from the \d+ tables .* may have come back/);
-      // Nothing had been replaced: nothing comes back.
+      // No table had been compacted away, so no deleted key comes back.
       expect(contents(rig, TO)).toEqual(expected);
     }
   });
 
-  it('carries out no entry twice when the manifest is lost, whatever the log still has', () => {
+  it('applies no entry twice when the manifest is lost, whatever the log still holds', () => {
     const rig = new EngineRig('twice', { ...TUNING, segmentBytes: 1 << 20 });
     const engine = rig.mustOpen();
     const add = { type: 'add', bucket: 'b', key: utf8('counter'), by: 1n } as const;
@@ -273,7 +273,7 @@ describe('a repaired store', () => {
     expect(contents(rig, TO)['b/counter']).toBe('4');
   });
 
-  it('names the keys of a table that is missing, and what is lost with the log', () => {
+  it('reports the keys of a missing table, and the loss of a missing log', () => {
     const { rig, expected } = start();
     const table = file(rig, '/table-', 1);
     rig.disk.loseName(table);
@@ -287,22 +287,22 @@ describe('a repaired store', () => {
     expect(contents(rig, TO)['b/counter']).toBeUndefined();
   });
 
-  it('goes around a lost entry of the log, or only up to it', () => {
+  it('skips a lost log entry, or stops before it', () => {
     const { rig, expected } = start();
     const path = file(rig, '.log', filesUnder(rig, '/db/log').length - 1);
     const bytes = rig.disk.readRaw(path);
-    // The first of the five sets behind the last flush: its value.
+    // Damage the value of the first of the five writes after the last flush.
     const offset = Buffer.from(bytes).indexOf('value 50');
     flip(rig, path, offset);
     const around = repaired(rig);
     expect(around.losses).toHaveLength(1);
     expect(around.losses[0]?.effect).toBe(
-      'entry 54 of the log is lost: any key may hold what it held before; those behind were carried out on what is left',
+      'entry 54 of the log is lost: any key may hold what it held before; later entries were applied without them',
     );
     expect(contents(rig, TO)).toEqual(without(expected, ['b/k050']));
     clear(rig);
     const until = repaired(rig, { log: 'until' });
-    expect(until.losses[0]?.effect).toContain('so are those up to 61 behind');
+    expect(until.losses[0]?.effect).toContain('so are those up to 61, which');
     const lost = [50, 51, 52, 53, 54, 90].map((at) => `b/k0${at}`);
     expect(contents(rig, TO)).toEqual({
       ...without(expected, [...lost, 'b/counter']),
@@ -310,14 +310,14 @@ describe('a repaired store', () => {
     });
   });
 
-  it('leaves out a torn end of the log, which nobody was told of', () => {
+  it('drops a torn log tail, which was never acknowledged', () => {
     const rig = makeStore('torn');
     const engine = rig.mustOpen();
     writeAll(rig, engine, [putOf(70)]);
     rig.process.run(() => {
       for (let at = 71; at < 75; at++) engine.write(putOf(at), 'sync', () => {});
     });
-    // Handed to the disk and not synced.
+    // The write reaches the disk but is not synced.
     rig.pass(1);
     rig.crash({ content: 'lose-all' });
     const repair = repaired(rig);
@@ -339,13 +339,13 @@ describe('a repaired store', () => {
     }
   });
 
-  it('appears as a whole or not at all, whatever operation a crash comes in, and the old one stays', () => {
+  it('appears completely or not at all after a crash at any operation, and the original is unchanged', () => {
     let [absent, whole] = [0, 0];
     for (let round = 2; ; round++) {
       const operation = Math.floor(round / 2);
       const isKept = round % 2 === 1;
       const rig = makeStore(`crash ${round}`);
-      // Durable, all of it: a crash takes nothing of the old store.
+      // Make the original fully durable, so that later crashes cannot change it.
       rig.crash({ content: 'keep-all', names: 'keep-all' });
       rig.disk.flipByte(file(rig, '/table-'), 300);
       const before = images(rig);
@@ -370,7 +370,7 @@ describe('a repaired store', () => {
     expect(whole).toBeGreaterThanOrEqual(1);
   }, 120_000);
 
-  it('has a term and a vote when it is to be that of a standalone server', () => {
+  it('has vote files if it is made for a standalone server', () => {
     const { rig, expected } = start();
     const { notes } = repaired(rig, { as: 'server' });
     expect(notes).toHaveLength(1);

@@ -1,4 +1,4 @@
-/** A small store with everything in it, for tests of what looks into its files. */
+/** A small store with every kind of record, for the tests of inspect, verify and repair. */
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Engine, EngineOptions } from '../../src/embedded/engine.ts';
 import { BatchWriter } from '../../src/kv/batch.ts';
@@ -36,9 +36,9 @@ export function close(rig: EngineRig, engine: Engine): void {
 }
 
 /**
- * Two flushes (the second with deletes, a range delete, a value that expires) and a log behind them, in a segment that
- * is not the first: sets, a batch, a conditional write, an increment.
- * @param padding Behind most values: something that can be compressed.
+ * Makes a store with two flushes; the second has deletes, a range delete and an expiring value. A later log segment holds
+ * sets, a batch, a conditional write and an increment.
+ * @param padding Compressible text that is appended to most values.
  */
 export function makeStore(
   seed = 'inspect',
@@ -81,14 +81,14 @@ export function makeStore(
   return rig;
 }
 
-/** Twice is as never. */
+/** Corrupts one byte. A second call restores it. */
 export function flip(rig: EngineRig, path: string, offset: number): void {
   const bytes = rig.disk.readRaw(path);
   bytes[offset] = (bytes[offset] ?? 0) ^ 0x40;
   replace(rig, path, bytes);
 }
 
-/** A file with other bytes in its place. */
+/** Replaces a file's contents. */
 export function replace(rig: EngineRig, path: string, bytes: Uint8Array): void {
   rig.process.run(() => {
     const disk = rig.disk.attach(rig.process);

@@ -15,7 +15,7 @@ const TUNING = {
   store: { memtableBytes: 4096, blockBytes: 256, tableBytes: 1024, mergeAtTables: 8 },
 };
 
-/** A store of several tables and a log behind them, closed in order. */
+/** Makes a cleanly closed store with several tables and later log entries. */
 function makeStore(tuning: Partial<EngineOptions> = TUNING): EngineRig {
   const rig = new EngineRig('verify', tuning);
   const engine = rig.mustOpen();
@@ -48,7 +48,7 @@ function check(rig: EngineRig): Verification {
   return found;
 }
 
-/** Twice is as never. */
+/** Corrupts one byte. A second call restores it. */
 function flip(rig: EngineRig, path: string, offset: number): void {
   const bytes = rig.disk.readRaw(path);
   bytes[offset] = (bytes[offset] ?? 0) ^ 0x40;
@@ -62,7 +62,7 @@ function flip(rig: EngineRig, path: string, offset: number): void {
 }
 
 describe('verification', () => {
-  it('reads all of compressed tables too, and knows their damage without knowing the compression', () => {
+  it('reads all of compressed tables, and detects their damage even without the codec', () => {
     const compressed = { ...TUNING.store, compression: runLength.name };
     const rig = makeStore({ ...TUNING, store: compressed, compressions: [runLength] });
     const intact = check(rig);
@@ -75,7 +75,7 @@ describe('verification', () => {
     ]);
   });
 
-  it('finds nothing wrong with a store that is whole, and reads all of it', () => {
+  it('reads all of an intact store and finds no damage', () => {
     const rig = makeStore();
     const found = check(rig);
     const [manifest] = rig.disk.files().filter((path) => path.includes('manifest'));
@@ -111,7 +111,7 @@ describe('verification', () => {
     expect(text).toContain('/db: 2 damaged places');
   });
 
-  it('finds a record that had changed before its block got a checksum', () => {
+  it("finds a record that was corrupted before its block's checksum was computed", () => {
     const rig = makeStore();
     const [path = ''] = rig.disk.files().filter((name) => name.includes('table-'));
     const number = Number(path.split('-').at(-1));
@@ -136,7 +136,7 @@ describe('verification', () => {
     expect(damage[0]?.keys).not.toBeNull();
   });
 
-  it('finds damage to the manifest, and looks at the tables all the same', () => {
+  it('finds damage to the manifest, and still checks the tables', () => {
     const rig = makeStore();
     const { tables } = check(rig);
     for (const path of rig.disk.files().filter((name) => /manifest|CURRENT/.test(name))) {
@@ -148,7 +148,7 @@ describe('verification', () => {
     }
   });
 
-  it('goes on behind what is damaged in the log', () => {
+  it('continues after damage in the log', () => {
     const rig = makeStore();
     const [log = ''] = rig.disk.files().filter((path) => path.endsWith('.log'));
     for (const offset of [100, 900]) flip(rig, log, offset);
@@ -159,7 +159,7 @@ describe('verification', () => {
     expect(logRecords).toBeGreaterThan(0);
   });
 
-  it('finds damage to what the log attests, and a table that is missing', () => {
+  it('finds damage to durable log records, and a missing table', () => {
     const rig = makeStore();
     const [log = ''] = rig.disk.files().filter((path) => path.endsWith('.log'));
     flip(rig, log, 100);
@@ -172,7 +172,7 @@ describe('verification', () => {
     ]);
   });
 
-  it('tells of what a crash has left, which is no damage', () => {
+  it('reports files left by a crash, but not as damage', () => {
     const rig = makeStore();
     rig.process.run(() => {
       const file = rig.disk.attach(rig.process).create('/db/tables/table-900');
@@ -182,7 +182,7 @@ describe('verification', () => {
     expect(check(rig)).toMatchObject({ damage: [], leftovers: ['/db/tables/table-900'] });
   });
 
-  it('knows a directory without a store', () => {
+  it('recognises a directory without a store', () => {
     const rig = makeStore();
     rig.process.run(() => {
       const disk = rig.disk.attach(rig.process);

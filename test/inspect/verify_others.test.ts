@@ -1,4 +1,4 @@
-/** What a store's directory holds beside the bytes of its log and its tables, and what it should hold. */
+/** Verification of the files other than the log and the tables, and of missing files. */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ let directory = '';
 beforeAll(async () => {
   root = mkdtempSync(join(tmpdir(), 'envelopedb-verify-'));
   const db = await open(`${root}/whole`, { segmentBytes: 4096, background: 'steps' });
-  // Several segments, of which the log keeps the last ones.
+  // Write enough for several segments, so that the first ones are truncated.
   for (let n = 0; n < 200; n++) {
     await db.bucket().put(`k${n}`, 'value'.repeat(10), { durability: n % 20 === 0 ? 'sync' : 'buffered' });
   }
@@ -43,7 +43,7 @@ function check(): Verification {
   return verify(disk, directory);
 }
 
-/** The bytes of what was fetched: records of two chunks. */
+/** Returns the bytes of a fetched snapshot with two chunks of records. */
 function fetched(): Buffer {
   const path = `${root}/fetched`;
   const writer = new SnapshotFileWriter(disk, path, { index: 300, term: 7 });
@@ -53,17 +53,17 @@ function fetched(): Buffer {
   return readFileSync(path);
 }
 
-/** Each file of a node's directory of which one bit after the other is to be told, and what is said of it. */
+/** A node's small files, each with its contents and the message expected when a byte is damaged. */
 const FILES: readonly (readonly [string, () => Uint8Array, RegExp])[] = [
   ['identity-2', () => writeFrame(new Uint8Array([2, 0x81, 0x01])), /identity of a member is not intact/],
   ['odd', () => writeFrame(new Uint8Array([2, 1, 3])), /mark of the odd one out is not intact/],
-  ['snapshot', fetched, /frame|checksum of all frames|bytes behind its end/],
-  ['mend', fetched, /frame|checksum of all frames|bytes behind its end/],
+  ['snapshot', fetched, /frame|checksum of all frames|bytes after its end/],
+  ['mend', fetched, /frame|checksum of all frames|bytes after its end/],
   ['BACKUP', () => readFileSync(`${root}/backup/BACKUP`), /not the list of files of a backup/],
 ];
 
 describe('verification of a backup', () => {
-  it('finds each file of its list that is missing or has lost its end', () => {
+  it('finds each listed file that is missing or truncated', () => {
     copyOver('backup');
     expect(check().damage).toEqual([]);
     const names = readFileSync(`${directory}/BACKUP`, 'utf8').match(/(?<= )(log|tables)\/.*/g) ?? [];
@@ -76,7 +76,7 @@ describe('verification of a backup', () => {
       expect(check().damage).not.toEqual([]);
       writeFileSync(`${directory}/${name}`, bytes);
     }
-    // Of the end of the log nothing else tells.
+    // Only the list can reveal a truncated log.
     const last = `${directory}/${names.filter((name) => name.startsWith('log/')).at(-1)}`;
     const bytes = readFileSync(last);
     writeFileSync(last, bytes.subarray(0, bytes.length - 20));
@@ -87,7 +87,7 @@ describe('verification of a backup', () => {
     expect(check().damage).toContainEqual({ path: last, offset: 0, what: missing, keys: null });
   });
 
-  it('leaves the list alone once the directory was opened as a store', async () => {
+  it('ignores the list once the directory has been opened as a store', async () => {
     copyOver('backup');
     const db = await open(directory, { segmentBytes: 4096, background: 'steps' });
     for (let n = 0; n < 100; n++) await db.bucket().put(`more${n}`, 'value'.repeat(20));
@@ -97,13 +97,13 @@ describe('verification of a backup', () => {
   });
 });
 
-describe('verification of what stands beside the log and the tables', () => {
-  it.each(FILES)('finds %s whole, and each byte of it that has changed', (name, make, what) => {
+describe('verification of the files other than the log and the tables', () => {
+  it.each(FILES)('accepts an intact %s, and finds a change to any of its bytes', (name, make, what) => {
     const bytes = Buffer.from(make());
     if (name === 'BACKUP') copyOver('backup');
     writeFileSync(`${directory}/${name}`, bytes);
     expect(check()).toMatchObject({ damage: [], leftovers: [], unknown: [] });
-    // What ends it tells that it was fetched to its end; without that, a crash may have cut it off.
+    // Damage to the end frame looks like a fetch that a crash interrupted.
     const sure = name === 'snapshot' || name === 'mend' ? bytes.length - 13 : bytes.length;
     for (let at = 0; at < bytes.length; at++) {
       const changed = Buffer.from(bytes);
@@ -120,7 +120,7 @@ describe('verification of what stands beside the log and the tables', () => {
 
   it.each(
     FILES.filter(([name]) => !['snapshot', 'mend'].includes(name)),
-  )('finds %s that is cut anywhere, is empty, or has bytes behind its end', (name, make, what) => {
+  )('finds %s that is truncated, is empty, or has trailing bytes', (name, make, what) => {
     const bytes = Buffer.from(make());
     for (let length = 0; length < bytes.length; length++) {
       writeFileSync(`${directory}/${name}`, bytes.subarray(0, length));
@@ -130,14 +130,14 @@ describe('verification of what stands beside the log and the tables', () => {
     expect(check().damage).toHaveLength(1);
   });
 
-  it('takes a fetched snapshot that a crash has cut off for no damage, and says that nothing uses it', () => {
+  it('reports a snapshot fetch that a crash interrupted as unused, not as damaged', () => {
     const bytes = fetched();
     for (let length = 0; length < bytes.length; length++) {
       writeFileSync(`${directory}/snapshot`, bytes.subarray(0, length));
       expect(check()).toMatchObject({ damage: [], leftovers: [`${directory}/snapshot`] });
     }
     writeFileSync(`${directory}/snapshot`, Buffer.concat([bytes, Buffer.from([0])]));
-    expect(check().damage).toMatchObject([{ what: expect.stringContaining('behind its end') }]);
+    expect(check().damage).toMatchObject([{ what: expect.stringContaining('after its end') }]);
   });
 
   it('finds an identity under the name of another member', () => {
@@ -150,7 +150,7 @@ describe('verification of what stands beside the log and the tables', () => {
     ['identity.json', '{"identity": 5, "node": 4, "cluster": 7}', '{"identity": 5}'],
     ['founder.json', '{"identity": 5}', 'null'],
     ['founder.json', '{"identity": 5}', ''],
-  ])('finds %s that does not say what it should', (name, right, wrong) => {
+  ])('finds %s with invalid contents', (name, right, wrong) => {
     writeFileSync(`${directory}/${name}`, right);
     expect(check().damage).toEqual([]);
     writeFileSync(`${directory}/${name}`, wrong);
@@ -159,7 +159,7 @@ describe('verification of what stands beside the log and the tables', () => {
     ]);
   });
 
-  it('says which files it knows nothing of, and calls them no damage', () => {
+  it('lists unknown files, but not as damage', () => {
     writeFileSync(`${directory}/notes.txt`, 'mine');
     mkdirSync(`${directory}/photos`);
     writeFileSync(`${directory}/tables/table-1.bak`, '');
@@ -173,10 +173,10 @@ describe('verification of what stands beside the log and the tables', () => {
   });
 });
 
-describe('tables and log of which one is missing', () => {
+describe('tables without a log, or a log without tables,', () => {
   const opened = (): Promise<unknown> => open(directory, { segmentBytes: 4096 }).then((db) => db.close());
 
-  it.each(['is gone', 'is empty'])('are damage when the log %s: it is not begun anew', async (how) => {
+  it.each(['is gone', 'is empty'])('are damage when the log %s, and no new log is started', async (how) => {
     rmSync(`${directory}/log`, { recursive: true });
     if (how === 'is empty') mkdirSync(`${directory}/log`);
     const missing = {
@@ -201,7 +201,7 @@ describe('tables and log of which one is missing', () => {
     await expect(opened()).rejects.toMatchObject({ code: 'CORRUPTION', path: `${directory}/tables` });
   });
 
-  it('may both have nothing in them, as when the making of a store was cut off', async () => {
+  it('are fine if both are empty, as after an interrupted creation', async () => {
     for (const part of ['log', 'tables']) {
       rmSync(`${directory}/${part}`, { recursive: true });
       mkdirSync(`${directory}/${part}`);
@@ -229,7 +229,7 @@ it('names each damaged place of a log, not only the first', async () => {
   expect(paths).toEqual(segments.slice(1, 3).map((name) => `${directory}/log/${name}`));
 });
 
-it('takes a log without tables for a store', () => {
+it('treats a log without tables as a store', () => {
   rmSync(`${directory}/tables`, { recursive: true });
   expect(isStore(disk, directory)).toBe(true);
 });

@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-it('verifies a store from a program, tells how far it is, and can be ended', async () => {
+it('verifies a store from a program, reports progress, and can be aborted', async () => {
   const told: { readonly bytes: number; readonly totalBytes: number }[] = [];
   const found = await verifyStore(`${root}/db`, { onProgress: (progress) => told.push({ ...progress }) });
   expect(found).toMatchObject({ damage: [], tables: 1, leftovers: [] });
@@ -31,7 +31,7 @@ it('verifies a store from a program, tells how far it is, and can be ended', asy
     onProgress: () => controller.abort(reason),
   });
   await expect(ended).rejects.toBe(reason);
-  // And has let go of the directory.
+  // The directory's lock has been released.
   const db = await open(`${root}/db`);
   await expect(verifyStore(`${root}/db`)).rejects.toMatchObject({ code: 'LOCKED' });
   await db.close();
@@ -43,16 +43,16 @@ it.each([
   [{ onProgress: 'x' }, "onProgress is a function, not 'x'"],
   [{ abort: null }, "verifyStore has no 'abort': there are signal, onProgress"],
   [null, 'options are an object, not null'],
-])('refuses options that there are not: %j', async (options, message) => {
+])('refuses unknown options: %j', async (options, message) => {
   const refusal = { code: 'INVALID', message };
   await expect(verifyStore(`${root}/db`, options as VerifyOptions)).rejects.toMatchObject(refusal);
 });
 
-it('refuses a path that is none', async () => {
+it('refuses an invalid path', async () => {
   await expect(verifyStore('')).rejects.toMatchObject({ code: 'INVALID' });
 });
 
-it('lists what is damaged', async () => {
+it('lists the damaged places', async () => {
   const [table = ''] = readdirSync(`${root}/db/tables`).filter((name) => name.startsWith('table-'));
   const path = `${root}/db/tables/${table}`;
   const bytes = readFileSync(path);

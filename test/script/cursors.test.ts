@@ -10,7 +10,7 @@ function ask(client: TestClient, ...words: string[]): string {
   return client.askUntilAnswered(format(words, 'resp')).trim();
 }
 
-/** The cursor and the key of a page of one. */
+/** Parses the cursor and the key of a one-key SCAN page. */
 function pageOf(reply: string): string[] {
   const found = /\*2\r\n\$\d+\r\n(\d+)\r\n\*1\r\n\$\d+\r\n(.*)$/.exec(reply);
   expect(found, reply).not.toBeNull();
@@ -82,7 +82,7 @@ it('serves a cursor that a script has stored in a key, but not to another user',
   expect(ask(leader, 'EVAL', source, '0')).toContain('is not known here: begin the scan again');
 });
 
-it("goes on with a script's cursor under the next leader", () => {
+it("continues a script's cursor under the next leader", () => {
   const { rig, follower } = prepare();
   const [cursor] = pageOf(ask(follower, 'EVAL', PAGE, '0', '0'));
   const old = rig.leader();

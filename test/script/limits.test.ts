@@ -61,7 +61,7 @@ describe('a script', () => {
     expect(run("return string.len('a') + ('b'):len()")).toBe(':2');
   });
 
-  it('leaves nothing for its next run, nor for other users of fengari', () => {
+  it('leaves no state for its next run, or for other users of fengari', () => {
     const source = 'local n = #KEYS KEYS[1] = 1 _ENV = {KEYS = {1}} return n';
     expect([run(source), run(source)]).toEqual([':0', ':0']);
     expect(createRequire(import.meta.url)('fengari').luaconf.LUA_COMPAT_FLOATSTRING).toBe(false);

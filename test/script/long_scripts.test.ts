@@ -10,7 +10,7 @@ import { ServerRig, type TestClient } from '../server/rig.ts';
 
 /** Lua cannot pause in a callback, so this sends a script to the thread. */
 const LONG = "string.gsub('a', '.', function() for i = 1, 40000 do end end) ";
-/** Stops between its read and its write until the test lets it go on. */
+/** Blocks between its read and its write until the test releases it. */
 const GATED = `${LONG} local n = redis.call('get', 'n') redis.call('ping', 'gate') redis.call('set', 'n', n + 1) return n + 1`;
 
 // From the sources, each start of the thread takes seconds on a busy machine.
@@ -80,7 +80,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(rig.machine(leader).node?.replica.raft.term).toBe(term);
   });
 
-  it('drops the writes and scripts that wait for it when their client has gone', () => {
+  it('drops waiting writes and scripts whose client has disconnected', () => {
     stopAtGate(GATED);
     const { router } = rig.machine(leader).node?.groups.get(1) ?? expect.unreachable();
     const requester = { waitingSinceMs: rig.machine(leader).clock.monotonicMs(), hasGivenUp: false };
@@ -106,12 +106,12 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect([answerOf(client), answerOf(other), ask(other, 'GET', 'n')]).toEqual([':11', ':5', '$2\r\n11']);
   });
 
-  it('begins again when a change of members takes its place in the log', () => {
+  it('restarts when a membership change takes its log index', () => {
     stopAtGate(`${GATED.replace('return n + 1', '')} return redis.call('getrev', 'n')[1]`);
     expect(other.ask(`MEMBER REMOVE ${((leader + 1) % 3) + 1}\n`)).not.toContain('ERR');
     gate = 'open';
     expect(answerOf(client)).toBe(ask(other, 'GETREV', 'n').split('\r\n')[1]);
-    // The change has two entries, and each may meet a run.
+    // The change has two entries, and each may restart the script.
     expect([2, 3]).toContain(runs);
   });
 
@@ -126,7 +126,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(replica.isIdle).toBe(true);
   });
 
-  it('fails alone when its thread ends', () => {
+  it('fails without affecting others when its thread ends', () => {
     stopAtGate(GATED);
     thread.close();
     gate = 'open';
@@ -134,7 +134,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(ask(client, 'EVAL', GATED, '0')).toBe(':11');
   });
 
-  it('answers on the thread as it does in place', () => {
+  it('returns the same on a worker thread as on the main thread', () => {
     const cases = [
       "return {1, 'two', {3, {}, {'\\0\\255'}}, false, redis.status_reply('FINE'), 2^62, KEYS, ARGV}",
       "return redis.pcall('incr', KEYS[1], 'surplus')",
@@ -156,13 +156,13 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(runs).toBe(cases.length);
   });
 
-  it('stays in place as long as it can pause, also inside pcall', () => {
+  it('stays on the main thread as long as it can pause, also inside pcall', () => {
     const source =
       "return select(2, pcall(function() for i = 1, 2000 do redis.call('incr', 'n') end error(redis.call('get', 'n'), 0) end))";
     expect([ask(other, 'EVAL', source, '0'), runs]).toEqual(['$4\r\n2010', 0]);
   });
 
-  it('passes long lists both ways, and a transaction goes through them key by key', () => {
+  it('takes and returns long lists, which a transaction handles key by key', () => {
     const keys = Array.from({ length: 3000 }, (_none, n) => `key:${String(n).padStart(4, '0')}`);
     const fill = `${LONG} for i, key in ipairs(KEYS) do redis.call('set', key, i) end return redis.call('keys', 'key:*')`;
     expect(ask(other, 'EVAL', fill, String(keys.length), ...keys).match(/key:\d+/g)).toEqual(keys);
@@ -187,7 +187,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(answerOf(other)).toBe(':1501');
   });
 
-  it('scans one moment, in both directions, over many turns', () => {
+  it('scans one consistent state, in both directions, over many turns', () => {
     const keys = Array.from({ length: 2000 }, (_none, n) => `key:${String(n).padStart(4, '0')}`);
     const stored = keys.filter((_key, n) => n % 8 === 0);
     expect(ask(client, 'MSET', ...stored.flatMap((key) => [key, key]))).toBe('+OK');
@@ -215,7 +215,7 @@ describe('a long script', { timeout: 120_000 }, () => {
   });
 });
 
-it('hands a run of scripts to the next leader when its first entry is lost', () => {
+it('passes pipelined scripts to the next leader when their first entry is lost', () => {
   const rig = new ServerRig(3);
   const old = rig.leader();
   const client = rig.connect(old);

@@ -1,4 +1,4 @@
-/** A script that pauses behaves as one that does not. This rests on paths of fengari that few programs take. */
+/** A script that pauses must behave like one that does not. This depends on rarely used paths of fengari. */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { TooLongInPlace } from '../../src/kv/evaluation.ts';
@@ -7,7 +7,7 @@ import { OK } from '../../src/protocol/reply.ts';
 import { type Share, WHOLE } from '../../src/script/budget.ts';
 import { runLua, runLuaInSlices } from '../../src/script/lua.ts';
 
-describe('a script in place', () => {
+describe('a script on the main thread', () => {
   const jobOf = (source: string) =>
     ({ action: 'run', source: utf8(source), keys: [], args: [utf8('ann')], seed: 1 }) as const;
   const job = jobOf(`
@@ -46,7 +46,7 @@ describe('a script in place', () => {
     "return {xpcall(function() xpcall(error, error) for i = 1, 9 do end error('late', 0) end, string.upper)}",
     'local keep pcall(function() local n = 5 keep = function() return n end error() end) local m = 6 return keep()',
     'pcall(error) local t = nil return t.field',
-  ])('answers the same, for the same steps, when it pauses before every instruction: %#', (source) => {
+  ])('gives the same result and step count when it pauses before every instruction: %#', (source) => {
     const { end, result, steps } = runLua(jobOf(source), () => OK);
     for (const pauseSteps of [1, 7, WHOLE.pauseSteps]) {
       const sliced = finish(inSlices({ pauseSteps }, jobOf(source)));
@@ -56,7 +56,7 @@ describe('a script in place', () => {
     expect(end).toBe(source.endsWith('t.field') ? 'failed' : 'returned');
   });
 
-  it('leaves the interpreter intact at whichever step it is given up', () => {
+  it('leaves the interpreter intact at whichever step it is aborted', () => {
     const whole = finish(inSlices({}));
     for (let steps = 0; steps < whole.steps - 1; steps += 3) {
       expect(() => finish(inSlices({ steps }))).toThrow(TooLongInPlace);
@@ -64,14 +64,14 @@ describe('a script in place', () => {
     }
   });
 
-  it('is given up when another one takes the interpreter during a pause', () => {
+  it('is aborted when another script takes the interpreter during a pause', () => {
     const paused = inSlices({ pauseSteps: 50 });
     paused.next();
     expect(finish(inSlices({ pauseSteps: 50 })).end).toBe('returned');
     expect(() => finish(paused)).toThrow(TooLongInPlace);
   });
 
-  it.each(['', 'pcall(error) '])('is given up when only the thread can catch its error: %j', (before) => {
+  it.each(['', 'pcall(error) '])('is aborted when only a worker thread can catch its error: %j', (before) => {
     const failing = jobOf(`${before}return pcall(unpack, {}, 2^31, 2^31 + 1)`);
     expect(() => finish(inSlices({}, failing))).toThrow(TooLongInPlace);
     expect(runLua(failing, () => OK).end).toBe('returned');

@@ -70,7 +70,7 @@ function contents(store: Store): Map<string, string> {
   return found;
 }
 
-/** Puts, deletes and range deletes, as a store and a map see them; waits where the store says so. */
+/** Applies puts, deletes and range deletes to both the store and a model. Waits during write stalls. */
 async function write(
   store: Store,
   model: Map<string, string>,
@@ -109,7 +109,7 @@ describe('a store whose tables are written by another thread', () => {
     ['levelled', 'deflate'],
   ] as const) {
     const how = compression === null ? compaction : `${compaction}, ${compression}`;
-    it(`holds what was written, ${how}, and after it was opened again`, async () => {
+    it(`holds what was written, ${how}, also after reopening`, async () => {
       const random = new SimRandom(`threads ${compaction}`);
       const model = new Map<string, string>();
       const options = { compaction, compression, compressions: nodeCompressions };
@@ -131,7 +131,7 @@ describe('a store whose tables are written by another thread', () => {
     });
   }
 
-  it('is closed in the middle of anything, and leaves nothing that is in the way', async () => {
+  it('can be closed at any moment, and opens again', async () => {
     const random = new SimRandom('closed');
     for (let round = 0; round < 6; round++) {
       const model = new Map<string, string>();
@@ -139,7 +139,7 @@ describe('a store whose tables are written by another thread', () => {
       const kept = contents(store);
       for (const [key, value] of kept) model.set(key, value);
       await write(store, model, random, 100);
-      // So that the thread has been started.
+      // Flush once to start the thread.
       await new Promise((resolve) => store.flush(resolve));
       await write(store, model, random, 300 + random.between(0, 300));
       for (let turns = random.between(0, 60); turns > 0; turns--) {
@@ -147,7 +147,7 @@ describe('a store whose tables are written by another thread', () => {
       }
       const { flushedIndex } = store;
       store.close();
-      // Whatever was under way has ended: the thread does nothing more in the time that it has left.
+      // The close has stopped all builds, so the thread must not write anything more.
       const files = sizes();
       await builder.close();
       expect(sizes()).toEqual(files);
@@ -159,7 +159,7 @@ describe('a store whose tables are written by another thread', () => {
     }
   });
 
-  // Only Linux tells of its mappings in a file.
+  // Only Linux lists a process's mappings in a file.
   it.skipIf(process.platform !== 'linux' || !canMap())(
     'leaves nothing mapped when its thread has ended',
     async () => {
@@ -175,7 +175,7 @@ describe('a store whose tables are written by another thread', () => {
         store.put(utf8(`key-${index}`), new Uint8Array(MIB).fill(index));
       }
       const merge = merged(store);
-      // Amid the merge, when the thread has its tables mapped.
+      // Close during the merge, while the thread has its tables mapped.
       await settle(() => (store.compaction?.doneBytes ?? 0) > 4 * MIB);
       store.close();
       await builder.close();
@@ -184,7 +184,7 @@ describe('a store whose tables are written by another thread', () => {
     },
   );
 
-  it('names the damaged file when a merge meets damage', async () => {
+  it('names the damaged file when a merge finds corruption', async () => {
     const random = new SimRandom('damage');
     const store = await open({ mergeAtTables: 100, slowAtRuns: 1000, stopAtRuns: 1000 });
     await write(store, new Map(), random, 1500);

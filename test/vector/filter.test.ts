@@ -57,7 +57,7 @@ describe('a filter', () => {
     [true, MATCHED],
     [false, NOT_MATCHED],
     ['error', REFUSED],
-  ])('answers %s where Redis does', (expected, table) => {
+  ])('returns %s where Redis does', (expected, table) => {
     expect(table.split(';').filter((text) => answer(text) !== expected)).toEqual([]);
   });
 
@@ -130,7 +130,7 @@ describe('a filter', () => {
     expect(answer('.a', { a: JSON.parse('['.repeat(50_000) + ']'.repeat(50_000)) })).toBe(true);
   });
 
-  it('finds in a tuple or an array exactly what equals one of its items', () => {
+  it('finds a value in a tuple or an array exactly if it equals an item', () => {
     const scalar = fc.constantFrom<unknown>(0, 1, 5, '5', '5.0', '', 'x', 'nan', null, true, false);
     const property = fc.property(
       scalar,

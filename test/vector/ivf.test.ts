@@ -19,7 +19,7 @@ class Log implements History {
   readonly live = new Map<number, Float32Array>();
   readonly base: number;
   readonly baseSize: number;
-  /** The numbers cross 2^32. */
+  /** Sequence numbers cross 2^32 during the tests. */
   sequence = 2 ** 32 - 100;
   isSuperseded = false;
 
@@ -66,7 +66,7 @@ function run({ arena }: Ivf, task: IvfTask, lane = 0): Numbers {
   for (let next = steps.next(); ; next = steps.next()) if (next.done === true) return next.value;
 }
 
-/** Tasks that may run side by side run last to first. */
+/** Builds the index, and runs parallel tasks in reverse order. */
 function build(ivf: Ivf, { threads = 1, limit = Number.POSITIVE_INFINITY, onStep = () => {} } = {}): Ivf {
   for (let piece = ivf.build(threads, limit); piece !== null; piece = ivf.build(threads, limit)) {
     for (let next = piece.next([]); next.done !== true; ) {
@@ -149,7 +149,7 @@ describe('an IVF-PQ search', () => {
       expect(run(ivf, ivf.search(vector, 10))).toContain(sequence);
   });
 
-  it('sees what was loaded when its task was made, whatever is built meanwhile', () => {
+  it('sees only what was loaded when its task was created, even if more is built meanwhile', () => {
     const draw = clustered('beside', 5);
     const log = new Log(256, draw).add(1024, draw);
     const ivf = indexOf(log, 5);
@@ -184,7 +184,7 @@ describe('an IVF-PQ index', () => {
     expect(others).toEqual([first, first]);
   });
 
-  it('that is superseded at any step gives up its training, or goes on with the live additions', () => {
+  it('stops training, or continues with the live additions, when superseded at any step', () => {
     const draw = clustered('superseded', 2);
     const ends = new Set<number>();
     for (let step = 0; step < 26; step++) {
@@ -197,14 +197,14 @@ describe('an IVF-PQ index', () => {
     expect([...ends]).toEqual([0, 264]);
   });
 
-  it('trains on one vector, and waits for nothing when it has none', () => {
+  it('trains on a single vector, and builds nothing when it has none', () => {
     const draw = clustered('tiny', 4);
     const [none, one] = [0, 1].map((size) => build(indexOf(new Log(size, draw).add(40, draw), 4)));
     expect([none.loaded, none.slack > 40, run(none, none.search(draw(), 10))]).toEqual([0, true, []]);
     expect(sequencesIn(run(one, one.search(draw(), 100)))).toHaveLength(32);
   });
 
-  it('in a store follows growth and updates on threads, and starts again from its checkpoint', async () => {
+  it("follows a store's growth and updates on threads, and restarts from its checkpoint", async () => {
     const root = mkdtempSync(join(tmpdir(), 'envelopedb-ivf-'));
     let db = await open(root, { vectorThreads: 2 });
     onTestFinished(async () => {

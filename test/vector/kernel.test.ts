@@ -58,13 +58,13 @@ describe('the kernels', () => {
     );
   });
 
-  it('rank distances in their order', () => {
+  it('give ranks that sort like their distances', () => {
     const ranks = [-1e30, -1, -1e-40, 0, 1e-40, 1, 1e30].map(rankOf);
     expect(ranks).toEqual(ranks.toSorted((a, b) => a - b));
   });
 });
 
-it('a beam keeps the lowest ranks, the first among equals in front', () => {
+it('a beam keeps the lowest ranks, with the earlier of equal ranks first', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 300 }),
@@ -82,7 +82,7 @@ it('a beam keeps the lowest ranks, the first among equals in front', () => {
   );
 });
 
-it('a reduced vector keeps its cosines roughly, and its bits for good', () => {
+it('a reduced vector roughly keeps its cosines, and its bits never change', () => {
   const draw = clustered('reduce', 700);
   for (let pair = 0; pair < 50; pair++) {
     const [a, b] = [draw(), draw()];
@@ -90,7 +90,7 @@ it('a reduced vector keeps its cosines roughly, and its bits for good', () => {
       0.2,
     );
   }
-  // Stored sets depend on it.
+  // Stored sets depend on these exact values.
   expect([...reduce(Float32Array.of(1, 2, 4, 8, 16, 32), 4)]).toMatchInlineSnapshot(`
     [
       3.5,

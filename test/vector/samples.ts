@@ -1,4 +1,4 @@
-/** Seeded vectors, and exact search over them, written apart from the product's. */
+/** Seeded vectors, and an exact search that is independent of the product's code. */
 import seedrandom from 'seedrandom';
 
 /** Draws vectors around 20 centres. */

@@ -51,7 +51,7 @@ function documentIn(bytes: Uint8Array): string | null {
 
 /** The tokens of valid JSON. An array that holds only numbers comes as one list of them. */
 function* partsOf(text: string): Generator<string | string[]> {
-  /** The numbers since the last `[`, while nothing else has followed it. */
+  /** The numbers read since the last `[`, or null once anything else has followed it. */
   let numbers: string[] | null = null;
   for (const [token] of tokensOf(text, 0)) {
     if (numbers !== null) {
@@ -81,7 +81,7 @@ export function appendNumbers(
   width: number,
 ): void {
   const inline = `[${numbers.join(', ')}]`;
-  // A comma may follow.
+  // Leave room for a trailing comma.
   if (numbers.length < 2 || lines[lines.length - 1].length + inline.length < width) {
     lines[lines.length - 1] += inline;
     return;

@@ -1,7 +1,7 @@
 /**
- * Finds the data blocks of a table that has lost its index: a block says nowhere how long it is, but its records can be
- * followed to where none is left, and behind them stands a trailer with a checksum that holds for this block at this place
- * alone. So what is found is a block for certain; what is not found is damaged.
+ * Finds the data blocks of a table whose index is lost. A block does not store its length, but its records can be followed
+ * to their end. The trailer after them has a checksum that is valid only for this block at this offset. So every block found
+ * is genuine, and everything else is damage.
  */
 
 import { crc32 } from '../../codec/crc32.ts';
@@ -18,11 +18,11 @@ export interface FoundBlock {
   readonly length: number;
 }
 
-/** Behind the records: restart points, their number, the checksum. */
+/** The trailer holds restart points, their count and the checksum. */
 const TRAILER_BYTES_MIN = 12;
 const RECORD_BYTES_MIN = 9;
 
-/** Blocks within the first `end` bytes of a table, in order. What lies between them is damaged, or no block. */
+/** Yields the intact blocks in the first `end` bytes of a table, in order. */
 export function* walkBlocks(bytes: Uint8Array, end: number, table: number): Generator<FoundBlock> {
   let offset = 0;
   while (offset + RECORD_BYTES_MIN + TRAILER_BYTES_MIN <= end) {
@@ -36,9 +36,9 @@ export function* walkBlocks(bytes: Uint8Array, end: number, table: number): Gene
   }
 }
 
-/** Null: no intact block begins here. */
+/** Returns null if no intact block starts at this offset. */
 function blockLengthAt(bytes: Uint8Array, offset: number, end: number, table: number): number | null {
-  // The first record shares nothing with one before it.
+  // A block's first record has a shared prefix of length 0.
   if (bytes[offset] !== 0) return null;
   const varints = new VarintReader(bytes, offset, end);
   let records = 0;
@@ -59,7 +59,7 @@ function blockLengthAt(bytes: Uint8Array, offset: number, end: number, table: nu
   if (records === 0 || recordsEnd + TRAILER_BYTES_MIN > end || readUint32(bytes, recordsEnd) !== 0)
     return null;
   const seed = placeSeed(table, offset);
-  // No more restart points than records; most numbers are ruled out without a checksum.
+  // Try each possible count of restart points. Most are ruled out without computing a checksum.
   for (let restarts = 1; restarts <= records; restarts++) {
     const hintsAt = recordsEnd + 4 * restarts;
     const found =
@@ -70,7 +70,7 @@ function blockLengthAt(bytes: Uint8Array, offset: number, end: number, table: nu
   return null;
 }
 
-/** The length of the block if these are its counts, and its checksum holds. */
+/** Returns the block's length if its trailer has these counts and its checksum matches. */
 function lengthWith(
   bytes: Uint8Array,
   offset: number,
@@ -86,9 +86,9 @@ function lengthWith(
 }
 
 /**
- * Of a block that may be compressed: how long it would be if it began here and no further than `end`, by the first place
- * where four bytes are the checksum of all before them. Among so many places one may fit by chance: only a block whose
- * records can all be read is one. Null: there is no such place. O(bytes).
+ * Guesses the length of a compressed block: it ends at the first four bytes that equal the checksum of all bytes before
+ * them. A match can be chance, so the caller must also read all records. Returns null if nothing matches before `end`.
+ * O(bytes).
  */
 export function packedLengthAt(bytes: Uint8Array, offset: number, end: number, table: number): number | null {
   let sum = placeSeed(table, offset);

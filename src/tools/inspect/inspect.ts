@@ -1,9 +1,9 @@
 /**
- * Tells what is in a file of a store, piece by piece. Damage is told with its offset, and what lies behind it is told all
- * the same, as far as it can be found. Changes nothing.
+ * Lists the structures in a store file, without changing it. Damage is reported with its offset, and the listing continues
+ * after it.
  *
- * What kind of file it is, its name says, and where that says nothing, its first or last bytes. A manifest without its
- * name cannot be read: its checksums hold for its number alone.
+ * The file's kind comes from its name, or else from its magic number. A renamed manifest cannot be read, because its
+ * checksums depend on its number.
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
@@ -13,19 +13,19 @@ import { readUint32 } from '../../lsm/bytes.ts';
 import { inspectSegment } from './inspect_segment.ts';
 import {
   inspectCurrent,
+  inspectDiverged,
   inspectIdentity,
   inspectManifest,
-  inspectOdd,
   inspectSnapshot,
   inspectVotes,
 } from './inspect_small.ts';
 import { inspectTable } from './inspect_table.ts';
 import { inspectJson, inspectList } from './inspect_text.ts';
 import type { InspectOptions, Item } from './item.ts';
-import { readAround } from './read_around.ts';
+import { readAround, readWhole, withFile } from './read_around.ts';
 import { openParts } from './table_parts.ts';
 
-/** "ELSG", "EHST" and "ETBL", the last at the end of a file. */
+/** "ELSG" and "EHST" start a file; "ETBL" ends one. */
 const SEGMENT_MAGIC = 0x47534c45;
 const VOTE_MAGIC = 0x54534845;
 const TABLE_MAGIC = 0x4c425445;
@@ -36,8 +36,8 @@ type Kind =
   | { readonly type: 'current' | 'votes' | 'snapshot' | 'odd' | 'list' | 'json' };
 
 /**
- * The items are made one by one as they are asked for; a table is read block by block.
- * @throws EnvelopeError `USAGE` when it is no file of a store, `LOG_FORMAT` when a later version wrote it; DiskError.
+ * Yields items lazily, and reads a table block by block.
+ * @throws EnvelopeError `USAGE` if this is not a store file, `LOG_FORMAT` if a later version wrote it; DiskError
  */
 export function* inspect(disk: Disk, path: string, options: InspectOptions): Generator<Item> {
   const kind = kindOf(disk, path);
@@ -53,43 +53,29 @@ export function* inspect(disk: Disk, path: string, options: InspectOptions): Gen
   const bytes = readWhole(disk, path);
   switch (kind.type) {
     case 'segment':
-      yield* inspectSegment(path, bytes, kind.number, options);
-      return;
+      return yield* inspectSegment(path, bytes, kind.number, options);
     case 'manifest':
-      yield* inspectManifest(path, bytes, kind.number);
-      return;
+      return yield* inspectManifest(path, bytes, kind.number);
     case 'current':
-      yield* inspectCurrent(path, bytes);
-      return;
+      return yield* inspectCurrent(path, bytes);
     case 'votes':
-      yield* inspectVotes(path, bytes);
-      return;
+      return yield* inspectVotes(path, bytes);
     case 'identity':
-      yield* inspectIdentity(path, bytes, kind.number);
-      return;
+      return yield* inspectIdentity(path, bytes, kind.number);
     case 'list':
-      yield* inspectList(path, bytes);
-      return;
+      return yield* inspectList(path, bytes);
     case 'json':
-      yield* inspectJson(bytes);
-      return;
+      return yield* inspectJson(bytes);
     case 'odd':
-      yield* inspectOdd(path, bytes);
-      return;
+      return yield* inspectDiverged(path, bytes);
     case 'snapshot':
-      yield* inspectSnapshot(path, bytes, options);
+      return yield* inspectSnapshot(path, bytes, options);
   }
 }
 
 function kindOf(disk: Disk, path: string): Kind {
   const name = path.slice(path.lastIndexOf('/') + 1);
-  const known = kindByName(name);
-  const file = disk.open(path);
-  try {
-    return known ?? kindByMagic(file);
-  } finally {
-    file.close();
-  }
+  return withFile(disk, path, (file) => kindByName(name) ?? kindByMagic(file));
 }
 
 function kindByName(name: string): Kind | null {
@@ -118,13 +104,4 @@ function kindByMagic(file: ReadFile): Kind {
     'USAGE',
     `${file.path} is no file of a store: these are table-N, manifest-N, CURRENT, N.log, vote-a, vote-b, snapshot, mend, identity-N, odd, identity.json, founder.json and BACKUP`,
   );
-}
-
-function readWhole(disk: Disk, path: string): Uint8Array {
-  const file = disk.open(path);
-  try {
-    return readAround(file, 0, file.size);
-  } finally {
-    file.close();
-  }
 }

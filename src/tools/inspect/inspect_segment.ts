@@ -1,4 +1,5 @@
-/** A segment of the log, record by record: see `docs/formats/log.md`. */
+/** Lists a log segment record by record. See `docs/formats/log.md`. */
+
 import { EnvelopeError } from '../../base/errors.ts';
 import { lastNonZero } from '../../codec/zeros.ts';
 import { BatchReader, EditKind } from '../../kv/batch.ts';
@@ -10,10 +11,11 @@ import { RECORD_ALIGNMENT_BYTES, RECORD_HEADER_BYTES, RecordKind } from '../../l
 import { RecordReader } from '../../log/record_reader.ts';
 import { readSegmentHeader, SEGMENT_HEADER_BYTES } from '../../log/segment_header.ts';
 import { damageAt, type Field, type Fields, type InspectOptions, type Item, part, record } from './item.ts';
+import { nextRecord } from './salvage_log.ts';
 
 const KIND_NAMES = ['no-op', 'command', 'configuration'] as const;
 
-/** @param number From the name of the file; null: take it from the header. */
+/** @param number The segment number from the file's name. If null, the header's is used. */
 export function* inspectSegment(
   path: string,
   bytes: Uint8Array,
@@ -30,7 +32,7 @@ export function* inspectSegment(
       yield damageAt(0, `the segment header is that of segment ${header.segment}`);
     }
   }
-  // Every record is checked against the number of the segment: without one none can be read.
+  // Record checksums depend on the segment number, so nothing can be read without it.
   const segment = number ?? header?.segment ?? null;
   if (segment === null) return;
   const end = lastNonZero(bytes, 0);
@@ -39,7 +41,7 @@ export function* inspectSegment(
   while (offset < end) {
     const result = reader.read(offset);
     if (result === 'header') {
-      const next = nextRecord(bytes, reader, offset + RECORD_ALIGNMENT_BYTES);
+      const next = nextRecord(bytes, reader, offset + RECORD_ALIGNMENT_BYTES, bytes.length);
       yield damageAt(offset, 'a record that is not intact', { bytes: (next ?? end) - offset });
       if (next === null) break;
       offset = next;
@@ -48,16 +50,8 @@ export function* inspectSegment(
     yield* describeRecord(bytes, reader, offset, result === 'intact', options);
     offset += reader.bytes;
   }
-  const behind = Math.min(bytes.length, Math.max(offset, end));
-  yield part('end', behind, { zerosBehind: bytes.length - behind });
-}
-
-/** Offset of the first intact header from an offset on; null: there is none. */
-function nextRecord(bytes: Uint8Array, reader: RecordReader, from: number): number | null {
-  for (let at = from; at + RECORD_HEADER_BYTES <= bytes.length; at += RECORD_ALIGNMENT_BYTES) {
-    if (bytes[at] !== 0 && reader.readHeader(at)) return at;
-  }
-  return null;
+  const dataEnd = Math.min(bytes.length, Math.max(offset, end));
+  yield part('end', dataEnd, { zerosBehind: bytes.length - dataEnd });
 }
 
 function* describeRecord(
@@ -80,12 +74,12 @@ function* describeRecord(
     }
     const start = offset + RECORD_HEADER_BYTES;
     const payload = bytes.subarray(start, start + payloadBytes);
-    const said = entryKind === EntryKind.Command ? describeCommand(payload, options) : {};
-    yield record('entry', offset, { ...identity, ...said });
+    const details = entryKind === EntryKind.Command ? describeCommand(payload, options) : {};
+    yield record('entry', offset, { ...identity, ...details });
   } else yield damageAt(offset, `a record of unknown kind ${recordKind}, version ${version}`);
 }
 
-/** What a command does, and to which keys. */
+/** Describes a log entry's write and its keys. */
 function describeCommand(payload: Uint8Array, options: InspectOptions): Fields {
   try {
     const { timeMs, write } = decodeWrite(payload);

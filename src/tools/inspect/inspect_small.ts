@@ -1,4 +1,4 @@
-/** Files that are small, or of few structures: manifest, `CURRENT`, term and vote, a fetched snapshot, marks of a node. */
+/** Lists the small files: the manifest, `CURRENT`, votes, a fetched snapshot, and a node's marker files. */
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { FRAME_HEADER_BYTES } from '../../codec/frame.ts';
@@ -10,9 +10,9 @@ import { readVotes } from '../../replica/hard_state_file.ts';
 import { RecordUnpacker } from '../../replica/transfer/codec.ts';
 import { FrameKind } from '../../replica/transfer/snapshot_file.ts';
 import { damageAt, damaged, type Fields, type InspectOptions, type Item, part, record } from './item.ts';
-import { agreeingIn, BROKEN_IDENTITY, BROKEN_ODD, identityIn } from './mark_files.ts';
+import { agreeingIn, BROKEN_DIVERGED_MARK, BROKEN_IDENTITY, identityIn } from './mark_files.ts';
 
-/** @param number Its checksums hold for this number alone. See `docs/formats/manifest.md`. */
+/** @param number The manifest's number, on which its checksums depend. See `docs/formats/manifest.md`. */
 export function* inspectManifest(path: string, bytes: Uint8Array, number: number): Generator<Item> {
   yield part('file', 0, { path, kind: 'manifest', number, bytes: bytes.length });
   let at = 0;
@@ -81,22 +81,22 @@ export function* inspectVotes(path: string, bytes: Uint8Array): Generator<Item> 
   }
 }
 
-/** @param member The file's name names it. */
+/** @param member The node id from the file's name. */
 export function* inspectIdentity(path: string, bytes: Uint8Array, member: number): Generator<Item> {
   yield part('file', 0, { path, kind: 'identity-of-member', bytes: bytes.length });
   const identity = identityIn(bytes, member);
   yield identity === null ? damageAt(0, BROKEN_IDENTITY) : part('identity', 0, { node: member, identity });
 }
 
-export function* inspectOdd(path: string, bytes: Uint8Array): Generator<Item> {
+export function* inspectDiverged(path: string, bytes: Uint8Array): Generator<Item> {
   yield part('file', 0, { path, kind: 'odd-one-out', bytes: bytes.length });
   const agreeing = agreeingIn(bytes);
   yield agreeing === null
-    ? damageAt(0, BROKEN_ODD)
+    ? damageAt(0, BROKEN_DIVERGED_MARK)
     : part('odd', 0, { agreeing: agreeing.map((node) => ({ node })) });
 }
 
-/** A snapshot that was fetched from another node, frame by frame. Frames behind a damaged one cannot be found. */
+/** Lists a snapshot fetched from another node, frame by frame. The listing ends at the first damaged frame. */
 export function* inspectSnapshot(path: string, bytes: Uint8Array, options: InspectOptions): Generator<Item> {
   yield part('file', 0, { path, kind: 'fetched-snapshot', bytes: bytes.length });
   let checksum = 0;

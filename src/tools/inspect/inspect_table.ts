@@ -1,4 +1,4 @@
-/** A sorted table, part by part, then block by block: see `docs/formats/table.md`. */
+/** Lists a table's sections and then its blocks. See `docs/formats/table.md`. */
 import { CorruptionError } from '../../base/errors.ts';
 import { isUserKey } from '../../kv/key_space.ts';
 import { decodeStored, NEVER } from '../../kv/stored_value.ts';
@@ -45,7 +45,7 @@ function* inspectBlock(table: TableParts, block: BlockPart, options: InspectOpti
   if (bytes.length === 0) return;
   const fields: Fields = lastKey === null ? { bytes: length } : { bytes: length, lastKey };
   yield part('block', offset, fields);
-  // Each record has a checksum of its own: those of a damaged block are shown up to the first that fails it.
+  // Each record has its own checksum, so a damaged block is listed up to its first damaged record.
   try {
     if (block.records === null && table.isPacked) return;
     const records = block.records ?? new BlockReader(bytes, table.placeOf(offset));
@@ -66,13 +66,13 @@ function recordOf(records: BlockReader, block: number, { values }: InspectOption
   return record('put', offset, values === 'shown' ? { ...fields, ...storedFields(key, value) } : fields);
 }
 
-/** What the value says of itself; a value of the state machine's own keys is told as it is. */
+/** Decodes the metadata of a user's value. Values of internal keys are shown raw. */
 function storedFields(key: Uint8Array, bytes: Uint8Array): Fields {
   if (!isUserKey(key)) return { value: bytes };
   try {
     const { revision, expiresAtMs, value, vectorSet } = decodeStored(bytes);
-    const said: Fields = vectorSet === 0 ? { revision, value: value.slice() } : { revision, vectorSet };
-    return expiresAtMs === NEVER ? said : { ...said, expiresAtMs };
+    const fields: Fields = vectorSet === 0 ? { revision, value: value.slice() } : { revision, vectorSet };
+    return expiresAtMs === NEVER ? fields : { ...fields, expiresAtMs };
   } catch {
     return { value: bytes };
   }

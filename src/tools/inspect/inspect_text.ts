@@ -1,4 +1,4 @@
-/** The files of a store that are text: the list of a backup, and a node's identity. */
+/** Lists the text files of a store: a backup's file list, and a node's identity. */
 
 import { CorruptionError, toError } from '../../base/errors.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';

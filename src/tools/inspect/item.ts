@@ -1,26 +1,26 @@
-/** What `inspect` says of a file: one item for each structure in it, in an order that reads well. */
+/** The output of `inspect`: one item for each structure in a file. */
 
 import type { CorruptionError } from '../../base/errors.ts';
 import type { Compression } from '../../io/compression.ts';
 
-/** Bytes are keys or values of the store; how they are shown is up to who shows them. */
+/** Bytes are keys or values. The caller decides how to print them. */
 export type Field = number | string | Uint8Array | readonly Fields[];
 export type Fields = Readonly<Record<string, Field>>;
 
 export interface Item {
-  /** What it is: `file`, `footer`, `block`, `put`, `entry`, `damage` and so on. */
+  /** For example `file`, `footer`, `block`, `put`, `entry` or `damage`. */
   readonly type: string;
-  /** Where it begins, in bytes from the start of the file. */
+  /** In bytes from the start of the file. */
   readonly offset: number;
-  /** 0: a structure of the file; 1: a record in it, of which `--limit` lets so many pass. */
+  /** 0 for a structure of the file, 1 for a record inside one. `--limit` counts only records. */
   readonly depth: 0 | 1;
   readonly fields: Fields;
 }
 
 export interface InspectOptions {
-  /** Values are told too, not only their lengths. */
+  /** Whether to include values, or only their lengths. */
   readonly values: 'shown' | 'hidden';
-  /** Those that blocks of tables can be read with. */
+  /** Codecs for reading compressed blocks. */
   readonly compressions?: readonly Compression[];
 }
 
@@ -33,9 +33,14 @@ export function record(type: string, offset: number, fields: Fields): Item {
 }
 
 export function damaged(error: CorruptionError): Item {
-  return damageAt(error.offset, error.message.slice(error.message.indexOf(': ') + 2));
+  return damageAt(error.offset, causeOf(error));
 }
 
 export function damageAt(offset: number, what: string, fields: Fields = {}): Item {
   return { type: 'damage', offset, depth: 0, fields: { what, ...fields } };
+}
+
+/** The error's message without its path and offset. */
+export function causeOf({ message }: CorruptionError): string {
+  return message.slice(message.indexOf(': ') + 2);
 }

@@ -1,6 +1,6 @@
-/** What a repair could not bring over, and what that means for the keys of the store. */
+/** Describes data that a repair could not recover, and the keys affected. */
 
-/** Store keys; null: no border. Both are included. */
+/** An inclusive range of store keys. Null means unbounded. */
 export interface KeySpan {
   readonly from: Uint8Array | null;
   readonly to: Uint8Array | null;
@@ -8,12 +8,12 @@ export interface KeySpan {
 
 export interface Loss {
   readonly path: string;
-  /** In bytes, of where the damaged structure begins. */
+  /** Byte offset of the damaged structure. */
   readonly offset: number;
   readonly what: string;
-  /** What has become of it, for people. */
+  /** The consequence, in words for the operator. */
   readonly effect: string;
-  /** Keys that may not hold what they held; null: none, all that was there could be made again. */
+  /** Keys whose values may have changed. Null if nothing was lost. */
   readonly keys: KeySpan | null;
 }
 

@@ -1,26 +1,27 @@
 /**
- * The files of a node's directory that are one frame of a few numbers: `identity-N`, which identity a member had when it
- * was met, and `odd`, who has another state. See `docs/formats.md`.
+ * Decodes a node's marker files, each a single frame of numbers. `identity-N` holds the identity of member N. `odd` marks
+ * this node as diverged, and lists the nodes that agree with each other. See `docs/formats.md`.
  */
 import { FRAME_HEADER_BYTES, FrameError, FrameReader } from '../../codec/frame.ts';
 import { VarintReader } from '../../codec/varint.ts';
 
 export const BROKEN_IDENTITY = 'the identity of a member is not intact';
-export const BROKEN_ODD = 'the mark of the odd one out is not intact: it counts, but not whom it names';
+export const BROKEN_DIVERGED_MARK =
+  'the mark of the odd one out is not intact: it counts, but not whom it names';
 
-/** The identity in a file `identity-N` of the member N; null: it is not intact, or another member's. */
+/** Decodes the file `identity-N`. Returns null if it is damaged or belongs to another member. */
 export function identityIn(bytes: Uint8Array, member: number): number | null {
   const [found, identity, ...more] = numbersIn(bytes) ?? [];
   return found === member && identity !== undefined && more.length === 0 ? identity : null;
 }
 
-/** The nodes that a file `odd` names, those whose states agree; null: it is not intact. */
+/** Decodes the file `odd`: the nodes whose states agree. Returns null if it is damaged. */
 export function agreeingIn(bytes: Uint8Array): readonly number[] | null {
   const [count, ...nodes] = numbersIn(bytes) ?? [];
   return count === nodes.length ? nodes : null;
 }
 
-/** Of the one frame that there is. */
+/** Decodes a file that consists of one frame of varints. */
 function numbersIn(bytes: Uint8Array): number[] | null {
   const body = bodyIn(bytes);
   if (body === null) return null;

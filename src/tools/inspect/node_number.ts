@@ -1,8 +1,11 @@
-/** Which node a directory belongs to, as its files of term and vote tell. */
+/** Reads the node id from a directory's vote files. */
 import type { Disk } from '../../io/disk.ts';
 import { readVotes } from '../../replica/hard_state_file.ts';
 
-/** Null: there is no intact one, as in an embedded store. @throws CorruptionError, DiskError */
+/**
+ * Returns null if there is no intact vote record, as in an embedded store.
+ * @throws CorruptionError, DiskError
+ */
 export function nodeNumberOf(disk: Disk, directory: string): number | null {
   for (const path of [`${directory}/vote-a`, `${directory}/vote-b`]) {
     if (!disk.exists(path)) continue;

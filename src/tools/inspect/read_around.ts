@@ -1,11 +1,14 @@
-/** Reads around what a disk cannot read: zeros stand for it, which no checksum lets pass. */
+/** Reads files that may have bad sectors. Unreadable sectors come back as zeros, which fail any checksum. */
 import { DiskError } from '../../base/errors.ts';
-import type { ReadFile } from '../../io/disk.ts';
+import type { Disk, ReadFile } from '../../io/disk.ts';
 
-/** Of a disk, at least: a larger piece that cannot be read is taken apart. */
+/** A failed read is halved until it is this small. */
 const SECTOR_BYTES = 512;
 
-/** A copy. @throws DiskError other than `EIO` */
+/**
+ * Returns a copy.
+ * @throws DiskError other than `EIO`
+ */
 export function readAround(file: ReadFile, offset: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   readPart(file, offset, bytes);
@@ -19,9 +22,27 @@ function readPart(file: ReadFile, offset: number, into: Uint8Array): void {
   } catch (error) {
     if (!(error instanceof DiskError) || error.errno !== 'EIO') throw error;
     if (into.length <= SECTOR_BYTES) return;
-    // Cut where sectors are.
+    // Split at a sector boundary.
     const half = Math.ceil(into.length / 2 / SECTOR_BYTES) * SECTOR_BYTES;
     readPart(file, offset, into.subarray(0, half));
     readPart(file, offset + half, into.subarray(half));
   }
+}
+
+/** Opens the file for the duration of `use`. */
+export function withFile<T>(disk: Disk, path: string, use: (file: ReadFile) => T): T {
+  const file = disk.open(path);
+  try {
+    return use(file);
+  } finally {
+    file.close();
+  }
+}
+
+export function readWhole(disk: Disk, path: string): Uint8Array {
+  return withFile(disk, path, (file) => readAround(file, 0, file.size));
+}
+
+export function sizeOf(disk: Disk, path: string): number {
+  return withFile(disk, path, (file) => file.size);
 }

@@ -1,17 +1,17 @@
 /**
- * Makes a new store of what can be read of a damaged one, and says what could not: `docs/backups.md` has the rules. The
- * old directory is only read.
+ * Builds a new store from the readable parts of a damaged one, and reports the losses. The old directory is only read.
+ * `docs/backups.md` has the rules.
  *
- * All records that are whole, of whatever table, are merged into one run: of each key the version with the highest sequence
- * number counts, unless a range tombstone covers it. Behind them goes a log with the entries that the tables do not cover;
- * the next start carries them out. An entry that is lost leaves an empty one in its place.
+ * The intact records of all tables are merged into one run. For each key the highest sequence number wins, unless a range
+ * tombstone covers it. A new log holds the entries that the tables do not cover, and the next start applies them. A lost
+ * entry becomes a no-op.
  */
 
 import { assert } from '../../base/assert.ts';
 import { CorruptionError, DiskError, EnvelopeError } from '../../base/errors.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { writeLog } from '../../embedded/backup/log_writing.ts';
-import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -24,45 +24,44 @@ import type { RangeTombstone } from '../../lsm/range_tombstones.ts';
 import type { Cursor } from '../../lsm/record.ts';
 import { Retention } from '../../lsm/retention.ts';
 import { RunWriter } from '../../lsm/run_writer.ts';
-import { type OpenedFiles, readState, renewManifest, tablePath } from '../../lsm/store_files.ts';
+import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { openTable } from '../../lsm/table_reader.ts';
-import { HardStateFile } from '../../replica/hard_state_file.ts';
+import { causeOf } from './item.ts';
 import { ANY_KEY, type Loss } from './loss.ts';
+import { GROUP, TERM, writeManifest, writeVotes } from './new_store.ts';
 import { repairVectors } from './repair_vectors.ts';
 import { type LogSalvage, salvageLog } from './salvage_log.ts';
 import { SalvageCursor, type SurveyedTable, surveyTable } from './salvage_tables.ts';
 import { isStore, tablesIn, verify } from './verify.ts';
 
-const GROUP = 1;
-const TERM = 1;
 const NODE = 1;
-/** The merged tables are one run; a store takes it from there. */
+/** The level of the merged run. The store compacts it further when it is opened. */
 const LEVEL = 1;
 
 export interface RepairOptions {
   readonly clock: Clock;
-  /** Those that blocks of tables can be read with; the new tables are not compressed. */
+  /** Codecs for reading compressed blocks. The new tables are not compressed. */
   readonly compressions?: readonly Compression[];
-  /** What the new directory is for: an embedded store, or a standalone server. */
+  /** Whether the new directory is for an embedded store or a standalone server. */
   readonly as: 'store' | 'server';
-  /** Entries behind a lost one: carried out all the same, or left out. */
+  /** Whether entries after a lost one are kept (`around`) or dropped (`until`). */
   readonly log: 'around' | 'until';
-  /** Bytes of tables read so far, and of how many. */
+  /** Reports table bytes read so far, and their total. */
   readonly onProgress: (bytes: number, of: number) => void;
 }
 
 export interface Repair {
   readonly losses: readonly Loss[];
-  /** What is worth knowing, and no loss. */
+  /** Remarks that do not imply a loss. */
   readonly notes: readonly string[];
   readonly tablesRead: number;
   readonly recordsKept: number;
-  /** Entries of the log that the next start carries out. */
+  /** The number of log entries that the next start will apply. */
   readonly entriesKept: number;
 }
 
-/** It has, or had, a term and a vote. */
+/** Whether the directory belongs to a node rather than an embedded store. */
 export function isNodeDirectory(disk: Disk, directory: string): boolean {
   return ['vote-a', 'vote-b', 'identity.json', 'founder.json', 'snapshot'].some((name) =>
     disk.exists(`${directory}/${name}`),
@@ -70,7 +69,7 @@ export function isNodeDirectory(disk: Disk, directory: string): boolean {
 }
 
 /**
- * Fills the target and gives it its name; or throws, and leaves nothing.
+ * Fills the target and renames it into place. On an error nothing is left behind.
  * @throws EnvelopeError `USAGE`, `EXISTS`, `LOG_FORMAT`, `FORMAT` (a later version wrote it); DiskError
  */
 export function* repairStore(
@@ -91,7 +90,7 @@ export function* repairStore(
   }
 }
 
-/** Where the new store begins: which tables are taken, and how far they cover the log. */
+/** The tables that the new store is built from, and the last log index that they cover. */
 interface Start {
   readonly tables: readonly SurveyedTable[];
   readonly flushedIndex: Index;
@@ -119,13 +118,13 @@ class Repairing {
     const log = salvageLog(this.#disk, `${this.#directory}/log`, GROUP);
     yield null;
     if (log.segments === 0) {
-      const effect = 'entries behind the tables are lost: any key may hold what it held before';
+      const effect = 'entries after the tables are lost: any key may hold what it held before';
       this.#lose(`${this.#directory}/log`, 0, 'there is no segment of the log', effect);
     }
     const start = this.#findStart(log);
     for (const { losses } of start.tables) this.#losses.push(...losses);
     const written = yield* this.#writeTables(start);
-    const flushedIndex = this.#continueBehind(start.flushedIndex, log);
+    const flushedIndex = this.#skipGap(start.flushedIndex, log);
     yield* this.#writeManifest(written, flushedIndex);
     if (this.#losses.length > 0) yield* this.#repairVectorSets(flushedIndex);
     const lastIndex = this.#lastIndex(flushedIndex, log);
@@ -133,7 +132,7 @@ class Repairing {
     if (this.#options.as === 'server') yield* this.#writeVotes();
     yield null;
     const { damage } = verify(this.#disk, this.#partial);
-    assert(damage.length === 0, 'what was repaired is whole', { damage: damage[0]?.what });
+    assert(damage.length === 0, 'the repaired store has no damage', { damage: damage[0]?.what });
     return {
       losses: this.#losses,
       notes: this.#notes,
@@ -186,8 +185,8 @@ class Repairing {
   }
 
   /**
-   * The manifest is lost: all tables that are there are taken for those of the store, also what a compaction had replaced.
-   * Where they may end within the log, the log counts: a flush that a crash has interrupted is no part of the store.
+   * Without a manifest, every table in the directory is used, even those that a compaction had replaced. The log is
+   * preferred where it overlaps the tables, because a table from an interrupted flush may be incomplete.
    */
   #startWithout(there: readonly number[], damage: CorruptionError, log: LogSalvage): Start {
     const tables = there.map((number) => {
@@ -196,7 +195,7 @@ class Repairing {
     this.#lose(
       damage.path,
       damage.offset,
-      whatOf(damage),
+      causeOf(damage),
       `the store was put together from the ${tables.length} tables that are there: keys that were deleted may have come back, with their last values or older ones`,
     );
     const highest = tables.reduce((max, { maxSequence }) => Math.max(max, maxSequence), 0);
@@ -204,13 +203,13 @@ class Repairing {
     return { tables: tables.filter(({ minSequence }) => minSequence <= flushedIndex), flushedIndex };
   }
 
-  /** The lowest index at which tables may end: the log has all behind it, and no table lies on both sides. */
+  /** The lowest usable flushed index: the log has every later entry, and no table straddles it. */
   #lowestStart(tables: readonly SurveyedTable[], highest: Index, log: LogSalvage): Index {
-    // Only what tables cover was removed from the log.
+    // Truncation removes only entries that the tables cover.
     const lowest = Math.max(0, log.firstIndex - 1);
     const atLeast = Math.max(highest, lowest);
     if (log.lastIndex < highest || log.firstIndex === 0) return atLeast;
-    // Of a table with lost blocks nobody knows for certain where it ends.
+    // The sequence range of a damaged table is uncertain.
     if (tables.some(({ losses }) => losses.length > 0)) return atLeast;
     let index = lowest;
     const byFirst = [...tables].sort((a, b) => a.minSequence - b.minSequence);
@@ -227,7 +226,7 @@ class Repairing {
     const records = new SalvageCursor(tables, {
       disk,
       compressions: this.#options.compressions ?? [],
-      // Who belongs to a group says nothing of a store that has none.
+      // The new store belongs to no group, so the Raft configuration is dropped.
       isUnwanted: (key) => equalBytes(key, configurationKey),
       onLoss: (loss) => this.#losses.push(loss),
       onBytes: (bytes) => {
@@ -294,16 +293,11 @@ class Repairing {
   }
 
   *#writeManifest(tables: readonly TableEntry[], flushedIndex: Index): Steps<void> {
-    const state = { flushedIndex, nextFile: 1, tables };
-    const close = ({ manifest }: OpenedFiles): void => manifest.close();
-    const opened = resultOf<OpenedFiles>((done) => {
-      renewManifest(this.#disk, `${this.#partial}/tables`, state, done);
-    }, close);
-    close(yield* opened);
+    yield* writeManifest(this.#disk, this.#partial, { flushedIndex, nextFile: 1, tables });
   }
 
-  /** Where the log goes on: where it begins, if that is further on than the tables go. */
-  #continueBehind(flushedIndex: Index, log: LogSalvage): Index {
+  /** Returns the index after which the log continues. A gap between the tables and the log is reported as a loss. */
+  #skipGap(flushedIndex: Index, log: LogSalvage): Index {
     if (log.firstIndex <= flushedIndex + 1) return flushedIndex;
     const missing = describeEntries(flushedIndex + 1, log.firstIndex - 1);
     this.#lose(
@@ -315,7 +309,7 @@ class Repairing {
     return log.firstIndex - 1;
   }
 
-  /** Tells what of the log is lost behind the tables. */
+  /** Reports the log's losses, and returns the last index to keep. */
   #lastIndex(flushedIndex: Index, log: LogSalvage): Index {
     for (const { path, offset, what } of log.harmless) {
       this.#losses.push({ path, offset, what, effect: 'no entry is missed, nothing is lost', keys: null });
@@ -330,9 +324,9 @@ class Repairing {
       const first = Math.max(from, flushedIndex + 1);
       if (first > lastIndex && to !== null) continue;
       const isLast = to === null || to >= log.lastIndex;
-      let rest = isLast ? '' : '; those behind were carried out on what is left';
+      let rest = isLast ? '' : '; later entries were applied without them';
       if (this.#options.log === 'until' && !isLast) {
-        rest = `; so are those up to ${log.lastIndex} behind, as they are not to be carried out without`;
+        rest = `; so are those up to ${log.lastIndex}, which may depend on them`;
         lastIndex = Math.min(lastIndex, first - 1);
       }
       const entries = describeEntries(first, to);
@@ -355,7 +349,7 @@ class Repairing {
   #entry(log: LogSalvage, index: Index): Entry {
     const found = log.entry(index);
     const none = { index, term: TERM, kind: EntryKind.Noop, payload: new Uint8Array(0) };
-    // Members are not those of the new store, which has no others.
+    // Configuration entries become no-ops, because the new store belongs to no group.
     if (found === null || found.kind !== EntryKind.Command) return none;
     try {
       decodeWrite(found.payload);
@@ -368,18 +362,9 @@ class Repairing {
     return { index, term: TERM, kind: EntryKind.Command, payload: found.payload };
   }
 
-  /** A standalone server's: nobody else relies on them. */
+  /** Only a standalone server gets new vote files, since no peer relies on its old vote. */
   *#writeVotes(): Steps<void> {
-    const options = { disk: this.#disk, directory: this.#partial, group: GROUP, node: NODE };
-    const file = yield* resultOf<HardStateFile>(
-      (done) => HardStateFile.open(options, done),
-      (opened) => opened.close(),
-    );
-    try {
-      yield (done) => file.save({ term: TERM, vote: NODE }, done);
-    } finally {
-      file.close();
-    }
+    yield* writeVotes(this.#disk, this.#partial, NODE, NODE);
     this.#notes.push(
       'term and vote were written anew: no node of a cluster may be started with this directory',
     );
@@ -395,15 +380,11 @@ function describeEntries(from: Index, to: Index | null): string {
   return from === to ? `entry ${from} of the log is` : `entries ${from} to ${to} of the log are`;
 }
 
-/** What cannot be read is as damaged as what makes no sense. */
+/** Treats an I/O error as corruption, and rethrows any other error. */
 function damageIn(error: unknown): CorruptionError {
   if (error instanceof CorruptionError) return error;
   if (error instanceof DiskError && error.errno === 'EIO') {
     return new CorruptionError(error.path, 0, `it cannot be read: ${error.message}`);
   }
   throw error;
-}
-
-function whatOf(error: CorruptionError): string {
-  return error.message.slice(error.message.indexOf(': ') + 2);
 }

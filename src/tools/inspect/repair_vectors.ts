@@ -1,4 +1,4 @@
-/** The part of a repair that mends vector sets. It has to come before the log is replayed, so the tables are written once more. */
+/** Repairs vector sets. This must happen before the log is replayed, so the tables are written a second time. */
 
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
@@ -9,7 +9,9 @@ import { type Cursor, RecordKind } from '../../lsm/record.ts';
 import { Store, type StoreOptions } from '../../lsm/store.ts';
 import type { StoreIterator } from '../../lsm/store_iterator.ts';
 
-/** Mends the salvaged tables in memory, and hands all records to `rewrite`. Null: the store has no vectors. */
+/**
+ * Repairs the salvaged vector sets in memory, and passes all records to `rewrite`. Returns null if the store has no vectors.
+ */
 export function* repairVectors<T>(
   options: StoreOptions,
   notes: string[],
@@ -23,12 +25,12 @@ export function* repairVectors<T>(
   try {
     const { flushedIndex } = store;
     store.beginEntry(flushedIndex + 1);
-    const mended = repairVectorSets(store, flushedIndex);
-    if (mended === null) return null;
+    const repaired = repairVectorSets(store, flushedIndex);
+    if (repaired === null) return null;
     notes.push(
-      `${mended.sets} vector sets were counted anew; indexes over JSON values are built again, unless their definitions are lost`,
+      `${repaired.sets} vector sets were counted anew; indexes over JSON values are built again, unless their definitions are lost`,
     );
-    for (const { bucket, key } of mended.withoutSettings.map(userKeyOf))
+    for (const { bucket, key } of repaired.withoutSettings.map(userKeyOf))
       notes.push(
         `the vector set ${JSON.stringify(`${bucket}/${fromUtf8(key)}`)} has lost its settings, and has the default ones`,
       );

@@ -1,12 +1,12 @@
 /**
- * What can be read of a group's log, damaged or not: which entries there are and where, and which are lost.
+ * Scans a group's log, which may be damaged, and finds out which entries survive and which are lost.
  *
- * As recovery does (`log/recovery.ts`), it takes a bad place for the end of the log when nothing behind attests that it
- * was durable: nobody has been told of what was there. Any other bad place is passed over. The entries between the last
- * one before it and the first one behind it are lost.
+ * As in `log/recovery.ts`, damage counts as a torn tail if no later record proves that it was durable: those entries were
+ * never acknowledged. Other damage is skipped, and the entries between its intact neighbours are lost.
  */
+
 import { lastNonZero } from '../../codec/zeros.ts';
-import type { Disk, ReadFile } from '../../io/disk.ts';
+import type { Disk } from '../../io/disk.ts';
 import type { EntryKind, GroupId, Index } from '../../log/entry.ts';
 import { RECORD_ALIGNMENT_BYTES, RECORD_HEADER_BYTES, RecordKind } from '../../log/record.ts';
 import { RecordReader } from '../../log/record_reader.ts';
@@ -17,12 +17,12 @@ import {
   segmentPath,
 } from '../../log/segment_header.ts';
 import { SegmentScan } from '../../log/segment_scan.ts';
-import { readAround } from './read_around.ts';
+import { readAround, readWhole, withFile } from './read_around.ts';
 
-/** More entries than this are not missing between two that are there: then one of the two is not of this log. */
+/** An entry that jumps further ahead than this cannot belong to the same log. */
 const GAP_MAX = 1 << 24;
 
-/** Entries `from` to `to`, both included; `to` null: nobody knows how many. */
+/** An inclusive range of lost entries. `to` is null if the end is unknown. */
 export interface LostEntries {
   readonly from: Index;
   readonly to: Index | null;
@@ -38,27 +38,30 @@ interface Place {
   readonly payloadBytes: number;
 }
 
-interface Bad {
+interface DamagedRegion {
   readonly path: string;
   readonly offset: number;
   readonly what: string;
 }
 
 export interface LogSalvage {
-  /** The first index that the log knows of; 0: none. What is before was removed, or a snapshot stands for it. */
+  /** The log's first index, or 0 if it is empty. Earlier entries were truncated or replaced by a snapshot. */
   readonly firstIndex: Index;
-  /** 0: none. */
+  /** 0 if the log is empty. */
   readonly lastIndex: Index;
   readonly lost: readonly LostEntries[];
-  /** Bad places with nothing in them that is missed: of markers, of other groups, of what was void. */
-  readonly harmless: readonly Bad[];
-  /** Null: it is lost. The payload is a copy. @throws DiskError */
+  /** Damage that cost no entry: in markers, in other groups' records, or in superseded entries. */
+  readonly harmless: readonly DamagedRegion[];
+  /**
+   * Returns a copy of the entry, or null if it is lost.
+   * @throws DiskError
+   */
   readonly entry: (index: Index) => { readonly kind: EntryKind; readonly payload: Uint8Array } | null;
-  /** How many are there; no log is without one. */
+  /** The number of segment files. An intact log has at least one. */
   readonly segments: number;
 }
 
-/** @throws EnvelopeError `LOG_FORMAT` on what a later version wrote; DiskError */
+/** @throws EnvelopeError `LOG_FORMAT` if a later version wrote the log; DiskError */
 export function salvageLog(disk: Disk, directory: string, group: GroupId): LogSalvage {
   return new Salvage(disk, directory, group).run();
 }
@@ -69,12 +72,12 @@ class Salvage {
   readonly #group: GroupId;
   readonly #places = new Map<Index, Place>();
   #lost: LostEntries[] = [];
-  readonly #harmless: Bad[] = [];
-  /** A bad place whose loss shows by the index of the next entry. */
-  #bad: Bad | null = null;
+  readonly #harmless: DamagedRegion[] = [];
+  /** The latest damage. The next entry's index will show whether it cost any entries. */
+  #pendingDamage: DamagedRegion | null = null;
   #firstIndex: Index = 0;
   #lastIndex: Index = 0;
-  /** The segment read last, for entries that are read one after the other. */
+  /** Caches the last segment read, since entries are read in order. */
   #open: { readonly segment: number; readonly bytes: Uint8Array } | null = null;
 
   constructor(disk: Disk, directory: string, group: GroupId) {
@@ -92,8 +95,8 @@ class Salvage {
       this.#readSegment(number, numbers[0], number === numbers.at(-1), numbers.includes(number + 1));
       expected = number + 1;
     }
-    if (this.#bad !== null) {
-      this.#lost.push({ from: this.#lastIndex + 1, to: null, ...this.#bad });
+    if (this.#pendingDamage !== null) {
+      this.#lost.push({ from: this.#lastIndex + 1, to: null, ...this.#pendingDamage });
     }
     return {
       firstIndex: this.#firstIndex,
@@ -107,11 +110,11 @@ class Salvage {
 
   #readSegment(number: number, first: number, isLast: boolean, hasNext: boolean): void {
     const path = this.#path(number);
-    const bytes = this.#read(number);
+    const bytes = readWhole(this.#disk, path);
     const scan = new SegmentScan(path, number, bytes);
     const header = readSegmentHeader(path, bytes);
     if (header === null) {
-      // Of one that was only being begun nothing is attested: see `recovery.ts`.
+      // A last segment that was still being created holds nothing durable. See `recovery.ts`.
       const isDurable = !isLast || (number > 1 && number === first);
       if (!isDurable && scan.findAttestation(SEGMENT_HEADER_BYTES, 0) === null) return;
       this.#harmless.push({ path, offset: 0, what: 'the segment header is not intact' });
@@ -122,7 +125,7 @@ class Salvage {
     if (end > bytes.length) this.#note(path, bytes.length, 'the end of the segment is missing');
   }
 
-  /** @param isEndKnown The next segment says where this one ends. */
+  /** @param isEndKnown Whether the next segment's header gives this segment's end. */
   #readRecords(
     scan: SegmentScan,
     bytes: Uint8Array,
@@ -136,12 +139,12 @@ class Salvage {
       const result = reader.read(offset);
       if (result !== 'intact') {
         if (isLast && scan.findAttestation(offset, offset) === null) return;
-        // Behind the last record there are zeros only.
+        // Only zeros follow, so this is the end of the records.
         if (!isEndKnown && lastNonZero(bytes, offset) === offset) return;
       }
       if (result === 'header') {
         this.#note(scan.path, offset, 'a record of the log is not intact');
-        const next = nextHeader(bytes, reader, offset + RECORD_ALIGNMENT_BYTES, end);
+        const next = nextRecord(bytes, reader, offset + RECORD_ALIGNMENT_BYTES, end);
         if (next === null) return;
         offset = next;
         continue;
@@ -166,7 +169,7 @@ class Salvage {
     if (recordKind === RecordKind.Reset) {
       this.#places.clear();
       this.#lost = [];
-      this.#forgive();
+      this.#dismissDamage();
       this.#firstIndex = index + 1;
       this.#lastIndex = index;
       return;
@@ -177,7 +180,7 @@ class Salvage {
       return;
     }
     if (index > this.#lastIndex + 1) this.#lose(this.#lastIndex + 1, index - 1);
-    else this.#forgive();
+    else this.#dismissDamage();
     if (index <= this.#lastIndex) this.#supersede(index);
     if (isIntact) {
       const kind = reader.entryKind as EntryKind;
@@ -186,15 +189,15 @@ class Salvage {
     this.#lastIndex = index;
   }
 
-  /** The first entry that is met: of a log whose beginning was removed, any index. */
+  /** Handles the first entry found. A truncated log may start at any index. */
   #begin(segment: number, index: Index): void {
     this.#firstIndex = segment === 1 ? 1 : index;
     this.#lastIndex = this.#firstIndex - 1;
   }
 
-  /** Entries from an index on are void. */
+  /** Discards the entries from `index` on, which a later append has overwritten. */
   #supersede(index: Index): void {
-    // Whichever are fewer: those that are void, or those that are known.
+    // Iterate over the smaller set: the discarded range, or the known entries.
     if (this.#lastIndex - index < this.#places.size) {
       for (let at = index; at <= this.#lastIndex; at++) this.#places.delete(at);
     } else for (const at of this.#places.keys()) if (at >= index) this.#places.delete(at);
@@ -203,49 +206,41 @@ class Salvage {
   }
 
   #lose(from: Index, to: Index): void {
-    const bad = this.#bad ?? { path: this.#directory, offset: 0, what: 'entries of the log are missing' };
+    const bad = this.#pendingDamage ?? {
+      path: this.#directory,
+      offset: 0,
+      what: 'entries of the log are missing',
+    };
     this.#lost.push({ from, to, ...bad });
-    this.#bad = null;
+    this.#pendingDamage = null;
   }
 
-  /** Of several with no entry between them the first is told. */
+  /** Records damage. Of several damaged regions with no entry between them, only the first is reported. */
   #note(path: string, offset: number, what: string): void {
-    this.#bad ??= { path, offset, what };
+    this.#pendingDamage ??= { path, offset, what };
   }
 
-  /** What is behind a bad place follows what is before it: no entry was in it. */
-  #forgive(): void {
-    if (this.#bad !== null) this.#harmless.push(this.#bad);
-    this.#bad = null;
+  /** The entries around the pending damage are consecutive, so it cost nothing. */
+  #dismissDamage(): void {
+    if (this.#pendingDamage !== null) this.#harmless.push(this.#pendingDamage);
+    this.#pendingDamage = null;
   }
 
   #entry(index: Index): { readonly kind: EntryKind; readonly payload: Uint8Array } | null {
     const place = this.#places.get(index);
     if (place === undefined) return null;
     const { segment, offset, kind, payloadBytes } = place;
-    if (this.#open?.segment !== segment) this.#open = { segment, bytes: this.#read(segment) };
+    if (this.#open?.segment !== segment)
+      this.#open = { segment, bytes: readWhole(this.#disk, this.#path(segment)) };
     const start = offset + RECORD_HEADER_BYTES;
     return { kind, payload: this.#open.bytes.slice(start, start + payloadBytes) };
   }
 
   #headerOf(number: number): { readonly previousEnd: number } | null {
     const path = this.#path(number);
-    return this.#with(path, (file) => {
+    return withFile(this.#disk, path, (file) => {
       return readSegmentHeader(path, readAround(file, 0, Math.min(file.size, SEGMENT_HEADER_BYTES)));
     });
-  }
-
-  #read(number: number): Uint8Array {
-    return this.#with(this.#path(number), (file) => readAround(file, 0, file.size));
-  }
-
-  #with<T>(path: string, use: (file: ReadFile) => T): T {
-    const file = this.#disk.open(path);
-    try {
-      return use(file);
-    } finally {
-      file.close();
-    }
   }
 
   #path(number: number): string {
@@ -253,7 +248,13 @@ class Salvage {
   }
 }
 
-function nextHeader(bytes: Uint8Array, reader: RecordReader, from: number, end: number): number | null {
+/** Offset of the first intact record header from `from` on, or null if there is none before `end`. */
+export function nextRecord(
+  bytes: Uint8Array,
+  reader: RecordReader,
+  from: number,
+  end: number,
+): number | null {
   for (let at = from; at + RECORD_HEADER_BYTES <= end; at += RECORD_ALIGNMENT_BYTES) {
     if (bytes[at] !== 0 && reader.readHeader(at)) return at;
   }

@@ -1,4 +1,5 @@
-/** What can be read of a store's tables, damaged ones included: all records in order, whatever levels they were in. */
+/** Reads the surviving records of a store's tables in key order, ignoring levels and skipping damaged blocks. */
+
 import { CorruptionError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -8,6 +9,7 @@ import type { BlockReader } from '../../lsm/block_reader.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
 import type { RangeTombstone } from '../../lsm/range_tombstones.ts';
 import type { Cursor, RecordKind } from '../../lsm/record.ts';
+import { causeOf } from './item.ts';
 import { ANY_KEY, type KeySpan, type Loss } from './loss.ts';
 import { type BlockPart, openParts, type TableParts } from './table_parts.ts';
 
@@ -20,19 +22,22 @@ export interface SurveyedTable {
   readonly number: number;
   readonly path: string;
   readonly sizeBytes: number;
-  /** No record is below; null: it cannot be told. */
+  /** A lower bound of the table's keys, or null if unknown. */
   readonly lowKey: Uint8Array | null;
-  /** Of its records and range tombstones, as far as they can be read. */
+  /** The sequence range of the readable records and range tombstones. */
   readonly minSequence: Index;
   readonly maxSequence: Index;
   readonly ranges: readonly RangeTombstone[];
-  /** Of its parts beside data blocks: those tell when they are read. */
+  /** Losses outside the data blocks. Damaged data blocks are reported when they are read. */
   readonly losses: readonly Loss[];
-  /** All keys that it may be about. */
+  /** The key range that the table may affect. */
   readonly span: KeySpan;
 }
 
-/** @param entry What the manifest says of it; null: nothing. @throws DiskError */
+/**
+ * @param entry The table's manifest entry, or null if there is none.
+ * @throws DiskError
+ */
 export function surveyTable(
   disk: Disk,
   path: string,
@@ -66,7 +71,7 @@ export function surveyTable(
 function lossesOf(table: TableParts, span: KeySpan): Loss[] {
   const { footer, properties, filter, index, ranges } = table;
   const lossOf = (damage: CorruptionError, effect: string, keys: KeySpan | null): Loss => {
-    const what = damage.message.slice(damage.message.indexOf(': ') + 2);
+    const what = causeOf(damage);
     return { path: damage.path, offset: damage.offset, what, effect, keys };
   };
   if (!footer.ok) return [lossOf(footer.damage, RANGES_ARE_LOST, span)];
@@ -82,7 +87,7 @@ function lossesOf(table: TableParts, span: KeySpan): Loss[] {
   return losses;
 }
 
-/** Of a table that has lost its properties. */
+/** Computes the sequence range from the records, for a table whose properties are damaged. */
 function sequencesIn(table: TableParts): { minSequence: Index; maxSequence: Index } {
   let minSequence = Number.MAX_SAFE_INTEGER;
   let maxSequence = 0;
@@ -100,26 +105,26 @@ function sequencesIn(table: TableParts): { minSequence: Index; maxSequence: Inde
 
 export interface SalvageOptions {
   readonly disk: Disk;
-  /** Those that blocks can be read with. */
+  /** Codecs for reading compressed blocks. */
   readonly compressions: readonly Compression[];
   /** Records of these keys are left out. */
   readonly isUnwanted: (key: Uint8Array) => boolean;
   readonly onLoss: (loss: Loss) => void;
-  /** Told the size of each block that has been read. */
+  /** Called with the size of each block read. */
   readonly onBytes: (bytes: number) => void;
 }
 
 /**
- * All records of all tables: keys ascending, versions of a key by their sequence numbers, the newest first. A table is
- * opened when its first key is due, so that few are open at a time. O(log tables) comparisons a record.
+ * Merges the records of all tables: keys ascending, and the newest version of a key first. A table is opened only when the
+ * cursor reaches its first key, so few are open at a time.
  */
 export class SalvageCursor implements Cursor {
   readonly #options: SalvageOptions;
   readonly #tables: readonly SurveyedTable[];
-  /** Not opened yet: by their first key, the last one first. */
+  /** Tables not opened yet, by descending first key. */
   #waiting: SurveyedTable[] = [];
-  /** A binary heap, the first record on top. */
-  readonly #heap: TableRecords[] = [];
+  /** Sorted by their current records. */
+  readonly #openTables: TableRecords[] = [];
 
   constructor(tables: readonly SurveyedTable[], options: SalvageOptions) {
     this.#tables = tables;
@@ -127,11 +132,11 @@ export class SalvageCursor implements Cursor {
   }
 
   get isValid(): boolean {
-    return this.#heap.length > 0;
+    return this.#openTables.length > 0;
   }
 
   get key(): Uint8Array {
-    return this.#heap[0]?.key ?? EMPTY;
+    return this.#openTables[0]?.key ?? EMPTY;
   }
 
   get sequence(): Index {
@@ -157,22 +162,22 @@ export class SalvageCursor implements Cursor {
     this.#settle();
   }
 
-  /** O(records): only who goes from the first to the last is expected. */
+  /** O(records): callers are expected to scan from start to end. */
   seek(key: Uint8Array): void {
     for (this.seekToFirst(); this.isValid && compareBytes(this.key, key) < 0; ) this.next();
   }
 
   close(): void {
-    for (const table of this.#heap) table.close();
-    this.#heap.length = 0;
+    for (const table of this.#openTables) table.close();
+    this.#openTables.length = 0;
     this.#waiting = [];
   }
 
-  /** To a record that is wanted, all tables that may hold one before it being open. */
+  /** Opens the tables that are due, and skips unwanted records. */
   #settle(): void {
     for (;;) {
       this.#openDue();
-      if (this.#heap.length === 0 || !this.#options.isUnwanted(this.key)) return;
+      if (this.#openTables.length === 0 || !this.#options.isUnwanted(this.key)) return;
       this.#advance();
     }
   }
@@ -181,63 +186,32 @@ export class SalvageCursor implements Cursor {
     for (;;) {
       const table = this.#waiting.at(-1);
       if (table === undefined) return;
-      if (this.#heap.length > 0 && compareBytes(table.lowKey ?? EMPTY, this.key) > 0) return;
+      if (this.#openTables.length > 0 && compareBytes(table.lowKey ?? EMPTY, this.key) > 0) return;
       this.#waiting.pop();
-      const records = new TableRecords(table, this.#options);
-      if (records.isValid) this.#push(records);
-      else records.close();
+      this.#insert(new TableRecords(table, this.#options));
     }
   }
 
   #advance(): void {
     const top = this.#top();
     top.next();
-    if (top.isValid) {
-      this.#sink(0);
+    this.#openTables.shift();
+    this.#insert(top);
+  }
+
+  /** Sorts the table in, or closes it if it is exhausted. */
+  #insert(records: TableRecords): void {
+    if (!records.isValid) {
+      records.close();
       return;
     }
-    top.close();
-    const last = this.#heap.pop();
-    if (last !== undefined && last !== top) {
-      this.#heap[0] = last;
-      this.#sink(0);
-    }
-  }
-
-  #push(records: TableRecords): void {
-    const heap = this.#heap;
-    let at = heap.push(records) - 1;
-    while (at > 0) {
-      const parent = (at - 1) >>> 1;
-      if (!isBefore(heap[at], heap[parent])) return;
-      this.#swap(at, parent);
-      at = parent;
-    }
-  }
-
-  #sink(from: number): void {
-    const heap = this.#heap;
-    let at = from;
-    for (;;) {
-      let first = at;
-      for (const child of [2 * at + 1, 2 * at + 2]) {
-        if (child < heap.length && isBefore(heap[child], heap[first])) first = child;
-      }
-      if (first === at) return;
-      this.#swap(at, first);
-      at = first;
-    }
-  }
-
-  #swap(a: number, b: number): void {
-    const held = this.#heap[a];
-    this.#heap[a] = this.#heap[b];
-    this.#heap[b] = held;
+    const at = this.#openTables.findIndex((other) => !isBefore(other, records));
+    this.#openTables.splice(at < 0 ? this.#openTables.length : at, 0, records);
   }
 
   #top(): TableRecords {
-    const [top] = this.#heap;
-    if (top === undefined) throw new RangeError('the cursor is behind the last record');
+    const [top] = this.#openTables;
+    if (top === undefined) throw new RangeError('the cursor is past the last record');
     return top;
   }
 }
@@ -247,20 +221,20 @@ function isBefore(a: TableRecords, b: TableRecords): boolean {
   return order === 0 ? a.sequence > b.sequence : order < 0;
 }
 
-/** A damaged place whose last key is not known before what follows has been read. */
+/** Damage whose key range ends at the next readable key, which is not known yet. */
 interface OpenLoss {
   readonly damage: CorruptionError;
   readonly from: Uint8Array | null;
 }
 
-/** The records of one table, from the first on; damaged blocks are told and passed over. */
+/** Iterates over one table's records. Damaged blocks are reported and skipped. */
 class TableRecords {
   readonly #survey: SurveyedTable;
   readonly #options: SalvageOptions;
   readonly #table: TableParts;
   readonly #blocks: Iterator<BlockPart>;
   #records: BlockReader | null = null;
-  /** The last key that is known of what has been read. */
+  /** The last known key before the current block. */
   #lastKey: Uint8Array | null;
   #open: OpenLoss | null = null;
 
@@ -310,14 +284,14 @@ class TableRecords {
     for (;;) {
       const { done, value: block } = this.#blocks.next();
       if (done === true) {
-        this.#tell(this.#survey.span.to);
+        this.#reportLoss(this.#survey.span.to);
         return;
       }
       this.#options.onBytes(block.length);
       if (block.damage !== null) {
         this.#open ??= { damage: block.damage, from: this.#lastKey };
         if (block.lastKey === null) continue;
-        this.#tell(block.lastKey);
+        this.#reportLoss(block.lastKey);
         this.#lastKey = block.lastKey;
         continue;
       }
@@ -325,13 +299,13 @@ class TableRecords {
       if (records === null) continue;
       this.#move(records, () => records.seekToFirst());
       if (!records.isValid) continue;
-      this.#tell(records.key.slice());
+      this.#reportLoss(records.key.slice());
       this.#records = records;
       return;
     }
   }
 
-  /** A record that is damaged in a block that is not ends the block. */
+  /** Runs a cursor move. A damaged record ends its block, even if the block's checksum matched. */
   #move(records: BlockReader, move: () => void): void {
     try {
       move();
@@ -342,11 +316,11 @@ class TableRecords {
     }
   }
 
-  #tell(to: Uint8Array | null): void {
+  #reportLoss(to: Uint8Array | null): void {
     if (this.#open === null) return;
     const { damage, from } = this.#open;
     this.#open = null;
-    const what = damage.message.slice(damage.message.indexOf(': ') + 2);
+    const what = causeOf(damage);
     const keys = { from, to };
     this.#options.onLoss({ path: damage.path, offset: damage.offset, what, effect: RECORDS_ARE_LOST, keys });
   }

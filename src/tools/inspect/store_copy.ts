@@ -1,6 +1,6 @@
 /**
- * Copies the directory of a store that nobody has open, file by file, and checks the copy: all that `verify` looks at, and,
- * where there is a list of the files, each byte against that. Backups are made and restored by it.
+ * Copies a stopped store file by file, for backups and restores. The copy is checked with `verify`, and against the backup's
+ * file list if there is one.
  */
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
@@ -11,16 +11,17 @@ import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
+import { sizeOf } from './read_around.ts';
 import { isStore, verify } from './verify.ts';
 
 export interface StoreCopyOptions {
-  /** `backup`: the copy gets a list of its files. `restore`: if there is one, what is copied must be what it says. */
+  /** `backup` writes a file list into the copy. `restore` checks the files against the source's list, if it has one. */
   readonly purpose: 'backup' | 'restore';
-  /** Those that the tables may be compressed with: of one with another only blocks are checked, not records. */
+  /** Codecs for reading compressed blocks. For an unknown codec only block checksums are verified, not records. */
   readonly compressions: readonly Compression[];
-  /** Bytes copied or checked so far, and of how many. */
+  /** Reports bytes copied or checked so far, and their total. */
   readonly onProgress: (what: 'copying' | 'checking', bytes: number, of: number) => void;
-  /** Changes the copy when it has been checked, before it gets its name. */
+  /** May modify the copy after it is checked and before it is renamed into place. */
   readonly finish?: () => Steps<void>;
 }
 
@@ -29,17 +30,17 @@ export interface StoreCopy {
   readonly bytes: number;
   readonly tables: number;
   readonly logRecords: number;
-  /** Of what was copied. */
+  /** Whether the source had a file list. */
   readonly hasList: boolean;
-  /** It is that of a node: it has a term and a vote. */
+  /** Whether the source has vote files. */
   readonly isNode: boolean;
-  /** What does not belong to a store, and was not copied. */
+  /** Files that do not belong to a store, and were not copied. */
   readonly unknown: readonly string[];
 }
 
 /**
- * Fills the target and gives it its name; or throws, and leaves nothing.
- * @throws EnvelopeError `USAGE`, `EXISTS`; CorruptionError that names the damaged file of the original; DiskError
+ * Fills the target and renames it into place. On an error nothing is left behind.
+ * @throws EnvelopeError `USAGE`, `EXISTS`; CorruptionError that names the damaged source file; DiskError
  */
 export function* copyStore(
   disk: Disk,
@@ -69,12 +70,7 @@ function* fill(
   const { files, unknown } = storeFiles(disk, directory);
   const known = purpose === 'restore' ? readList(disk, directory) : null;
   if (known !== null) assertNames(known, files, directory);
-  let totalBytes = 0;
-  for (const name of files) {
-    const file = disk.open(`${directory}/${name}`);
-    totalBytes += file.size;
-    file.close();
-  }
+  const totalBytes = files.reduce((sum, name) => sum + sizeOf(disk, `${directory}/${name}`), 0);
   const list = new Map<string, CopiedFile>();
   let bytes = 0;
   for (const name of files) {
@@ -89,7 +85,7 @@ function* fill(
     }
     list.set(name, copied);
   }
-  // Read back: what is checked is what will be there.
+  // Verify the copy rather than the source, since the copy is what will be used.
   const found = verify(disk, target.partial, {
     compressions,
     onProgress: (checked, of) => onProgress('checking', checked, of),

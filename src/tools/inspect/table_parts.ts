@@ -1,6 +1,6 @@
 /**
- * Reads of a sorted table what can be read: each part by itself, so that damage to one leaves the others. For people who
- * look into a table, and for repair; lookups use `lsm/table_reader.ts`, which wants all parts whole.
+ * Reads each section of a table separately, so that damage to one does not hide the others. Inspection and repair use this.
+ * Lookups use `lsm/table_reader.ts`, which needs all sections intact.
  */
 import { CorruptionError } from '../../base/errors.ts';
 import { VarintReader } from '../../codec/varint.ts';
@@ -23,14 +23,14 @@ import {
 import { packedLengthAt, walkBlocks } from './block_walk.ts';
 import { readAround } from './read_around.ts';
 
-/** A part of a table and where it begins, or what is wrong with it. */
+/** A decoded section with its offset, or its damage. */
 export type Part<T> =
   | { readonly ok: true; readonly offset: number; readonly value: T }
   | { readonly ok: false; readonly damage: CorruptionError };
 
 export interface Anchor {
   readonly offset: number;
-  /** Of the block in bytes. */
+  /** The block's length in bytes. */
   readonly length: number;
   readonly lastKey: Uint8Array;
 }
@@ -38,24 +38,24 @@ export interface Anchor {
 export interface BlockPart {
   readonly offset: number;
   readonly length: number;
-  /** Null: the index does not tell. */
+  /** Null if the index is damaged. */
   readonly lastKey: Uint8Array | null;
-  /** Null: it is whole. */
+  /** Null if the block is intact. */
   readonly damage: CorruptionError | null;
-  /** All of it, also when it is damaged; empty where it cannot be said where blocks are. */
+  /** The block's bytes, even if damaged. Empty for a region in which no block was found. */
   readonly bytes: Uint8Array;
-  /** Stands on no record yet; null when the block is damaged. */
+  /** An unpositioned reader, or null if the block is damaged. */
   readonly records: BlockReader | null;
 }
 
 const TABLE_BYTES_AT = FOOTER_BYTES - 24;
-/** Compressed blocks that are larger are not found behind a damaged one when the index is lost as well. */
+/** Without an index, the search after a damaged block finds only compressed blocks up to this size. */
 const SEARCHED_BYTES_MAX = 64 * 1024;
 
 export class TableParts {
   readonly path: string;
   readonly sizeBytes: number;
-  /** As the file's name says, or, when that says nothing, as its footer does. */
+  /** The table's number from its file name, or else from its footer. */
   readonly number: number;
   readonly footer: Part<Footer>;
   readonly properties: Part<Properties>;
@@ -65,7 +65,11 @@ export class TableParts {
   readonly #file: ReadFile;
   readonly #compressions: readonly Compression[];
 
-  /** Takes over the file. @param number From the name of the file; null: take it from the footer. @throws DiskError */
+  /**
+   * Takes ownership of the file.
+   * @param number From the file's name. If null, the footer's is used.
+   * @throws DiskError
+   */
   constructor(file: ReadFile, number: number | null, compressions: readonly Compression[] = []) {
     this.#file = file;
     this.#compressions = compressions;
@@ -101,19 +105,22 @@ export class TableParts {
     });
   }
 
-  /** Its data blocks may be compressed: of a damaged one no record can be read. */
+  /** Whether data blocks may be compressed. No record can be read from a damaged compressed block. */
   get isPacked(): boolean {
     return this.footer.ok && this.footer.value.compression !== 0;
   }
 
-  /** What is damaged beside data blocks. Where the footer is, that is all there is to say. */
+  /** Damage outside the data blocks. A damaged footer hides all other sections. */
   get damage(): CorruptionError[] {
     if (!this.footer.ok) return [this.footer.damage];
     const parts: Part<unknown>[] = [this.properties, this.filter, this.index, this.ranges];
     return parts.flatMap((part) => (part.ok ? [] : [part.damage]));
   }
 
-  /** Data blocks in order, damaged ones too; without an index those that are whole, and what lies between them. */
+  /**
+   * Yields the data blocks in order, including damaged ones. Without an index it yields the intact blocks and the gaps
+   * between them.
+   */
   *blocks(): Generator<BlockPart> {
     if (!this.index.ok) {
       yield* this.isPacked ? this.#foundPackedBlocks() : this.#foundBlocks();
@@ -128,7 +135,7 @@ export class TableParts {
 
   *#foundBlocks(): Generator<BlockPart> {
     const end = this.footer.ok ? this.footer.value.filterOffset : this.sizeBytes;
-    // A copy: whoever goes through the blocks may rest between them.
+    // Read a copy, because the caller may pause between blocks.
     const bytes = readAround(this.#file, 0, this.sizeBytes);
     let at = 0;
     for (const { offset, length } of walkBlocks(bytes, end, this.number)) {
@@ -136,11 +143,11 @@ export class TableParts {
       yield this.#block(offset, length, null);
       at = offset + length;
     }
-    // Without a footer nobody knows where blocks end and the filter begins.
+    // Without a footer, this gap also covers the filter and the index.
     if (at < end) yield this.#gap(at, end);
   }
 
-  /** From one block to the next; behind a damaged one each place is tried, for blocks that are not too large. */
+  /** Walks from block to block. After damage it tries every offset, for blocks up to `SEARCHED_BYTES_MAX`. */
   *#foundPackedBlocks(): Generator<BlockPart> {
     const end = this.footer.ok ? this.footer.value.filterOffset : 0;
     const bytes = readAround(this.#file, 0, end);
@@ -218,7 +225,7 @@ export class TableParts {
   }
 }
 
-/** All of its records are what was written. */
+/** Whether every record of the block passes its checksum. */
 function isReadable({ records }: BlockPart): boolean {
   if (records === null) return false;
   try {
@@ -230,7 +237,10 @@ function isReadable({ records }: BlockPart): boolean {
   }
 }
 
-/** @param number From the name of the file; null: take it from the footer. @throws DiskError */
+/**
+ * @param number From the file's name. If null, the footer's is used.
+ * @throws DiskError
+ */
 export function openParts(
   disk: Disk,
   path: string,
@@ -255,14 +265,14 @@ function attempt<T>(offset: number, read: () => T): Part<T> {
   }
 }
 
-/** Whatever stands there: if it is nonsense, the footer's checksum says so. */
+/** Reads the number unchecked. The footer's checksum catches a wrong one later. */
 function numberInFooter(file: ReadFile): number {
   if (file.size < FOOTER_BYTES) return 0;
   const footer = readAround(file, file.size - FOOTER_BYTES, FOOTER_BYTES);
   return readUint32(footer, TABLE_BYTES_AT) + 2 ** 32 * readUint32(footer, TABLE_BYTES_AT + 4);
 }
 
-/** Where each block is, and its last key. They fill the file up to the filter. */
+/** Decodes each block's position and last key. The blocks must fill the file up to the filter. */
 function decodeAnchors(bytes: Uint8Array, path: string, offset: number, blocksEnd: number): Anchor[] {
   const anchors: Anchor[] = [];
   const reader = new VarintReader(bytes);
@@ -281,7 +291,7 @@ function decodeAnchors(bytes: Uint8Array, path: string, offset: number, blocksEn
   return anchors;
 }
 
-/** How many range tombstones the bytes hold, when the properties do not tell. */
+/** Counts the range tombstones, for a table whose properties are damaged. */
 function countRanges(bytes: Uint8Array): number {
   const reader = new VarintReader(bytes);
   let count = 0;

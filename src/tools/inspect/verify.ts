@@ -1,9 +1,9 @@
 /**
- * Checks every byte of a store's files, offline: the log, the manifest, all tables, term and vote, and what else a node or
- * a backup has. That tables and log fit together is checked as well: either may be missing as a whole. Changes nothing, and
- * goes on behind what it finds, so that one run tells of all damage.
+ * Checks every byte of a stopped store: the log, the manifest, all tables, the votes, and the other files of a node or a
+ * backup. It also checks that the tables and the log fit together. It changes nothing, and continues after damage, so one
+ * run reports it all.
  *
- * Half-written ends that a crash has left are not damage: the next start cuts them.
+ * Torn tails left by a crash are not damage: the next start truncates them.
  */
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
@@ -16,22 +16,24 @@ import type { TableEntry } from '../../lsm/manifest.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { openTable, type TableReader } from '../../lsm/table_reader.ts';
 import { damageInVotes } from '../../replica/hard_state_file.ts';
-import { lackingOf } from './verify_list.ts';
+import { causeOf } from './item.ts';
+import { sizeOf } from './read_around.ts';
+import { missingFiles } from './verify_list.ts';
 import { findingIn } from './verify_small.ts';
 
 export interface Damage {
   readonly path: string;
-  /** In bytes, of where the damaged structure begins. */
+  /** Byte offset of the damaged structure. */
   readonly offset: number;
   readonly what: string;
-  /** Store keys that may be concerned, both included; null: none, or it cannot be told. */
+  /** The inclusive range of store keys that may be affected. Null if there are none, or they are unknown. */
   readonly keys: { readonly from: Uint8Array; readonly to: Uint8Array } | null;
 }
 
 export interface VerificationOptions {
-  /** Those that blocks of tables can be read with; of a table with another one records are not checked. Default none. */
+  /** Codecs for reading compressed blocks; none by default. For an unknown codec, records are not checked. */
   readonly compressions?: readonly Compression[];
-  /** Bytes read so far, and of how many. */
+  /** Reports bytes read so far, and their total. */
   readonly onProgress?: (bytes: number, of: number) => void;
 }
 
@@ -39,15 +41,14 @@ export interface Verification {
   readonly damage: readonly Damage[];
   readonly tables: number;
   readonly logRecords: number;
-  /** Of tables and of the log. */
+  /** Bytes checked in the tables and the log. */
   readonly bytes: number;
-  /** Files that nothing refers to: a crash has left them, and the next start removes them. */
+  /** Unreferenced files left by a crash. The next start removes them. */
   readonly leftovers: readonly string[];
-  /** Files and directories that are not a store's: nothing is known of what they should hold. */
+  /** Files and directories that do not belong to a store, and were not checked. */
   readonly unknown: readonly string[];
 }
 
-/** There is nothing of a store in a directory. */
 export function isStore(disk: Disk, directory: string): boolean {
   return disk.exists(`${directory}/log`) || disk.exists(`${directory}/tables`);
 }
@@ -61,7 +62,7 @@ export function verify(disk: Disk, directory: string, options: VerificationOptio
   }
 }
 
-/** As `verify`, a block of a table at a time; the log is one step. */
+/** Like `verify`, but yields after each table block. The whole log is one step. */
 export function verifyInSteps(
   disk: Disk,
   directory: string,
@@ -78,10 +79,10 @@ class Verifier {
   readonly #damage: Damage[] = [];
   readonly #leftovers: string[] = [];
   readonly #unknown: string[] = [];
-  /** What tables cover of the log; null: the manifest does not tell. */
+  /** The last log index that the tables cover. Null if the manifest is damaged. */
   #flushedIndex: number | null = null;
   #bytes = 0;
-  #bytesInAll = 0;
+  #totalBytes = 0;
 
   constructor(
     disk: Disk,
@@ -97,7 +98,7 @@ class Verifier {
   *run(): Generator<null, Verification, void> {
     const directory = this.#directory;
     const logBytes = this.#sizeOf(`${directory}/log`);
-    this.#bytesInAll = logBytes + this.#sizeOf(`${directory}/tables`);
+    this.#totalBytes = logBytes + this.#sizeOf(`${directory}/tables`);
     const tables = yield* this.#verifyTables(`${directory}/tables`);
     const logRecords = this.#verifyLog(`${directory}/log`);
     this.#advance(logBytes);
@@ -123,7 +124,7 @@ class Verifier {
     try {
       const { records, groups } = recoverLog(this.#disk, directory);
       const [group] = groups.values();
-      if (groups.size === 1 && this.#flushedIndex !== null && !this.#isOfNode()) {
+      if (groups.size === 1 && this.#flushedIndex !== null && !this.#isNode()) {
         const { firstIndex } = group;
         this.#guard(null, () => assertJoined(this.#directory, this.#flushedIndex ?? 0, firstIndex));
       }
@@ -131,12 +132,12 @@ class Verifier {
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
       this.#note(error, null);
-      return this.#nameAll(directory, error);
+      return this.#noteOtherDamage(directory, error);
     }
   }
 
-  /** What is damaged in the log beside the first that was met. */
-  #nameAll(directory: string, first: CorruptionError): number {
+  /** Reports the log's damage other than `first`, and returns the number of records. */
+  #noteOtherDamage(directory: string, first: CorruptionError): number {
     try {
       const { records, damage } = recoverLog(this.#disk, directory, 'name');
       for (const error of damage) {
@@ -149,8 +150,8 @@ class Verifier {
     }
   }
 
-  /** A node may be about to get another state, which lets its tables and its log be apart. */
-  #isOfNode(): boolean {
+  /** A node may be installing a snapshot, so a gap between its tables and its log is not damage. */
+  #isNode(): boolean {
     return ['vote-a', 'vote-b'].some((name) => this.#disk.exists(`${this.#directory}/${name}`));
   }
 
@@ -164,9 +165,10 @@ class Verifier {
       if (finding?.type === 'damage') this.#note(finding.error, null);
       else if (finding?.type === 'unfinished') this.#leftovers.push(`${directory}/${name}`);
     }
-    // What is missing may have been told as what it is missing for.
-    const told = new Set(this.#damage.map(({ path }) => path));
-    for (const error of lackingOf(this.#disk, directory)) if (!told.has(error.path)) this.#note(error, null);
+    // A missing file may already have been reported by another check.
+    const reported = new Set(this.#damage.map(({ path }) => path));
+    for (const error of missingFiles(this.#disk, directory))
+      if (!reported.has(error.path)) this.#note(error, null);
   }
 
   *#verifyTables(directory: string): Generator<null, number, void> {
@@ -181,7 +183,7 @@ class Verifier {
       known = tables;
       this.#flushedIndex = flushedIndex;
     });
-    // Without a manifest that can be read, all tables are worth a look.
+    // Without a readable manifest, check every table in the directory.
     const listed = new Map((known ?? ([] as TableEntry[])).map((entry) => [entry.number, entry]));
     for (const number of there) {
       if (known !== null && !listed.has(number)) this.#leftovers.push(tablePath(directory, number));
@@ -223,29 +225,23 @@ class Verifier {
 
   #note(error: CorruptionError, keys: Damage['keys']): void {
     const { path, offset } = error;
-    const what = error.message.slice(error.message.indexOf(': ') + 2);
+    const what = causeOf(error);
     this.#damage.push({ path, offset, what, keys });
   }
 
   #sizeOf(directory: string): number {
     if (!this.#disk.exists(directory)) return 0;
-    let bytes = 0;
-    for (const name of this.#disk.list(directory)) {
-      if (isOfTheSystem(name)) continue;
-      const file = this.#disk.open(`${directory}/${name}`);
-      bytes += file.size;
-      file.close();
-    }
-    return bytes;
+    const names = this.#disk.list(directory).filter((name) => !isOfTheSystem(name));
+    return names.reduce((bytes, name) => bytes + sizeOf(this.#disk, `${directory}/${name}`), 0);
   }
 
   #advance(bytes: number): void {
     this.#bytes += bytes;
-    this.#onProgress(this.#bytes, this.#bytesInAll);
+    this.#onProgress(this.#bytes, this.#totalBytes);
   }
 }
 
-/** Numbers of the tables among the names of a directory, ascending. */
+/** Extracts the table numbers from a directory listing, in ascending order. */
 export function tablesIn(names: readonly string[]): number[] {
   return names
     .flatMap((name) => /^table-(\d+)$/.exec(name)?.[1] ?? [])

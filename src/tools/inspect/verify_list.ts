@@ -1,20 +1,20 @@
-/** What a backup lacks of the files on its list: the end of its log, or its last segment, no other checksum tells of. */
+/** Checks a backup against its file list. No checksum would reveal a truncated log or a missing last segment. */
 
 import { CorruptionError } from '../../base/errors.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { type FileList, readList } from '../../embedded/backup/file_list.ts';
 import { LIST } from '../../embedded/backup/paths.ts';
 import type { Disk } from '../../io/disk.ts';
-import { readAround } from './read_around.ts';
+import { readWhole, sizeOf } from './read_around.ts';
 
 const CURRENT = 'tables/CURRENT';
 
 /**
- * Files that are missing, or not as long as on the list. None of a directory that has been opened as a store since: that
- * renews the manifest, and with it `CURRENT`, and the list tells of files that need not be there any more.
- * @throws DiskError; nothing where there is no list that can be read, which is another's to tell.
+ * Finds listed files that are missing or have the wrong length. It finds none if the backup has been opened as a store: that
+ * changes `CURRENT` and makes the list obsolete. A damaged list is reported by `verify_small.ts`.
+ * @throws DiskError
  */
-export function lackingOf(disk: Disk, directory: string): CorruptionError[] {
+export function missingFiles(disk: Disk, directory: string): CorruptionError[] {
   const list = listOf(disk, directory);
   if (list === null || !isUntouched(disk, directory, list)) return [];
   const lacking: CorruptionError[] = [];
@@ -24,9 +24,7 @@ export function lackingOf(disk: Disk, directory: string): CorruptionError[] {
       lacking.push(new CorruptionError(path, 0, `it is missing, and on the list of the backup (${LIST})`));
       continue;
     }
-    const file = disk.open(path);
-    const { size } = file;
-    file.close();
+    const size = sizeOf(disk, path);
     if (size === bytes) continue;
     const what = `it has ${size} bytes, and ${bytes} on the list of the backup (${LIST})`;
     lacking.push(new CorruptionError(path, Math.min(size, bytes), what));
@@ -47,11 +45,6 @@ function isUntouched(disk: Disk, directory: string, list: FileList): boolean {
   const listed = list.get(CURRENT);
   const path = `${directory}/${CURRENT}`;
   if (listed === undefined || !disk.exists(path)) return false;
-  const file = disk.open(path);
-  try {
-    if (file.size !== listed.bytes || file.size === 0) return false;
-    return crc32(readAround(file, 0, file.size)) >>> 0 === listed.checksum;
-  } finally {
-    file.close();
-  }
+  if (listed.bytes === 0 || sizeOf(disk, path) !== listed.bytes) return false;
+  return crc32(readWhole(disk, path)) >>> 0 === listed.checksum;
 }

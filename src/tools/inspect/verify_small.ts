@@ -1,6 +1,6 @@
 /**
- * Damage in the files of a directory beside its log and its tables: identities, the mark of the odd one out, what was
- * fetched from other nodes, the list of a backup. See `docs/formats.md`.
+ * Verifies the files other than the log and the tables: identities, the divergence marker, fetched snapshots and a backup's
+ * file list. See `docs/formats.md`.
  */
 
 import { CorruptionError } from '../../base/errors.ts';
@@ -12,22 +12,23 @@ import { LIST } from '../../embedded/backup/paths.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { FrameKind } from '../../replica/transfer/snapshot_file.ts';
-import { agreeingIn, BROKEN_IDENTITY, BROKEN_ODD, identityIn } from './mark_files.ts';
+import { agreeingIn, BROKEN_DIVERGED_MARK, BROKEN_IDENTITY, identityIn } from './mark_files.ts';
 import { readAround } from './read_around.ts';
 
-/** Longer ones are none of these files: what stands in them is not read. */
+/** A longer identity or marker file counts as damaged without being read. */
 const SMALL_BYTES_MAX = 64 * 1024;
-/** The frame that ends what was fetched: its kind and a checksum of all bodies before it. */
+/** The last frame of a fetched file holds its kind and a checksum of all earlier bodies. */
 const END_BODY_BYTES = 5;
 
-/** `unfinished`: a crash has cut off its making, and nothing uses it. */
+/** `unfinished` means that a crash interrupted the file's creation, and nothing uses it. */
 export type Finding =
   | { readonly type: 'damage'; readonly error: CorruptionError }
   | { readonly type: 'unfinished' };
 
 /**
- * @param name Of a file in the directory that is neither the log's nor the tables', nor term and vote.
- * @returns null: it is whole. @throws DiskError
+ * Returns null if the file is intact.
+ * @param name A top-level file other than the vote files.
+ * @throws DiskError
  */
 export function findingIn(disk: Disk, directory: string, name: string): Finding | null {
   const path = `${directory}/${name}`;
@@ -36,7 +37,7 @@ export function findingIn(disk: Disk, directory: string, name: string): Finding 
     if (name === 'snapshot' || name === 'mend') return checkFetched(file);
     const member = /^identity-(\d+)$/.exec(name)?.[1];
     if (member !== undefined) return checkIdentity(file, Number(member));
-    if (name === 'odd') return checkOdd(file);
+    if (name === 'odd') return checkDiverged(file);
     if (name.endsWith('.json')) return checkJson(file, name);
   } finally {
     file.close();
@@ -45,24 +46,27 @@ export function findingIn(disk: Disk, directory: string, name: string): Finding 
 }
 
 function checkIdentity(file: ReadFile, member: number): Finding | null {
-  const bytes = small(file);
+  const bytes = readSmall(file);
   if (bytes !== null && identityIn(bytes, member) !== null) return null;
   return damage(file, 0, BROKEN_IDENTITY);
 }
 
-function checkOdd(file: ReadFile): Finding | null {
-  const bytes = small(file);
-  return bytes !== null && agreeingIn(bytes) !== null ? null : damage(file, 0, BROKEN_ODD);
+function checkDiverged(file: ReadFile): Finding | null {
+  const bytes = readSmall(file);
+  return bytes !== null && agreeingIn(bytes) !== null ? null : damage(file, 0, BROKEN_DIVERGED_MARK);
 }
 
 function checkJson(file: ReadFile, name: string): Finding | null {
   const fields = name === 'identity.json' ? ['identity', 'node', 'cluster'] : ['identity'];
   try {
-    const found = JSON.parse(fromUtf8(small(file) ?? new Uint8Array(0))) as Record<string, unknown> | null;
+    const found = JSON.parse(fromUtf8(readSmall(file) ?? new Uint8Array(0))) as Record<
+      string,
+      unknown
+    > | null;
     if (fields.every((field) => Number.isSafeInteger(found?.[field]) && Number(found?.[field]) >= 0))
       return null;
   } catch {
-    // Told below.
+    // Reported below.
   }
   return damage(file, 0, `it does not hold the whole numbers ${fields.join(', ')} as JSON`);
 }
@@ -77,7 +81,7 @@ function checkList(disk: Disk, directory: string): Finding | null {
   }
 }
 
-/** Frame by frame. One that has its end is whole or damaged; one that has none was not fetched to its end. */
+/** Checks a fetched file frame by frame. A file without an end frame is unfinished, not damaged. */
 function checkFetched(file: ReadFile): Finding | null {
   const hasEnd = endsWithEnd(file);
   let checksum = 0;
@@ -92,7 +96,7 @@ function checkFetched(file: ReadFile): Finding | null {
     if (body[0] === FrameKind.End) {
       const isRight = body.length === END_BODY_BYTES && readUint32(body, 1) === checksum;
       if (!isRight) return damage(file, at, 'the checksum of all frames does not match');
-      return end === file.size ? null : damage(file, end, 'there are bytes behind its end');
+      return end === file.size ? null : damage(file, end, 'there are bytes after its end');
     }
     checksum = crc32(body, checksum);
     at = end;
@@ -106,14 +110,14 @@ function endsWithEnd(file: ReadFile): boolean {
   return body !== null && body.length === END_BODY_BYTES && body[0] === FrameKind.End;
 }
 
-/** Whether another frame stands behind the one at `at`, which is not intact: then no crash has cut it off. */
+/** Whether an intact frame follows the damaged one at `at`. If so, the damage is not a torn tail. */
 function isFollowed(file: ReadFile, at: number): boolean {
   if (at + FRAME_HEADER_BYTES > file.size) return false;
   const next = at + FRAME_HEADER_BYTES + readUint32(readAround(file, at, FRAME_HEADER_BYTES), 0);
   return frameAt(file, next) !== null;
 }
 
-/** The body of the frame at an offset, null when it is not intact. A copy. */
+/** Returns a copy of the frame's body, or null if the frame is damaged. */
 function frameAt(file: ReadFile, at: number): Uint8Array | null {
   if (at + FRAME_HEADER_BYTES > file.size) return null;
   const header = readAround(file, at, FRAME_HEADER_BYTES);
@@ -123,7 +127,7 @@ function frameAt(file: ReadFile, at: number): Uint8Array | null {
   return crc32(body) >>> 0 === readUint32(header, 4) ? body : null;
 }
 
-function small(file: ReadFile): Uint8Array | null {
+function readSmall(file: ReadFile): Uint8Array | null {
   return file.size > SMALL_BYTES_MAX ? null : readAround(file, 0, file.size);
 }
 

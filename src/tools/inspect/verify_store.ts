@@ -1,4 +1,4 @@
-/** `verify` for a program: on the real disk, beside its other work. */
+/** The public `verifyStore`: runs `verify` on the real disk without blocking the event loop. */
 import { existsSync } from 'node:fs';
 import { checkDirectory, checkFields, checkLongWork, checkObject } from '../../base/arguments.ts';
 import { EnvelopeError } from '../../base/errors.ts';
@@ -10,22 +10,22 @@ import { NodeDisk } from '../../io/node/disk.ts';
 import { monotonicMs, nextTurn } from '../../io/node/timers.ts';
 import { isStore, type Verification, verifyInSteps } from './verify.ts';
 
-/** How long blocks are checked before the rest of the process gets its turn. */
+/** How long to check blocks before yielding to the event loop. */
 const TURN_MS = 2;
 
 export interface VerifyOptions {
-  /** Ends it with its reason. */
+  /** Aborts the verification with the signal's reason. */
   readonly signal?: Signal;
-  /** Told after each block of a table, and after the log. */
+  /** Called after each table block, and after the log. */
   readonly onProgress?: (progress: { readonly bytes: number; readonly totalBytes: number }) => void;
 }
 
 const OPTIONS: ReadonlySet<string> = new Set(['signal', 'onProgress']);
 
 /**
- * Checks every byte of a store that nobody has open; changes nothing. All damage is in the answer. The event loop has its
- * turns, but for the time that reading the log takes.
- * @throws EnvelopeError `MISSING` when there is no store, `INCOMPLETE`, `INVALID` that names an option and what it may be, `LOCKED` when it is
+ * Checks every byte of a store that is not open, and returns all damage found. It changes nothing. It blocks the event loop
+ * only while it reads the log.
+ * @throws EnvelopeError `MISSING` if there is no store, `INCOMPLETE`, `INVALID` for a bad option, `LOCKED` if the store is
  * open, `LOG_FORMAT`; DiskError
  */
 export async function verifyStore(directory: string, options: VerifyOptions = {}): Promise<Verification> {
@@ -56,7 +56,7 @@ export async function verifyStore(directory: string, options: VerifyOptions = {}
       beganMs = monotonicMs();
     }
   } finally {
-    // Ended before its end it lets go of the table that is open.
+    // Closes the open table if the verification ended early.
     steps.return(undefined as never);
     unlock();
   }

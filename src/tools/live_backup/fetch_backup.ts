@@ -1,9 +1,9 @@
 /**
- * Backs up a running cluster: fetches the tables that one node holds at one index, and makes a store of them.
+ * Backs up a running cluster: fetches the tables that one node holds at one index, and builds a store from them.
  *
- * Resuming and incremental backups are one thing: a table that is here already is compared with the node's by digests, and not
- * fetched again. Its number alone proves nothing, since another node or cluster has other tables under it. Each attempt takes the
- * state of its own moment, so the node keeps nothing between two.
+ * Resumed and incremental backups work alike: a local table is reused if its digests match the node's. Its number alone
+ * proves nothing, since other nodes use the same numbers. Each attempt takes a fresh state, so the node keeps nothing
+ * between attempts.
  */
 
 import { formatAddress } from '../../base/address.ts';
@@ -20,18 +20,18 @@ import type { Disk } from '../../io/disk.ts';
 import type { Index } from '../../log/entry.ts';
 import { tablePath } from '../../lsm/store_files.ts';
 import { verify } from '../inspect/verify.ts';
-import { isPassing, type RemoteOptions, RemoteTables } from './remote_tables.ts';
+import { isRetryable, type RemoteOptions, RemoteTables } from './remote_tables.ts';
 import { writeStore } from './store_writing.ts';
 
 const ATTEMPTS_MAX = 10;
 const RETRY_MS = 1000;
-/** At a low rate pieces are small, so that the rate holds over short times too. */
+/** Low rate limits use smaller pieces, so that the limit also holds over short periods. */
 const PIECES_PER_SECOND_MIN = 10;
 
 export interface FetchOptions extends RemoteOptions {
   readonly disk: Disk;
   readonly clock: Clock;
-  /** The directory of an earlier backup; null: none. */
+  /** The directory of an earlier backup, or null. */
   readonly base: string | null;
   readonly bytesPerSecond: number;
   readonly compressions: readonly Compression[];
@@ -47,7 +47,7 @@ export interface Fetched {
   readonly fetchedBytes: number;
 }
 
-/** Fills the target and gives it its name; or throws, and leaves the tables that it has for the next call. */
+/** Fills the target and renames it into place. On an error the fetched tables are kept for the next call. */
 export function fetchBackup(target: Target, options: FetchOptions): Steps<Fetched> {
   return new Fetching(target, options).run();
 }
@@ -94,15 +94,15 @@ class Fetching {
         this.#dropOthers(offer);
         this.#totalBytes = offer.tables.reduce((sum, { bytes }) => sum + bytes, 0);
         this.#doneBytes = 0;
-        // The oldest first: they are the likeliest to be of use to another attempt.
+        // Fetch the oldest tables first, since a retry is most likely to reuse them.
         for (const table of offer.tables.toReversed()) {
           yield* this.#take(table);
           this.#doneBytes += table.bytes;
-          this.#tell(0);
+          this.#reportProgress(0);
         }
         return offer;
       } catch (error) {
-        if (!isPassing(error) || attempt === ATTEMPTS_MAX) throw error;
+        if (!isRetryable(error) || attempt === ATTEMPTS_MAX) throw error;
         this.#options.onRetry(toError(error));
       } finally {
         this.#remote.close();
@@ -119,7 +119,7 @@ class Fetching {
       if (!wanted.has(`${directory}/${name}`) && !isOfTheSystem(name)) disk.remove(`${directory}/${name}`);
   }
 
-  /** A table gets its name when it is durable, so one that is found under its name needs no sync. */
+  /** A table is renamed only after it is synced, so a table found under its final name is durable. */
   *#take(table: OfferedTable): Steps<void> {
     const { disk, base } = this.#options;
     const path = tablePath(`${this.#target.partial}/tables`, table.number);
@@ -156,7 +156,7 @@ class Fetching {
         const dueMs = clock.monotonicMs() + (1000 * length) / bytesPerSecond;
         file.append(yield* this.#remote.read(number, file.position, length));
         this.#fetchedBytes += length;
-        this.#tell(file.position);
+        this.#reportProgress(file.position);
         yield* this.#pause(dueMs - clock.monotonicMs());
       }
       yield (done) => file.sync(done);
@@ -169,7 +169,7 @@ class Fetching {
     if (ms > 0) yield (done) => this.#options.clock.after(ms, () => done(null));
   }
 
-  #tell(moreBytes: number): void {
+  #reportProgress(moreBytes: number): void {
     this.#options.onProgress('fetching', this.#doneBytes + moreBytes, this.#totalBytes);
   }
 }

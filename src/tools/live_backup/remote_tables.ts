@@ -1,4 +1,4 @@
-/** The client's side of BACKUP: one connection, one question at a time, every answer checked against its digest. */
+/** The client side of BACKUP. It sends one request at a time, and checks every reply against its digest. */
 
 import type { Address } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
@@ -18,8 +18,7 @@ export interface RemoteOptions extends ClientSeams {
   readonly secrets: Pick<Secrets, 'sha256'>;
 }
 
-/** Another attempt may succeed. */
-export function isPassing(error: unknown): boolean {
+export function isRetryable(error: unknown): boolean {
   return error instanceof EnvelopeError && ['CONNECTION', 'CLOSED'].includes(error.code);
 }
 
@@ -45,7 +44,7 @@ export class RemoteTables {
     return bytes;
   }
 
-  /** Whether the node has these bytes at that place. */
+  /** Whether the node's table has the same bytes at this offset. */
   *has(table: number, offset: number, bytes: Uint8Array): Steps<boolean> {
     const expected = pieceDigest(this.#options.secrets, table, offset, bytes);
     return (yield* this.#ask('DIGEST', table, offset, bytes.length)).digest === expected;

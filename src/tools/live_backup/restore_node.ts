@@ -1,9 +1,9 @@
 /**
- * Makes a node of a new cluster, or a standalone server, of a backup.
+ * Turns a backup into a node of a new cluster, or into a standalone server.
  *
- * The backup may name the members of its cluster. One more table, at the next index, names the new ones in their place. The new
- * cluster's number is made of the backup and the addresses: its nodes refuse those of the old cluster, and any that were restored
- * from another backup or started empty, whose logs would seem to match theirs.
+ * The backup may contain the old cluster's members. One extra table, at the next index, replaces them with the new ones. The
+ * new cluster id is derived from the backup and the addresses. So its nodes refuse nodes of the old cluster, of another
+ * backup, or without data, whose logs would appear to match.
  */
 
 import { type Address, storedAddress } from '../../base/address.ts';
@@ -11,7 +11,7 @@ import { EnvelopeError } from '../../base/errors.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { piecesOf } from '../../embedded/backup/file_copy.ts';
 import { readList } from '../../embedded/backup/file_list.ts';
-import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { AppendFile, Disk } from '../../io/disk.ts';
@@ -24,16 +24,16 @@ import { DEFAULTS } from '../../lsm/store_options.ts';
 import { openTable } from '../../lsm/table_reader.ts';
 import { TableWriter } from '../../lsm/table_writer.ts';
 import { encodeConfiguration, foundingConfiguration, MEMBERS_MAX } from '../../raft/configuration.ts';
-import { HardStateFile } from '../../replica/hard_state_file.ts';
+import { GROUP, writeVotes } from '../inspect/new_store.ts';
 import { isNodeDirectory } from '../inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../inspect/store_copy.ts';
-import { GROUP, TERM, writeStore } from './store_writing.ts';
+import { writeStore } from './store_writing.ts';
 
 export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 'onProgress'> {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly secrets: Pick<Secrets, 'sha256'>;
-  /** Null: a standalone server. */
+  /** Null for a standalone server. */
   readonly member: {
     readonly peers: readonly Address[];
     readonly node: number;
@@ -41,7 +41,7 @@ export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 
   } | null;
 }
 
-/** Fills the target and gives it its name; or throws, and leaves nothing. */
+/** Fills the target and renames it into place. On an error nothing is left behind. */
 export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
   const { disk, member } = options;
   const { partial } = target;
@@ -53,7 +53,7 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
   const configuration = member && encodeConfiguration(foundingConfiguration(members));
   function* finish(): Steps<void> {
     yield* replaceMembers(options, partial, configuration);
-    yield* writeVotes(disk, partial, member?.node ?? 1);
+    yield* writeVotes(disk, partial, member?.node ?? 1, null);
     if (member === null) return;
     const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]));
     const cluster = yield* clusterNumber(options, `${partial}/tables`);
@@ -64,8 +64,8 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
 }
 
 /**
- * The tables hold the data, the index and the new addresses. The checksums of the backup's list would not do: a block's own CRC
- * cancels its contents out of a CRC over the file.
+ * Hashes the tables, which hold the data, the index and the new addresses. The CRCs in the backup's list would not work: a
+ * block's own CRC cancels its contents out of a CRC over the file.
  */
 function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string): Steps<number> {
   let digest = '';
@@ -107,18 +107,6 @@ function* replaceMembers(
   const { low, end } = table;
   table.close();
   yield* writeStore(options, directory, index, [...tables, { number, level: 0, run: number, low, end }]);
-}
-
-function* writeVotes(disk: Disk, directory: string, node: number): Steps<void> {
-  const file = yield* resultOf<HardStateFile>(
-    (done) => HardStateFile.open({ disk, directory, group: GROUP, node }, done),
-    (opened) => opened.close(),
-  );
-  try {
-    yield (done) => file.save({ term: TERM, vote: null }, done);
-  } finally {
-    file.close();
-  }
 }
 
 function* writeFile(disk: Disk, path: string, fill: (file: AppendFile) => void): Steps<void> {

@@ -14,7 +14,7 @@ import { isExec, keywordOf, type Words } from './session.ts';
 
 type Items = readonly ClientReply[];
 
-/** A longer name does not widen its column. */
+/** Longer cells do not widen their column. */
 const COLUMN_CELLS_MAX = 40;
 const FLOAT_DIGITS_MAX = 9;
 /** About the precision of the floats that scores are computed from. */
@@ -69,7 +69,7 @@ export function formatterOf(words: Words, queued: readonly Words[] = []): Format
   }
 }
 
-/** Formats arrays that have whole rows of `rowItems`, and at least one. */
+/** Applies `format` to a non-empty array whose length is a multiple of `rowItems`. */
 function ofItems(format: (items: Items, width: number) => string[], rowItems = 1): Formatter {
   return (reply, width) => {
     const items = itemsOf(reply);
@@ -89,7 +89,7 @@ function tuple(formats: readonly Formatter[]): Formatter {
   );
 }
 
-/** Lines of text for people. */
+/** Prints a multi-line text, such as INFO, without quotes. */
 const report: Formatter = (reply, width) => {
   const text = reply.type === 'bulk' && reply.value !== null ? strictUtf8(reply.value) : null;
   return text?.trimEnd().split(/\r?\n/).map(escapeText) ?? formatReply(reply, width);
@@ -149,7 +149,7 @@ function columnWidth(cells: readonly string[]): number {
   return cells.reduce((most, { length }) => (length > COLUMN_CELLS_MAX ? most : Math.max(most, length)), 0);
 }
 
-/** The fewest digits that stand for the same 32-bit float. The node sends those of a double. */
+/** The shortest decimal that gives the same 32-bit float. The node sends the digits of a double. */
 function component(item: ClientReply): string {
   const value = Number(bare(item));
   for (let digits = 1; digits <= FLOAT_DIGITS_MAX && value !== 0; digits++) {
@@ -164,7 +164,7 @@ function score(item: ClientReply): string {
   return Number.isFinite(value) ? String(Number(value.toPrecision(SCORE_DIGITS))) : bare(item);
 }
 
-/** For numbers and the names of fields. */
+/** Formats a number or a field name without quotes. */
 function bare(item: ClientReply): string {
   return item.type === 'bulk' && item.value !== null ? escapeBytes(item.value) : quoted(item);
 }

@@ -7,7 +7,7 @@ import { prettyJson } from '../json.ts';
 /** Returns escaped lines. `width` is where lists of numbers wrap; other text is left to the terminal. */
 export type Formatter = (reply: ClientReply, width: number) => string[];
 
-/** Suits the reply of any command. */
+/** The general format, which works for any reply. */
 export function formatReply(reply: ClientReply, width: number): string[] {
   switch (reply.type) {
     case 'simple':

@@ -17,7 +17,10 @@ export function overview(width: number): string[] {
   ];
 }
 
-/** @param topic A command, a group (also as `@group`, like in redis-cli), or empty for all commands. Null: unknown. */
+/**
+ * Returns null for an unknown topic.
+ * @param topic A command, a group (also as `@group`, like in redis-cli), or empty for all commands.
+ */
 export function help(topic: string): string[] | null {
   const entry = ENTRIES.get(topic);
   if (entry !== undefined) return [topic + hint(topic), `  ${entry[1]}`];

@@ -24,7 +24,7 @@ export interface CliOptions {
   readonly command: readonly string[];
 }
 
-/** For a terminal that reports no size. */
+/** The width of a terminal that reports no size. */
 const COLUMNS = 80;
 
 export async function runCli({ address, access, bucket, command }: CliOptions): Promise<void> {
@@ -63,7 +63,7 @@ async function runTyped(session: Session): Promise<void> {
   }
 }
 
-/** Goes on after an error reply, but stops at a command that got no answer. */
+/** Continues after an error reply, but stops at a command that got no reply. */
 async function runPiped(session: Session): Promise<void> {
   let number = 0;
   const fail = (why: string): void => {

@@ -36,7 +36,7 @@ export class Session {
   /** The last successful command for each other setting. */
   readonly #settings = new Map<string, CommandParts>();
   #transaction: 'none' | 'watch' | 'multi' | 'aborted' = 'none';
-  /** These change the state only if EXEC succeeds. */
+  /** Commands queued by MULTI. They change the session's state only if EXEC succeeds. */
   #queued: Words[] = [];
 
   constructor(
@@ -98,7 +98,7 @@ export class Session {
     if (this.#transaction !== 'none') this.#transaction = 'aborted';
   }
 
-  /** A transaction must not commit without a line that could not be parsed. */
+  /** Aborts an open transaction, which must not commit with one of its lines missing. */
   onInvalidLine(): void {
     if (this.#transaction !== 'none') this.disconnect();
   }
@@ -133,7 +133,7 @@ export class Session {
       const verb = keywordOf(words[0]);
       this.disconnect();
       if (error.code === 'CLOSED') return null;
-      // Lines that were typed ahead count on this command, even though it got no answer.
+      // Lines typed ahead assume that this command took effect, so update the state as if it did.
       if (verb === 'MULTI' || verb === 'WATCH') this.#transaction = 'aborted';
       else if (isExec(words)) this.#transaction = 'none';
       else if (this.#transaction === 'none') this.#apply(words);

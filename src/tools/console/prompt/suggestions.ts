@@ -47,7 +47,7 @@ function candidatesAfter(words: readonly string[]): string[] {
   return keywordsOf(next.startsWith('[') ? parts.join(' ') : next);
 }
 
-/** A completer for readline. It keeps to lower case if the word was begun so. */
+/** A completer for readline. It completes in lower case if the user typed lower case. */
 export function complete(line: string): [candidates: string[], begun: string] {
   const start = line.lastIndexOf(' ') + 1;
   const begun = line.slice(start);

@@ -33,7 +33,7 @@ export class App implements Ui, DisplayEvents {
   readonly #display: Display;
   readonly #screens: readonly Screen[];
   #screen: Screen;
-  /** Covers the screen, and takes its keys. */
+  /** While open, the help page covers the screen and receives its keys. */
   #helpPage: HelpPage | null = null;
   #question: Question | null = null;
   #status = span('');
@@ -87,7 +87,7 @@ export class App implements Ui, DisplayEvents {
   }
 
   async input(text: string, initial = ''): Promise<string | null> {
-    // A question that comes late must not take the answer meant for another.
+    // A late question must not receive the answer that was meant for the open one.
     if (this.#question !== null) return null;
     this.redraw();
     return await new Promise((answer) => {

@@ -89,7 +89,7 @@ export class ClusterMonitor {
     if (this.#adopt(textOf(await this.ask('MEMBER', 'LIST')), cluster)) this.#listedViews = views;
   }
 
-  /** False: the list names nobody. */
+  /** Replaces the nodes by those in a member list. Returns false if the list is empty. */
   #adopt(text: string, cluster: NodeMonitor['cluster']): boolean {
     const nodes: NodeMonitor[] = [];
     for (const [, id, stored, membership] of text.matchAll(/^(\d+) (\S+) (.*?)(?: leader)?$/gm)) {

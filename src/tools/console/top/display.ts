@@ -12,7 +12,7 @@ export interface DisplayEvents {
   redraw(): void;
 }
 
-/** The terminal's own background is kept. Yellow, white and blue are left out: each is unreadable on some. */
+/** Styles keep the terminal's background. They avoid yellow, white and blue, which are unreadable on some backgrounds. */
 const STYLES: Readonly<Record<Style, kit.ScreenBuffer.Attributes>> = {
   plain: {},
   heading: { bold: true },

@@ -33,7 +33,7 @@ export function formatPercent(share: number): string {
   return Number.isNaN(share) ? '-' : `${Math.round(100 * share)}%`;
 }
 
-/** In its two largest units, such as `3d4h`. */
+/** Shows the two largest units, such as `3d4h`. */
 export function formatUptime(seconds: number): string {
   if (Number.isNaN(seconds)) return '-';
   const [minutes, hours, days] = [60, 3600, 86_400].map((unit) => Math.floor(seconds / unit));

@@ -1,4 +1,4 @@
-/** What `?` shows: the keys and columns of a screen, and the keys that work everywhere. */
+/** The help that `?` opens: a screen's keys and columns, and the keys that work everywhere. */
 import { fill } from '../fill.ts';
 import { fitCells, type Line, type Size, span } from './layout.ts';
 import type { Guide, Screen } from './screen.ts';

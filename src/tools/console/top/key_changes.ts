@@ -14,7 +14,7 @@ export interface Target {
   readonly ask: Ask;
   readonly bucket: string;
   readonly key: Uint8Array;
-  /** Read as a whole, so it has a revision. */
+  /** The value was read in full, so it has a revision. */
   readonly value: Value;
 }
 
@@ -62,7 +62,7 @@ export async function deleteKey(target: Target, ui: Ui, onDeleted: () => void): 
   });
 }
 
-/** Without a revision, a change could overwrite somebody else's. */
+/** A vector set has no revision to compare, so a change could overwrite a concurrent write. */
 function refuseVectorSet({ value }: Target): void {
   if (value.isVectorSet)
     throw new EnvelopeError('INVALID', 'A vector set cannot be edited or deleted here; use envelopedb cli');

@@ -150,7 +150,7 @@ export class KeysScreen implements Screen {
       try {
         if (this.#row !== undefined) await tree.open(this.#row);
       } catch (error) {
-        // The next poll begins again.
+        // The next poll loads the tree again.
         tree.rows.length = 0;
         throw error;
       }

@@ -13,7 +13,7 @@ export interface Size {
   readonly height: number;
 }
 
-/** A screen buffer has one code point in a cell, so it cannot hold characters that join their neighbour. */
+/** A screen buffer holds one code point per cell, so it cannot show combining characters. */
 const JOINING = /[\p{M}\p{Emoji_Modifier}\p{Regional_Indicator}\u1160-\u11ff\ud7b0-\ud7ff]/u;
 
 export function span(text: string, style: Style = 'plain'): Span {

@@ -13,15 +13,15 @@ const HISTOGRAM = 'request_latency_ms';
 const SECTIONS = ['server', 'memory', 'stats', 'cpu'];
 
 export class NodeMonitor {
-  /** Carries the commands that the node answers by itself. */
+  /** For commands that the node answers locally. */
   readonly statusQueue: CommandQueue;
-  /** Carries the commands that may wait for a leader. */
+  /** For commands that may wait for a leader. */
   readonly dataQueue: CommandQueue;
   readonly poll = new Poll(() => this.#read());
   /** Both are empty for the first node until it has answered. */
   id = '';
   cluster = '';
-  /** As MEMBER LIST gives it, such as `voter joining`. */
+  /** The role from MEMBER LIST, such as `voter joining`. */
   membership = '-';
   #info = new Map<string, string>();
   #readMs = 0;
@@ -37,7 +37,7 @@ export class NodeMonitor {
     return this.statusQueue.name;
   }
 
-  /** Why there are no current figures; empty if there are. */
+  /** Why the node's figures are unavailable, or empty if they are current. */
   get failure(): string {
     if (this.poll.waitingMs > SILENCE_MS_MAX) return 'no answer';
     return this.poll.error || (this.#info.size === 0 ? 'connecting' : '');

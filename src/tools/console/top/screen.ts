@@ -8,10 +8,10 @@ export interface Screen {
   readonly title: string;
   /** The keys for the help line. */
   readonly help: string;
-  /** What `?` explains. */
+  /** The rows of this screen's help page. */
   readonly guide: Guide;
   render(size: Size): Line[];
-  /** Other keys are handled while this waits. A rejection appears in the status line. */
+  /** Other keys are still handled while this is pending. A rejection appears in the status line. */
   onKey(key: string): void | Promise<void>;
   /** Called when the screen is opened, and at each poll while it is shown. */
   refresh?(): Promise<void>;

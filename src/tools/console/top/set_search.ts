@@ -15,7 +15,7 @@ const STEP_MS = 100;
 export class SetSearch {
   readonly found: VectorSet[] = [];
   readonly #cluster: Pick<ClusterMonitor, 'ask' | 'inBucket'>;
-  /** Those that are not finished; null until they are listed. */
+  /** Buckets that remain to be scanned. Null until they are listed. */
   #buckets: string[] | null = null;
   #cursor = '0';
 

@@ -17,7 +17,7 @@ type Format = 'JSON' | 'text' | 'hex';
 export interface Value {
   readonly head: Uint8Array;
   readonly sizeBytes: number;
-  /** Null in the preview of a long value: only a read of all of it returns the revision. */
+  /** Null in the preview of a long value, because only a full read returns the revision. */
   readonly revision: number | null;
   /** Negative if the key does not expire. */
   readonly ttlMs: number;

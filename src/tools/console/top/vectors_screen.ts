@@ -26,7 +26,7 @@ interface Entry {
   readonly info: readonly (string | Uint8Array)[];
 }
 
-/** One node's view of the entry that was selected when it was last asked. */
+/** One node's description of the entry that was selected at its last poll. */
 interface NodeView {
   readonly poll: Poll;
   id: string;
@@ -61,9 +61,9 @@ export class VectorsScreen implements Screen {
   readonly #searchPoll = new Poll(() => this.#search.step());
   readonly #views = new WeakMap<NodeMonitor, NodeView>();
   #search: SetSearch;
-  /** Null until they are listed. */
+  /** Index names. Null until they are listed. */
   #indexes: readonly string[] | null = null;
-  /** By the id of the entry. Empty fields: the set is gone. */
+  /** Descriptions by entry id. Empty fields mean that the set was deleted. */
   #fields = new Map<string, Fields | Error>();
 
   constructor(cluster: ClusterMonitor) {
@@ -188,7 +188,7 @@ export class VectorsScreen implements Screen {
   }
 }
 
-/** A refusal concerns one entry, which may have been dropped or be hidden from the user. */
+/** Returns an error that affects only one entry, such as a dropped or forbidden one. Rethrows any other. */
 function keepRefusal(error: unknown): Error {
   if (!(error instanceof ClientError)) throw error;
   if (['no-permission', 'wrong-type'].includes(reasonOf(error.message)) || error.message.includes('no such'))

@@ -1,0 +1,32 @@
+/** Writes the manifest and the vote files of a store that a repair or a restore creates. */
+import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import type { Disk } from '../../io/disk.ts';
+import { type OpenedFiles, renewManifest } from '../../lsm/store_files.ts';
+import { HardStateFile } from '../../replica/hard_state_file.ts';
+
+export const GROUP = 1;
+/** A new store shares no history with any cluster, so terms start again. */
+export const TERM = 1;
+
+export function* writeManifest(
+  disk: Disk,
+  directory: string,
+  state: Parameters<typeof renewManifest>[2],
+): Steps<void> {
+  const close = ({ manifest }: OpenedFiles): void => manifest.close();
+  close(
+    yield* resultOf<OpenedFiles>((done) => renewManifest(disk, `${directory}/tables`, state, done), close),
+  );
+}
+
+export function* writeVotes(disk: Disk, directory: string, node: number, vote: number | null): Steps<void> {
+  const file = yield* resultOf<HardStateFile>(
+    (done) => HardStateFile.open({ disk, directory, group: GROUP, node }, done),
+    (opened) => opened.close(),
+  );
+  try {
+    yield (done) => file.save({ term: TERM, vote }, done);
+  } finally {
+    file.close();
+  }
+}
