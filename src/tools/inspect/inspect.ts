@@ -6,7 +6,7 @@
  * checksums depend on its number.
  */
 
-import { EnvelopeError } from '../../base/errors.ts';
+import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import { LIST } from '../../embedded/backup/paths.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
@@ -15,13 +15,15 @@ import {
   inspectCurrent,
   inspectDiverged,
   inspectIdentity,
+  inspectJson,
+  inspectList,
   inspectManifest,
   inspectSnapshot,
   inspectVotes,
 } from './inspect_small.ts';
 import { inspectTable } from './inspect_table.ts';
-import { inspectJson, inspectList } from './inspect_text.ts';
 import type { InspectOptions, Item } from './item.ts';
+import { damaged } from './item.ts';
 import { readAround, readWhole, withFile } from './read_around.ts';
 import { openParts } from './table_parts.ts';
 
@@ -57,19 +59,29 @@ export function* inspect(disk: Disk, path: string, options: InspectOptions): Gen
     case 'manifest':
       return yield* inspectManifest(path, bytes, kind.number);
     case 'current':
-      return yield* inspectCurrent(path, bytes);
+      return yield* untilDamage(inspectCurrent(path, bytes));
     case 'votes':
-      return yield* inspectVotes(path, bytes);
+      return yield* untilDamage(inspectVotes(path, bytes));
     case 'identity':
       return yield* inspectIdentity(path, bytes, kind.number);
     case 'list':
-      return yield* inspectList(path, bytes);
+      return yield* untilDamage(inspectList(path, bytes));
     case 'json':
       return yield* inspectJson(bytes);
     case 'odd':
       return yield* inspectDiverged(path, bytes);
     case 'snapshot':
       return yield* inspectSnapshot(path, bytes, options);
+  }
+}
+
+/** Ends a listing with a damage item if its decoder throws. */
+function* untilDamage(items: Generator<Item>): Generator<Item> {
+  try {
+    yield* items;
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error;
+    yield damaged(error);
   }
 }
 

@@ -12,6 +12,7 @@ import { RecordReader } from '../../log/record_reader.ts';
 import { readSegmentHeader, SEGMENT_HEADER_BYTES } from '../../log/segment_header.ts';
 import { damageAt, type Field, type Fields, type InspectOptions, type Item, part, record } from './item.ts';
 import { nextRecord } from './salvage_log.ts';
+import '../../kinds/index.ts';
 
 const KIND_NAMES = ['no-op', 'command', 'configuration'] as const;
 

@@ -1,8 +1,10 @@
-/** Lists the small files: the manifest, `CURRENT`, votes, a fetched snapshot, and a node's marker files. */
-import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
+/** Lists the small files: the manifest, `CURRENT`, votes, identities, markers, a fetched snapshot and a backup's list. */
+import { CorruptionError, EnvelopeError, toError } from '../../base/errors.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { FRAME_HEADER_BYTES } from '../../codec/frame.ts';
 import { VarintReader } from '../../codec/varint.ts';
+import { decodeList } from '../../embedded/backup/file_list.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { decodeEdit, ManifestRecord, readManifest, recordAt, type TableEntry } from '../../lsm/manifest.ts';
 import { readCurrent } from '../../lsm/store_files.ts';
@@ -56,28 +58,18 @@ function tableFields({ number, level, run, low, end }: TableEntry): Fields {
 
 export function* inspectCurrent(path: string, bytes: Uint8Array): Generator<Item> {
   yield part('file', 0, { path, kind: 'current', bytes: bytes.length });
-  try {
-    yield part('current', 0, { manifest: readCurrent(bytes, path) });
-  } catch (error) {
-    if (!(error instanceof CorruptionError)) throw error;
-    yield damaged(error);
-  }
+  yield part('current', 0, { manifest: readCurrent(bytes, path) });
 }
 
 export function* inspectVotes(path: string, bytes: Uint8Array): Generator<Item> {
   yield part('file', 0, { path, kind: 'term-and-vote', bytes: bytes.length });
-  try {
-    for (const { offset, record: found } of readVotes(bytes, path)) {
-      if (found === null) {
-        yield damageAt(offset, 'a record of term and vote is not intact');
-        continue;
-      }
-      const { group, node, generation, term, vote } = found;
-      yield record('vote', offset, { group, node, generation, term, vote: vote ?? 'none' });
+  for (const { offset, record: found } of readVotes(bytes, path)) {
+    if (found === null) {
+      yield damageAt(offset, 'a record of term and vote is not intact');
+      continue;
     }
-  } catch (error) {
-    if (!(error instanceof CorruptionError)) throw error;
-    yield damaged(error);
+    const { group, node, generation, term, vote } = found;
+    yield record('vote', offset, { group, node, generation, term, vote: vote ?? 'none' });
   }
 }
 
@@ -137,5 +129,28 @@ function* inspectRecords(packed: Uint8Array, at: number, { values }: InspectOpti
   } catch (error) {
     if (!(error instanceof EnvelopeError)) throw error;
     yield damageAt(at, error.message);
+  }
+}
+
+export function* inspectList(path: string, bytes: Uint8Array): Generator<Item> {
+  yield part('file', 0, { kind: 'list', bytes: bytes.length });
+  const text = fromUtf8(bytes);
+  let offset = text.indexOf('\n') + 1;
+  for (const [name, file] of decodeList(bytes, path)) {
+    yield record('listed', offset, { name, bytes: file.bytes, crc: file.checksum });
+    offset = text.indexOf('\n', offset) + 1;
+  }
+}
+
+export function* inspectJson(bytes: Uint8Array): Generator<Item> {
+  yield part('file', 0, { kind: 'json', bytes: bytes.length });
+  try {
+    const fields = Object.entries(JSON.parse(fromUtf8(bytes)) as object).map(([name, value]) => [
+      name,
+      typeof value === 'number' ? value : JSON.stringify(value),
+    ]);
+    yield part('identity', 0, Object.fromEntries(fields));
+  } catch (error) {
+    yield damageAt(0, `it is not JSON: ${toError(error).message}`);
   }
 }

@@ -70,7 +70,7 @@ function recordOf(records: BlockReader, block: number, { values }: InspectOption
 function storedFields(key: Uint8Array, bytes: Uint8Array): Fields {
   if (!isUserKey(key)) return { value: bytes };
   try {
-    const { revision, expiresAtMs, value, vectorSet } = decodeStored(bytes);
+    const { revision, expiresAtMs, value, collection: vectorSet } = decodeStored(bytes);
     const fields: Fields = vectorSet === 0 ? { revision, value: value.slice() } : { revision, vectorSet };
     return expiresAtMs === NEVER ? fields : { ...fields, expiresAtMs };
   } catch {

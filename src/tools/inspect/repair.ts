@@ -34,6 +34,7 @@ import { repairVectors } from './repair_vectors.ts';
 import { type LogSalvage, salvageLog } from './salvage_log.ts';
 import { SalvageCursor, type SurveyedTable, surveyTable } from './salvage_tables.ts';
 import { isStore, tablesIn, verify } from './verify.ts';
+import '../../kinds/index.ts';
 
 const NODE = 1;
 /** The level of the merged run. The store compacts it further when it is opened. */

@@ -4,10 +4,11 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import { repairVectorSets } from '../../kinds/vector_set/repair.ts';
 import { userKeyOf } from '../../kv/key_space.ts';
-import type { Index } from '../../log/entry.ts';
-import { type Cursor, RecordKind } from '../../lsm/record.ts';
+import { LiveRecords, RecordsAt } from '../../lsm/live_records.ts';
+import type { Cursor } from '../../lsm/record.ts';
 import { Store, type StoreOptions } from '../../lsm/store.ts';
 import type { StoreIterator } from '../../lsm/store_iterator.ts';
+import '../../kinds/index.ts';
 
 /**
  * Repairs the salvaged vector sets in memory, and passes all records to `rewrite`. Returns null if the store has no vectors.
@@ -35,43 +36,9 @@ export function* repairVectors<T>(
         `the vector set ${JSON.stringify(`${bucket}/${fromUtf8(key)}`)} has lost its settings, and has the default ones`,
       );
     iterator = store.iterator();
-    return yield* rewrite(new LiveCursor(iterator, flushedIndex));
+    return yield* rewrite(new RecordsAt(new LiveRecords(iterator), flushedIndex));
   } finally {
     iterator?.close();
     store.close();
-  }
-}
-
-/** The live keys of a store, all at one sequence number. */
-class LiveCursor implements Cursor {
-  isValid = false;
-  readonly kind = RecordKind.Put;
-  readonly sequence: Index;
-  readonly #iterator: StoreIterator;
-
-  constructor(iterator: StoreIterator, sequence: Index) {
-    this.#iterator = iterator;
-    this.sequence = sequence;
-  }
-
-  get key(): Uint8Array {
-    return this.#iterator.key();
-  }
-
-  get value(): Uint8Array {
-    return this.#iterator.value();
-  }
-
-  next(): void {
-    this.isValid = this.#iterator.next();
-  }
-
-  seekToFirst(): void {
-    this.seek(new Uint8Array(0));
-  }
-
-  seek(key: Uint8Array): void {
-    this.#iterator.seek(key);
-    this.next();
   }
 }

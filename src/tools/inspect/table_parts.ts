@@ -110,13 +110,6 @@ export class TableParts {
     return this.footer.ok && this.footer.value.compression !== 0;
   }
 
-  /** Damage outside the data blocks. A damaged footer hides all other sections. */
-  get damage(): CorruptionError[] {
-    if (!this.footer.ok) return [this.footer.damage];
-    const parts: Part<unknown>[] = [this.properties, this.filter, this.index, this.ranges];
-    return parts.flatMap((part) => (part.ok ? [] : [part.damage]));
-  }
-
   /**
    * Yields the data blocks in order, including damaged ones. Without an index it yields the intact blocks and the gaps
    * between them.

@@ -13,7 +13,7 @@ import type { Disk, ReadFile } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { FrameKind } from '../../replica/transfer/snapshot_file.ts';
 import { agreeingIn, BROKEN_DIVERGED_MARK, BROKEN_IDENTITY, identityIn } from './mark_files.ts';
-import { readAround } from './read_around.ts';
+import { readAround, withFile } from './read_around.ts';
 
 /** A longer identity or marker file counts as damaged without being read. */
 const SMALL_BYTES_MAX = 64 * 1024;
@@ -31,18 +31,14 @@ export type Finding =
  * @throws DiskError
  */
 export function findingIn(disk: Disk, directory: string, name: string): Finding | null {
-  const path = `${directory}/${name}`;
-  const file = disk.open(path);
-  try {
+  return withFile(disk, `${directory}/${name}`, (file) => {
     if (name === 'snapshot' || name === 'mend') return checkFetched(file);
     const member = /^identity-(\d+)$/.exec(name)?.[1];
     if (member !== undefined) return checkIdentity(file, Number(member));
     if (name === 'odd') return checkDiverged(file);
     if (name.endsWith('.json')) return checkJson(file, name);
-  } finally {
-    file.close();
-  }
-  return name === LIST ? checkList(disk, directory) : null;
+    return name === LIST ? checkList(disk, directory) : null;
+  });
 }
 
 function checkIdentity(file: ReadFile, member: number): Finding | null {
