@@ -2,8 +2,7 @@
 
 import { unreachable } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
-import { WRONG_TYPE } from '../kv/live_keys.ts';
-import type { ErrorCode, Result } from '../kv/result.ts';
+import type { Result } from '../kv/result.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
 import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_commands.ts';
@@ -41,7 +40,7 @@ export function plainAnswer(result: Result): Reply {
 function plain(dialect: Dialect, result: Result): Reply {
   switch (result.type) {
     case 'error':
-      return failed(result.code, result.message);
+      return failed(result);
     case 'script-error':
       return { type: 'error', text: result.message };
     case 'value':
@@ -77,10 +76,10 @@ function plain(dialect: Dialect, result: Result): Reply {
   }
 }
 
-function failed(code: ErrorCode, message: string): Reply {
+function failed({ code, message, reason }: Extract<Result, { type: 'error' }>): Reply {
   switch (code) {
     case 'invalid':
-      return message === WRONG_TYPE ? { type: 'error', text: message } : errorReply(message);
+      return reason === 'wrong-type' ? { type: 'error', text: message } : errorReply(message);
     case 'aborted':
       return { type: 'error', text: `EXECABORT ${message}` };
     // The prefix tells a person that this write may still take effect.

@@ -1,11 +1,11 @@
 /** Assembles the state machine, the replica and the router of one group from its opened files. */
 import { storedAddress } from '../base/address.ts';
+import { COMMAND_TABLE } from '../kinds/index.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../kv/journal.ts';
 import { StateDigest } from '../kv/state_digest.ts';
 import { StateMachine } from '../kv/state_machine.ts';
 import type { Log } from '../log/log.ts';
 import { DEFAULT_LIMITS } from '../protocol/command.ts';
-import { COMMAND_TABLE } from '../protocol/commands.ts';
 import { foundingConfiguration } from '../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { format } from '../../sim/world/clients/dialect.ts';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS, type ProtocolLimits } from '../../src/protocol/command.ts';
 import { PING, readable } from './readable.ts';
@@ -10,7 +11,7 @@ function array(...parts: readonly string[]): string {
 }
 
 function parse(text: string, limits: ProtocolLimits = DEFAULT_LIMITS): unknown[] {
-  const parser = new ClientParser(limits);
+  const parser = new ClientParser(limits, COMMAND_TABLE);
   parser.push(utf8(text));
   const commands: ClientCommand[] = [];
   for (let command = parser.next(); command !== null; command = parser.next()) commands.push(command);
@@ -105,7 +106,7 @@ describe('RESP', () => {
   });
 
   it('skips an oversized value as it arrives, without storing it', () => {
-    const parser = new ClientParser(small);
+    const parser = new ClientParser(small, COMMAND_TABLE);
     const total = 64 << 20;
     parser.push(utf8(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${total}\r\n`));
     const before = process.memoryUsage().arrayBuffers;

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import type { ClientCommand, ProtocolLimits } from '../../src/protocol/command.ts';
 import { runs } from '../long.ts';
@@ -10,7 +11,7 @@ const LIMITS: ProtocolLimits = { keyBytes: 20, valueBytes: 60, lineBytes: 100 };
 
 /** Returns the commands with their dialects, and the error for an incomplete last command. */
 function parse(chunks: readonly Uint8Array[]): readonly (readonly [string, unknown])[] {
-  const parser = new ClientParser(LIMITS);
+  const parser = new ClientParser(LIMITS, COMMAND_TABLE);
   const commands: (readonly [string, unknown])[] = [];
   const take = (command: ClientCommand | null): boolean => {
     if (command !== null) commands.push([parser.dialect, readable(command)]);

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS, type ProtocolLimits } from '../../src/protocol/command.ts';
 import { PING, readable } from './readable.ts';
 
 function parse(text: string, limits: ProtocolLimits = DEFAULT_LIMITS): unknown[] {
-  const parser = new ClientParser(limits);
+  const parser = new ClientParser(limits, COMMAND_TABLE);
   parser.push(utf8(text));
   const commands: ClientCommand[] = [];
   for (let command = parser.next(); command !== null; command = parser.next()) commands.push(command);
@@ -64,7 +65,7 @@ describe('the text dialect', () => {
   it('skips empty lines', () => expect(parse('\r\n\n  \nPING\n')).toEqual([PING]));
 
   it('keeps every byte of a value, also what is not UTF-8', () => {
-    const parser = new ClientParser(DEFAULT_LIMITS);
+    const parser = new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE);
     parser.push(new Uint8Array([...utf8('SET k '), 0xff, 0x00, 0x0d, 0x80, 0x0d, 0x0a]));
     const value = new Uint8Array([0xff, 0x00, 0x0d, 0x80]);
     expect(parser.next()).toMatchObject({ request: { type: 'set', key: utf8('k'), value } });
@@ -91,7 +92,7 @@ describe('the text dialect', () => {
   });
 
   it('stores nothing of an overlong line, however long it is', () => {
-    const parser = new ClientParser(small);
+    const parser = new ClientParser(small, COMMAND_TABLE);
     const chunk = new Uint8Array(1 << 20).fill(0x61);
     const before = process.memoryUsage().arrayBuffers;
     for (let i = 0; i < 64; i++) {
@@ -107,7 +108,7 @@ describe('the text dialect', () => {
   });
 
   it('assembles a line that arrives byte by byte', () => {
-    const parser = new ClientParser(DEFAULT_LIMITS);
+    const parser = new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE);
     const line = utf8(`SET k ${'v'.repeat(5000)}\r\n`);
     for (const byte of line.subarray(0, -1)) {
       parser.push(new Uint8Array([byte]));

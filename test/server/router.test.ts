@@ -1,5 +1,6 @@
 /** How a router handles forwarded runs when its peer fails or is deposed. */
 import { describe, expect, it } from 'vitest';
+import '../../src/kinds/index.ts';
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';

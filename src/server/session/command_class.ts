@@ -1,14 +1,13 @@
 /** Classifies commands by which others they may share a run with, and estimates their size. */
 
-import { itemsAsked } from '../../kinds/vector_set/requests.ts';
 import {
-  bytesOfFields,
+  isCollectionScan,
   isPoint,
-  isVectorScan,
   isWrite,
-  type Request,
+  itemsAsked,
   answersValues as requestAnswersValues,
-} from '../../kv/request.ts';
+} from '../../kv/operation.ts';
+import { bytesOfFields, type Request } from '../../kv/request.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 
 /** A `local` command is answered without the group, and joins any run. An `alone` command shares its run with no request. */
@@ -39,7 +38,7 @@ export function classOf(command: ClientCommand): CommandClass {
 function classOfRequest(request: Request): CommandClass {
   if (request.type === 'session-write') return classOfRequest(request.write);
   if (isPoint(request)) return isWrite(request) ? 'write' : 'read';
-  if (isVectorScan(request)) return itemsAsked(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
+  if (isCollectionScan(request)) return itemsAsked(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
   return request.type === 'transaction' ? 'write' : 'alone';
 }
 

@@ -132,7 +132,12 @@ export class Conversation {
     if (result.type === 'value' && request.type === 'get') {
       if (result.value === null) counts.misses++;
       else counts.hits++;
-    } else if (result.type === 'script-error') this.#noteScriptDenial(result.message);
+    } else if (result.type === 'script-error' && result.denial !== undefined)
+      this.#door.noteRefusal(this.#client, {
+        ...result.denial,
+        context: 'lua',
+        username: this.#client.userName,
+      });
     const form = command.verb === 'ask' ? command.form : command.verb === 'scan-on' ? 'page' : 'plain';
     if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.terms))
       return answer(dialect, form, result, this.#remember);
@@ -167,13 +172,6 @@ export class Conversation {
       username: client.userName,
     });
     return codedReply('NOPERM', describeDenial(denial));
-  }
-
-  /** The leader has refused it, and only its words come back. */
-  #noteScriptDenial(message: string): void {
-    const [, object, reason] = /^NOPERM this user .*? '(.{0,255})' (\w+)$/.exec(message.slice(0, 512)) ?? [];
-    if (reason !== 'command' && reason !== 'key' && reason !== 'bucket') return;
-    this.#door.noteRefusal(this.#client, { reason, object, context: 'lua', username: this.#client.userName });
   }
 
   /** Fills in what only this node knows: the key of a cursor, the source of a script. */
