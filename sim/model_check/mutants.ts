@@ -77,14 +77,14 @@ const MORE: readonly Mutant[] = [
     name: 'term-of-log-forgotten',
     what: 'after a crash, a log that is ahead of the hard state does not raise the term',
     file: 'src/raft/raft.ts',
-    find: 'const behind = log.lastTerm > hardState.term;',
-    replace: 'const behind = log.lastTerm < 0;',
+    find: 'const isLogAhead = log.lastTerm > hardState.term;',
+    replace: 'const isLogAhead = log.lastTerm < 0;',
   },
   {
     name: 'vote-kept-over-log-term',
     what: 'after a crash, a vote of an earlier term counts as a vote in the term of the log',
     file: 'src/raft/raft.ts',
-    find: 'behind ? null : hardState.vote',
+    find: 'isLogAhead ? null : hardState.vote',
     replace: 'hardState.vote',
   },
 ];

@@ -1,7 +1,4 @@
-/**
- * Unsigned LEB128: seven bits a byte, least significant first, the top bit says that more follow. Values up to
- * 2^53 - 1 (8 bytes).
- */
+/** Unsigned LEB128: seven bits per byte, lowest first, with a continuation bit. Up to 2^53 - 1, in 8 bytes. */
 import { assert } from '../base/assert.ts';
 
 export const VARINT_BYTES_MAX = 8;

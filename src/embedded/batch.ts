@@ -65,7 +65,7 @@ export class Batch {
     return this;
   }
 
-  /** As `Vectors.add`. @throws as `put` */
+  /** Like `Vectors.add`, as part of this batch. @throws as `put` */
   addVector<A>(set: Vectors<A>, item: VectorItem<A>): this {
     return this.#addWrite(Vectors.writeOf(set, this.#engine, { item }));
   }

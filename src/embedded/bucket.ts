@@ -1,9 +1,11 @@
 /** A bucket of an embedded store: a named key space with one encoding for keys and one for values. */
-import { checkLongWork, told } from '../base/arguments.ts';
+
+import { checkLongWork, describeValue } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, type Outcome } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
+import { concatBytes } from '../codec/bytes.ts';
 import { bucketPrefix, bucketRange } from '../kv/key_space.ts';
-import { type Condition, type PointWrite, VALUE_BYTES_MAX } from '../kv/request.ts';
+import { type Condition, type PointWrite, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { NEVER, type StoredValue } from '../kv/stored_value.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
@@ -154,7 +156,8 @@ export class Bucket<K, V> {
 
   /** Calls `get` for each key, in order. */
   getMany(keys: readonly K[]): (V | undefined)[] {
-    if (!Array.isArray(keys)) throw new EnvelopeError('INVALID', `keys are an array, not ${told(keys)}`);
+    if (!Array.isArray(keys))
+      throw new EnvelopeError('INVALID', `keys are an array, not ${describeValue(keys)}`);
     return keys.map((key) => this.get(key));
   }
 
@@ -306,21 +309,13 @@ export class Bucket<K, V> {
   }
 
   #storeRange({ from, to }: KeySpan): { readonly gte: Uint8Array; readonly lt: Uint8Array } {
-    return { gte: this.#storeKey(from), lt: to === null ? this.#end : this.#storeKey(to) };
+    return {
+      gte: concatBytes([this.#prefix, from]),
+      lt: to === null ? this.#end : concatBytes([this.#prefix, to]),
+    };
   }
 
-  #storeKey(key: Uint8Array): Uint8Array {
-    const prefix = this.#prefix;
-    const name = new Uint8Array(prefix.length + key.length);
-    name.set(prefix);
-    name.set(key, prefix.length);
-    return name;
-  }
-
-  /**
-   * Finds up to `keysMax` live keys of the span. Returns their count and the span that they cover, or null if there are
-   * none.
-   */
+  /** The count and the extent of the span's first `keysMax` live keys, or null if it has none. */
   #extent(
     span: KeySpan,
     reverse: boolean,
@@ -387,7 +382,10 @@ export class Bucket<K, V> {
   /** @throws EnvelopeError `INVALID` unless `bucket` is a writable bucket of this engine. */
   static checkWritable(bucket: unknown, engine: Engine): void {
     if (!(bucket instanceof Bucket)) {
-      throw new EnvelopeError('INVALID', `a bucket is what \`Database.bucket\` gives, not ${told(bucket)}`);
+      throw new EnvelopeError(
+        'INVALID',
+        `a bucket is what \`Database.bucket\` gives, not ${describeValue(bucket)}`,
+      );
     }
     if (bucket.#moment !== null) throw snapshotError();
     if (bucket.#engine === engine) return;
@@ -398,7 +396,7 @@ export class Bucket<K, V> {
   static checkOf<K, V>(bucket: Bucket<K, V>, key: K, condition: If<V>): Check {
     const own = bucket.#conditionOf(condition);
     return {
-      key: bucket.#storeKey(bucket.keyBytes(key)),
+      key: concatBytes([bucket.#prefix, bucket.keyBytes(key)]),
       condition: own.type === 'value' ? { type: 'value', value: new Uint8Array(own.value) } : { ...own },
     };
   }
@@ -445,17 +443,9 @@ function snapshotError(): EnvelopeError {
 }
 
 /** `Engine.write` as a promise. @throws EnvelopeError when the write is refused. */
-export function written(
-  engine: Engine,
-  request: Parameters<Engine['write']>[0],
-  durability: Durability,
-): Promise<Result> {
+export function written(engine: Engine, request: Write, durability: Durability): Promise<Result> {
   return new Promise((resolve, reject) => {
-    engine.write(request, durability, (outcome) => {
-      const refusal = refusalOf(outcome);
-      if (refusal !== null) reject(refusal);
-      else if (outcome.ok) resolve(outcome.value);
-    });
+    engine.write(request, durability, (outcome) => settle(outcome, resolve, reject));
   });
 }
 
@@ -465,15 +455,20 @@ export function decided(
   decide: Decide,
   durability: Durability,
   heldBytes = 0,
-): Promise<void> {
+): Promise<Result> {
   return new Promise((resolve, reject) => {
-    const done = (outcome: Outcome<Result>): void => {
-      const refusal = refusalOf(outcome);
-      if (refusal !== null) reject(refusal);
-      else resolve();
-    };
-    engine.writeDecided(decide, durability, done, heldBytes);
+    engine.writeDecided(decide, durability, (outcome) => settle(outcome, resolve, reject), heldBytes);
   });
+}
+
+function settle(
+  outcome: Outcome<Result>,
+  resolve: (result: Result) => void,
+  reject: (error: Error) => void,
+): void {
+  const refusal = refusalOf(outcome);
+  if (refusal !== null) reject(refusal);
+  else if (outcome.ok) resolve(outcome.value);
 }
 
 /** The error of a failed or refused write; null on success. */

@@ -1,5 +1,5 @@
 /** Validates the caller's arguments where a mistake would otherwise go unnoticed or surface elsewhere. */
-import { checkFields, checkObject, told } from '../base/arguments.ts';
+import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { BUCKET_BYTES_MAX, type Condition, TIME_MS_MAX } from '../kv/request.ts';
@@ -10,7 +10,7 @@ import type { Bounds, Range } from './range.ts';
 /** @throws EnvelopeError `INVALID`, so that a misspelt `sync` is not treated as `buffered`. */
 export function checkedDurability(durability: Durability): Durability {
   if (durability === 'sync' || durability === 'buffered') return durability;
-  throw new EnvelopeError('INVALID', `durability is sync or buffered, not ${told(durability)}`);
+  throw new EnvelopeError('INVALID', `durability is sync or buffered, not ${describeValue(durability)}`);
 }
 
 const LONG_WORK = ['signal', 'onProgress'];
@@ -63,7 +63,7 @@ function checkRange(range: Range<unknown>, known: ReadonlySet<string>): void {
   checkFields('a range', range, known);
   const { reverse } = range;
   if (reverse === undefined || typeof reverse === 'boolean') return;
-  throw new EnvelopeError('INVALID', `reverse is true or false, not ${told(reverse)}`);
+  throw new EnvelopeError('INVALID', `reverse is true or false, not ${describeValue(reverse)}`);
 }
 
 /** Also rejects a bound that is `undefined`, which would delete more than intended. @throws EnvelopeError `INVALID` */
@@ -82,12 +82,12 @@ export function checkCondition(condition: Pick<Condition, 'type'> & { readonly r
   if (type !== 'revision') {
     throw new EnvelopeError(
       'INVALID',
-      `the type of a condition is absent, present, value or revision, not ${told(type)}`,
+      `the type of a condition is absent, present, value or revision, not ${describeValue(type)}`,
     );
   }
   const { revision } = condition;
   if (Number.isSafeInteger(revision) && Number(revision) >= 0) return;
-  throw new EnvelopeError('INVALID', `revision is a whole number from 0 on, not ${told(revision)}`);
+  throw new EnvelopeError('INVALID', `revision is a whole number from 0 on, not ${describeValue(revision)}`);
 }
 
 /** @throws EnvelopeError `INVALID` */
@@ -95,14 +95,14 @@ export function checkedTtlMs(ttlMs: number): number {
   if (Number.isSafeInteger(ttlMs) && ttlMs > 0 && ttlMs <= TIME_MS_MAX) return ttlMs;
   throw new EnvelopeError(
     'INVALID',
-    `ttlMs is ${told(ttlMs)}: it is a whole number of milliseconds from 1 to ${TIME_MS_MAX}`,
+    `ttlMs is ${describeValue(ttlMs)}: it is a whole number of milliseconds from 1 to ${TIME_MS_MAX}`,
   );
 }
 
 /** @throws EnvelopeError `INVALID` */
 export function checkBucketName(name: string): void {
   if (typeof name !== 'string') {
-    throw new EnvelopeError('INVALID', `a bucket's name is a string, not ${told(name)}`);
+    throw new EnvelopeError('INVALID', `a bucket's name is a string, not ${describeValue(name)}`);
   }
   const bytes = utf8(name).length;
   const isClean = !/[\0-\x20\x7f]/.test(name) && isWellFormed(name);

@@ -4,8 +4,10 @@
  *
  * An open cursor pins files and old versions, so close it, for example with `using`.
  */
+
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
+import { concatBytes } from '../codec/bytes.ts';
 import { decodeStoredAt, NEVER, type StoredValue } from '../kv/stored_value.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import { ValuePlace } from '../lsm/value_place.ts';
@@ -116,11 +118,7 @@ export class Cursor<K, V> {
     this.#stored = null;
     if (this.#isClosed) return;
     const { prefix, keys } = this.#place;
-    const bytes = keys.encode(key);
-    const name = new Uint8Array(prefix.length + bytes.length);
-    name.set(prefix);
-    name.set(bytes, prefix.length);
-    this.#iterator.seek(name);
+    this.#iterator.seek(concatBytes([prefix, keys.encode(key)]));
   }
 
   /** Releases the pinned files. Idempotent. */

@@ -358,12 +358,12 @@ export class Snapshot {
     return bucketOf(this.#engine, name, options, this.#moment);
   }
 
-  /** As `Database.bucketNames`. */
+  /** Like `Database.bucketNames`, at the time of the snapshot. */
   bucketNames(): string[] {
     return bucketNames(this.#engine, this.#moment);
   }
 
-  /** Idempotent. */
+  /** Releases the snapshot. Idempotent. */
   release(): void {
     forgotten.unregister(this.#moment);
     this.#moment.view.release();

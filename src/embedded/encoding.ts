@@ -1,5 +1,5 @@
 /** Encodings, which convert a bucket's keys and values to and from bytes. */
-import { told } from '../base/arguments.ts';
+import { describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { NodeBuffer } from '../base/node_types.ts';
 import { fromUtf8, strictUtf8, utf8 } from '../codec/bytes.ts';
@@ -33,10 +33,7 @@ export type ValueEncoding = EncodingName | Encoding<unknown>;
 /** Keys are sorted by their bytes, which for `utf8` is code point order. */
 export type KeyEncoding = Exclude<EncodingName, 'json'> | Encoding<unknown>;
 
-/**
- * The type that an encoding writes and reads. For a type that is not an encoding, it is a hint that the compiler's error
- * shows.
- */
+/** The type that an encoding reads and writes. For anything else, a hint for the compiler's error message. */
 export type TypeOf<E> = E extends EncodingName
   ? Encoded[E]
   : E extends Encoding<infer T>
@@ -127,7 +124,7 @@ function parseJson(bytes: Uint8Array): unknown {
   } catch {
     throw new EnvelopeError(
       'ENCODING',
-      `${told(text)} is no JSON: read it by the encoding that has written it, which is utf8 where none was given`,
+      `${describeValue(text)} is no JSON: read it by the encoding that has written it, which is utf8 where none was given`,
     );
   }
 }

@@ -166,10 +166,7 @@ export class Engine {
     }
   }
 
-  /**
-   * Looks up a store key. The result's bytes are valid until control returns to the event loop.
-   * @throws CorruptionError, DiskError
-   */
+  /** Looks up a store key. The bytes are valid until the next event-loop turn. @throws CorruptionError, DiskError */
   find(name: Uint8Array, snapshot: Moment | null): StoredValue | null {
     this.assertOpen();
     const place = snapshot === null ? this.#store.find(name) : snapshot.view.find(name);
@@ -307,16 +304,13 @@ export class Engine {
     return true;
   }
 
-  /**
-   * Whether the write may queue. On a full disk the queue is bounded, and a write beyond the bound is refused through
-   * `done`.
-   */
+  /** Whether the write may queue. On a full disk the queue is bounded, and further writes fail through `done`. */
   #mayQueue(size: () => number, done: Done): boolean {
     const { outOfSpace } = this;
     if (outOfSpace === null) return true;
     const bytes = size();
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > QUEUED_BYTES_MAX) {
-      rarely('a write is refused for want of space');
+      rarely('a write is refused because the disk is full');
       const what = `the write was refused: ${QUEUED_BYTES_MAX} bytes of others wait already for space`;
       done({ ok: false, error: new EnvelopeError('NO_SPACE', `${what}: ${outOfSpace.message}`) });
       return false;

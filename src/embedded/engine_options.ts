@@ -26,7 +26,5 @@ export interface EngineOptions {
   readonly bufferedMs: number;
 }
 
-/**
- * `sync` acknowledges a write once it is on disk. `buffered` acknowledges at once, so a crash may lose the latest writes.
- */
+/** `sync` acknowledges a write once it is on disk. `buffered` does so at once, and a crash may lose it. */
 export type Durability = 'sync' | 'buffered';

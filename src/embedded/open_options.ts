@@ -1,6 +1,6 @@
 /** The options of `open` and their validation. An unknown or invalid option is an error that names it. */
 
-import { checkFields, checkObject, told } from '../base/arguments.ts';
+import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
@@ -78,7 +78,7 @@ export function pickOpenOptions(options: OpenOptions): OpenOptions {
 
 function isTrueOrFalse(name: string, value: unknown): void {
   if (typeof value === 'boolean') return;
-  throw new EnvelopeError('INVALID', `${name} is true or false, not ${told(value)}`);
+  throw new EnvelopeError('INVALID', `${name} is true or false, not ${describeValue(value)}`);
 }
 
 function isWhole(least: number, most: number): Check {
@@ -86,7 +86,7 @@ function isWhole(least: number, most: number): Check {
     if (Number.isSafeInteger(value) && Number(value) >= least && Number(value) <= most) return;
     throw new EnvelopeError(
       'INVALID',
-      `${name} is a whole number from ${least} to ${most}, not ${told(value)}`,
+      `${name} is a whole number from ${least} to ${most}, not ${describeValue(value)}`,
     );
   };
 }
@@ -94,7 +94,10 @@ function isWhole(least: number, most: number): Check {
 function isOneOf(...choices: readonly string[]): Check {
   return (name, value) => {
     if (typeof value === 'string' && choices.includes(value)) return;
-    throw new EnvelopeError('INVALID', `${name} is one of ${choices.join(', ')}, not ${told(value)}`);
+    throw new EnvelopeError(
+      'INVALID',
+      `${name} is one of ${choices.join(', ')}, not ${describeValue(value)}`,
+    );
   };
 }
 

@@ -43,7 +43,7 @@ export class Scan<K, T> implements Iterator<T, undefined>, Iterable<T>, AsyncIte
     if (!this.#closed) this.#cursor.seek(key);
   }
 
-  /** Idempotent. */
+  /** Releases the pinned files. Idempotent. */
   close(): void {
     this.#closed = true;
     this.#cursor.close();

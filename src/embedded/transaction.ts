@@ -4,7 +4,7 @@
  *
  * The transaction buffers its own writes, and its reads check that buffer before the store.
  */
-import { told } from '../base/arguments.ts';
+import { describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { BatchWriter } from '../kv/batch.ts';
@@ -165,7 +165,7 @@ export async function transact<T>(
   checkOptions('transact', options);
   const durability = checkedDurability(options.durability ?? 'sync');
   if (typeof work !== 'function')
-    throw new EnvelopeError('INVALID', `a transaction is a function, not ${told(work)}`);
+    throw new EnvelopeError('INVALID', `a transaction is a function, not ${describeValue(work)}`);
   const txn = new Transaction(engine);
   let value: T | undefined;
   let edits: Uint8Array | null = null;

@@ -1,5 +1,5 @@
 /** Validates and copies the ids, vectors and attributes that a caller passes. */
-import { told } from '../base/arguments.ts';
+import { describeValue } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, toError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
@@ -17,7 +17,7 @@ export function refuse(problem: string | null): void {
 
 export function idBytes(id: string): Uint8Array {
   if (typeof id !== 'string' || !isWellFormed(id))
-    refuse(`an id or name must be a well-formed string, got ${told(id)}`);
+    refuse(`an id or name must be a well-formed string, got ${describeValue(id)}`);
   const bytes = utf8(id);
   if (bytes.length <= ID_BYTES_MAX) return bytes;
   throw new LimitError('keyBytes', `an id has ${ID_BYTES_MAX} bytes at most; this one has ${bytes.length}`);
@@ -27,7 +27,7 @@ export function checkedVector(vector: ArrayLike<number>, dimensions: number): Fl
   const isNumbers = Array.isArray(vector)
     ? vector.every((part) => typeof part === 'number')
     : ArrayBuffer.isView(vector) && typeof vector[0] !== 'bigint';
-  if (!isNumbers) refuse(`a vector must be a flat array of numbers, got ${told(vector)}`);
+  if (!isNumbers) refuse(`a vector must be a flat array of numbers, got ${describeValue(vector)}`);
   if (vector.length !== dimensions)
     refuse(`the vector has ${vector.length} dimensions, the set has ${dimensions}`);
   const { buffer, byteOffset } = slabBytes(FLOAT_BYTES * (dimensions + 1));
@@ -46,7 +46,7 @@ export function attributeBytes(attributes: unknown): Uint8Array {
     refuse(`attributes must be JSON: ${toError(error).message}`);
   }
   if (json === undefined)
-    throw new EnvelopeError('INVALID', `attributes must be JSON, got ${told(attributes)}`);
+    throw new EnvelopeError('INVALID', `attributes must be JSON, got ${describeValue(attributes)}`);
   const bytes = utf8(json);
   if (bytes.length <= ATTRIBUTE_BYTES_MAX) return bytes;
   throw new LimitError(

@@ -1,5 +1,5 @@
 /** A vector set of an embedded store. As on a server, the set is the value of one key. */
-import { checkLongWork, checkObject, told } from '../base/arguments.ts';
+import { checkLongWork, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
@@ -88,6 +88,8 @@ const PART_BYTES = 96 * 1024;
 const ELEMENT_BYTES = 1024;
 const POLL_MS = 10;
 const POLLS_PER_PROGRESS = 10;
+
+type Method = 'index' | 'estimate';
 
 export class Vectors<A = unknown> {
   readonly name: string;
@@ -196,12 +198,7 @@ export class Vectors<A = unknown> {
   /** The nearest items, nearest first, from a snapshot taken during the call. */
   async search(vector: ArrayLike<number>, options: VectorSearchOptions<A> = {}): Promise<VectorMatch<A>[]> {
     checkOptions('search', options);
-    checkLongWork(options);
-    const query = checkedVector(vector, this.dimensions);
-    const hits = await this.#reads.run(
-      (reading) => this.#search(reading, query, options, 'index'),
-      options.signal,
-    );
+    const hits = await this.#hits(vector, options, 'index');
     const { metric } = specOf(this.dimensions, this.#settings);
     return hits.map(({ name, distance, attributes }) => ({
       id: fromUtf8(name),
@@ -216,12 +213,7 @@ export class Vectors<A = unknown> {
     options: Pick<VectorSearchOptions<A>, 'count' | 'effort' | 'signal'> = {},
   ): Promise<{ readonly id: string; readonly score: number }[]> {
     checkOptions('searchIds', options);
-    checkLongWork(options);
-    const query = checkedVector(vector, this.dimensions);
-    const hits = await this.#reads.run(
-      (reading) => this.#search(reading, query, options, 'estimate'),
-      options.signal,
-    );
+    const hits = await this.#hits(vector, options, 'estimate');
     const { metric } = specOf(this.dimensions, this.#settings);
     return hits.map(({ name, distance }) => ({ id: fromUtf8(name), score: scoreOf(metric, distance) }));
   }
@@ -246,17 +238,23 @@ export class Vectors<A = unknown> {
     }
   }
 
+  #hits(vector: ArrayLike<number>, options: VectorSearchOptions<A>, method: Method): Promise<readonly Hit[]> {
+    checkLongWork(options);
+    const query = checkedVector(vector, this.dimensions);
+    return this.#reads.run((reading) => this.#search(reading, query, options, method), options.signal);
+  }
+
   *#search(
     reading: Reading,
     query: Float32Array,
     options: VectorSearchOptions<A>,
-    method: 'index' | 'estimate',
+    method: Method,
   ): Steps<readonly Hit[]> {
     const { count = DEFAULT_COUNT, effort = DEFAULT_EFFORT, filter = null, exact = false } = options;
     refuse(rangeProblem('count', count, 1, COUNT_MAX) ?? rangeProblem('effort', effort, 1, EFFORT_MAX));
-    if (typeof exact !== 'boolean') refuse(`exact must be true or false, got ${told(exact)}`);
+    if (typeof exact !== 'boolean') refuse(`exact must be true or false, got ${describeValue(exact)}`);
     if (filter !== null && typeof filter !== 'string' && typeof filter !== 'function')
-      refuse(`filter must be an expression or a function, got ${told(filter)}`);
+      refuse(`filter must be an expression or a function, got ${describeValue(filter)}`);
     const accepts: Accepts =
       typeof filter === 'function'
         ? ({ name, attributes }) => {

@@ -1,7 +1,4 @@
-/**
- * Paces writes: a few KiB per event-loop turn, and only while the memtables have room and the log has disk space. Further
- * writes wait in the engine's queue.
- */
+/** Paces writes to a few KiB per event-loop turn, and stalls them while the memtables or the disk are full. */
 
 import { rarely } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';

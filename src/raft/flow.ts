@@ -1,6 +1,4 @@
-/**
- * Flow control. These limits bound every queue of the leader, so neither a slow follower nor fast clients can make one grow.
- */
+/** Flow control: these limits bound the leader's queues, despite slow followers or fast clients. */
 export interface FlowLimits {
   /** Payload bytes in one append. A single larger entry is still sent. */
   readonly appendBytesMax: number;

@@ -1,7 +1,4 @@
-/**
- * The follower role: appends the leader's entries, acknowledges them once they are durable, and becomes a candidate after an
- * election timeout of silence.
- */
+/** The follower role: appends the leader's entries, and acknowledges them once they are durable. */
 
 import { assert } from '../base/assert.ts';
 import { EnvelopeError } from '../base/errors.ts';

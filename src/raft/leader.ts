@@ -311,7 +311,7 @@ export class Leader {
 
   #commit(): void {
     const { log, commitIndex, term } = this.#core;
-    // Our own copy counts only as far as it is durable.
+    // Our own copy counts only up to the durable index.
     const index = this.#tracker.quorumOf('durable', log.durableIndex);
     // Entries of earlier terms commit only indirectly, never by counting replicas (section 5.4.2).
     if (index > commitIndex && log.termAt(index) !== term)
@@ -384,7 +384,7 @@ export class Leader {
       term,
       commitIndex: Math.min(commitIndex, progress.matchIndex),
       round: this.#reads.round,
-      // Only leases need it.
+      // The send time is needed only for leases.
       sentAtMs: this.#core.leaseMs === null ? 0 : this.#elapsedMs(),
     });
   }

@@ -1,7 +1,4 @@
-/**
- * Pure functions that compute the configuration resulting from a membership change. The leader decides when a change may
- * begin.
- */
+/** Computes the configuration that results from a membership change. The leader decides when it may begin. */
 import { isSameStored } from '../base/address.ts';
 import { type Configuration, configurationOf, isVoter, MEMBERS_MAX, memberOf } from './configuration.ts';
 import type { NodeId } from './message.ts';

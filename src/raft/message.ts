@@ -1,7 +1,4 @@
-/**
- * The messages between Raft nodes. Each carries the sender's term, except a pre-vote, which carries the term in which the
- * sender would campaign.
- */
+/** The messages between Raft nodes. Each carries the sender's term; a pre-vote carries the term after it. */
 import type { Entry, Index, Term } from '../log/entry.ts';
 
 /** Id of a group member, starting at 1. */
@@ -71,7 +68,7 @@ export type Message =
   | {
       readonly type: 'mend-request';
       readonly term: Term;
-      /** Ascending. */
+      /** Sorted in ascending order. */
       readonly indices: readonly Index[];
       readonly terms: readonly Term[];
     }
@@ -79,7 +76,7 @@ export type Message =
   | {
       readonly type: 'mend-reply';
       readonly term: Term;
-      /** By ascending index, with gaps. */
+      /** Sorted by index, possibly with gaps. */
       readonly entries: readonly Entry[];
       /** The sender certainly has no entry with this index and the requested term. */
       readonly absent: readonly Index[];

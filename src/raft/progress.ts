@@ -75,9 +75,7 @@ export class Progress {
     return this.#inFlight.length > 0;
   }
 
-  /**
-   * Large entries may still be in transit. The leader sends an empty append after them to find out whether they were lost.
-   */
+  /** Large entries may still be in transit. An empty append after them reveals whether they were lost. */
   get awaitsLongEntries(): boolean {
     return this.state === 'replicate' ? this.#bytes >= LONG_BYTES : this.#longProbeIndex === this.nextIndex;
   }

@@ -6,10 +6,7 @@ export function majorityOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
-/**
- * The largest value that a majority has reached: the median of the sorted values, the lower one of an even count.
- * Sorts `values` in place. O(n log n) in the handful of voters.
- */
+/** The largest value that a majority has reached, which is the lower median. Sorts `values` in place. */
 export function quorumValue(values: number[]): number {
   values.sort(ascending);
   return values[values.length - majorityOf(values.length)];

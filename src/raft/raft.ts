@@ -44,9 +44,9 @@ export class Raft {
     const { hardState, log } = options;
     // After a crash the log's term may exceed the saved term. This node then sent nothing in that term, so no vote of it
     // counts.
-    const behind = log.lastTerm > hardState.term;
-    const term = behind ? log.lastTerm : hardState.term;
-    this.#core = new Core(options, term, behind ? null : hardState.vote, options.appliedIndex);
+    const isLogAhead = log.lastTerm > hardState.term;
+    const term = isLogAhead ? log.lastTerm : hardState.term;
+    this.#core = new Core(options, term, isLogAhead ? null : hardState.vote, options.appliedIndex);
     this.#core.nowMs = options.nowMs;
     this.#refetch = new Refetch(this.#core);
     // This node lost entries that it may have acknowledged in terms up to `fenceTerm`. A leader of such a term still counts
@@ -111,7 +111,7 @@ export class Raft {
     return this.#role.role === 'leader' && this.#role.holdsLeaseAt(nowMs);
   }
 
-  /** Monotonic time at which `tick` has something to do. May move later; a tick too early does nothing. */
+  /** The monotonic time at which `tick` is next due. Calling it earlier does nothing. */
   get deadlineMs(): number {
     const roleMs = this.#role.role === 'leader' ? this.#role.deadlineMs : this.#role.electionDeadlineMs;
     return Math.min(roleMs, this.#refetch.deadlineMs);
@@ -169,7 +169,7 @@ export class Raft {
     return this.#role.changeMembership(change);
   }
 
-  /** How far the log of each follower is known to match; empty unless this node leads. */
+  /** The match index of each follower. Empty unless this node is the leader. */
   get followers(): ReadonlyMap<NodeId, { readonly matchIndex: Index }> {
     return this.#role.role === 'leader' ? this.#role.followers : new Map();
   }

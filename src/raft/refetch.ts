@@ -130,9 +130,7 @@ export class Refetch {
     });
   }
 
-  /**
-   * Restores the received entries. On a leader, returns the index from which to drop the log if that entry can never commit.
-   */
+  /** Restores the received entries. On a leader, returns the index of a damaged entry that can never commit. */
   onReply(
     from: NodeId,
     message: Message & { type: 'mend-reply' },
@@ -143,7 +141,7 @@ export class Refetch {
     for (const entry of message.entries) {
       const { index, term } = entry;
       if (!damage.isDamaged(index) || log.termAt(index) !== term) continue;
-      sometimes('a damaged entry is given by another node');
+      sometimes('a damaged entry is refetched');
       if (role === 'leads') rarely('a leader refetches an entry before it serves');
       damage.repair(entry);
     }

@@ -37,9 +37,7 @@ function mayAppendMore({ log }: Core, followers: Followers): boolean {
   return false;
 }
 
-/**
- * Sends one append or snapshot offer to each follower that is ready for it. Returns whether another pass may send more.
- */
+/** Sends one append or snapshot offer to each follower that is ready. Returns whether to try another pass. */
 function appendToAll(core: Core, followers: Followers): boolean {
   const { log } = core;
   // Followers usually have the same `nextIndex`, and then share one array of entries.

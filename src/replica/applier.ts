@@ -77,7 +77,7 @@ export class Applier {
       if (entries.length === 0) return;
       for (const entry of entries) {
         if (!store.writable) {
-          sometimes('the store holds the replica up');
+          sometimes('a write stall blocks applying');
           return;
         }
         if (!this.#applyIfReadable(entry)) return;

@@ -38,10 +38,7 @@ type ForecastOptions = Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | '
 interface Fork {
   readonly machine: StateMachine;
   readonly term: Term;
-  /**
-   * The fork is dropped once the store has applied this index. That keeps forks small, and forks apply an entry at most
-   * twice.
-   */
+  /** The fork is dropped once the store has applied this index, so it stays small. */
   readonly keptUntil: Index;
   index: Index;
   bytes: number;
@@ -120,9 +117,7 @@ export class Forecast {
   }
 }
 
-/**
- * Applies up to one slice of entries and returns the cost. `left-to-store`: the next entry is too expensive for the fork.
- */
+/** Applies up to one slice of entries and returns the cost. `left-to-store`: the next entry is too expensive. */
 function applyShare(fork: Fork, entries: readonly Entry[]): number | 'left-to-store' {
   let steps = 0;
   for (const { kind, index, payload } of entries) {

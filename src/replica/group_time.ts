@@ -67,7 +67,7 @@ export class GroupTime {
     this.#pruner = new ExpiryPruner({ ...options, commonRevision: this.commonRevision });
   }
 
-  /** Decides which kinds of entry may be proposed: see `ReplicaOptions`. */
+  /** The protocol revision that all members understand. It decides which entry types may be proposed. */
   readonly commonRevision = (): number => this.#options.commonRevision?.() ?? ERASING_REVISION;
 
   /** Milliseconds since 1970. Never goes back while this node leads. */
@@ -87,7 +87,7 @@ export class GroupTime {
     // Reading the time makes a new leader establish it.
     if (this.#options.leads()) this.nowMs();
     const time = this.#steady.told;
-    // With the spread first, V8 copies the object on its slow path.
+    // `time` comes first because V8 takes a slow path when the spread does.
     return time === null ? message : { time, ...message };
   }
 
@@ -119,7 +119,7 @@ export class GroupTime {
     if (this.#tickWaiters !== null || !leads()) return;
     this.#pruner.review(nowMs);
     if (isInTheWay()) {
-      rarely('a group writes an entry to let the log be shortened');
+      rarely('an idle group appends an entry to unpin the log');
       this.tick(() => {});
       return;
     }

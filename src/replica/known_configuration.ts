@@ -13,10 +13,7 @@ export function configurationOf(
   return configuration === null ? founders : decodeConfiguration(configuration);
 }
 
-/**
- * For startup: returns `UNKNOWN_CONFIGURATION` if the stored one is damaged.
- * @throws CorruptionError when no other node could supply it.
- */
+/** At startup: `UNKNOWN_CONFIGURATION` if the stored one is damaged. @throws CorruptionError on a sole member. */
 export function configurationIfReadable(
   stateMachine: Pick<StateMachine, 'configuration'>,
   founders: Configuration,

@@ -98,7 +98,7 @@ export class LogRetention {
 
   #flush(): void {
     if (this.#isFlushing) return;
-    sometimes('the log has the store flushed');
+    sometimes('the log size forces a flush');
     this.#isFlushing = true;
     // The store reports a failed flush itself, and the next turn retries.
     this.#options.store.flush(() => {

@@ -21,7 +21,7 @@ import { DamageReport, dropCovered } from './repair/log_damage.ts';
 import { StateComparison } from './repair/state_comparison.ts';
 import { TableRepair } from './repair/table_repair.ts';
 import type { ReplicaOptions } from './replica_options.ts';
-import { isAboutDigests, type SnapshotMessage } from './transfer/codec.ts';
+import type { SnapshotMessage } from './transfer/codec.ts';
 import { RangeSource } from './transfer/range_source.ts';
 import { Snapshots, snapshotPath } from './transfer/snapshots.ts';
 
@@ -96,7 +96,7 @@ export class Maintenance {
       // Each receiver ignores chunks with another request id.
       this.tableRepair.onChunk(from, message);
       this.snapshots.onChunk(from, message);
-    } else if (isAboutDigests(message)) this.comparison?.onMessage(from, message);
+    } else this.comparison?.onMessage(from, message);
   }
 
   /** The error for requests while the local state must not be read; otherwise null. */
@@ -246,9 +246,7 @@ export class Maintenance {
     });
   }
 
-  /**
-   * A diverged leader prefers the replicas of the majority, in rotation. Another diverged replica would only transfer again.
-   */
+  /** A diverged leader prefers the majority's replicas, in rotation. Another diverged one would transfer again. */
   #handOver(): void {
     const { handOver } = this.#options;
     const { sources } = this.repair;

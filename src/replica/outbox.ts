@@ -1,7 +1,4 @@
-/**
- * Saves term and vote, and sends Raft's messages. No message is sent before the hard state of its turn, and of all earlier
- * turns, is durable.
- */
+/** Saves term and vote, and holds Raft's messages back until all earlier saves are durable. */
 
 import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
@@ -19,10 +16,7 @@ export interface OutboxOptions extends Pick<ReplicaOptions, 'send' | 'onFailure'
   readonly onReleased: () => void;
 }
 
-/**
- * A save may hang for ever while heartbeats keep arriving. Messages beyond this limit are dropped, as a network may drop
- * them.
- */
+/** A save may hang while heartbeats keep arriving. Messages beyond this limit are dropped, which Raft tolerates. */
 const HELD_BACK = size('held-back-messages', 1000, 16);
 
 export class Outbox {
@@ -36,7 +30,7 @@ export class Outbox {
     this.#options = options;
   }
 
-  /** A hard state is not durable yet. */
+  /** A save of term and vote is still running. */
   get isHoldingBack(): boolean {
     return this.#heldBack !== null;
   }

@@ -136,7 +136,7 @@ export class Proposals {
   }
 }
 
-/** The first entry without a result. */
+/** Index of the proposal's first entry without a result. */
 function nextOf({ first, results }: Proposal): Index {
   return first + results.length;
 }

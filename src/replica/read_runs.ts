@@ -57,7 +57,7 @@ const TOO_MANY = errorResult('overloaded', `overloaded: ${QUEUED_MAX} long scans
 export class ReadRuns {
   /** Total cost of all reads so far: see `slices.ts`. */
   cost = 0;
-  #gathering = 0;
+  #longReads = 0;
   /** Runs that wait for a free slot for a multi-turn read. */
   readonly #queued = new Queue<ReadRun>();
   readonly #options: ReadRunsOptions;
@@ -106,7 +106,7 @@ export class ReadRuns {
         this.#share.run(() => this.#waiting.delete(run) && this.#continue(run, results.length));
         return;
       }
-      if (this.#gathering >= LONG_READS.value && gathers(read)) {
+      if (this.#longReads >= LONG_READS.value && gathers(read)) {
         if (this.#queued.size >= QUEUED_MAX) {
           results.push(TOO_MANY);
           continue;
@@ -132,10 +132,7 @@ export class ReadRuns {
     run.done({ results, refusal: null });
   }
 
-  /**
-   * Adds a point read's cost. A multi-turn read ends its run, because later reads would see a newer revision than the run
-   * reports.
-   */
+  /** Adds a point read's cost. A multi-turn read ends its run, or later reads would see a newer revision. */
   #charge(run: ReadRun, read: PointRead, result: SteppedRead | Result | 'due'): void {
     const bytes = this.#options.stateMachine.touchedBytes;
     let cost = 'keys' in read ? read.keys.length * recordCost(0, 0) : 0;
@@ -149,7 +146,7 @@ export class ReadRuns {
   #step(run: ReadRun, read: SteppedRead): void {
     const { clock, refusal } = this.#options;
     const places = gathers(run.reads[run.results.length]) ? 1 : 0;
-    this.#gathering += places;
+    this.#longReads += places;
     run.cancel = () => read.cancel();
     this.#waiting.add(run);
     const step = (): void => {
@@ -163,7 +160,7 @@ export class ReadRuns {
       }
       this.#waiting.delete(run);
       run.cancel = null;
-      this.#gathering -= places;
+      this.#longReads -= places;
       if (this.#queued.size > 0) clock.after(0, this.#startQueued);
       if (result !== null) {
         if (this.#take(run, result)) this.#continue(run);
@@ -191,7 +188,7 @@ export class ReadRuns {
   }
 
   readonly #startQueued = (): void => {
-    while (this.#gathering < LONG_READS.value) {
+    while (this.#longReads < LONG_READS.value) {
       const run = this.#queued.shift();
       if (run === null) return;
       if (this.#waiting.delete(run)) this.#continue(run);

@@ -56,7 +56,7 @@ export class ReplicaReads {
   #nextId = 1;
   /** Batches that wait for a read index, oldest first. */
   readonly #unconfirmed = new Map<number, ReadBatch>();
-  /** Confirmed, waiting for their index to be applied. */
+  /** Batches that wait for their read index to be applied. */
   #confirmed: { index: Index; batch: ReadBatch }[] = [];
   readonly #runs: ReadRuns;
   readonly #stale: StaleReads;
@@ -148,7 +148,7 @@ export class ReplicaReads {
       refuse(batch, NOT_IN_TIME);
     }
     if (!this.#confirmed.some(({ batch }) => batch.deadlineMs <= nowMs)) return;
-    sometimes('a read waits too long for what it must see');
+    sometimes('a read times out before its read index is applied');
     const waiting = this.#confirmed;
     this.#confirmed = waiting.filter(({ batch }) => batch.deadlineMs > nowMs);
     for (const { batch } of waiting) if (batch.deadlineMs <= nowMs) refuse(batch, NOT_IN_TIME);
@@ -210,7 +210,7 @@ export class ReplicaReads {
     for (const confirmed of ready) {
       const { index, batch } = confirmed;
       if (index > store.appliedIndex) {
-        sometimes('a confirmed read waits for what it must see');
+        sometimes('a confirmed read waits until its read index is applied');
         this.#confirmed.push(confirmed);
         continue;
       }

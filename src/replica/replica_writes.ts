@@ -102,7 +102,7 @@ export class ReplicaWrites {
       return LEADER_REBUILDS;
     }
     if (!this.#parts.maintenance.lacksSpace) return null;
-    rarely('a leader refuses a write for want of space');
+    rarely('a leader with a full disk refuses a write');
     return LEADER_OUT_OF_SPACE;
   }
 

@@ -227,9 +227,7 @@ export class ScriptQueue {
   }
 }
 
-/**
- * Collects the outcomes of single requests into the outcome of their run, which ends at the first request without a result.
- */
+/** Joins the outcomes of single requests into their run's outcome, up to the first request without a result. */
 class OutcomesInOrder {
   readonly #outcomes: RunOutcome[] = [];
   readonly #results: Result[] = [];

@@ -86,10 +86,7 @@ export class StaleReads {
     return this.#waiting[0]?.deadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /**
-   * @param index Null if no leader confirmed the request.
-   * @returns whether the id belongs to this class's request.
-   */
+  /** Returns whether `id` is this class's request. `index` is null if no leader confirmed it. */
   onReadIndex(id: number, index: Index | null, nowMs: number): boolean {
     if (this.#asked === null || this.#asked.id !== id) return false;
     const { atMs } = this.#asked;

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Cluster, cutOff, type Mail, TIMING } from './cluster.ts';
 
 /** Counts the pre-vote requests sent to node 3. */
-function countAsks(cluster: Cluster): { count: number } {
+function countPreVotes(cluster: Cluster): { count: number } {
   const asks = { count: 0 };
   cluster.onSend = ({ to, message }) => {
     if (to === 3 && message.type === 'pre-vote') asks.count++;
@@ -142,7 +142,7 @@ describe('election', () => {
     cluster.elect(1);
     cluster.beat();
     cluster.raft(2).onPeerLost(1);
-    const asks = countAsks(cluster);
+    const asks = countPreVotes(cluster);
     pass(cluster, [1, 2], ({ from, to }) => from + to === 3);
     expect(cluster.raft(1).role).toBe('leader');
     expect(asks.count).toBe(5);
@@ -153,7 +153,7 @@ describe('election', () => {
     cluster.elect(1);
     cluster.raft(2).onPeerLost(1);
     cluster.beat();
-    const asks = countAsks(cluster);
+    const asks = countPreVotes(cluster);
     const dead = cutOff(1);
     pass(cluster, [2], (mail) => dead(mail) || mail.message.type === 'pre-vote');
     expect(asks.count).toBe(1);

@@ -11,11 +11,7 @@ export interface CopiedFile {
   readonly checksum: number;
 }
 
-/**
- * Copies and syncs a file. The caller must sync the target's directory.
- * @param onBytes Called with the length of each piece.
- * @throws DiskError
- */
+/** Copies and syncs a file, reporting each piece's length. The caller syncs the directory. @throws DiskError */
 export function* copyFile(
   disk: Disk,
   from: string,

@@ -96,7 +96,7 @@ class Copying {
     }
     for (const { number } of tables) yield* this.#takeTable(number);
     yield* this.#writeManifest();
-    yield* this.#writeLog();
+    this.#copiedBytes += yield* writeLog(this.#options, `${this.#directory}/log`, this.#state);
     if (this.#options.tables === 'copy') yield* listStore(disk, this.#directory);
     return {
       tables: tables.length,
@@ -187,9 +187,5 @@ class Copying {
     const directory = `${this.#directory}/tables`;
     const close = ({ manifest }: OpenedFiles): void => manifest.close();
     close(yield* resultOf<OpenedFiles>((done) => renewManifest(disk, directory, state, done), close));
-  }
-
-  *#writeLog(): Steps<void> {
-    this.#copiedBytes += yield* writeLog(this.#options, `${this.#directory}/log`, this.#state);
   }
 }

@@ -13,10 +13,7 @@ export type Wait = (done: Done) => void;
 
 export type Steps<T> = Generator<Wait | null, T, void>;
 
-/**
- * Waits for an operation that produces a value.
- * @param close Disposes of the value if the task is stopped before it receives it.
- */
+/** Waits for an operation's value. `close` disposes of the value if the task is stopped before receiving it. */
 export function* resultOf<T>(
   start: (done: (outcome: Outcome<T>) => void) => void,
   close: (value: T) => void,

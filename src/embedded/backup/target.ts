@@ -71,11 +71,7 @@ export class Target {
     }
   }
 
-  /**
-   * Creates the directories.
-   * @param earlier What to do with the files of an earlier attempt.
-   * @throws EnvelopeError `EXISTS`, DiskError
-   */
+  /** Creates the directories. `earlier` decides about an earlier attempt's files. @throws `EXISTS`, DiskError */
   *begin(earlier: Leftovers = 'remove'): Steps<void> {
     this.assertFree();
     const disk = this.#disk;
@@ -122,9 +118,7 @@ export class Target {
     this.#state = 'durable';
   }
 
-  /**
-   * Syncs a directory, ignoring a stop request that arrives as the sync ends. By then the copy is complete or being removed.
-   */
+  /** Syncs a directory and ignores a stop request meanwhile, since the copy is now complete or being removed. */
   *#syncDespiteStop(directory: string): Steps<void> {
     const sync = { hasSucceeded: false };
     try {

@@ -1,6 +1,4 @@
-/**
- * Level's iterators, each backed by a synchronous cursor. Long iterations yield to the event loop every two milliseconds.
- */
+/** Level's iterators, backed by synchronous cursors. They yield to the event loop every two milliseconds. */
 import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from 'abstract-level';
 import { compareBytes } from '../../codec/bytes.ts';
 import type { Cursor } from '../cursor.ts';

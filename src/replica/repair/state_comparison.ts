@@ -27,7 +27,7 @@ export interface StateComparisonOptions {
   readonly peers: () => readonly NodeId[];
   /** All configurations that may be active. */
   readonly configurations: () => readonly Configuration[];
-  /** Best effort. */
+  /** Sends a message, which may be lost. */
   readonly send: (to: NodeId, message: DigestMessage) => void;
   /** This replica's digest of a window differs from the majority's. */
   readonly onDiverged: (verdict: DivergenceVerdict) => void;
@@ -57,7 +57,7 @@ const ASK_PAUSE_MS = 200;
 /** Requests per poll. A member that has not answered by then has no digest of the window. */
 const ASKS_MAX = 25;
 /** After this many requests, a later mismatch replaces the poll: the peers may have no digest of the earlier window. */
-const ASKS_BEFORE_REPLACING = 5;
+const REQUESTS_BEFORE_REPLACING = 5;
 
 export class StateComparison {
   readonly #options: StateComparisonOptions;
@@ -190,7 +190,7 @@ export class StateComparison {
 
   #openPoll(peer: NodeId, index: Index, own: number, other: number): void {
     const poll = this.#poll;
-    const isNext = poll === null || (index > poll.index && poll.asked >= ASKS_BEFORE_REPLACING);
+    const isNext = poll === null || (index > poll.index && poll.asked >= REQUESTS_BEFORE_REPLACING);
     // The peer may refer to our digest of a state that has since been replaced.
     if (isNext && this.#ownDigest(index) === own) {
       if (poll !== null) this.#replacePoll(poll);

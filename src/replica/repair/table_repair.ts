@@ -24,7 +24,7 @@ import type { Logger } from '../../io/logger.ts';
 import type { Random } from '../../io/random.ts';
 import type { Index } from '../../log/entry.ts';
 import type { RepairPlace, Store } from '../../lsm/store.ts';
-import type { Borders } from '../../lsm/table.ts';
+import type { KeySpan } from '../../lsm/table.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { RangeChunk, RangeFetch } from '../transfer/codec.ts';
 import { RangeFetcher } from '../transfer/range_fetcher.ts';
@@ -67,7 +67,7 @@ export type TableRepairPhase = 'idle' | 'asking' | 'catching-up' | 'fetching' | 
 /** One attempt to fetch one range from one peer. */
 interface Attempt {
   /** Null for the whole state. */
-  readonly range: Borders | null;
+  readonly range: KeySpan | null;
   readonly peer: NodeId;
   readonly request: number;
   /** The fetched state must cover at least this index. */

@@ -20,14 +20,7 @@ export interface EarlierFetch {
 }
 
 /** The reply to `EarlierFetch`. `number` -1: the snapshot is no longer held, so start again. */
-export interface EarlierChunk {
-  readonly type: 'chunk';
-  readonly index: Index;
-  readonly term: Term;
-  readonly number: number;
-  readonly records: Uint8Array;
-  readonly isLast: boolean;
-}
+export type EarlierChunk = Omit<RangeChunk, 'type' | 'request'> & { readonly type: 'chunk' };
 
 /** Requests chunk `number` of the live keys in `[low, end)`, starting after the key `after`. */
 export interface RangeFetch {
@@ -84,13 +77,7 @@ export type DigestMessage =
 
 /** Whether the message is for `StateComparison`. */
 export function isAboutDigests(message: SnapshotMessage): message is DigestMessage {
-  const { type } = message;
-  return (
-    type === 'state-digests' ||
-    type === 'state-differs' ||
-    type === 'state-question' ||
-    type === 'state-answer'
-  );
+  return message.type.startsWith('state-');
 }
 
 const FETCH = 1;
@@ -105,33 +92,30 @@ const STATE_ANSWER = 17;
 const WINDOWS_MAX = 64;
 
 export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
-  if (message.type === 'fetch') return [FETCH, message.index, message.number, message.after];
-  if (message.type === 'range-fetch') {
-    const { request, low, end, atLeast, number, after } = message;
-    return [RANGE_FETCH, request, low, end, atLeast, number, after];
+  switch (message.type) {
+    case 'fetch':
+      return [FETCH, message.index, message.number, message.after];
+    case 'chunk':
+      return [CHUNK, message.index, message.term, message.number + 1, message.records, message.isLast];
+    case 'range-fetch': {
+      const { request, low, end, atLeast, number, after } = message;
+      return [RANGE_FETCH, request, low, end, atLeast, number, after];
+    }
+    case 'range-chunk': {
+      const { request, index, term, number, records, isLast } = message;
+      return [RANGE_CHUNK, request, index, term, number + 1, records, isLast];
+    }
+    case 'state-digests': {
+      const indices = message.windows.map(({ index }) => index);
+      return [STATE_DIGESTS, message.windowEntries, indices, message.windows.map(({ digest }) => digest)];
+    }
+    case 'state-differs':
+      return [STATE_DIFFERS, message.index, message.digest, message.told];
+    case 'state-question':
+      return [STATE_QUESTION, message.windowEntries, message.index];
+    case 'state-answer':
+      return [STATE_ANSWER, message.windowEntries, message.index, message.digest];
   }
-  if (message.type === 'range-chunk') {
-    const { request, index, term, number, records, isLast } = message;
-    return [RANGE_CHUNK, request, index, term, number + 1, records, isLast];
-  }
-  if (message.type === 'state-digests') {
-    const { windowEntries, windows } = message;
-    return [
-      STATE_DIGESTS,
-      windowEntries,
-      windows.map(({ index }) => index),
-      windows.map(({ digest }) => digest),
-    ];
-  }
-  if (message.type === 'state-differs') {
-    return [STATE_DIFFERS, message.index, message.digest, message.told];
-  }
-  if (message.type === 'state-question') return [STATE_QUESTION, message.windowEntries, message.index];
-  if (message.type === 'state-answer') {
-    return [STATE_ANSWER, message.windowEntries, message.index, message.digest];
-  }
-  const { index, term, number, records, isLast } = message;
-  return [CHUNK, index, term, number + 1, records, isLast];
 }
 
 /**
@@ -139,73 +123,47 @@ export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
  * @throws EnvelopeError `FORMAT`
  */
 export function decodeSnapshotMessage(fields: readonly unknown[]): SnapshotMessage | null {
-  const [type, index] = fields;
+  const [type] = fields;
   if (typeof type === 'number' && type > STATE_ANSWER) return null;
-  if (type === FETCH && fields.length === 4) {
-    return { type: 'fetch', index: unsigned(index), number: unsigned(fields[2]), after: bytes(fields[3]) };
-  }
+  const uint = (at: number): number => unsigned(fields[at]);
+  /** The fields that both types of chunk end with. */
+  const chunkAt = (at: number): Omit<EarlierChunk, 'type'> => ({
+    index: uint(at),
+    term: uint(at + 1),
+    number: uint(at + 2) - 1,
+    records: bytes(fields[at + 3]),
+    isLast: fields[at + 4] === true,
+  });
+  if (type === FETCH && fields.length === 4)
+    return { type: 'fetch', index: uint(1), number: uint(2), after: bytes(fields[3]) };
+  if (type === CHUNK && fields.length === 6) return { type: 'chunk', ...chunkAt(1) };
   if (type === RANGE_FETCH && fields.length === 7) {
     return {
       type: 'range-fetch',
-      request: unsigned(fields[1]),
+      request: uint(1),
       low: bytes(fields[2]),
       end: fields[3] === null ? null : bytes(fields[3]),
-      atLeast: unsigned(fields[4]),
-      number: unsigned(fields[5]),
+      atLeast: uint(4),
+      number: uint(5),
       after: bytes(fields[6]),
     };
   }
-  if (type === RANGE_CHUNK && fields.length === 7) {
-    return {
-      type: 'range-chunk',
-      request: unsigned(fields[1]),
-      index: unsigned(fields[2]),
-      term: unsigned(fields[3]),
-      number: unsigned(fields[4]) - 1,
-      records: bytes(fields[5]),
-      isLast: fields[6] === true,
-    };
-  }
+  if (type === RANGE_CHUNK && fields.length === 7)
+    return { type: 'range-chunk', request: uint(1), ...chunkAt(2) };
   if (type === STATE_DIGESTS && fields.length === 4) {
     const indices = integers(fields[2]);
     const digests = integers(fields[3]);
     if (indices.length !== digests.length) throw malformed('not a digest for each window');
-    return {
-      type: 'state-digests',
-      windowEntries: unsigned(fields[1]),
-      windows: indices.map((end, at) => ({ index: end, digest: digests[at] })),
-    };
+    const windows = indices.map((index, at) => ({ index, digest: digests[at] }));
+    return { type: 'state-digests', windowEntries: uint(1), windows };
   }
-  if (type === STATE_DIFFERS && fields.length === 4) {
-    return {
-      type: 'state-differs',
-      index: unsigned(index),
-      digest: unsigned(fields[2]),
-      told: unsigned(fields[3]),
-    };
-  }
-  if (type === STATE_QUESTION && fields.length === 3) {
-    return { type: 'state-question', windowEntries: unsigned(fields[1]), index: unsigned(fields[2]) };
-  }
-  if (type === STATE_ANSWER && fields.length === 4) {
-    return {
-      type: 'state-answer',
-      windowEntries: unsigned(fields[1]),
-      index: unsigned(fields[2]),
-      digest: unsigned(fields[3]),
-    };
-  }
-  if (type !== CHUNK || fields.length !== 6) throw malformed(`unknown type ${String(type)}`);
-  const number = unsigned(fields[3]) - 1;
-  const isLast = fields[5] === true;
-  return {
-    type: 'chunk',
-    index: unsigned(index),
-    term: unsigned(fields[2]),
-    number,
-    records: bytes(fields[4]),
-    isLast,
-  };
+  if (type === STATE_DIFFERS && fields.length === 4)
+    return { type: 'state-differs', index: uint(1), digest: uint(2), told: uint(3) };
+  if (type === STATE_QUESTION && fields.length === 3)
+    return { type: 'state-question', windowEntries: uint(1), index: uint(2) };
+  if (type === STATE_ANSWER && fields.length === 4)
+    return { type: 'state-answer', windowEntries: uint(1), index: uint(2), digest: uint(3) };
+  throw malformed(`unknown type ${String(type)}`);
 }
 
 /** Extra room, so that a chunk's last record usually fits without reallocating. */
@@ -268,7 +226,7 @@ export class RecordUnpacker {
     this.#reader = new VarintReader(packed);
   }
 
-  /** False at the end. */
+  /** Moves to the next record. Returns false at the end. */
   next(): boolean {
     if (this.#reader.offset === this.#bytes.length) return false;
     this.key = this.#take(this.#reader.read());

@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Index } from '../../log/entry.ts';
-import type { Borders } from '../../lsm/table.ts';
+import type { KeySpan } from '../../lsm/table.ts';
 import type { NodeId } from '../../raft/message.ts';
 import {
   type EarlierChunk,
@@ -25,7 +25,7 @@ export interface RangeFetcherOptions {
   readonly directory: string;
   readonly from: NodeId;
   /** Null for the whole state. */
-  readonly range: Borders | null;
+  readonly range: KeySpan | null;
   /** A fresh request id: see `RangeFetch`. */
   readonly request: number;
   /** The state must cover at least this index. */
@@ -36,7 +36,7 @@ export interface RangeFetcherOptions {
   readonly bytesPerSecondMax: number;
   /** An unanswered request is repeated after this long. */
   readonly retryMs: number;
-  /** The file is complete and durable. */
+  /** Called when the file is complete and durable. */
   readonly done: (identity: SnapshotIdentity) => void;
   /** The peer cannot serve the request. */
   readonly onRefused: () => void;

@@ -130,7 +130,7 @@ export class Snapshots {
       retryMs: RETRY_MS,
       done: (identity) => this.install(identity),
       onRefused: () => {
-        rarely('a snapshot is not given out');
+        rarely('a peer refuses to serve a snapshot');
         this.giveUp();
         this.#notBeforeMs = clock.monotonicMs() + RETRY_MS;
       },
