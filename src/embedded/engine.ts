@@ -5,14 +5,15 @@
  * may see a write that a crash would undo, but only before that write is acknowledged as durable.
  */
 
+import '../kinds/index.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely } from '../base/rare.ts';
 import { VectorIndexes } from '../kinds/vector_set/indexes.ts';
-import type { Reading } from '../kinds/vector_set/reading.ts';
 import { ClockAlarm } from '../kv/clock_alarm.ts';
 import { NO_JOURNAL } from '../kv/journal.ts';
+import type { Reading } from '../kv/reading.ts';
 import type { Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { StateMachine } from '../kv/state_machine.ts';

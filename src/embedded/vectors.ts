@@ -7,11 +7,11 @@ import { setTimeout } from '../io/node/timers.ts';
 import { type Collection, specOf } from '../kinds/vector_set/collection.ts';
 import { parseJson } from '../kinds/vector_set/document.ts';
 import type { IndexStatus } from '../kinds/vector_set/indexes.ts';
-import type { Reading } from '../kinds/vector_set/reading.ts';
 import type { Element, Settings, VectorWrite } from '../kinds/vector_set/requests.ts';
 import { type Accepts, type Hit, LOOKUP_WORK, Search } from '../kinds/vector_set/search.ts';
 import { findSet, settingsProblem } from '../kinds/vector_set/set_points.ts';
 import { byAttributes } from '../kinds/vector_set/set_scans.ts';
+import type { Reading } from '../kv/reading.ts';
 import { bytesOfFields, type OfKey } from '../kv/request.ts';
 import { bytesOf, floatsOf, scoreOf } from '../vector/floats.ts';
 import {

@@ -9,9 +9,9 @@ import { Queue } from '../base/queue.ts';
 import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import { TurnShare } from '../io/turn_share.ts';
-import { itemsAsked } from '../kinds/vector_set/requests.ts';
 import type { SteppedRead } from '../kv/long_reads.ts';
-import { answersValues, isLongRead, isVectorScan, type PointRead, type Read } from '../kv/request.ts';
+import { isCollectionScan, itemsAsked, operationOf } from '../kv/operation.ts';
+import { answersValues, isLongRead, type PointRead, type Read } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
@@ -46,8 +46,8 @@ const TURN_RECORDS = size('read-turn-records', 2048, 8);
 /** A run ends after this many reply bytes. With one more reply of maximum size, it still fits into a peer frame. */
 const RUN_BYTES = size('read-run-bytes', 1024 * 1024, 32);
 
-/** Scanning JSON costs about this many times as much as copying it. */
-const JSON_WEIGHT = 16;
+/** Parsing a value costs about this many times as much as copying it. */
+const PARSE_WEIGHT = 16;
 
 /** Concurrent multi-turn reads, each of which may build a large reply. Further ones queue. */
 const LONG_READS = size('concurrent-long-reads', 8, 1);
@@ -61,7 +61,7 @@ export class ReadRuns {
   /** Runs that wait for a free slot for a multi-turn read. */
   readonly #queued = new Queue<ReadRun>();
   readonly #options: ReadRunsOptions;
-  /** Shares each turn among vector searches and large point reads, which may arrive in bulk. */
+  /** Shares each turn among scans of collections and large point reads, which may arrive in bulk. */
   readonly #share: TurnShare;
   /** Runs that are paused for any reason. */
   readonly #waiting = new Set<ReadRun>();
@@ -101,7 +101,7 @@ export class ReadRuns {
         return;
       }
       const read = reads[results.length];
-      if (isLongRead(read) && isVectorScan(read) && results.length !== admitted) {
+      if (isLongRead(read) && isCollectionScan(read) && results.length !== admitted) {
         this.#waiting.add(run);
         this.#share.run(() => this.#waiting.delete(run) && this.#continue(run, results.length));
         return;
@@ -136,7 +136,7 @@ export class ReadRuns {
   #charge(run: ReadRun, read: PointRead, result: SteppedRead | Result | 'due'): void {
     const bytes = this.#options.stateMachine.touchedBytes;
     let cost = 'keys' in read ? read.keys.length * recordCost(0, 0) : 0;
-    cost += recordCost(0, read.type === 'json-get' ? JSON_WEIGHT * bytes : bytes);
+    cost += recordCost(0, operationOf(read).parsesValue ? PARSE_WEIGHT * bytes : bytes);
     if (result === 'due') cost = 0;
     else if ('step' in result) cost = SLICE_COST;
     run.cost += cost;
@@ -170,7 +170,7 @@ export class ReadRuns {
       run.done({ results: run.results, refusal: refused });
     };
     const request = run.reads[run.results.length];
-    const resume = isVectorScan(request) || !isLongRead(request) ? () => this.#share.run(step) : step;
+    const resume = isCollectionScan(request) || !isLongRead(request) ? () => this.#share.run(step) : step;
     step();
   }
 
@@ -215,7 +215,7 @@ export class ReadRuns {
 }
 
 function gathers(read: Read): boolean {
-  if (isVectorScan(read)) return itemsAsked(read) > TURN_RECORDS.value;
+  if (isCollectionScan(read)) return itemsAsked(read) > TURN_RECORDS.value;
   if (read.type === 'get-many') return read.keys.length > TURN_RECORDS.value;
   return read.type === 'keys' || (read.type === 'range' && read.limit > TURN_RECORDS.value);
 }
