@@ -10,12 +10,12 @@
  * A receiver always sees a prefix of the written bytes, and nothing after the connection breaks.
  */
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../../src/io/network.ts';
-import type { NetworkProbe } from '../report/probe.ts';
 import type { BlockedState } from './network/channel.ts';
 import { SimNetworkError } from './network/endpoint.ts';
 import type { NetworkFaults } from './network/faults.ts';
 import { type Acceptor, Link, type LinkOwner } from './network/link.ts';
 import { Weather } from './network/weather.ts';
+import type { NetworkProbe } from './probes.ts';
 import { SimCrash, type SimProcess } from './process.ts';
 import type { SimRandom } from './random.ts';
 import type { Scheduler } from './scheduler.ts';

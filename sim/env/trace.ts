@@ -6,7 +6,7 @@
  * listener. The hash is not cryptographic.
  */
 import { crc32 } from '../../src/codec/crc32.ts';
-import type { TraceProbe } from '../report/probe.ts';
+import type { TraceProbe } from './probes.ts';
 
 export class Trace {
   /** Receives a line per event: milliseconds, label, numbers, checksum of the bytes. */

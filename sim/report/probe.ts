@@ -4,6 +4,7 @@
  * with it and without.
  */
 import type { Operation } from '../check/history.ts';
+import type { NetworkProbe, TraceProbe } from '../env/probes.ts';
 import type { FaultAction } from '../world/faults/faults.ts';
 
 /** A node as far as the picture shows it. */
@@ -16,21 +17,6 @@ export interface ObservedNode {
       readonly commitIndex: number;
     };
   };
-}
-
-/** What the network tells. `route` is `from>to` in host names, `connection` the number of the connection. */
-export interface NetworkProbe {
-  /** @param bytes Only valid during the call. */
-  onSend(connection: number, route: string, bytes: Uint8Array): void;
-  onArrive(connection: number, route: string, byteCount: number, receiver: 'open' | 'closed'): void;
-  /** All that had been sent is lost but for the next `keptBytes`, which are still on their way. */
-  onLost(connection: number, route: string, keptBytes: number): void;
-}
-
-/** What the trace tells: every event of a run, under the label and numbers that go into its hash. */
-export interface TraceProbe {
-  /** @param name Of what it is about; null when the label says it. */
-  onEvent(label: string, name: string | null, a: number, b: number): void;
 }
 
 export interface Probe extends NetworkProbe, TraceProbe {

@@ -3,7 +3,7 @@
  * has its own streams, so the shrinker can remove traffic between two hosts without changing the rest.
  */
 
-import type { NetworkProbe } from '../../report/probe.ts';
+import type { NetworkProbe } from '../probes.ts';
 import type { SimRandom } from '../random.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { Trace } from '../trace.ts';
