@@ -1,4 +1,4 @@
-/** `envelopedb/sim`: the simulator for code of one's own. */
+/** `envelopedb/sim`: the simulator as a library, for testing your own code. */
 
 export type { Clock, Timer } from '../src/io/clock.ts';
 export type { AppendFile, Disk, ReadFile } from '../src/io/disk.ts';

@@ -1,6 +1,6 @@
 /**
- * `npm run sim`: compiles the simulator and runs a command of it, in this process. With `--mutant` a bug is planted there, so
- * that a run which it makes fail can be looked at like any other.
+ * `npm run sim`: compiles the simulator and runs one of its commands in this process. `--mutant` plants a bug first, so that
+ * its failing runs can be inspected like any other.
  */
 import { readFileSync } from 'node:fs';
 import Module from 'node:module';
@@ -10,7 +10,7 @@ import { bundle, compiled, planting } from './cli/compile.ts';
 import { ROOT } from './root.ts';
 
 const ENTRY = 'sim/cli/main.ts';
-/** Without the name of a command it is `run`. */
+/** The default command is `run`. */
 const TAKES_MUTANT = /^(run|shrink|replay|-.*)$/;
 
 const args = process.argv.slice(2);
@@ -18,7 +18,7 @@ const mutant = TAKES_MUTANT.test(args[0] ?? '') ? mutantIn(args) : undefined;
 if (mutant === undefined) run(readFileSync(await compiled(ENTRY), 'utf8'));
 else await runPlanted(mutant);
 
-/** Past the loader of the sources, which would look through all of it. */
+/** Bypasses the TypeScript loader, which would scan the whole bundle. */
 function run(program: string): void {
   process.setSourceMapsEnabled(true);
   const file = join(ROOT, 'simulator.cjs');
@@ -27,7 +27,7 @@ function run(program: string): void {
   module._compile(program, file);
 }
 
-/** What the command itself will say of its arguments is left to it. */
+/** Reads only `--mutant`. The command validates the other arguments. */
 function mutantIn(all: string[]): string | undefined {
   const { values } = parseArgs({
     args: all,

@@ -1,11 +1,10 @@
-/** What the subcommands of the simulator share in reading their arguments and the files that these name. */
+/** Parses the arguments of the simulator's commands, and reads the files that they name. */
 import { closeSync, existsSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { decodeText } from '../../src/codec/text_encoding.ts';
 
 const COUNT_MAX = 999_999_999;
 
-/** Wrong usage: the message says what is wrong. */
 export class UsageError extends EnvelopeError {
   constructor(message: string) {
     super('USAGE', message);
@@ -20,7 +19,7 @@ export function count(text: string | undefined, name: string, fallback: number, 
   return Number(text);
 }
 
-/** An option that would be passed over is a mistake of who gave it. @throws UsageError that names the first one */
+/** Rejects options that would be ignored. @throws UsageError naming the first one */
 export function refuse(
   values: Readonly<Record<string, unknown>>,
   names: readonly string[],
@@ -39,7 +38,7 @@ export function readInput(file: string): string {
 
 const STANDARD_INPUT = 0;
 
-/** The bytes of a file, or with - for it of standard input. @throws UsageError that names it when it cannot be read */
+/** Reads a file, or standard input for `-`. @throws UsageError if it cannot be read */
 export function readBytes(file: string): Uint8Array {
   return readNamed(file, () => readFileSync(file === '-' ? STANDARD_INPUT : file));
 }
@@ -52,7 +51,7 @@ function readNamed<T>(file: string, read: () => T): T {
   }
 }
 
-/** Before a run that may take long: what comes of it can be written there. Leaves no trace. @throws UsageError */
+/** Checks before a long run that its output file can be written. Creates nothing. @throws UsageError */
 export function expectWritable(file: string | undefined): void {
   if (file === undefined) return;
   const isNew = !existsSync(file);

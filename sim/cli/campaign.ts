@@ -1,4 +1,4 @@
-/** Many seeds over worker threads, with a progress line for people and a summary for all. */
+/** Runs many seeds on worker threads, shows progress and sums up the results. */
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { Trace } from '../env/trace.ts';
@@ -12,17 +12,17 @@ import type { SeedOrder, WorkerAnswer, WorkerOrder } from './worker.ts';
 
 export interface CampaignOptions {
   readonly first: number;
-  /** Null: until the time is over. */
+  /** Null runs seeds until the time limit. */
   readonly seeds: number | null;
-  /** Wall time after which no new seed is begun; null: until the seeds are through. */
+  /** No new seed starts after this wall time. Null means no limit. */
   readonly seconds: number | null;
   readonly stormMs: number;
-  /** `none`: whole clusters alone. */
+  /** `none` runs only whole clusters. */
   readonly trials: NonNullable<RunOptions['trials']>;
-  /** Worker threads; null: one per core. */
+  /** Worker threads. Null means one per core. */
   readonly jobs: number | null;
   readonly untilFailure: boolean;
-  /** A file of seeds that failed before; null: none is kept. */
+  /** The file that remembers failing seeds, if any. */
   readonly failures: string | null;
   /** Marks that were never reached make the campaign fail. */
   readonly requireMarks: boolean;
@@ -43,23 +43,22 @@ export interface CampaignSummary {
   readonly faults: number;
   readonly crashes: number;
   readonly elections: number;
-  /** Times that a disk failed or was harmed. */
+  /** The number of disk failures and corruptions. */
   readonly injuries: number;
   readonly machinesLost: number;
-  /** Runs that rightly did not come back: too many machines were harmed. */
+  /** Runs that correctly stayed unavailable, because too many machines were damaged. */
   readonly waited: number;
-  /** Runs whose history was checked as a whole, as its pieces were too hard. */
+  /** Runs whose history was checked as a whole, because the incremental check gave up. */
   readonly wholeChecks: number;
-  /** Runs of which it is not known whether the history is linearizable: it was too hard for the search. */
+  /** Runs for which the linearizability checker ran out of steps. */
   readonly undecided: number;
-  /** Which these are. */
   readonly undecidedSeeds: readonly string[];
-  /** Seeds that reached each mark. */
+  /** How many seeds reached each mark. */
   readonly marks: Readonly<Record<string, number>>;
   /** Marks that every campaign should reach, and that this one did not. */
   readonly marksNeverReached: readonly string[];
   readonly rareMarksNotReached: readonly string[];
-  /** Over the hashes of all seeds, in the order of the seeds. */
+  /** A hash of all runs' hashes, in seed order. */
   readonly hash: string;
 }
 
@@ -85,13 +84,13 @@ export class Campaign {
   readonly #store: FailureStore | null;
   readonly #progress: ProgressLine;
   readonly #startedAt = performance.now();
-  /** Seeds to be run before all others. */
+  /** Seeds that failed before. They run first. */
   readonly #first: SeedOrder[];
-  /** Those of them that must not be run again when it is their turn by number. */
+  /** Seeds that ran first, and are skipped when their number comes up. */
   readonly #early = new Set<string>();
   #next: number;
   #isStopped = false;
-  // Sums, not results: a campaign may be of any length.
+  // Only sums are kept, since a campaign may have any length.
   #seeds = 0;
   readonly #hashes = new Map<string, string>();
   readonly #failed: { seed: string; check: string; message: string }[] = [];
@@ -130,7 +129,7 @@ export class Campaign {
     return this.#summarize(threads);
   }
 
-  /** No new seed is begun; `run` ends with what there is. */
+  /** Starts no more seeds. `run` resolves with the results so far. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -152,7 +151,7 @@ export class Campaign {
         if (order !== null && answer.type === 'run') this.#take(order, answer.result);
         handOut();
       });
-      // Out of memory, say: nothing can be told of the run but which it was.
+      // The worker died, for example out of memory. Only its seed is known.
       worker.on('error', (cause) => {
         reject(new Error(`the thread that ran seed ${order?.seed} has died: ${cause.message}`, { cause }));
       });
@@ -173,7 +172,7 @@ export class Campaign {
 
   #take(order: SeedOrder, result: RunResult): void {
     this.#seeds++;
-    // A seed that failed before in a storm of another length is another run than the one of its number here.
+    // The same seed with another storm length is a different run.
     if (order.stormMs === this.#options.stormMs) this.#hashes.set(result.seed, result.hash);
     for (const name of SUMMED) this.#total[name] += result[name];
     for (const mark of result.marks) this.#marks.set(mark, (this.#marks.get(mark) ?? 0) + 1);
@@ -205,7 +204,7 @@ export class Campaign {
   #summarize(threads: number): CampaignSummary {
     const seconds = (performance.now() - this.#startedAt) / 1000;
     const { simulatedSeconds, events } = this.#total;
-    // By seed, not by when a worker finished: the same seeds give the same line.
+    // Sorted by seed, so that the hash does not depend on which worker finished first.
     const trace = new Trace();
     for (const seed of [...this.#hashes.keys()].sort(bySeed)) trace.event(this.#hashes.get(seed) ?? '');
     const isDark = (mark: string): boolean => !this.#marks.has(mark);
@@ -229,7 +228,7 @@ export class Campaign {
   }
 }
 
-/** Numbers by value, before any other text. */
+/** Numeric seeds sort by value, and before all others. */
 function bySeed(a: string, b: string): number {
   const difference = Number(a) - Number(b);
   if (!Number.isNaN(difference) && difference !== 0) return difference;

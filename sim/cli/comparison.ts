@@ -1,4 +1,4 @@
-/** Two runs that should be the same, line by line; the second is compared while it goes on, and not kept. */
+/** Compares the traces of two runs line by line. The second trace is not stored. */
 export class Comparison {
   readonly #first: string[] = [];
   #seconds = 0;
@@ -9,14 +9,14 @@ export class Comparison {
     this.#first.push(line);
   };
 
-  /** The next line of the second, once the first is over. */
+  /** The next line of the second run, which starts after the first has ended. */
   readonly second = (line: string): void => {
     const at = this.#seconds++;
     if (this.#difference === null && line !== this.#first[at])
       this.#difference = differenceAt(at, this.#first[at], line);
   };
 
-  /** The first event that differs, counted from 1, as either run has it; null: none does. Both are over. */
+  /** Describes the first event that differs, or null if none does. Read it after both runs. */
   get difference(): string | null {
     if (this.#difference !== null || this.#seconds === this.#first.length) return this.#difference;
     return differenceAt(this.#seconds, this.#first[this.#seconds], undefined);

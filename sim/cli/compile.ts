@@ -1,6 +1,6 @@
 /**
- * Compiles the simulator into one file of JavaScript, which runs faster than the sources under their loader: that keeps the
- * names of functions by a call for each function made, a seventh of the simulator's time.
+ * Bundles the simulator into one JavaScript file. The TypeScript loader adds a call to each function creation to preserve
+ * its name, which costs a seventh of the simulator's time.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, relative, sep } from 'node:path';
@@ -10,7 +10,7 @@ import { stateOf } from '../mutants/generated/cache.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 import { ROOT } from '../root.ts';
 
-/** Changes sources on their way into the bundle. */
+/** Rewrites sources while they are bundled. */
 export interface SourceChange {
   /** Matches the paths that may be changed. */
   readonly filter: RegExp;
@@ -20,12 +20,12 @@ export interface SourceChange {
   readonly before?: string;
 }
 
-/** For a thread that runs a compiled program; the loader of the sources is of no use there. */
+/** Options for a thread that runs a bundle, and so needs no TypeScript loader. */
 export const THREAD_OPTIONS = { execArgv: ['--enable-source-maps'] };
 
 const NO_CHANGE: SourceChange = { filter: /^$/, change: (_file, text) => text };
 
-/** @throws Error, from `bundle`, when the mutant's text does not stand in its file exactly once */
+/** @throws Error, from `bundle`, unless the mutant's text occurs exactly once in its file */
 export function planting(mutant: Mutant, root = ROOT): SourceChange {
   const path = join(root, ...mutant.file.split('/'));
   return {
@@ -35,16 +35,16 @@ export function planting(mutant: Mutant, root = ROOT): SourceChange {
 }
 
 /**
- * An entry point and all that it imports, as one CommonJS program.
+ * Bundles an entry point and its imports as one CommonJS program.
  * @param entry Its path from the root of the project.
- * @param root Of the project: another checkout than this one has it compiled by the same compiler.
+ * @param root The checkout to compile. This checkout's compiler is used in any case.
  */
 export async function bundle(
   entry: string,
   { filter, change, before = '' }: SourceChange = NO_CHANGE,
   root = ROOT,
 ): Promise<string> {
-  // Only here: a program that is kept needs no compiler.
+  // Imported late, because a cached bundle needs no compiler.
   const { build } = await import('esbuild');
   const { outputFiles } = await build({
     entryPoints: [join(root, entry)],
@@ -78,7 +78,7 @@ export async function bundle(
   return outputFiles[0].text;
 }
 
-/** A file with the bundle of an entry point as the sources are now: made anew only when they have changed. */
+/** The path of the entry point's cached bundle. It is rebuilt when the sources have changed. */
 export async function compiled(entry: string): Promise<string> {
   const folder = join(ROOT, 'node_modules', '.cache', 'envelopedb-sim', basename(entry, '.ts'));
   const path = join(folder, `${stateOf(['src', 'sim', 'sim/mutants'])}.cjs`);

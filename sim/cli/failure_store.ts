@@ -1,4 +1,4 @@
-/** Seeds that failed, kept in a file between campaigns: they are run first, until they hold. */
+/** Remembers failing seeds in a file. Later campaigns run them first, until they pass. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { messageOf, readInput, UsageError } from './arguments.ts';
 import type { SeedOrder } from './worker.ts';
@@ -9,12 +9,12 @@ export interface StoredFailure extends SeedOrder {
 
 export class FailureStore {
   readonly #path: string;
-  /** By seed and length of the storm: the same seed with another one is another run. */
+  /** Keyed by seed and storm length, which together identify a run. */
   readonly #failures = new Map<string, StoredFailure>();
 
   /**
-   * Makes the file when there is none: that it cannot be written must not first be told when a seed has failed.
-   * @throws UsageError when it cannot be read or written, or is not what this class writes
+   * Creates a missing file at once, so that an unwritable path is reported before the campaign starts.
+   * @throws UsageError if the file cannot be read or written, or has another format
    */
   constructor(path: string) {
     this.#path = path;

@@ -1,4 +1,4 @@
-/** `npm run mutants -- --generated N`: plants bugs that nobody thought of, and tells which nothing finds. */
+/** `npm run mutants -- --generated N`: plants randomly generated bugs, and reports those that survive. */
 
 import { cachePath } from '../mutants/generated/cache.ts';
 import { drawFromSources, findGenerated, isEquivalent } from '../mutants/generated/candidates.ts';
@@ -12,17 +12,17 @@ import { Hunter, type HuntLimits } from '../mutants/runner.ts';
 import { ProgressLine } from './progress_line.ts';
 
 export interface GeneratedOptions {
-  /** Names of single ones, or how many of which draw. */
+  /** Either bugs by name, or a number of bugs from a draw. */
   readonly choice: readonly string[] | { readonly count: number; readonly draw: string };
   readonly limits: HuntLimits;
   readonly jobs: number;
-  /** Verdicts are kept there; undefined: beside the installed packages, for this state of the sources. */
+  /** The file for verdicts. The default is in the cache, and is specific to this state of the sources. */
   readonly results: string | undefined;
   readonly isJson: boolean;
 }
 
 export async function generatedCommand(options: GeneratedOptions): Promise<number> {
-  // By this the copies of the project go, and tests that still run in them.
+  // Exiting runs the handlers that remove the project's copies and end their tests.
   process.once('SIGINT', () => process.exit(130));
   process.once('SIGTERM', () => process.exit(143));
   const { jobs, limits, isJson } = options;
@@ -74,7 +74,7 @@ async function choose(choice: GeneratedOptions['choice']): Promise<readonly Gene
   return drawFromSources(choice.count, choice.draw);
 }
 
-/** Hands out the items, each to a job that is free. */
+/** Gives each item to the next free job. */
 async function share<T>(
   items: readonly T[],
   jobs: number,
@@ -87,7 +87,7 @@ async function share<T>(
   await Promise.all(Array.from({ length: Math.min(jobs, items.length) }, run));
 }
 
-/** Single ones are hunted again each time. */
+/** Verdicts on bugs given by name are not cached. */
 function resultsPath({ choice, limits, results }: GeneratedOptions): string | null {
   if (results !== undefined) return results;
   if (!('count' in choice)) return null;

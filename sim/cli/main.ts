@@ -1,11 +1,11 @@
-/** The simulator's commands, and what becomes of their errors. */
+/** Dispatches the simulator's commands, and turns their errors into exit codes. */
 import { UsageError } from './arguments.ts';
 
 type Command = (args: readonly string[]) => number | Promise<number>;
 
 interface Entry {
   readonly what: string;
-  /** Loads it, and with it the code that it runs. */
+  /** Imports the command on demand. */
   readonly load: () => Promise<Command>;
 }
 
@@ -45,14 +45,14 @@ async function main(): Promise<number> {
     process.stdout.write(`${RUN_HELP}\nCommands, each with a --help of its own:\n${listCommands()}`);
     return 0;
   }
-  // Without the name of a command, the arguments are those of a run.
+  // The default command is `run`.
   if (name === '' || name.startsWith('-')) return (await RUN.load())(process.argv.slice(2));
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) throw new UsageError(`unknown command '${name}'; there are:\n${listCommands()}`);
   return (await command.load())(rest);
 }
 
-/** 128 and the number of SIGPIPE. */
+/** 128 plus the number of SIGPIPE. */
 const BROKEN_PIPE_EXIT_CODE = 141;
 
 function listCommands(): string {

@@ -1,4 +1,4 @@
-/** The marks that the sources hold, the simulator's own among them: what a campaign should reach. */
+/** Finds the coverage marks in `src` and `sim`, which a campaign should reach. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../root.ts';

@@ -166,7 +166,7 @@ interface Found {
   readonly model: Model;
   readonly begun: Begun;
   readonly result: SearchResult;
-  /** To the violation, from where the search began. */
+  /** The path from the start of the search to the violation. */
   readonly steps: readonly SavedStep[];
   readonly seconds: number;
 }
@@ -215,7 +215,7 @@ async function runSearch(
   return { model, begun, result, steps: stepsOf(model, begun, result, strategy), seconds };
 }
 
-/** Plants each known bug and searches the portfolio up to the first violation: its search, property, steps and states. */
+/** Plants each known bug, runs the portfolio's searches, and reports the first violation for each. */
 async function scoreboard(mutants: readonly Mutant[]): Promise<number> {
   let missed = 0;
   for (const mutant of mutants) {
@@ -238,7 +238,7 @@ async function scoreboard(mutants: readonly Mutant[]): Promise<number> {
   return missed === 0 ? 0 : 1;
 }
 
-/** A walk's path is mostly detours: it is shortened. */
+/** A random walk's path is mostly detours, so it is shortened. */
 function stepsOf(model: Model, begun: Begun, { outcome }: SearchResult, strategy: Strategy): SavedStep[] {
   if (outcome.type !== 'violated') return [];
   const { steps, violation } = outcome;

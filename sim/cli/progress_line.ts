@@ -1,6 +1,6 @@
 /**
- * One line that says how far long work is: on a terminal it is drawn over itself, elsewhere it is a line of its own from
- * time to time, so that a log of it stays short.
+ * Shows the progress of long work. A terminal gets one line that is redrawn. Other outputs get an occasional new line, to
+ * keep logs short.
  */
 
 export interface ProgressOutput {
@@ -37,7 +37,7 @@ export class ProgressLine {
     this.#isDrawn = isTerminal;
   }
 
-  /** Takes the line away from a terminal: other text comes, or all is done. */
+  /** Clears the line on a terminal. Call it before printing other text, and at the end. */
   end(): void {
     if (this.#isDrawn) this.#output.write('\r\x1b[K');
     this.#isDrawn = false;

@@ -34,7 +34,7 @@ With --seed:
 Exit code: 0 when every check held, 1 when one did not, 2 for wrong usage.
 `;
 
-/** Options of one kind of run, which the others do not take. */
+/** Options that apply only to a campaign, or only to a single seed. */
 const OF_A_CAMPAIGN = [
   'seeds',
   'minutes',
@@ -48,7 +48,7 @@ const OF_A_CAMPAIGN = [
   'json',
 ] as const;
 const OF_A_RECORD = ['trace', 'report', 'transcript', 'history'] as const;
-/** A seed whose trial failed would be taken to hold, and marks that trials reach to be dark. */
+/** Without trials, a seed that failed in a trial would seem fixed, and the trials' marks would seem unreachable. */
 const NEEDS_TRIALS = ['failures', 'require-marks'] as const;
 const DEFAULT_SEEDS = 200;
 const DEFAULT_STORM_MS = 20_000;
@@ -116,7 +116,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     failures: values.failures ?? null,
     requireMarks: values['require-marks'] === true,
   });
-  // The first Ctrl-C ends it with a summary, the second at once.
+  // The first Ctrl-C ends the campaign with a summary. The second exits at once.
   process.once('SIGINT', () => campaign.stop());
   const summary = await campaign.run();
   process.stdout.write(
@@ -164,7 +164,7 @@ function verdictOf({ failure, undecided }: RunResult): string {
   return undecided === 0 ? 'every check held' : 'no check failed';
 }
 
-/** @param replay Arguments that run it again. */
+/** @param replay The arguments that repeat the run. */
 export function describeRun(result: RunResult, seconds: number, replay: string): string {
   const lines = [
     `seed ${result.seed}: ${verdictOf(result)}`,

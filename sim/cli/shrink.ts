@@ -1,4 +1,4 @@
-/** `npm run sim -- shrink SEED`: makes a failing run small, and saves what is left. */
+/** `npm run sim -- shrink SEED`: minimises a failing run, and saves it as a scenario. */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { type Failure, isOfTrial } from '../world/result.ts';
@@ -100,7 +100,7 @@ function load(subject: string, stormMs: number): { scenario: Scenario; failure: 
   return { scenario, failure: runScenario(scenario).failure };
 }
 
-/** What nobody would read is in the file. */
+/** Prints only the start of a long schedule. The file has all of it. */
 function head(schedule: string): string {
   const lines = schedule.split('\n');
   if (lines.length <= LINES_SHOWN_MAX) return schedule;

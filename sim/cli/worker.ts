@@ -1,4 +1,6 @@
-/** A thread of a campaign or of a hunt for a planted bug: runs the seeds that it is handed, and makes one that has failed small. */
+/**
+ * The worker thread of a campaign or a bug hunt. It runs the seeds that it receives, and shrinks failing ones on request.
+ */
 import { parentPort } from 'node:worker_threads';
 import type { RunOptions, RunResult } from '../world/result.ts';
 import { eventCount } from '../world/scenario.ts';
@@ -12,13 +14,13 @@ export interface SeedOrder {
 
 export interface WorkerOrder extends SeedOrder {
   readonly trials: NonNullable<RunOptions['trials']>;
-  /** Null: it is run; else it has failed, and is made small within so many seconds. */
+  /** Null runs the seed. A number shrinks the failing seed for at most that many seconds. */
   readonly shrinkSeconds: number | null;
-  /** Of `mutants/switches.ts`; left out: none. */
+  /** The number of the planted bug to switch on, see `mutants/switches.ts`. */
   readonly bug?: number;
 }
 
-/** Strokes and requests, before and after. */
+/** The number of faults and requests before and after shrinking. */
 export interface Shrunk {
   readonly from: number;
   readonly to: number;
@@ -26,10 +28,10 @@ export interface Shrunk {
 
 export type WorkerAnswer =
   | { readonly type: 'run'; readonly result: RunResult }
-  /** Null: its schedule alone does not fail. */
+  /** `shrunk` is null if replaying the schedule does not fail. */
   | { readonly type: 'shrunk'; readonly shrunk: Shrunk | null };
 
-/** Latencies that a shorter schedule is tried with. */
+/** How many draws of latencies each shorter schedule is tried with. */
 const NOISES = 6;
 
 parentPort?.on('message', (order: WorkerOrder) => {

@@ -1,13 +1,13 @@
 /**
- * What a search may spend on a way through the model. Each bound counts steps of one kind; a state knows how many it
- * has spent, three bits each, so that a bounded model has finitely many states.
+ * Limits on the steps of each kind along one path. A state counts the steps that it has spent, in three bits per kind, so a
+ * bounded model has finitely many states.
  */
 export interface Bounds {
   /** Client proposals. */
   readonly entries: number;
   readonly reads: number;
   readonly crashes: number;
-  /** Messages lost. Adds nothing to what may never be delivered anyway; see docs/model_checking.md. */
+  /** Lost messages. Any message may also stay undelivered; see docs/model_checking.md. */
   readonly drops: number;
   /** Messages delivered twice. */
   readonly duplicates: number;
@@ -15,9 +15,9 @@ export interface Bounds {
   readonly timeouts: number;
   /** Times that a leader's clock reaches its next heartbeat and quorum check. */
   readonly beats: number;
-  /** Times that a follower stops holding to a leader without campaigning itself. */
+  /** Times that a follower's stickiness to its leader expires without a campaign. */
   readonly lapses: number;
-  /** Connections that a leader finds made anew. */
+  /** Reconnections that a leader observes. */
   readonly resets: number;
 }
 
@@ -39,7 +39,7 @@ export const DEFAULT_BOUNDS: Bounds = {
 export type Kind = keyof Bounds;
 export const KINDS = Object.keys(DEFAULT_BOUNDS) as readonly Kind[];
 
-/** What has been spent, packed. */
+/** The packed counts of spent steps. */
 export type Spent = number;
 
 const SHIFTS = Object.fromEntries(KINDS.map((kind, at) => [kind, at * BITS])) as Readonly<

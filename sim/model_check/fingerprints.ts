@@ -1,28 +1,27 @@
 /**
- * The global states that were seen, as fingerprints of 64 bits: an open-addressing table of pairs of 32-bit words that
- * doubles as it fills. Two different states have the same fingerprint with probability 2^-64: among ten million states
- * the chance that any one was taken for another is about 3 in a million.
+ * The set of visited global states, as 64-bit fingerprints in an open-addressing table that doubles as it fills. Among ten
+ * million states, the chance of any collision is about 3 in a million.
  *
- * A fingerprint does not depend on how the nodes are numbered: of all numberings the least counts.
+ * A fingerprint does not depend on how the nodes are numbered: it is the minimum over all numberings.
  */
 import type { Letter } from './local_states.ts';
 import type { GlobalState, Model } from './model.ts';
 
 export class Fingerprints {
-  /** Pairs; 0, 0 is free. */
+  /** Pairs of 32-bit words. The pair 0, 0 is a free slot. */
   #table = new Uint32Array(2 << 16);
-  /** What was noted with each. */
+  /** The value stored with each fingerprint. */
   #values = new Int32Array(1 << 16);
   #mask = (1 << 16) - 1;
   size = 0;
 
-  /** What was noted for the fingerprint, or -1. */
+  /** The value stored for the fingerprint, or -1. */
   get(high: number, low: number): number {
     const slot = this.#find(high, low);
     return this.#isFree(slot) ? -1 : this.#values[slot];
   }
 
-  /** Returns whether it is new; notes `value`, 0 or more, in either case. */
+  /** Stores a non-negative value, and returns whether the fingerprint is new. */
   put(high: number, low: number, value: number): boolean {
     const slot = this.#find(high, low);
     const isNew = this.#isFree(slot);
@@ -42,7 +41,7 @@ export class Fingerprints {
   #find(high: number, low: number): number {
     const table = this.#table;
     let slot = low & this.#mask;
-    // Ends: two slots of five are free.
+    // The loop ends because at least two fifths of the slots are free.
     while (table[2 * slot] !== high || table[2 * slot + 1] !== low) {
       if (table[2 * slot] === 0 && table[2 * slot + 1] === 0) return slot;
       slot = (slot + 1) & this.#mask;
@@ -66,7 +65,7 @@ export class Fingerprints {
   }
 }
 
-/** Computes fingerprints; the last one stands in `high` and `low`. */
+/** Computes fingerprints. The latest one is in `high` and `low`. */
 export class Fingerprinter {
   readonly #model: Model;
   high = 0;
@@ -100,7 +99,7 @@ export class Fingerprinter {
     const memory = which === 0 ? state.memory : properties.permute(state.memory, which);
     high = mix(high, memory.id);
     low = mix(low, memory.id ^ 0x5bd1e995);
-    // A sum of mixed words: nodes and letters count in any order. A node's state knows its number.
+    // A sum of hashes is independent of the order of nodes and messages. A node's state includes its id.
     for (const node of state.nodes) {
       const local = which === 0 ? node : locals.permute(node, which);
       high = (high + mix(0x27d4eb2f, local.id)) | 0;

@@ -1,13 +1,12 @@
 /**
- * The states that single nodes can be in, each kept once, and what an input does to them.
+ * Interns the states of single nodes, and caches the effect of each input on them.
  *
- * A global state is then a few small numbers, and most of its successors are found by looking up what an input did to
- * the one node that takes it: the production code runs only for a pair of state and input that is new. It runs
- * unchanged and is never copied: a node in a given state is made by playing the inputs that first led there.
+ * A global state is then a few small numbers, and most successors are table lookups. The production code runs only for a new
+ * pair of state and input. Its objects are never copied: a node is rebuilt by replaying the inputs that first led to its
+ * state.
  *
- * **Symmetry.** The nodes differ in nothing but their numbers. What a state looks like when the numbers are exchanged
- * is found in the same way, by playing its inputs with their senders exchanged, to the node with the exchanged number.
- * So no part of this file knows which fields of the core hold numbers of nodes.
+ * **Symmetry.** Nodes differ only in their ids. A permuted state is computed by replaying its inputs with permuted senders
+ * on the permuted node. This file therefore need not know which fields of the core hold node ids.
  */
 import { AssertionError } from '../../src/base/errors.ts';
 import type { Entry, Index, Term } from '../../src/log/entry.ts';
@@ -15,14 +14,14 @@ import type { Message, NodeId } from '../../src/raft/message.ts';
 import type { Envelope, ReadState } from '../../src/raft/output.ts';
 import { type Input, ModelNode, type NodeSetup } from './model_node.ts';
 
-/** A message on its way; two that are equal are one object. */
+/** A message in flight. Equal messages share one object. */
 export interface Letter {
   readonly id: number;
   readonly from: NodeId;
   readonly to: NodeId;
   readonly message: Message;
   readonly input: KnownInput;
-  /** By number of the permutation. */
+  /** Indexed by permutation number. */
   readonly permuted: Letter[];
 }
 
@@ -31,7 +30,7 @@ export interface KnownInput {
   readonly input: Input;
 }
 
-/** Who gave whom its vote, as a message tells. */
+/** A vote that a message reveals. */
 export interface ShownVote {
   readonly term: Term;
   readonly candidate: NodeId;
@@ -41,7 +40,7 @@ export interface LocalState {
   readonly id: number;
   readonly node: NodeId;
   readonly parent: LocalState | null;
-  /** What led here from `parent`. */
+  /** The input that led here from `parent`. */
   readonly cause: KnownInput | null;
   readonly role: 'follower' | 'candidate' | 'leader';
   readonly term: Term;
@@ -49,22 +48,22 @@ export interface LocalState {
   readonly canLapse: boolean;
   readonly savesInFlight: number;
   readonly pendingRecords: number;
-  /** Numbers of the entries by index, from 0 for index 1: equal entries have equal numbers. */
+  /** The id of each log entry, starting with index 1. Equal entries have equal ids. */
   readonly entries: readonly number[];
-  /** The entries that a crash leaves for certain. */
+  /** The entries that are certain to survive a crash. */
   readonly durableEntries: readonly number[];
   readonly after: Map<number, Transition>;
   readonly permuted: LocalState[];
 }
 
 export interface Transition {
-  /** Null: the core failed. */
+  /** Null if the core threw. */
   readonly next: LocalState | null;
   readonly failure: AssertionError | null;
   readonly letters: readonly Letter[];
   readonly reads: readonly ReadState[];
   readonly votes: readonly ShownVote[];
-  /** Something has changed or was sent. */
+  /** The state changed, or a message was sent. */
   readonly hasEffect: boolean;
 }
 
@@ -81,7 +80,7 @@ export class LocalStates {
   readonly #letterIds = new Map<string, number>();
   readonly #inputs = new Map<string, KnownInput>();
   readonly #entryIds = new Map<string, number>();
-  /** Runs of production code: transitions that were not known. */
+  /** Cache misses, each of which ran the production code. */
   executed = 0;
 
   constructor(setup: NodeSetup, permutations: readonly Permutation[]) {
@@ -261,7 +260,7 @@ function keyOfEntry({ index, term, kind, payload }: Entry): string {
   return `${index} ${term} ${kind} ${payload.join(' ')}`;
 }
 
-/** The core that is checked has classes of its own: it is told by its code. */
+/** The loaded core has its own copy of the error classes, so this checks the error's code. */
 function isAssertion(error: unknown): error is AssertionError {
   return (
     error instanceof AssertionError ||

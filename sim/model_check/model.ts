@@ -1,9 +1,9 @@
 /**
- * The transition system that is searched: all that a few nodes and the network between them can do next.
+ * The transition system: every step that a few nodes and their network can take.
  *
- * A global state is the state of each node, the letters on their way (a multiset: any may arrive next, or never), what
- * has been spent of the bounds, and the memory of the properties. `successors` enumerates the steps in a fixed order, so
- * that a step is named by itself and a path by its steps.
+ * A global state consists of each node's state, the messages in flight ("letters", a multiset of which any may arrive next,
+ * or never), the spent bounds, and the history that the properties need. Steps are enumerated in a fixed order, so a path is
+ * reproducible.
  */
 import { unreachable } from '../../src/base/assert.ts';
 import type { NodeId } from '../../src/raft/message.ts';
@@ -27,27 +27,27 @@ export interface ModelOptions {
   readonly bounds: Bounds;
   /** Nobody campaigns for a later term. */
   readonly maxTerm: number;
-  /** Letters on their way, at most; a state with more is not searched on. */
+  /** States with more messages in flight are not expanded. */
   readonly maxLetters: number;
-  /** Equal letters on their way, at most: more are not queued. */
+  /** The most copies of one message in flight. Further copies are dropped. */
   readonly copies: number;
 }
 
 export interface GlobalState {
-  /** From position 0 for node 1. */
+  /** Node 1 is at position 0. */
   readonly nodes: readonly LocalState[];
-  /** Rising by id. */
+  /** Sorted by id. */
   readonly letters: readonly Letter[];
   readonly spent: Spent;
   readonly memory: Memory;
 }
 
-/** One step, as data: what a path consists of. Letters are told by their number, which only this model knows. */
+/** One step of a path. It refers to messages by ids that are valid only in this model. */
 export type Step =
   | { readonly type: 'deliver' | 'duplicate' | 'drop'; readonly letter: Letter }
   | { readonly type: 'local'; readonly node: NodeId; readonly cause: KnownInput };
 
-/** Takes a successor. */
+/** Receives a successor state. */
 export type Visit = (step: Step, next: GlobalState) => void;
 
 /** Symmetry among more nodes costs more than it saves. */
@@ -61,7 +61,7 @@ export class Model {
   readonly #timer: KnownInput;
   readonly #lapse: KnownInput;
   readonly #save: KnownInput;
-  /** States that were left alone because too many letters were on their way. */
+  /** States that were not expanded because too many messages were in flight. */
   crowded = 0;
 
   constructor(options: ModelOptions) {
@@ -104,7 +104,7 @@ export class Model {
   }
 
   /**
-   * @returns null when the step changes nothing that matters: what can follow it can follow without it.
+   * @returns null for a step without effect, which the search can skip.
    * @throws PropertyViolation
    */
   take(state: GlobalState, step: Step): GlobalState | null {
@@ -184,11 +184,11 @@ export class Model {
     letters: readonly Letter[],
   ): GlobalState | null {
     const transition = this.locals.transition(before, cause);
-    // To deliver what has no effect is to lose it, and what is lost could as well have stayed on its way.
+    // Delivering a message without effect equals losing it, which equals leaving it in flight.
     if (!transition.hasEffect) return null;
     const nodes = withNode(state.nodes, transition);
     const memory = this.properties.observe(state.memory, before, cause, transition, nodes);
-    // What was on its way to a node is lost with its connections.
+    // A crash loses the messages in flight to the node.
     const arriving = cause.input.type === 'crash' ? letters.filter(({ to }) => to !== before.node) : letters;
     const next = this.#withLetters(arriving, transition.letters);
     return { nodes, letters: next, spent: state.spent, memory };

@@ -1,7 +1,6 @@
 /**
- * A log in memory that crashes as the real one does. It is a sequence of records, of which a first part is durable. A
- * record at or below the last index supersedes the suffix from there on; so a crash that loses such a record brings
- * back what it had superseded.
+ * An in-memory log that crashes like the real one. It is a sequence of records with a durable prefix. A record at or below
+ * the last index supersedes the suffix from that index, so a crash that loses the record restores the old suffix.
  */
 import { assert } from '../../src/base/assert.ts';
 import { type LogDamage, NO_DAMAGE } from '../../src/log/damage.ts';
@@ -10,11 +9,11 @@ import type { RaftLog } from '../../src/raft/raft_log.ts';
 
 export class ModelLog implements RaftLog {
   durableIndex: Index;
-  /** What the durable records say. */
+  /** The entries according to the durable records. */
   #durable: readonly Entry[];
-  /** Records behind them, oldest first. */
+  /** Unsynced records, oldest first. */
   #pending: Entry[] = [];
-  /** What all records say. */
+  /** The entries according to all records. */
   #entries: Entry[];
 
   constructor(durable: readonly Entry[] = []) {
@@ -23,10 +22,10 @@ export class ModelLog implements RaftLog {
     this.durableIndex = durable.length;
   }
 
-  /** The model knows no snapshots. */
+  /** The model has no snapshots. */
   readonly firstIndex: Index = 1;
 
-  /** Nor damage. */
+  /** The model has no disk corruption. */
   readonly damage: LogDamage = NO_DAMAGE;
 
   reset(): never {

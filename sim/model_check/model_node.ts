@@ -1,10 +1,9 @@
 /**
- * One node as the model drives it: the production `Raft` over a log in memory, with the order of persisting and sending
- * that `src/replica/replica.ts` keeps. A hard state is durable before a message of its turn, or of a later one, leaves;
- * entries become durable when `sync` says so; a crash loses what was not.
+ * One node of the model: the production `Raft` over an in-memory log. It persists and sends in the same order as
+ * `src/replica/replica.ts`. A hard state is durable before any later message is sent. Entries become durable at a `sync`
+ * input, and a crash loses the rest.
  *
- * Time stands still while a node works and moves only by `timer` and `lapse`, to the moments at which the core would do
- * something else than before.
+ * Time advances only through the `timer` and `lapse` inputs, to the next moment at which the core's behaviour changes.
  */
 
 import { unreachable } from '../../src/base/assert.ts';
@@ -18,13 +17,13 @@ import type { RaftClass } from './opened_raft.ts';
 import { pictureOf } from './picture.ts';
 
 /**
- * The smallest times that keep all differences: a follower is sticky for 2 after it heard its leader and campaigns
- * after 3; a leader's heartbeat and quorum check fall together.
+ * The smallest times that keep all cases apart. A follower is sticky for 2 after hearing its leader, and campaigns after 3.
+ * A leader's heartbeat and quorum check coincide.
  */
 export const MODEL_TIMING = { heartbeatMs: 2, electionTimeoutMs: 2 };
 const JITTER_MS = 1;
 const random: Random = { below: (bound) => Math.min(JITTER_MS, bound - 1) };
-/** The core asks whether a silence is as long as, or longer than, an election timeout: beyond that all is the same. */
+/** The core compares silences only with the election timeout, so all longer ones are equivalent. */
 const TIME_MEMORY_MS = MODEL_TIMING.electionTimeoutMs + 1;
 
 /** `at-once`: whatever a turn writes is durable when it ends. `steps`: saves and syncs are steps of their own. */
@@ -33,18 +32,18 @@ export type Persistence = 'at-once' | 'steps';
 export type Input =
   /** The node's clock reaches its deadline: an election timeout, or a leader's heartbeat and quorum check. */
   | { readonly type: 'timer' }
-  /** The node's clock passes the time in which it holds to the leader that it last heard. */
+  /** The node's stickiness to its last leader expires. */
   | { readonly type: 'lapse' }
   | { readonly type: 'propose'; readonly ordinal: number }
   | { readonly type: 'read'; readonly id: number }
   | { readonly type: 'deliver'; readonly from: NodeId; readonly message: Message }
   /** The oldest hard state that is being written is durable. */
   | { readonly type: 'save' }
-  /** The first of the records that are being written are durable. */
+  /** The first `records` pending records become durable. */
   | { readonly type: 'sync'; readonly records: number }
-  /** The connection to a peer is made anew. */
+  /** The connection to a peer is re-established. */
   | { readonly type: 'reset'; readonly peer: NodeId }
-  /** Power fails, and comes back: of what was being written the first parts are kept. */
+  /** The node loses power and restarts. A prefix of its pending writes survives. */
   | { readonly type: 'crash'; readonly keptSaves: number; readonly keptRecords: number };
 
 export interface NodeSetup {
@@ -62,9 +61,9 @@ export class ModelNode {
   #durable: HardState = { term: 0, vote: null };
   /** Hard states that are being written, oldest first. */
   #saves: HardState[] = [];
-  /** Messages that wait for them. */
+  /** Messages that wait for those hard states. */
   #heldBack: Envelope[] = [];
-  /** What has left, and which reads were answered, since `takeEffects`. */
+  /** Messages sent and reads answered since the last `takeEffects`. */
   #sent: Envelope[] = [];
   #reads: ReadState[] = [];
 
@@ -142,7 +141,7 @@ export class ModelNode {
     return effects;
   }
 
-  /** Equal for nodes that behave the same from here on. */
+  /** A canonical text that is equal for nodes with the same future behaviour. */
   picture(): string {
     const rest = {
       id: this.id,

@@ -1,10 +1,9 @@
 /**
- * Loads the consensus core as it stands in `src/raft`, with its private fields made readable.
+ * Loads the consensus core from `src/raft`, with its private fields made readable.
  *
- * A model checker must see the whole state of a node to tell whether two nodes are in the same state. The core hides
- * its state in private fields, and that is right; so the sources are read, `#name` becomes a plain name there, and the
- * result is bundled in memory. Nothing else changes, unless a mutant is planted. A field that is added to the core
- * later is seen without a change here.
+ * The model checker must see a node's whole state to compare states. This file therefore renames each `#name` in the sources
+ * and bundles them in memory. Nothing else changes, unless a mutant is planted. Fields added to the core later are seen
+ * automatically.
  */
 import { readFileSync } from 'node:fs';
 import { relative, sep } from 'node:path';
@@ -17,21 +16,21 @@ import { plantIn } from './planting.ts';
 
 export type RaftClass = typeof Raft;
 
-/** What a private field `#x` is called in the loaded core: `$x`. */
+/** The private field `#x` is called `$x` in the loaded core. */
 const PRIVATE_PREFIX = '$';
 const MAYBE = /\bmaybe\('([^']+)'\)/g;
 
 /**
- * @param options.mutants Planted in the sources, in this order; each must be in a file that the core consists of.
- * @param options.rarePaths Where the core has two ways, `maybe(name)`, and may take the rarer one: there it always does.
- * @throws Error when a mutant does not fit the sources, EnvelopeError `USAGE` when the core has no such rarer way.
+ * @param options.mutants Planted in this order. Each must be in a file of the core.
+ * @param options.rarePaths Names for which `maybe(name)` is always true.
+ * @throws Error if a mutant does not fit the sources, EnvelopeError `USAGE` for an unknown rare path.
  */
 export async function loadOpenedRaft(options: {
   readonly mutants?: readonly Mutant[];
   readonly rarePaths?: readonly string[];
 }): Promise<RaftClass> {
   const { mutants = [], rarePaths = [] } = options;
-  // Here, as the rest of the simulator runs without it.
+  // Imported late, since the rest of the simulator does not need it.
   const { build } = await import('esbuild');
   const planted = new Set<Mutant>();
   const declared = new Set<string>();

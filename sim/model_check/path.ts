@@ -1,4 +1,4 @@
-/** Paths through the model: as text to read, as data to keep, and shortened. */
+/** Replays, shortens, saves and describes paths through the model. */
 import { unreachable } from '../../src/base/assert.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import type { Message, NodeId } from '../../src/raft/message.ts';
@@ -8,7 +8,7 @@ import type { Input } from './model_node.ts';
 import { PropertyViolation } from './properties.ts';
 import { takeStep } from './search.ts';
 
-/** A step as it is kept in a file. Messages are told by what they say. */
+/** A step in a saved path. It identifies a message by its content. */
 export type SavedStep =
   | {
       readonly step: 'deliver' | 'duplicate' | 'drop';
@@ -40,7 +40,7 @@ export interface Played {
   readonly state: GlobalState;
   readonly steps: readonly Step[];
   readonly violation: PropertyViolation | null;
-  /** Position in what was to be played of the first step that was not possible, if any; it was left out. */
+  /** The position of the first step that was impossible and therefore skipped, if any. */
   readonly impossible: number | null;
 }
 
@@ -63,7 +63,7 @@ export function play(model: Model, from: GlobalState, saved: readonly SavedStep[
   return { state, steps, violation: null, impossible };
 }
 
-/** Leaves out, one after the other, all steps without which the same property is violated still. */
+/** Removes, one at a time, each step that the violation does not need. */
 export function shorten(model: Model, from: GlobalState, steps: readonly Step[], property: string): Step[] {
   let best = [...steps];
   for (let isShorter = true; isShorter; ) {

@@ -1,17 +1,14 @@
 /**
- * The canonical text of an object graph: two nodes with the same text behave the same from here on.
+ * The canonical text of an object graph. Two nodes with the same text have the same future behaviour.
  *
- * It is taken from the objects as they are, field by field, with three abstractions.
- *
- * - **Time.** A field whose name ends in `Ms` is a moment of the node's own clock. Only differences from now decide
- *   anything, so the difference is written; and as the core compares silences with the election timeout and nothing
- *   longer, a moment further back than `timeMemoryMs` is written as that.
- * - **Order of maps.** Maps are written in the order of their keys. They are keyed by node, and the core visits them
- *   by its list of peers or does not care.
- * - **What is constant or scratch.** The fields in `LEFT_OUT`, and any whose name ends in `Scratch`.
+ * The text lists the objects field by field, with three abstractions:
+ * - **Time.** A field whose name ends in `Ms` is a time on the node's clock, and is written relative to now. Times further
+ *   back than `timeMemoryMs` are clamped, since the core treats them alike.
+ * - **Order of maps.** Maps are sorted by key. The core never depends on their insertion order.
+ * - **Constants and scratch space.** The fields in `LEFT_OUT` are omitted, as are those whose name ends in `Scratch`.
  */
 
-/** Constants of a node, and the seams that the model brings itself. */
+/** A node's constants, and the seams that the model provides. */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   'log',
   'timing',
@@ -24,7 +21,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
 
 export interface Moment {
   readonly nowMs: number;
-  /** Differences from `nowMs` into the past are cut off here. */
+  /** Times further in the past than this are clamped. */
   readonly timeMemoryMs: number;
 }
 
@@ -58,7 +55,7 @@ function drawObject(value: object, moment: Moment, seen: Map<object, number>): s
     for (const item of value) text += `${draw(item, moment, seen)},`;
     return `${text}]`;
   }
-  // Plain data is often shared, such as the entries of two messages: whether it is must not tell states apart.
+  // Plain data is often shared, like the entries of two messages. Sharing must not distinguish states.
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype) seen.set(value, seen.size);
   if (value instanceof Map) {
@@ -86,7 +83,7 @@ function ascending(a: unknown, b: unknown): number {
   return Number(a) - Number(b);
 }
 
-/** Told from a length of time by its name. */
+/** A field's name says whether it is a point in time or a duration. */
 function isMoment(name: string): boolean {
   return name.endsWith('Ms') && !name.endsWith('WaitMs');
 }

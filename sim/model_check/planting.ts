@@ -1,7 +1,7 @@
 /** Puts a planted bug into a source text. */
 import type { Mutant } from '../mutants/mutant.ts';
 
-/** @throws Error when the text that the mutant replaces does not stand in `source` exactly once. */
+/** @throws Error unless the mutant's text occurs exactly once in `source`. */
 export function plantIn(source: string, mutant: Mutant): string {
   if (source.split(mutant.find).length !== 2) {
     throw new Error(

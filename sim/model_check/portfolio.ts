@@ -1,13 +1,13 @@
 /**
- * Searches that together look where the bugs of a consensus core are. No machine searches all of the model at once; each
- * of these is small enough to be searched whole or to a good depth, and leaves out what the others look at.
+ * A set of searches that together cover the places where consensus bugs occur. The whole model is too large, so each search
+ * covers one aspect, exhaustively or to a good depth.
  */
 import type { Bounds } from './bounds.ts';
 import type { Persistence } from './model_node.ts';
 import type { Strategy } from './search.ts';
 import type { Start } from './start.ts';
 
-/** What a search is in: with the code and the mutant, all that decides what it finds. */
+/** The parameters of the model. With the code and the mutant, they determine a search's result. */
 export interface Setup {
   readonly nodes: number;
   readonly start: Start;
@@ -15,7 +15,7 @@ export interface Setup {
   readonly maxTerm: number;
   readonly letters: number;
   readonly copies: number;
-  /** Where the core has two ways, `maybe(name)`, the rarer one is taken. */
+  /** Names for which `maybe(name)` is always true. */
   readonly rarePaths: readonly string[];
   readonly bounds: Bounds;
 }

@@ -1,15 +1,14 @@
 /**
- * What must hold in every state, and the little that has to be remembered of the past to say so. The memory is part of
- * the global state: two ways to a state are the same only when they remember the same.
+ * The safety properties, and the history needed to check them. That history is part of the global state.
  *
- * - election safety: an election is won at most once a term;
- * - log matching: two logs that hold an entry of the same term at an index are equal up to there;
- * - leader completeness: the log of a leader holds every entry that was committed in an earlier term;
- * - state machine safety: what one node commits at an index, no node commits another entry at;
- * - durability: what is committed would be left on a majority if all nodes crashed now;
- * - one vote a term, across crashes, as told by the messages that left; votes are given in rising terms;
- * - monotony: the term and the commit index of a node do not fall while it lives;
- * - reads: a read is confirmed at an index no lower than any commit index known anywhere when it was asked for.
+ * - election safety: each term has at most one leader;
+ * - log matching: two logs with the same term at an index are equal up to that index;
+ * - leader completeness: a leader's log holds every entry committed in an earlier term;
+ * - state machine safety: no two nodes commit different entries at one index;
+ * - durability: committed entries would survive on a majority if all nodes crashed now;
+ * - voting: the messages sent show at most one vote per node and term, in rising terms, across crashes;
+ * - monotonicity: a running node's term and commit index never fall;
+ * - reads: a read index is at least every commit index that existed when the read was requested.
  */
 import type { Index } from '../../src/log/entry.ts';
 import { majorityOf } from '../../src/raft/quorum.ts';
@@ -27,15 +26,15 @@ export class PropertyViolation extends Error {
 
 export interface Memory {
   readonly id: number;
-  /** The leader of each term, from term 1 at position 1; 0 when there was none. */
+  /** The leader of each term, indexed by term, or 0 for none. */
   readonly leaders: readonly number[];
-  /** The last vote that each node has shown: its term at 2 (id - 1), the candidate behind it. */
+  /** Each node's last visible vote: the term at position 2 (id - 1), then the candidate. */
   readonly votes: readonly number[];
-  /** Entry numbers by index, from 0 for index 1. */
+  /** The id of each committed entry, starting with index 1. */
   readonly committed: readonly number[];
-  /** The term of the leader that committed it. */
+  /** The term in which each entry was committed. */
   readonly commitTerms: readonly number[];
-  /** By read id, from 0 for id 1: what it must see; -1 when it has been answered. */
+  /** The index that each read must see, starting with read 1, or -1 once it is answered. */
   readonly reads: readonly Index[];
   readonly permuted: Memory[];
 }
@@ -62,8 +61,8 @@ export class Properties {
   }
 
   /**
-   * Looks at what one node did.
-   * @param states Of all nodes, from position 0 for node 1; that of the node which acted is the one after.
+   * Checks one node's step.
+   * @param states All nodes' states after the step, starting with node 1.
    * @throws PropertyViolation
    */
   observe(
@@ -210,7 +209,7 @@ function checkComplete(
   commitTerms: readonly number[],
 ): void {
   for (let at = 0; at < committed.length; at++) {
-    // A leader that is behind may not know yet what a later one has committed.
+    // A deposed leader need not know what a later leader has committed.
     if (commitTerms[at] >= leader.term || leader.entries[at] === committed[at]) continue;
     throw new PropertyViolation(
       'leader completeness',

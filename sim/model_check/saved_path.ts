@@ -1,4 +1,4 @@
-/** A way through the model as a file: what it is in, and its steps, one a line. */
+/** The file format of a path: the model's parameters, then one step per line. */
 import { BOUND_MAX, KINDS } from './bounds.ts';
 import type { Persistence } from './model_node.ts';
 import { PathError, type SavedStep } from './path.ts';
@@ -9,7 +9,7 @@ const FORMAT = 'envelopedb-model-path-1';
 
 export interface SavedPath {
   readonly mutant: string | null;
-  /** What is violated at its end. */
+  /** The property that the last step violates. */
   readonly property: string;
   readonly setup: Setup;
   readonly steps: readonly SavedStep[];
@@ -17,7 +17,7 @@ export interface SavedPath {
 
 export const PERSISTENCES: readonly Persistence[] = ['steps', 'at-once'];
 
-/** Lowest and highest value of what of a `Setup` is a number. */
+/** The valid range of each numeric field of a `Setup`. */
 export const SETUP_RANGES = {
   nodes: [1, 7],
   maxTerm: [1, 100],
@@ -32,7 +32,7 @@ export function formatPath({ steps, ...head }: SavedPath): string {
   return `${JSON.stringify({ format: FORMAT, ...head }, null, 2).slice(0, -2)},\n  "steps": [\n${lines}\n  ]\n}\n`;
 }
 
-/** @throws PathError that names the field. What a step says of its message is compared when it is played, not here. */
+/** @throws PathError naming the invalid field. Messages in steps are validated only on replay. */
 export function parsePath(text: string): SavedPath {
   let value: unknown;
   try {

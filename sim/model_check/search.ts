@@ -1,10 +1,10 @@
 /**
- * Three ways through the transition system.
+ * Three search strategies.
  *
- * - `breadth`: by levels, so the first violation has a path of the fewest steps. Keeps the states of a level.
- * - `depth`: depth first, with a limit that rises (iterative deepening): the same states, in less memory and more time.
- *   A state is entered again when more steps are left below it than before.
- * - `walk`: random ways to the bounds and over again, for what is too deep for the others. It proves nothing.
+ * - `breadth`: level by level, so the first violation has a shortest path. It stores one level's states.
+ * - `depth`: iterative deepening, which visits the same states in less memory and more time. A state is revisited when more
+ *   depth remains than before.
+ * - `walk`: repeated random walks, for bugs too deep for the others. It proves nothing.
  */
 import { SimRandom } from '../env/random.ts';
 import { Fingerprinter, Fingerprints } from './fingerprints.ts';
@@ -16,23 +16,23 @@ export type Strategy = 'breadth' | 'depth' | 'walk';
 export interface SearchLimits {
   /** Steps from the start. */
   readonly depth: number;
-  /** Distinct states (of a walk: states). */
+  /** Distinct states. A random walk counts repeated states too. */
   readonly states: number;
   readonly seconds: number;
 }
 
 export interface Progress {
-  /** States reached, each time that they were. */
+  /** States reached, counting repeats. */
   reached: number;
   distinct: number;
   /** Steps from the start to the deepest state. */
   depth: number;
-  /** States that were reached and not looked at yet. */
+  /** States that are not expanded yet. */
   queue: number;
 }
 
 export type Outcome =
-  /** Every state within the bounds was looked at. */
+  /** Every state within the bounds was visited. */
   | { readonly type: 'exhausted' }
   /** A limit was met first. */
   | { readonly type: 'limited'; readonly limit: keyof SearchLimits }
@@ -43,7 +43,7 @@ export interface SearchOptions {
   readonly from: GlobalState;
   readonly strategy: Strategy;
   readonly limits: SearchLimits;
-  /** Of a walk. */
+  /** The seed of a random walk. */
   readonly seed: string;
   /** A clock in milliseconds. */
   readonly nowMs: () => number;
@@ -55,9 +55,9 @@ export interface SearchResult {
   readonly progress: Readonly<Progress>;
 }
 
-/** How many states are looked at between two looks at the clock. */
+/** The clock is read once per this many states. */
 const STATES_PER_LOOK = 1024;
-/** By how much iterative deepening goes deeper each time. */
+/** The depth that each round of iterative deepening adds. */
 const DEEPENING = 4;
 
 export function search(options: SearchOptions): SearchResult {
@@ -71,7 +71,7 @@ export function search(options: SearchOptions): SearchResult {
   return { outcome, progress };
 }
 
-/** What the three ways share: limits and progress. */
+/** Limits and progress, shared by the three strategies. */
 class Run {
   readonly options: SearchOptions;
   readonly progress: Progress;
@@ -86,7 +86,7 @@ class Run {
     this.#startedAtMs = options.nowMs();
   }
 
-  /** To be called for every state that is looked at. */
+  /** Call it for every expanded state. */
   spentLimit(): keyof SearchLimits | null {
     const { limits, onProgress, nowMs } = this.options;
     if (this.progress.distinct >= limits.states) return 'states';
@@ -102,7 +102,7 @@ function searchBreadthFirst(run: Run): Outcome {
   const { model, from, limits } = run.options;
   const { progress, fingerprinter } = run;
   const seen = new Fingerprints();
-  // By number of the state, in the order in which they were reached.
+  // Indexed by state number, in the order of discovery.
   const parents = new IntList();
   const causes: Step[] = [];
   fingerprinter.take(from);
@@ -163,7 +163,7 @@ function searchDepthFirst(run: Run): Outcome {
 function searchToDepth(run: Run, limit: number): Outcome {
   const { model, from } = run.options;
   const { progress, fingerprinter } = run;
-  // With each state, how many steps were left below it.
+  // Stores the remaining depth with each state.
   const seen = new Fingerprints();
   const stack: Frame[] = [{ state: from, steps: model.steps(from), at: 0 }];
   let isCut = false;
@@ -213,7 +213,7 @@ function walk(run: Run): Outcome {
     while (path.length < limits.depth) {
       const steps = model.steps(state);
       let reached: GlobalState | PropertyViolation | null = null;
-      // A step that changes nothing is as good as none: another is drawn.
+      // A step without effect is drawn again.
       while (reached === null && steps.length > 0) {
         const at = random.below(steps.length);
         const [step] = steps.splice(at, 1);

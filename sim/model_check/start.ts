@@ -1,4 +1,4 @@
-/** Where a search begins: in the beginning, or where a cluster has done its first steps without a fault. */
+/** The start states of a search: a new cluster, or one that has taken some scripted steps. */
 import type { NodeId } from '../../src/raft/message.ts';
 import { BOUND_MAX } from './bounds.ts';
 import type { Letter } from './local_states.ts';
@@ -15,15 +15,15 @@ export interface Begun {
   readonly steps: readonly Step[];
 }
 
-/** Rest is reached long before. */
+/** A cluster becomes idle in far fewer steps. */
 const STEPS_MAX = 1000;
 
 /**
- * - `elected`: node 1 leads in term 1, and all nodes hold and have committed what it wrote first.
- * - `diverged`, of three nodes or more: then node 1 wrote an entry that it alone holds, node 3 was elected in term 2 and
- *   wrote one that it alone holds; node 1 restarted and follows in term 2: where figure 8 of the Raft paper begins.
+ * - `elected`: node 1 leads in term 1, and all nodes have committed its first entry.
+ * - `diverged` (three nodes or more): node 1 then wrote an entry that only it holds. Node 3 won term 2 and wrote one that
+ *   only it holds. Node 1 restarted and follows in term 2. Figure 8 of the Raft paper starts here.
  *
- * @throws PropertyViolation when a property fails on the way.
+ * @throws PropertyViolation if a property fails during these steps.
  */
 export function begin(model: Model, start: Start): Begun {
   const way = new Way(model);
@@ -45,7 +45,7 @@ export function begin(model: Model, start: Start): Begun {
     (letter) => letter.message.type !== 'append',
   );
   way.act(1, { type: 'crash', keptSaves: 0, keptRecords: 0 });
-  // It hears of term 2 as it asks for votes in it.
+  // Node 1 learns of term 2 by campaigning in it.
   way.act(1, { type: 'timer' });
   way.settle([1, 2]);
   return way.end();
@@ -65,7 +65,7 @@ class Way {
     this.#take({ type: 'local', node, cause: this.#model.locals.input(input) });
   }
 
-  /** Makes everything durable and delivers what is between the given nodes, until there is nothing more. */
+  /** Syncs everything and delivers the messages among these nodes, until they are idle. */
   settle(among: readonly NodeId[], delivers: (letter: Letter) => boolean = () => true): void {
     while (this.#steps.length < STEPS_MAX) {
       const local = this.#state.nodes.find((node) => node.savesInFlight > 0 || node.pendingRecords > 0);

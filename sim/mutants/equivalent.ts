@@ -1,14 +1,13 @@
 /**
- * Generated bugs that are none: somebody has looked at the survivor and found that nothing can tell it from the source.
- * They are not hunted and do not count. An entry whose line has changed must be judged anew: a test fails until it is
- * changed or taken out.
+ * Generated changes that cannot alter behaviour. They are not hunted and do not count. A test fails when an entry's source
+ * line changes, until the entry is judged again.
  */
 export interface Equivalent {
   readonly file: string;
-  /** The line, or lines, as they stand in the file and as the bug has them, without blanks around them. */
+  /** The trimmed source lines, before and after the change. */
   readonly before: string;
   readonly after: string;
-  /** Why nobody can tell. */
+  /** Why the behaviour is the same. */
   readonly why: string;
 }
 

@@ -3,7 +3,7 @@ export interface Mutant {
   readonly name: string;
   readonly what: string;
   readonly file: string;
-  /** Stands exactly once in the file. */
+  /** Must occur exactly once in the file. */
   readonly find: string;
   readonly replace: string;
 }

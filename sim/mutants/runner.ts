@@ -1,7 +1,6 @@
 /**
- * Hunts planted bugs: runs seeds until one fails. All bugs of a hunt are in one bundle of the sources (`switches.ts`), and
- * threads that have run it for a while are several times as fast as new ones, so they stay from bug to bug. Nothing on the
- * disk changes.
+ * Hunts planted bugs: runs seeds until one fails. All bugs of a hunt share one bundle (`switches.ts`) and its threads,
+ * because a warm thread is several times as fast as a new one. No source file is changed.
  */
 import { Worker } from 'node:worker_threads';
 import { bundle, planting, type SourceChange, THREAD_OPTIONS } from '../cli/compile.ts';
@@ -11,45 +10,45 @@ import type { Mutant } from './mutant.ts';
 import { switchIn } from './switches.ts';
 
 /**
- * A seed takes a second or two of processor time: one that has taken so much, in a storm of the usual length, never ends.
- * Hunts beside it count as well, so that it may have had but a part of that.
+ * A seed normally takes a second or two of processor time. After this much it counts as hung. The time of concurrent hunts
+ * is included, so the limit is generous.
  */
 const HANG_MS = 30_000;
 const USUAL_STORM_MS = 20_000;
-/** A bug may also eat up the memory. */
+/** A planted bug may also exhaust the memory. */
 export const MEMORY_BYTES_MAX = 4 * 2 ** 30;
-/** A seed that has run for less has not filled it. */
+/** A seed that ran for less than this is not blamed for full memory. */
 const LONG_MS = 5000;
 const LOOK_MS = 1000;
 const NO_BUG = 0;
 
 export interface HuntLimits {
   readonly seeds: number;
-  /** Wall time in seconds, after which no new seed is begun. */
+  /** No new seed starts after this wall time. */
   readonly seconds: number;
   readonly stormMs: number;
-  /** `none`: only whole clusters are to find it. */
+  /** `none` runs only whole clusters. */
   readonly trials: 'all' | 'none';
-  /** For how long a run that has failed is made small; null: it is not. */
+  /** Time for shrinking the failing run. Null skips shrinking. */
   readonly shrinkSeconds: number | null;
 }
 
 export interface Hunt {
   readonly mutant: string;
   readonly found: boolean;
-  /** Seeds run up to and with the one that failed. */
+  /** The number of seeds run, including the failing one. */
   readonly seeds: number;
   readonly seconds: number;
   /** The check that failed. */
   readonly check: string;
-  /** The schedule of the run that failed, made small; null: that was not asked for, or a trial failed, which has none. */
+  /** The shrunk schedule. Null if shrinking was off, or if a trial failed, since trials have no schedule. */
   readonly shrunk: Shrunk | null;
 }
 
-/** What the bug makes of the sources throws where no check watches. */
+/** The mutated sources throw outside of any check. */
 export class MutantDoesNotRun extends Error {}
 
-/** The thread is gone, by this. */
+/** The thread hung or died. */
 class Stuck extends Error {}
 
 type Outcome = Pick<Hunt, 'seeds' | 'check' | 'shrunk'>;
@@ -66,21 +65,21 @@ export async function huntMutant(mutant: Mutant, limits: HuntLimits): Promise<Hu
 
 export class Hunter {
   readonly #mutants: readonly Mutant[];
-  /** By the names of the mutants that can be switched on: the value of `$bug` that does it. */
+  /** The value of `$bug` for each mutant that can be switched on, by name. */
   readonly #numbers: Map<string, number>;
   #bundled: Promise<string> | null = null;
   readonly #idle: HuntThread[] = [];
 
-  /** @param mutants All that will be hunted. */
+  /** @param mutants All bugs that will be hunted. */
   constructor(mutants: readonly Mutant[]) {
     this.#mutants = mutants;
     this.#numbers = new Map(mutants.map(({ name }, at) => [name, at + 1]));
   }
 
   /**
-   * Several bugs may be hunted at a time.
+   * Hunts may run concurrently.
    * @throws MutantDoesNotRun
-   * @throws Error when a mutant's text does not stand in its file exactly once, or when what it makes of it does not compile
+   * @throws Error if the mutant's text does not occur exactly once in its file, or the result does not compile
    */
   async hunt(mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
     const startedAt = performance.now();
@@ -123,7 +122,7 @@ export class Hunter {
     }
   }
 
-  /** Null: the thread was spoilt by a bug of before. */
+  /** Returns null if an earlier bug has left the thread in a bad state. */
   async #huntIn(program: string, bug: number, limits: HuntLimits): Promise<Outcome | null> {
     const used = this.#idle.pop();
     const thread = used ?? new HuntThread(program);
@@ -147,7 +146,7 @@ export class Hunter {
   }
 }
 
-/** What no seed fails with has the check ''. */
+/** The check is '' if no seed fails. */
 async function runUntilFailure(thread: HuntThread, bug: number, limits: HuntLimits): Promise<Outcome> {
   const endMs = performance.now() + limits.seconds * 1000;
   for (let seed = 1; ; seed++) {
@@ -237,7 +236,7 @@ class HuntThread {
 
   end(): void {
     this.hasEnded = true;
-    // Errors of a thread that is ended say nothing any more.
+    // Errors from a terminated thread are irrelevant.
     this.#worker.on('error', () => {});
     this.#worker.terminate();
   }

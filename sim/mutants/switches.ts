@@ -1,6 +1,6 @@
 /**
- * Many bugs in one program, one of which is there at a time: where a function has bugs, its body stands there once for each,
- * and `$bug`, a global number, says which runs. So a thread that has grown fast with one bug is fast with the next.
+ * Compiles many bugs into one program, with one active at a time. A function with bugs gets a copy of its body for each, and
+ * the global `$bug` selects the copy. A thread thus keeps its optimised code from one bug to the next.
  */
 import type { AnyNode } from 'acorn';
 import { plantIn } from '../model_check/planting.ts';
@@ -14,7 +14,7 @@ interface Place {
 
 interface Alternative {
   readonly number: number;
-  /** As the bug has it, without its braces. */
+  /** The function's body with the bug, without braces. */
   readonly text: string;
 }
 
@@ -23,15 +23,15 @@ interface Body extends Place {
 }
 
 /**
- * @param numbers What `$bug` is when a mutant is to be there, from 1, by its name. Those that are not within a function can't be
- * switched on: they are taken out.
+ * @param numbers The value of `$bug` for each mutant, from 1, by name. Mutants outside any function cannot be switched, and
+ * are removed from this map.
  */
 export function switchIn(text: string, mutants: readonly Mutant[], numbers: Map<string, number>): string {
   const bodies = bodiesOf(text);
   const switched = new Set<Body>();
   for (const mutant of mutants) {
     const change = changeOf(text, mutant);
-    // The last one that holds it: they are in the order in which they begin.
+    // The innermost body around the change, since bodies are sorted by their start.
     const body = bodies.findLast(({ start, end }) => start < change.start && change.end < end);
     const number = numbers.get(mutant.name) ?? 0;
     if (body === undefined) {
@@ -50,7 +50,7 @@ export function switchIn(text: string, mutants: readonly Mutant[], numbers: Map<
   );
 }
 
-/** What stands at a place, with the switches of all bodies in it. */
+/** The text of a span, with a switch inserted in each function body that has bugs. */
 function write(text: string, { start, end }: Place, bodies: readonly Body[]): string {
   let written = '';
   let at = start;
@@ -64,7 +64,7 @@ function write(text: string, { start, end }: Place, bodies: readonly Body[]): st
   return written + text.slice(at, end);
 }
 
-/** Of functions, in the order in which they begin. */
+/** All function bodies, sorted by their start. */
 function bodiesOf(text: string): Body[] {
   const bodies: Body[] = [];
   walk(parseSource('', text).tree, (node) => {
@@ -86,7 +86,7 @@ function bodyOf(node: AnyNode): AnyNode | null {
   }
 }
 
-/** What differs, of the lines that a mutant replaces. */
+/** The span that a mutant really changes, without the common prefix and suffix. */
 function changeOf(text: string, { find, replace }: Mutant): Place {
   const shorter = Math.min(find.length, replace.length);
   let before = 0;

@@ -1,4 +1,4 @@
-/** `--report FILE`, `--transcript FILE` and `--history FILE`: a run with its record, written to files. */
+/** `--report FILE`, `--transcript FILE` and `--history FILE`: records a run and writes it to files. */
 import { writeFileSync } from 'node:fs';
 import { formatHistory } from '../check/history_file.ts';
 import { toCalls } from '../check/linearizability.ts';
@@ -12,11 +12,11 @@ import { renderReport } from './render.ts';
 import { formatTranscript } from './transcript.ts';
 
 export interface ReportOptions {
-  /** Of a run drawn from the seed; a scenario has its own. */
+  /** Applies to a seed. A scenario has its own storm length. */
   readonly stormMs: number;
-  /** What to write behind `npm run sim -- ` to have the run again. */
+  /** The arguments of `npm run sim` that repeat the run. */
   readonly replay: string;
-  /** Where to; undefined: not wanted. */
+  /** Output paths. An undefined one is not written. */
   readonly report: string | undefined;
   readonly transcript: string | undefined;
   readonly history: string | undefined;
@@ -31,8 +31,8 @@ export const REPORT_OPTIONS = {
 } as const;
 
 /**
- * Runs a seed or plays a scenario, and writes what is wanted. Without any of it it is a plain run.
- * @throws UsageError before the run when a file cannot be written
+ * Runs a seed or a scenario, and writes the requested files.
+ * @throws UsageError before the run if a file cannot be written
  */
 export function runWithReport(subject: string | Scenario, options: ReportOptions): RunResult {
   const { stormMs, replay, report, transcript, history, onLine } = options;

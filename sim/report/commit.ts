@@ -1,4 +1,4 @@
-/** Which sources a report is about. */
+/** Identifies the sources that a report was made from. */
 import { execFileSync } from 'node:child_process';
 import { ROOT } from '../root.ts';
 

@@ -1,4 +1,4 @@
-/** What nodes do to their disks, from the labels of the trace. Files have numbers there; here they get names again. */
+/** Records the nodes' disk operations from the trace, and maps its file numbers back to names. */
 import type { MarkKind } from './record.ts';
 import type { SpanLog } from './span_log.ts';
 
@@ -58,7 +58,7 @@ export class DiskLog {
   }
 }
 
-/** Without the directory that all files are in. */
+/** Strips the data directory from a path. */
 function short(path: string): string {
   return path.replace(/^\/data\//, '');
 }

@@ -1,4 +1,4 @@
-/** What a message is and says, in words short enough for a picture. */
+/** Describes messages briefly enough for a diagram. */
 import { unreachable } from '../../src/base/assert.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { Request } from '../../src/kv/request.ts';
@@ -17,7 +17,7 @@ import type { MessageKind } from './record.ts';
 export interface MessageLabel {
   readonly kind: MessageKind;
   readonly isReply: boolean;
-  /** Of a Raft message; 0 for others. */
+  /** The term of a Raft message, otherwise 0. */
   readonly term: number;
   readonly name: string;
   readonly text: string;
@@ -25,10 +25,10 @@ export interface MessageLabel {
 
 const TEXT_LENGTH_MAX = 240;
 const VALUE_LENGTH_MAX = 40;
-/** Entries of one append that are described each. */
+/** The most entries of one append that are described. */
 const ENTRIES_SHOWN_MAX = 4;
 
-/** @throws EnvelopeError when what the frame holds is malformed. */
+/** @throws EnvelopeError if the frame is malformed. */
 export function labelPeerFrame(frame: PeerFrame): MessageLabel {
   switch (frame.kind) {
     case 'hello':
@@ -182,7 +182,7 @@ export function labelRaftMessage(message: Message): MessageLabel {
   }
 }
 
-/** @param text In whatever dialect the client speaks. */
+/** @param text Bytes of either client protocol. */
 export function labelClientBytes(text: string, kind: 'request' | 'answer'): MessageLabel {
   const oneLine = printable(text.replaceAll('\r\n', ' ⏎ ').replace(/ ⏎ $/, ''));
   return { kind: 'client', isReply: kind === 'answer', term: 0, name: kind, text: shorten(oneLine) };
@@ -207,7 +207,7 @@ function describeEntry({ kind, payload }: Entry): string {
   try {
     return describeRequest(decodeWrite(payload).write);
   } catch {
-    // The report may know less than the store: commands of a later version are still entries.
+    // The report may not know a newer kind of entry.
     return `${payload.length} bytes`;
   }
 }

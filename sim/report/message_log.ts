@@ -1,24 +1,24 @@
 /**
- * What was said over every connection, and what became of it. A message is on its way from when its last byte was sent
- * until that byte has arrived, or can't any more.
+ * Records every message and its fate. A message is in flight from the sending of its last byte until that byte arrives or is
+ * lost.
  */
 import { assert } from '../../src/base/assert.ts';
 import { type LabelledMessage, PeerStream, type StreamKind } from './peer_stream.ts';
 import type { Fate, MessageRecord } from './record.ts';
 
-/** A message on its way. */
+/** A message in flight. */
 interface Flight {
   message: LabelledMessage;
   readonly sentUs: number;
 }
 
-/** One way of a connection. */
+/** One direction of a connection. */
 class Direction {
   readonly from: number;
   readonly to: number;
   readonly stream: PeerStream;
   readonly flights: Flight[] = [];
-  /** Position behind the last byte that has arrived. */
+  /** The number of bytes that have arrived. */
   arrived = 0;
 
   constructor(from: number, to: number, kind: StreamKind) {
@@ -31,7 +31,7 @@ class Direction {
 export class MessageLog {
   readonly #laneOf: (host: string) => number;
   readonly #directions = new Map<string, Direction>();
-  /** Connections on which somebody has spoken: the first to do so has dialled. */
+  /** Connections that have carried data. The first sender is the side that dialled. */
   readonly #spoken = new Set<number>();
   readonly #messages: MessageRecord[] = [];
 
@@ -52,7 +52,7 @@ export class MessageLog {
     }
     for (const message of direction.stream.push(bytes)) {
       const last = direction.flights.at(-1);
-      // A write that was cut into pieces is one message all the same.
+      // A fragmented write is still one message.
       if (message.kind === 'client' && last !== undefined && last.sentUs === nowUs) {
         last.message = direction.stream.join(last.message, message);
       } else {
@@ -78,7 +78,7 @@ export class MessageLog {
     }
   }
 
-  /** @param keptBytes Of what is on its way, so many will still arrive. */
+  /** @param keptBytes The number of bytes in flight that will still arrive. */
   onLost(nowUs: number, connection: number, route: string, keptBytes: number): void {
     const direction = this.#directions.get(keyOf(connection, route));
     if (direction === undefined) return;
@@ -88,7 +88,7 @@ export class MessageLog {
     for (const flight of flights.splice(lostFrom)) this.#end(nowUs, connection, direction, flight, 'lost');
   }
 
-  /** All messages, those on their way included, by the time of sending. */
+  /** All messages, including those in flight, sorted by send time. */
   finish(nowUs: number): MessageRecord[] {
     for (const [key, direction] of this.#directions) {
       const connection = Number(key.split(' ')[0]);

@@ -1,11 +1,11 @@
-/** What became of each node: up, down, recovering; its role and term; votes, elections and commits. Lane = number. */
+/** Records each node's process state, role, term, votes, elections and commits. A node's lane is its id. */
 import type { ObservedNode } from './probe.ts';
 import type { MarkKind } from './record.ts';
 import type { SpanLog } from './span_log.ts';
 
 type Raft = ObservedNode['replica']['raft'];
 
-/** What was last seen of a node that is up; a restart begins anew. */
+/** The last observed state of a running node. A restart resets it. */
 interface Seen {
   role: Raft['role'] | null;
   term: number;
@@ -41,13 +41,13 @@ export class NodeLog {
     this.#spans.close(nowUs, `starting ${id}`);
   }
 
-  /** @param how `crash`: the machine stops; `kill`: the process alone; `exit`: in order. */
+  /** @param how `crash` for a power loss, `kill` for the process alone, `exit` for a graceful shutdown. */
   onEnd(nowUs: number, id: number, how: string): void {
     this.#seen.delete(id);
     this.lastEnded = id;
     const ofProcess = new Set(['follower', 'candidate', 'leader', 'starting', 'paused']);
     this.#spans.closeAll(nowUs, ({ lane, kind }) => lane === id && ofProcess.has(kind));
-    // The machine of a killed process goes on, and what it was about to write is written.
+    // The machine of a killed process keeps running, so its pending writes complete.
     if (how === 'crash') {
       const isSync = ({ lane, kind }: { lane: number; kind: string }): boolean =>
         lane === id && kind === 'sync';
@@ -66,7 +66,7 @@ export class NodeLog {
       this.#spans.open(nowUs, `role ${id}`, { lane: id, kind: role, term, text: `${role}, term ${term}` });
       if (role === 'leader' && seen.role !== 'leader') this.#mark(id, 'elected', `leads term ${term}`);
     }
-    // What a restart has found is not news.
+    // The state recovered at a restart is not an event.
     const isFirst = seen.role === null;
     if (!isFirst && vote !== null && (vote !== seen.vote || term !== seen.term)) {
       this.#mark(id, 'voted', `votes for ${vote === id ? 'itself' : `node ${vote}`} in term ${term}`);

@@ -1,4 +1,4 @@
-/** A client's operation in words: what it asked, and what it was told. */
+/** Describes a client's request and its reply. */
 import type { Operation, OperationKind } from '../check/history.ts';
 
 const VALUE_LENGTH_MAX = 60;
@@ -10,7 +10,7 @@ export function describeOperation({ kind, key, argument, parts }: Operation): st
   return argument === null ? `${kind} ${key}` : `${kind} ${key} ${shorten(argument)}`;
 }
 
-/** Null: it was not told, or only that it was done. */
+/** Null if there was no reply, or only an acknowledgement. */
 export function describeAnswer({ kind, result, returnedAt }: Operation): string | null {
   if (returnedAt === null || BLIND.has(kind)) return null;
   return result === null ? 'none' : shorten(result);

@@ -1,6 +1,6 @@
 /**
- * What is cut between hosts, as few spans: the network tells of every single way, a picture wants what was cut and
- * joined together as one bar.
+ * Turns network cuts into spans. The network reports each direction separately; cuts that start and end together become one
+ * bar.
  */
 import type { SpanRecord } from './record.ts';
 
@@ -13,11 +13,11 @@ interface Cut {
 
 export class PartitionLog {
   readonly #lane: number;
-  /** Since when each way is cut, by `from>to`. */
+  /** The start time of each open cut, keyed by `from>to`. */
   readonly #open = new Map<string, number>();
   readonly #cuts: Cut[] = [];
 
-  /** @param lane Of the spans. */
+  /** @param lane The lane that shows the spans. */
   constructor(lane: number) {
     this.#lane = lane;
   }
@@ -58,7 +58,7 @@ export class PartitionLog {
   }
 }
 
-/** `1 2 ╳ 3` where nothing gets through either way, `1 ↛ 2 3` one way; several, with commas. */
+/** Writes `1 2 ╳ 3` for a two-way cut and `1 ↛ 2 3` for a one-way cut, separated by commas. */
 export function describeCuts(ways: readonly (readonly [from: string, to: string])[]): string {
   const has = new Set(ways.map(([from, to]) => `${from}>${to}`));
   const both = ways.filter(([from, to]) => has.has(`${to}>${from}`));
@@ -66,7 +66,7 @@ export function describeCuts(ways: readonly (readonly [from: string, to: string]
   return [...bundle(both, '╳'), ...bundle(single, '↛')].join(', ');
 }
 
-/** Joins those of the same origin, then those of the same destinations; what a two-way cut says twice, it says once. */
+/** Groups cuts by origin, then by destinations. A two-way cut is listed once. */
 function bundle(ways: readonly (readonly [from: string, to: string])[], sign: string): string[] {
   const destinations = new Map<string, string[]>();
   for (const [from, to] of ways) destinations.set(from, [...(destinations.get(from) ?? []), to]);
@@ -86,7 +86,7 @@ function bundle(ways: readonly (readonly [from: string, to: string])[], sign: st
   return texts;
 }
 
-/** `node3`: `3`. */
+/** Shortens `node3` to `3`. */
 function shortName(host: string): string {
   return host.replace(/^node(?=\d)/, '');
 }

@@ -1,10 +1,8 @@
 /**
- * One direction of a connection as the report sees it: bytes in, and of each message where in the stream it ends and
- * what it says. Peer connections carry frames, behind the preamble of the side that dialled; everything else is a client
- * dialect and is shown as the text that it is, a message for what is sent at one time.
+ * Splits one direction of a connection into labelled messages. A peer connection carries frames, after the dialling side's
+ * preamble. Any other is a client connection, where each write is one message.
  *
- * The bytes are those that were sent. Where bits have flipped on the way the rest of the stream has no meaning any more,
- * to the receiver as little as here.
+ * After a bit flip the rest of the stream is meaningless, here as for the receiver.
  */
 import { assert } from '../../src/base/assert.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
@@ -13,10 +11,7 @@ import { FrameReader } from '../../src/codec/frame.ts';
 import { decodePeerFrame, frameBytesMax, PREAMBLE } from '../../src/server/peer_protocol.ts';
 import { labelClientBytes, labelPeerFrame, type MessageLabel } from './message_label.ts';
 
-/**
- * `end`: position behind the last byte, counted from the start of the stream. `raw`: the whole text of what a client or
- * a node says in a dialect; empty for others.
- */
+/** `end` is the stream position after the message. `raw` is the full text on a client connection, and empty otherwise. */
 export type LabelledMessage = MessageLabel & { readonly end: number; readonly raw: string };
 
 /** The largest value that a store takes by default is far smaller. */
@@ -24,7 +19,7 @@ const FRAME_BYTES_MAX = frameBytesMax(64 * 1024 * 1024);
 const FRAME_HEADER_BYTES = 8;
 
 export type StreamKind =
-  /** The side that dialled, of a peer connection: the preamble comes first. */
+  /** The dialling side of a peer connection, which sends the preamble first. */
   | 'peer-dialled'
   /** The side that answers on a peer connection. */
   | 'peer-answering'
@@ -36,7 +31,7 @@ export class PeerStream {
   readonly #reader = new FrameReader(FRAME_BYTES_MAX);
   /** Bytes of the preamble still to come. */
   #preambleLeft: number;
-  /** Position behind the last message cut off. */
+  /** The stream position after the last complete message. */
   #end = 0;
   #pushed = 0;
   #isDamaged = false;
@@ -46,7 +41,7 @@ export class PeerStream {
     this.#preambleLeft = kind === 'peer-dialled' ? PREAMBLE.length : 0;
   }
 
-  /** The two as one: the second follows the first. */
+  /** Joins two consecutive messages. */
   join(first: LabelledMessage, second: LabelledMessage): LabelledMessage {
     assert(this.#kind === 'request' || this.#kind === 'answer', 'frames are whole messages');
     return this.#textMessage(first.raw + second.raw, this.#kind);
@@ -62,7 +57,7 @@ export class PeerStream {
     const skipped = Math.min(this.#preambleLeft, bytes.length);
     this.#preambleLeft -= skipped;
     this.#end += skipped;
-    // The reader keeps what it was given; these bytes are only lent.
+    // The reader keeps its input, but these bytes are only valid during the call.
     this.#reader.push(bytes.slice(skipped));
     const messages: LabelledMessage[] = [];
     try {

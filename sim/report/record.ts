@@ -1,9 +1,8 @@
 /**
- * A run written down for people to look at: what happened where and when, as plain JSON. The report shows it, the
- * transcript prints it; neither knows the simulator.
+ * The record of a run, as plain JSON. The report and the transcript both read it, and neither depends on the simulator.
  *
- * All times are virtual, in whole microseconds from the start of the run. Places are lanes, named by their position in
- * `lanes`. The lists are in order of their first time.
+ * Times are whole virtual microseconds since the start. Lanes are identified by their position in `lanes`. Each list is
+ * sorted by start time.
  */
 import type { WorldOptions } from '../world/options.ts';
 
@@ -21,13 +20,13 @@ export interface RunRecord {
 
 export interface Header {
   readonly seed: string;
-  /** Of the sources, as git names it; null when they are not a checkout. */
+  /** The git commit of the sources, or null outside a checkout. */
   readonly commit: string | null;
   /** The one command that plays the run again. */
   readonly replay: string;
   /** The name of the check that failed; null when every check held. */
   readonly check: string | null;
-  /** What contradicts the check. */
+  /** The message of the failed check. */
   readonly message: string | null;
   /** The fingerprint of the run. */
   readonly hash: string;
@@ -37,54 +36,51 @@ export interface Header {
   readonly options: WorldOptions;
 }
 
-/** `world` holds what is true between nodes or everywhere: partitions, phases of the run. */
+/** The `world` lane shows partitions and the phases of the run. */
 export type LaneKind = 'world' | 'node' | 'client';
 
 export interface Lane {
   readonly kind: LaneKind;
-  /** Of the node or client, from 1; 0 for the world. */
+  /** The id of the node or client, or 0 for the world. */
   readonly number: number;
   readonly name: string;
 }
 
 /**
- * `vote`, `append` and `heartbeat` with their replies are Raft's; `forward` is a command on its way from the node that
- * was asked to the leader, or its result on the way back; `client` is what clients and nodes say to each other;
- * `control` keeps connections alive; `damaged` could not be understood: bits have flipped.
+ * `vote`, `append` and `heartbeat` are Raft messages and their replies. `forward` is a command forwarded to the leader, or
+ * its result. `client` is client traffic. `control` keeps connections alive. `damaged` could not be decoded after a bit
+ * flip.
  */
 export type MessageKind = 'vote' | 'append' | 'heartbeat' | 'forward' | 'client' | 'control' | 'damaged';
 
-/**
- * `arrived`: came to the machine; `unheard`: came to a machine that knew nothing of the connection any more; `lost`:
- * never came; `flight`: was on its way, or held up, when the run ended.
- */
+/** `unheard` arrived at a machine that had forgotten the connection. `flight` was still in flight when the run ended. */
 export type Fate = 'arrived' | 'unheard' | 'lost' | 'flight';
 
 export interface MessageRecord {
   readonly from: number;
   readonly to: number;
   readonly sentUs: number;
-  /** When its fate was decided. */
+  /** When the message arrived or was lost. */
   readonly endUs: number;
   readonly fate: Fate;
   readonly kind: MessageKind;
   readonly isReply: boolean;
-  /** Of a Raft message; 0 for others. */
+  /** The term of a Raft message, otherwise 0. */
   readonly term: number;
-  /** What it is, in a word or two. */
+  /** The message's type, in a word or two. */
   readonly name: string;
-  /** What it says. */
+  /** A summary of its content. */
   readonly text: string;
   /** Number of the connection that carried it. */
   readonly connection: number;
 }
 
 export type SpanKind =
-  /** What role a node plays, in `term`. */
+  /** A node's role in `term`. */
   | 'follower'
   | 'candidate'
   | 'leader'
-  /** Of a process: not running; running, but still recovering; not scheduled. */
+  /** A process that is not running, still recovering, or paused. */
   | 'down'
   | 'starting'
   | 'paused'
@@ -95,7 +91,7 @@ export type SpanKind =
   | 'slow-disk'
   | 'drift'
   | 'frozen'
-  /** A write on its way to the platter. */
+  /** A sync in progress. */
   | 'sync'
   /** Parts of the run. */
   | 'phase';
@@ -105,7 +101,7 @@ export interface SpanRecord {
   readonly kind: SpanKind;
   readonly fromUs: number;
   readonly toUs: number;
-  /** Of a role; 0 for others. */
+  /** The term of a role, otherwise 0. */
   readonly term: number;
   readonly text: string;
 }
@@ -116,7 +112,7 @@ export type MarkKind =
   | 'commit'
   | 'crash'
   | 'start'
-  /** Something was broken, or mended, at this moment. */
+  /** A fault was injected or healed. */
   | 'fault'
   | 'connection'
   | 'disk'
@@ -135,20 +131,20 @@ export interface MarkRecord {
 export type Outcome = 'ok' | 'unknown' | 'refused';
 
 export interface OperationRecord {
-  /** The client's. */
+  /** The client's lane. */
   readonly lane: number;
-  /** Lane of the node that was asked; null when the request never left. */
+  /** The lane of the receiving node, or null if the request was never sent. */
   readonly node: number | null;
   readonly key: string;
   readonly isWrite: boolean;
-  /** What was asked. */
+  /** The request. */
   readonly text: string;
-  /** What was told; null when nothing was, or nothing that matters. */
+  /** The reply, or null if there was none worth showing. */
   readonly answer: string | null;
   readonly invokedUs: number;
   /** When the answer came, or the client gave up. */
   readonly endUs: number;
   readonly outcome: Outcome;
-  /** It is part of what contradicts a check. */
+  /** The operation is part of a failed check's evidence. */
   readonly isOffending: boolean;
 }

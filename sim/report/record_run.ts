@@ -1,6 +1,6 @@
 /**
- * Runs a seed or plays a scenario, and records it. The run is the same as without in storms of up to a minute; in longer ones
- * clients would pause for the history to be forgotten, which is kept here.
+ * Runs a seed or a scenario, and records it. Recording does not change a storm of up to a minute. In longer ones, unrecorded
+ * clients pause so that history can be discarded, and recorded ones do not.
  */
 import type { Operation } from '../check/history.ts';
 import { type Failure, isOfTrial, type RunResult } from '../world/result.ts';
@@ -10,11 +10,11 @@ import type { RunRecord } from './record.ts';
 import { Recorder } from './recorder.ts';
 
 export interface RecordOptions {
-  /** Of a run drawn from the seed; a scenario has its own. */
+  /** Applies to a seed. A scenario has its own storm length. */
   readonly stormMs: number;
   /** The command that plays the run again. */
   readonly replay: string;
-  /** Of the sources; null when unknown. */
+  /** The git commit of the sources, if known. */
   readonly commit: string | null;
   readonly onLine?: (line: string) => void;
 }
@@ -22,7 +22,7 @@ export interface RecordOptions {
 export interface RecordedRun {
   readonly result: RunResult;
   readonly record: RunRecord;
-  /** What the clients asked and were told. */
+  /** The clients' requests and replies. */
   readonly operations: readonly Operation[];
 }
 
@@ -52,7 +52,7 @@ export function recordRun(subject: string | Scenario, options: RecordOptions): R
   return { result, record, operations: world.history.operations() };
 }
 
-/** The record is of the cluster: whoever reads it must not look there for what a trial has found. */
+/** The record shows only the cluster, so the message must say when the failure came from a trial. */
 function messageOf(failure: Failure): string {
   if (!isOfTrial(failure)) return failure.message;
   return `${failure.message}\n\nThat was found in a trial of one part alone. The cluster that is shown here held all its checks.`;

@@ -1,7 +1,4 @@
-/**
- * Collects a run from what its world tells (`Probe`), and makes a record of it. It only listens: whatever is decoded or
- * added up is done here, from copies, and nothing flows back.
- */
+/** A `Probe` that builds the record of a run. It works on copies and never influences the world. */
 import type { Operation } from '../check/history.ts';
 import { describeFault, type FaultAction } from '../world/faults/faults.ts';
 import type { WorldOptions } from '../world/options.ts';
@@ -29,7 +26,7 @@ export interface RecorderTopology {
   readonly clients: number;
 }
 
-/** What the recorder can't see by itself. */
+/** Facts about the run that no probe event carries. */
 export interface Ending {
   readonly seed: string;
   readonly commit: string | null;
@@ -39,7 +36,7 @@ export interface Ending {
   readonly hash: string;
   readonly figures: Readonly<Record<string, number>>;
   readonly options: WorldOptions;
-  /** What clients asked, but for what was refused. */
+  /** The clients' operations, except refused ones. */
   readonly operations: readonly Operation[];
 }
 
@@ -253,7 +250,7 @@ export class Recorder implements Probe {
     const node = /^node(\d+)$/.exec(host);
     if (node !== null) return Number(node[1]);
     const client = /^client(\d+)$/.exec(host);
-    // Whoever else speaks is an operator, from outside.
+    // Any other host is an operator.
     return client === null ? WORLD : this.#nodes + Number(client[1]);
   }
 
@@ -298,7 +295,7 @@ function requestsByLane(messages: readonly MessageRecord[]): Map<number, Message
   return byLane;
 }
 
-/** Who got the first request that was sent in this time. */
+/** The node that received the first request sent in this interval. */
 function firstReceiver(requests: readonly MessageRecord[], fromUs: number, toUs: number): number | null {
   let low = 0;
   let high = requests.length;

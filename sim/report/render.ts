@@ -1,10 +1,8 @@
 /**
- * A recorded run as one HTML file that needs nothing else: style, script and data are in it, and its content security
- * policy lets it fetch nothing.
+ * Renders a recorded run as one self-contained HTML file. Its content security policy forbids all fetches.
  *
- * The script's parts, in `page/`, are plain JavaScript modules. There is no bundler: they share no names but those that
- * they export to each other, so that it is enough to write them one behind the other, each after what it imports, and to
- * leave out the words `import` and `export`.
+ * The modules in `page/` need no bundler. Their top-level names are unique, so they are concatenated in dependency order,
+ * without `import` and `export`.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +26,7 @@ export function renderReport(record: RunRecord): string {
   return fill(page, '<script type="module">', '', `\n${bundlePage()}`);
 }
 
-/** Puts a text behind a tag, in place of what stands there. */
+/** Replaces the content that follows a tag. */
 function fill(page: string, tag: string, before: string, text: string): string {
   const at = page.indexOf(`${tag}${before}</`);
   assert(at !== -1, 'the page has a place for each part', { tag });
@@ -57,7 +55,7 @@ export function bundlePage(): string {
   return script;
 }
 
-/** JSON that may stand in a script element: nothing in it can end the element, or begin a comment. */
+/** Escapes JSON for a script element, so that it cannot close the element or start a comment. */
 export function escapeJson(json: string): string {
   return json.replaceAll('<', '\\u003c').replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
 }

@@ -1,4 +1,4 @@
-/** What lasts: opened under a key, closed under the same, or by lane or kind, or when the run ends. */
+/** Records spans of time. A span is opened under a key, and closed by key, by a predicate, or at the end of the run. */
 import type { SpanKind, SpanRecord } from './record.ts';
 
 interface OpenSpan {
@@ -13,7 +13,7 @@ export class SpanLog {
   readonly #open = new Map<string, OpenSpan>();
   readonly #spans: SpanRecord[] = [];
 
-  /** What is open under the key is closed first. */
+  /** Closes any open span with the same key first. */
   open(nowUs: number, key: string, span: Omit<OpenSpan, 'fromUs'>): void {
     this.close(nowUs, key);
     this.#open.set(key, { ...span, fromUs: nowUs });
@@ -29,16 +29,16 @@ export class SpanLog {
     if (span === undefined) return;
     this.#open.delete(key);
     const { lane, kind, fromUs, term, text } = span;
-    // What was undone at the moment it was done has not been.
+    // A span of zero length is dropped.
     if (fromUs < nowUs) this.#spans.push({ lane, kind, fromUs, toUs: nowUs, term, text: text + note });
   }
 
-  /** Closes all that the test holds for. */
+  /** Closes every span that passes the test. */
   closeAll(nowUs: number, test: (span: { lane: number; kind: SpanKind }) => boolean, note = ''): void {
     for (const [key, span] of [...this.#open]) if (test(span)) this.close(nowUs, key, note);
   }
 
-  /** All spans, those still open until now, by their beginning. */
+  /** All spans sorted by start. Open ones end now. */
   finish(nowUs: number): SpanRecord[] {
     this.closeAll(nowUs, () => true);
     return this.#spans.sort((a, b) => a.fromUs - b.fromUs || a.toUs - b.toUs);

@@ -1,4 +1,4 @@
-/** A recorded run as text: a head, then one line for each thing that happened, in order of time. */
+/** Formats a recorded run as text: a header, then one line per event in time order. */
 import { buildItems } from './page/items.js';
 import { buildLines, formatLine } from './page/lines.js';
 import type { RunRecord } from './record.ts';

@@ -1,19 +1,19 @@
-/** What takes long to find out and is true of one state of the project is kept beside the installed packages. */
+/** Caches expensive results under `node_modules`, keyed by a hash of the project's files. */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ROOT } from '../../root.ts';
 
 const CACHE = join(ROOT, 'node_modules', '.cache', 'envelopedb-mutants');
-/** Known bugs, and what was judged to be equivalent, change nothing that is kept. */
+/** The lists of planted and equivalent bugs do not affect cached results. */
 const PASSED_OVER = /(^|[/\\])mutants[/\\]/;
 
-/** A file for what is true of this state of the sources, the simulator and the tests only. */
+/** A cache file that is specific to the current sources, simulator and tests. */
 export function cachePath(name: string): string {
   return join(CACHE, stateOf(['src', 'sim', 'test']), name);
 }
 
-/** @param name Of a file in JSON. */
+/** @param name The name of the JSON file. */
 export async function cached<T>(name: string, make: () => Promise<T>): Promise<T> {
   const path = cachePath(name);
   try {
@@ -27,7 +27,7 @@ export async function cached<T>(name: string, make: () => Promise<T>): Promise<T
   }
 }
 
-/** A name for the texts in some folders. */
+/** A hash of the files in these folders. */
 export function stateOf(folders: readonly string[]): string {
   const hash = createHash('sha256');
   for (const folder of folders) {

@@ -1,4 +1,4 @@
-/** The generated bugs that there are in the sources that the simulator runs. */
+/** Generates bugs for the sources that the simulator runs. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { UsageError } from '../../cli/arguments.ts';
@@ -10,14 +10,13 @@ import { fileOfName, type GeneratedMutant, generateMutants } from './generate.ts
 import { rigReach } from './reach.ts';
 import { soundOf } from './soundness.ts';
 
-/** The simulator has its own in the place of `io/node`, and uses marks and assertions itself. */
+/** The simulator replaces `io/node`, and itself depends on marks and assertions. */
 const LEFT_OUT = /^src\/(io\/node\/|base\/(assert|rare)\.ts$)/;
 
 export function readSource(file: string): string {
   return readFileSync(join(ROOT, file), 'utf8');
 }
 
-/** Bugs in the sources that the simulator runs. */
 export function drawFromSources(count: number, draw: string): Promise<readonly GeneratedMutant[]> {
   const generator = stateOf(['sim/mutants/generated']);
   return cached(`draw-${encodeURIComponent(draw)}-${count}-${generator}.json`, async () => {
@@ -33,7 +32,7 @@ export function drawFromSources(count: number, draw: string): Promise<readonly G
   });
 }
 
-/** Null: it is not the name of a generated bug. @throws UsageError when the sources have none of that name any more */
+/** Returns null for a name of another form. @throws UsageError if the sources no longer yield that bug */
 export function findGenerated(name: string): GeneratedMutant | null {
   const file = fileOfName(name);
   if (file === null) return null;
@@ -53,7 +52,7 @@ export function isEquivalent(mutant: GeneratedMutant): boolean {
   return EQUIVALENT.some((entry) => isMutant(entry, mutant));
 }
 
-/** Those that are no change of the sources any more: the line has changed since they were judged. */
+/** The entries whose source line has changed since they were judged. */
 export function outdated(entries: readonly Equivalent[]): Equivalent[] {
   return entries.filter(
     (entry) => !generateMutants(entry.file, readSource(entry.file)).some((mutant) => isMutant(entry, mutant)),

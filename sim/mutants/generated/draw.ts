@@ -1,8 +1,8 @@
-/** Draws generated bugs: as many of each folder, any line of it, and lines that the simulator runs more often. */
+/** Draws generated bugs, equally many from each folder. Lines that the simulator reaches are more likely. */
 import { SimRandom } from '../../env/random.ts';
 import type { GeneratedMutant } from './generate.ts';
 
-/** A line that no seed has reached is a gap of the rig as well, so it is drawn too. */
+/** Unreached lines are drawn too, since they are gaps in the simulator. */
 const REACHED_WEIGHT = 8;
 /** About half of all changes would not pass the type checker. */
 const TRIED_PER_WANTED = 2;
@@ -14,7 +14,7 @@ interface Line {
 
 interface Folder {
   readonly random: SimRandom;
-  /** Not drawn from yet. */
+  /** The lines that have not been drawn yet. */
   readonly lines: Line[];
   readonly drawn: GeneratedMutant[];
 }
@@ -23,11 +23,11 @@ export interface DrawOptions {
   readonly count: number;
   readonly draw: string;
   readonly isReached: (mutant: GeneratedMutant) => boolean;
-  /** Those of them that somebody could have committed. */
+  /** Keeps the mutants that somebody could have committed. */
   readonly sound: (mutants: readonly GeneratedMutant[]) => readonly GeneratedMutant[];
 }
 
-/** The same ones in the same order for a draw; a longer draw begins with a shorter one. */
+/** A draw is deterministic, and a shorter draw is a prefix of a longer one. */
 export function drawMutants(
   mutants: readonly GeneratedMutant[],
   { count, draw, isReached, sound }: DrawOptions,
@@ -54,7 +54,7 @@ export function drawMutants(
     if (folders.some(({ lines, drawn }) => lines.length > 0 && drawn.length < wanted)) continue;
     const all = interleave(folders.map(({ drawn }) => drawn.slice(0, wanted)));
     if (all.length >= count || folders.every(({ lines }) => lines.length === 0)) return all.slice(0, count);
-    // A small folder had too few.
+    // A small folder ran out of bugs.
     wanted++;
   }
 }

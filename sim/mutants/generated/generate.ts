@@ -1,4 +1,4 @@
-/** All bugs that the operators make of a source, each with a name that outlives changes elsewhere in the file. */
+/** Applies all operators to a source file. A bug's name survives changes elsewhere in the file. */
 import { createHash } from 'node:crypto';
 import type { Mutant } from '../mutant.ts';
 import { type Change, changesOf, type Operator } from './operators.ts';
@@ -9,7 +9,7 @@ export interface GeneratedMutant extends Mutant {
   readonly operator: Operator;
   /** Counted from 1. */
   readonly line: number;
-  /** The text of that line, and of those that the change reaches into, without blanks around it. */
+  /** The trimmed text of the changed lines. */
   readonly before: string;
   readonly after: string;
   /** The piece of the file that must run for the bug to show, see `regions.ts`. */
@@ -18,7 +18,7 @@ export interface GeneratedMutant extends Mutant {
 
 const NAME = /^([\w/]+):[0-9a-f]{6}$/;
 
-/** The file that a generated bug of this name is in; null: it is the name of no generated bug. */
+/** The file of a generated bug, or null for any other name. */
 export function fileOfName(name: string): string | null {
   const [, path] = NAME.exec(name) ?? [];
   return path === undefined ? null : `src/${path}.ts`;
@@ -30,7 +30,7 @@ export function generateMutants(file: string, text: string): GeneratedMutant[] {
   const found = new Map<string, GeneratedMutant>();
   for (const change of changesOf(source)) {
     const mutant = mutantOf(file, text, change, regionAt(regions, change.start));
-    // Two operators may come to the same text.
+    // Two operators may produce the same text.
     if (!found.has(mutant.name)) found.set(mutant.name, mutant);
   }
   return [...found.values()];
@@ -46,7 +46,7 @@ function mutantOf(file: string, text: string, change: Change, region: number): G
   const line = text.slice(0, from).split('\n').length;
   const earlier = text.slice(0, from).split(before).length;
   const hash = createHash('sha256').update(`${before}\n${after}\n${earlier}`).digest('hex').slice(0, 6);
-  // A planted text must stand in its file once: it takes in more lines until it does.
+  // A planted text must be unique in its file, so it is widened line by line.
   while (text.indexOf(text.slice(from, to)) !== text.lastIndexOf(text.slice(from, to))) {
     from = text.lastIndexOf('\n', from - 2) + 1;
     to = endOfLine(text, to + 1);

@@ -1,7 +1,6 @@
 /**
- * The small mistakes that a generated bug is made of: each operator looks at one node of the syntax tree and offers
- * other texts for it. What would be equivalent by construction is not offered: nothing in assertions, marks, log calls
- * and errors, which only say what is the case.
+ * Mutation operators. Each looks at one node of the syntax tree and offers replacements for it. Assertions, marks, log calls
+ * and error messages are left alone, since changing them would not alter behaviour.
  */
 import type { AnyNode, BlockStatement, CallExpression, Expression, NewExpression } from 'acorn';
 import { type Source, walk } from './syntax.ts';
@@ -43,9 +42,9 @@ const SILENT_FUNCTIONS: ReadonlySet<string> = new Set([
   'rarely',
   'maybe',
 ]);
-/** One more or less of so many changes nothing that could be called wrong, when it is written in decimals. */
+/** An off-by-one in a larger decimal number is not a bug. */
 const EXACT_MAX = 1000;
-/** As above, for a constant with a name of its own, like `const RETRY_MS = 500`. */
+/** The same bound for a named constant, such as `const RETRY_MS = 500`. */
 const NAMED_EXACT_MAX = 32;
 
 /** All changes of a source, in the order of its text. */
@@ -62,7 +61,7 @@ export function changesOf(source: Source): Change[] {
   return changes;
 }
 
-/** It only says what is the case. */
+/** Whether the node only reports, like an assertion, a mark or a log call. */
 function isSilent(node: AnyNode): boolean {
   switch (node.type) {
     case 'ImportDeclaration':
@@ -83,7 +82,7 @@ function isSilent(node: AnyNode): boolean {
   }
 }
 
-/** As part of a condition that is silent as a whole: a throw is not. */
+/** Like `isSilent`, for a statement under a condition. A throw is not silent. */
 function isSilentStep(node: AnyNode): boolean {
   if (node.type === 'ThrowStatement') return false;
   return isSilent(node);
@@ -156,14 +155,14 @@ function offerFor(node: AnyNode, around: readonly AnyNode[], source: Source, off
       offer('await', node, textOf(node.argument));
       return;
     case 'UpdateExpression':
-      // A loop that does not go on tells nothing; as a statement it is left out like others.
+      // Reversing a loop's update only makes it hang. Update statements are deleted by another operator.
       if (parent?.type === 'ForStatement' || parent?.type === 'ExpressionStatement') return;
       offer('update', node, textOf(node.argument));
       return;
   }
 }
 
-/** A comparison is turned by an operator of its own. */
+/** Comparisons are negated by their own operator. */
 function offerNegated(test: Expression, textOf: (node: Expression) => string, offer: Offer): void {
   if (test.type === 'BinaryExpression' && test.operator in COMPARISONS) return;
   if (test.type === 'UnaryExpression' && test.operator === '!')
@@ -186,7 +185,7 @@ function offerSwapped(
   }
 }
 
-/** A time by its name is never exact. */
+/** A constant whose name says that it is a time is never exact. */
 function exactMax(around: readonly AnyNode[]): number {
   const declaration = around.find((node) => node.type === 'VariableDeclarator');
   if (declaration?.type !== 'VariableDeclarator' || declaration.id.type !== 'Identifier') return EXACT_MAX;
@@ -195,7 +194,7 @@ function exactMax(around: readonly AnyNode[]): number {
   return /_MS(_|$)/.test(name) ? 0 : NAMED_EXACT_MAX;
 }
 
-/** Whole numbers only; below zero there is nothing that anybody writes by mistake. */
+/** Only for whole numbers, and never below zero. */
 function neighboursOf(text: string, value: unknown, exact: number): string[] {
   if (typeof value !== 'bigint' && !Number.isInteger(value)) return [];
   const number = BigInt(value as number | bigint);
@@ -205,7 +204,7 @@ function neighboursOf(text: string, value: unknown, exact: number): string[] {
   return [...others].map((other) => (typeof value === 'bigint' ? `${other}n` : `${other}`));
 }
 
-/** Before the last two steps: to leave out the last one alone is another operator's. */
+/** Returns before the last two statements. Deleting only the last one is another operator. */
 function offerEarlyReturn(statements: readonly AnyNode[], offer: Offer): void {
   const steps = statements.filter(
     (statement) => !isSilent(statement) && statement.type !== 'FunctionDeclaration',

@@ -1,4 +1,4 @@
-/** What the simulator and each test reach, piece by piece of the sources. */
+/** Measures which regions of the sources the simulator and each test reach. */
 import { Worker } from 'node:worker_threads';
 import { bundle } from '../../cli/compile.ts';
 import { cached } from './cache.ts';
@@ -21,7 +21,7 @@ export function rigReach(): Promise<Counts> {
   });
 }
 
-/** What each test file reaches, of those that hold. */
+/** The regions that each passing test file reaches. */
 export function testReach(): Promise<readonly TestReach[]> {
   return cached('tests.json', async () => {
     const tree = new TestTree();

@@ -1,4 +1,4 @@
-/** What an instrumented bundle begins with: runs some seeds, and tells what they reached. */
+/** The entry point of an instrumented bundle: runs some seeds and reports their coverage. */
 import { parentPort } from 'node:worker_threads';
 import { runSeed } from '../../world/world.ts';
 import { COUNTS, type Counts } from './regions.ts';

@@ -1,7 +1,6 @@
 /**
- * Pieces of a source that run as a whole or not at all, and a copy of the source that counts how often each was entered.
- * Unlike the coverage of V8 that needs no source map, and it is the same in a bundle, in a test and in a process that a
- * test starts.
+ * Divides a source file into regions that run as a whole, and instruments it to count their executions. Unlike V8's coverage
+ * this needs no source map, and works alike in a bundle, a test and a child process.
  */
 import type { AnyNode } from 'acorn';
 import { type Source, walk } from './syntax.ts';
@@ -9,17 +8,17 @@ import { type Source, walk } from './syntax.ts';
 export interface Region {
   readonly start: number;
   readonly end: number;
-  /** What stands around the call that counts, so that the piece means the same. */
+  /** Decides how the counter is inserted without changing the region's meaning. */
   readonly form: 'module' | 'list' | 'statement' | 'expression';
 }
 
-/** Entered so often, by the numbers of the regions of a file. */
+/** Execution counts by file and region number. */
 export type Counts = Readonly<Record<string, ArrayLike<number>>>;
 
 /** The global variable that an instrumented source counts in. */
 export const COUNTS = '$reached';
 
-/** The module itself is the first; those around others stand before them. */
+/** The module is the first region. Outer regions precede inner ones. */
 export function regionsOf({ tree }: Source): Region[] {
   const regions: Region[] = [{ start: 0, end: tree.end, form: 'module' }];
   const add = ({ start, end }: { start: number; end: number }, form: Region['form']): void => {
@@ -63,7 +62,7 @@ export function regionsOf({ tree }: Source): Region[] {
   return regions;
 }
 
-/** The statements of a block, and again the rest of them after each one that may have left the block. */
+/** A block is a region, and so is its remainder after each statement that may leave it. */
 function addLists(
   statements: readonly AnyNode[],
   end: number,

@@ -1,4 +1,4 @@
-/** What came of a draw of generated bugs, for people. */
+/** Formats the results of a draw of generated bugs. */
 import type { GeneratedMutant } from './generate.ts';
 import type { Verdict } from './verdict.ts';
 
@@ -17,7 +17,7 @@ export function formatVerdict({ mutant, killedBy, check, seeds, tests, seconds }
   return `${time}  ${mutant}  SURVIVED ${seeds} seeds and ${tests} test files`;
 }
 
-/** @param equivalent So many more were drawn, and not hunted. */
+/** @param equivalent The number of drawn bugs that were skipped as equivalent. */
 export function formatScoreboard(judged: readonly Judged[], equivalent: number): string {
   const verdicts = judged.map(({ verdict }) => verdict);
   const byRig = verdicts.filter(({ killedBy }) => killedBy === 'simulator');

@@ -1,7 +1,4 @@
-/**
- * Which changes somebody could have committed: those that pass the type checker and compile to something else than the
- * source. Others would tell nothing of the simulator or the tests.
- */
+/** Keeps only realistic mutants: those that pass the type checker and change the compiled code. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +8,7 @@ import { plantIn } from '../../model_check/planting.ts';
 import { ROOT } from '../../root.ts';
 import type { GeneratedMutant } from './generate.ts';
 
-/** What a change leaves unused, its author would have removed. */
+/** Unused variables are allowed, since the bug's author would have removed them. */
 const OPTIONS = [
   '--noUnusedLocals',
   'false',
@@ -22,7 +19,7 @@ const OPTIONS = [
 ];
 const ERROR = /^(src\/[^(]+)\(\d+,\d+\): error/gm;
 
-/** In their order. */
+/** Keeps the order of the mutants. */
 export function soundOf(
   mutants: readonly GeneratedMutant[],
   readSource: (file: string) => string,
@@ -35,7 +32,7 @@ export function soundOf(
     symlinkSync(join(ROOT, 'node_modules'), join(root, 'node_modules'), 'junction');
     let left = mutants.filter((mutant) => isChange(mutant, readSource(mutant.file)));
     while (left.length > 0) {
-      // One a file at a time: an error is then that of the one in its file.
+      // Only one mutant per file is checked at a time, so that each error has one cause.
       const tried = new Map(left.map((mutant) => [mutant.file, mutant]));
       for (const [file, mutant] of tried) writeFileSync(join(root, file), plantIn(readSource(file), mutant));
       const refused = filesWithErrors(root);
@@ -64,7 +61,7 @@ function filesWithErrors(root: string): Set<string> {
   return files;
 }
 
-/** What the compiler finds to be the same is equivalent. */
+/** A mutant that compiles to the same code is equivalent. */
 function isChange(mutant: GeneratedMutant, source: string): boolean {
   const compile = (text: string): string =>
     transformSync(text, { loader: 'ts', minifySyntax: true, logLevel: 'silent' }).code;

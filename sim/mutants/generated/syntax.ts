@@ -6,7 +6,7 @@ export interface Source {
   /** From the root of the project, with slashes. */
   readonly file: string;
   readonly text: string;
-  /** The text with blanks where types stand. */
+  /** The text with its types replaced by spaces. */
   readonly code: string;
   readonly tree: Program;
 }
@@ -17,8 +17,8 @@ export function parseSource(file: string, text: string): Source {
 }
 
 /**
- * Visits a node and all beneath it, in the order of the text.
- * @param visit Told the nodes around it, the nearest last; false: not what is beneath it.
+ * Visits a node and its descendants in source order.
+ * @param visit Receives the ancestors, the nearest last. Returning false skips the descendants.
  */
 export function walk(
   node: AnyNode,

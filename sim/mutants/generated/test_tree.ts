@@ -1,6 +1,6 @@
 /**
- * A copy of the project in which tests run with a bug planted, so that threads and processes that a test starts have it
- * as well. The installed packages are those of the project.
+ * A copy of the project for running tests with a planted bug, so that the tests' threads and processes have the bug too. It
+ * shares the project's installed packages.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
@@ -22,17 +22,17 @@ import { ROOT } from '../../root.ts';
 import type { Mutant } from '../mutant.ts';
 import { MEMORY_BYTES_MAX } from '../runner.ts';
 
-/** Beside them: tests of built packages and of processes, which take long, and of the simulator, which has had its turn. */
+/** Tests of packages and processes take too long, and the simulator has already run. */
 const LEFT_OUT = new Set(['architecture', 'fixtures', 'package', 'process', 'sim']);
 const COPIED = ['docs', 'entry', 'scripts', 'sim', 'src', 'test', 'package.json', 'tsconfig.json'];
 const RUN_MS_MAX = 3_600_000;
-/** Beyond what the tests took when nothing was planted, and so many times that. */
+/** Tests count as hung after this time plus a multiple of their normal duration. */
 const HANG_MS_MIN = 60_000;
 const HANG_FACTOR = 3;
-/** What the process ends with that runs the tests. */
+/** Exit codes of the test process. */
 const EXIT_CODES = { memory: 98, hang: 99 };
 
-/** The tests are threads of one process, which ends itself when one of them eats up the memory or never ends. */
+/** The tests run as threads of one process, which exits if one of them hangs or exhausts the memory. */
 const CONFIG = `import { defineConfig } from 'vitest/config';
 import { BaseSequencer } from 'vitest/node';
 const order = JSON.parse(process.env.TEST_ORDER);
@@ -58,7 +58,7 @@ export default defineConfig({
   },
 });
 `;
-/** Writes down what a test file has reached, when it was instrumented. */
+/** Saves the coverage of an instrumented test file. */
 const REACHED = `import { writeFileSync } from 'node:fs';
 import { afterAll, expect } from 'vitest';
 const before = process.cpuUsage();
@@ -77,7 +77,7 @@ afterAll(() => {
 export interface TestReach {
   /** From the root of the project, with slashes. */
   readonly test: string;
-  /** Of processor time. */
+  /** Processor time. */
   readonly ms: number;
   /** The numbers of the regions of each source, see `regions.ts`. */
   readonly reached: Readonly<Record<string, readonly number[]>>;
@@ -111,7 +111,7 @@ export class TestTree {
     rmSync(this.#root, { recursive: true, force: true });
   }
 
-  /** Runs all tests once in changed sources. Those that fail there say nothing of a bug: they are left out. */
+  /** Runs all tests once on instrumented sources. Tests that fail without a bug are left out. */
   async measure(change: (file: string, text: string) => string | null): Promise<TestReach[]> {
     for (const path of readdirSync(join(this.#root, 'src'), { recursive: true, encoding: 'utf8' })) {
       if (!path.endsWith('.ts')) continue;
@@ -133,7 +133,7 @@ export class TestTree {
     });
   }
 
-  /** The first test that fails with the bug planted, or 'hang' and the like; null: all hold. */
+  /** The first test that fails with the bug planted, or a word such as 'hang'. Null if all pass. */
   async firstFailure(mutant: Mutant, tests: readonly TestReach[]): Promise<string | null> {
     const path = join(this.#root, mutant.file);
     const source = readFileSync(path, 'utf8');
@@ -142,7 +142,7 @@ export class TestTree {
       for (let left = tests; left.length > 0; ) {
         const failure = await this.#failureOf(left);
         if (failure === null) return null;
-        // On a busy machine a test may fail by itself: what the bug does, it does again.
+        // A test may fail because the machine is busy, so the failure must repeat.
         const at = left.findIndex(({ test }) => test === failure.test);
         if (at < 0 || (await this.#failureOf([left[at]])) !== null) return failure.what;
         left = left.slice(at + 1);
@@ -153,7 +153,7 @@ export class TestTree {
     }
   }
 
-  /** Runs them one after the other, up to the first that fails. */
+  /** Runs the tests in order until one fails. */
   async #failureOf(
     tests: readonly TestReach[],
   ): Promise<{ readonly test: string | null; readonly what: string } | null> {
@@ -169,7 +169,7 @@ export class TestTree {
     return { test, what: `${test}: ${name ?? 'does not run'}` };
   }
 
-  /** @param hangMs Processor time after which they are taken to run for ever. */
+  /** @param hangMs The processor time after which the tests count as hung. */
   #run(
     choice: readonly string[],
     hangMs: number,

@@ -1,4 +1,4 @@
-/** What finds a generated bug: the simulator, else the tests that reach its place, else nothing. */
+/** Judges a generated bug: first the simulator hunts it, then the tests that reach its region. */
 import { type Hunt, type Hunter, type HuntLimits, MutantDoesNotRun } from '../runner.ts';
 import type { GeneratedMutant } from './generate.ts';
 import type { TestReach, TestTree } from './test_tree.ts';
@@ -6,16 +6,16 @@ import type { TestReach, TestTree } from './test_tree.ts';
 export interface Verdict {
   readonly mutant: string;
   readonly killedBy: 'simulator' | 'tests' | null;
-  /** The check or the test that failed; '' when none did. */
+  /** The check or test that failed, or ''. */
   readonly check: string;
-  /** That the simulator ran. */
+  /** The number of seeds that the simulator ran. */
   readonly seeds: number;
-  /** Test files that were to find it; null: they have not had their turn. */
+  /** The number of test files chosen for this bug. Null until the tests have run. */
   readonly tests: number | null;
   readonly seconds: number;
 }
 
-/** The simulator has not found it, and the tests are yet to look. */
+/** The simulator missed the bug, and the tests have not run yet. */
 export function isForTests({ killedBy, tests }: Verdict): boolean {
   return killedBy === null && tests === null;
 }
@@ -38,8 +38,8 @@ export async function judgeBySimulator(
 }
 
 /**
- * @param verdict Of the simulator, which has not found it.
- * @param options.seconds Of processor time: some places are reached by nearly every test.
+ * @param verdict The simulator's verdict, a miss.
+ * @param options.seconds The limit on processor time. Nearly every test reaches some regions.
  */
 export async function judgeByTests(
   mutant: GeneratedMutant,
@@ -59,7 +59,7 @@ export async function judgeByTests(
   };
 }
 
-/** Those of the same folder first, then the fastest, as far as the time goes. */
+/** Chooses tests of the same folder first, then the fastest, up to the time limit. */
 function testsFor(
   { file, region }: GeneratedMutant,
   reach: readonly TestReach[],
@@ -84,7 +84,7 @@ async function hunt(
   try {
     return await hunter.hunt(mutant, limits);
   } catch (error) {
-    // Of a known bug that is a mistake, of a generated one the first check.
+    // A crash at start is an error in a planted bug, but counts as finding a generated one.
     if (error instanceof MutantDoesNotRun) return { found: true, seeds: 1, check: 'does not run' };
     throw error;
   }

@@ -1,20 +1,17 @@
-/** Verdicts in a file, a line each, so that a draw that was cut off goes on where it was. */
+/** Stores verdicts in a file, one per line, so that an interrupted draw can resume. */
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { messageOf, UsageError } from '../../cli/arguments.ts';
 import type { Verdict } from './verdict.ts';
 
-/** Of each line. */
+/** Every line starts with this. */
 const BEGINNING = '{"mutant":';
 
 export class VerdictFile {
   readonly #path: string | null;
   readonly #verdicts = new Map<string, Verdict>();
 
-  /**
-   * @param path Null: they are kept in memory alone.
-   * @throws UsageError when it cannot be read or written, or holds something else
-   */
+  /** @param path Null keeps the verdicts in memory. @throws UsageError if the file is unusable or has another format */
   constructor(path: string | null) {
     this.#path = path;
     if (path === null) return;
