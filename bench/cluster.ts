@@ -33,7 +33,7 @@ interface Workload {
   readonly script: Script;
   readonly connections?: number;
   readonly to?: 'all';
-  /** The same for those that speak no RESP. */
+  /** The equivalent workload for etcd. */
   readonly etcd?: EtcdLoad['method'];
   readonly floor?: Script;
 }
@@ -99,7 +99,7 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
   }
 }
 
-/** Null: the system has no such workload. */
+/** Returns null if the system has no such workload. */
 function runOf(
   workload: Workload,
   system: System,

@@ -15,12 +15,12 @@ export class DataSet {
     this.#value = 'v'.repeat(valueBytes);
   }
 
-  /** Of random keys. */
+  /** SETs of random keys. */
   sets(pipeline = 1): Script {
     return script(['SET', KEY, this.#value], OK, pipeline, this.#anyKey);
   }
 
-  /** Of random keys, after `fill`. @param verb With what goes in front of GET. */
+  /** GETs of random keys. Call `fill` first. @param verb GET with any prefix, such as a read level. */
   gets(pipeline = 1, verb = 'GET'): Script {
     return script([...verb.split(' '), KEY], bulk(this.#value), pipeline, this.#anyKey);
   }

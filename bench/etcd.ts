@@ -1,4 +1,4 @@
-/** Three nodes of etcd with its defaults, under gRPC calls that `h2load` posts: always the same call, so of one key. */
+/** Three etcd nodes with their defaults. `h2load` repeats one gRPC call, so all load goes to one key. */
 import { execFile, spawn } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -69,7 +69,7 @@ export async function loadEtcd({ ports: [port] }: Server, load: EtcdLoad): Promi
   ]);
   const lines = readFileSync(log, 'utf8').trim().split('\n');
   const latenciesMs = lines.map((line) => Number(line.split('\t')[2]) / 1000);
-  // By etcd's own count: a call that fails has the HTTP status 200 as well.
+  // Uses etcd's own count, because a failed call also has HTTP status 200.
   return { operations: (await succeeded(port, method)) - before, seconds, latenciesMs };
 }
 

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- failover`: the leader of three nodes is killed under load, 50 times, and each time it is measured how
- * long it takes until a write is acknowledged again. The node that was killed is started again before the next.
+ * `npm run bench -- failover`: kills the leader of three nodes under load, 50 times, and measures the time until a write is
+ * acknowledged again. The killed node restarts before the next round.
  */
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
 import { percentile, SteadyLoad } from './steady_load.ts';
@@ -32,7 +32,7 @@ export async function benchFailover(): Promise<void> {
       await cluster.end(leader, 'SIGKILL');
       const killedAtMs = performance.now();
       const answered = load.answers.length;
-      // Those that were on their way may still come in; the first that was asked for after the kill counts.
+      // Writes in flight may still succeed. Only a write sent after the kill counts.
       const first = await eventually('a write behind the kill', 30_000, async () => {
         const later = load.answers.slice(answered);
         return later.find(({ atMs, latencyMs }) => atMs - latencyMs > killedAtMs || latencyMs > 50) ?? null;

@@ -1,6 +1,6 @@
 /**
- * A closed loop of clients: each connection sends when its last request is answered, and every answer is compared with the
- * one expected. Lean, because it shares the processors with what it measures.
+ * A closed-loop load: each connection sends once its last request is answered, and checks every reply. It is kept lean,
+ * because it shares the processors with the servers.
  */
 
 import { once } from 'node:events';
@@ -14,13 +14,13 @@ export interface Exchange {
   readonly operations: number;
 }
 
-/** @param step Exchanges that the connection has had. @returns null when there is no more to send. */
+/** @param step The connection's exchanges so far. @returns null when there is no more to send. */
 export type Script = (step: number) => Exchange | null;
 
 export interface LoadResult {
   readonly operations: number;
   readonly seconds: number;
-  /** Of each exchange. */
+  /** One latency per exchange. */
   readonly latenciesMs: readonly number[];
 }
 
@@ -35,7 +35,7 @@ const incoming = Buffer.alloc(256 * 1024);
 export class Load {
   readonly #clients: Client[] = [];
 
-  /** Connections are dealt out over the ports in turn; with `ca` they use TLS. */
+  /** Connections are spread over the ports in turn. With `ca` they use TLS. */
   static async connect(ports: readonly number[], connections: number, ca?: string): Promise<Load> {
     const load = new Load();
     for (let n = 0; n < connections; n++) {
@@ -49,7 +49,7 @@ export class Load {
       const client: Client = { socket, onBytes: () => {} };
       load.#clients.push(client);
       await once(socket, ca === undefined ? 'connect' : 'secureConnect');
-      // The close that follows is what fails a run.
+      // The close event that follows fails the run.
       socket.on('error', () => {});
     }
     return load;

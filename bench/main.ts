@@ -1,4 +1,4 @@
-/** `npm run bench -- NAME`: measurements, apart from the tests because they need a quiet machine to mean something. */
+/** `npm run bench -- NAME`: the benchmarks. They are separate from the tests because they need a quiet machine. */
 
 import { ProcessCluster } from '../test/process/cluster.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';

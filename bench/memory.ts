@@ -1,4 +1,4 @@
-/** What a node of a cluster takes when almost 10,000 clients ask for long values and read nothing, or send half of one. */
+/** Measures a node's memory when almost 10,000 clients request long values without reading them, or send half of one. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';

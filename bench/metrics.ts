@@ -1,6 +1,6 @@
 /**
- * What metrics cost: a cluster that is scraped, against one without an admin port, which may be of another build. The difference is
- * smaller than the noise of the machine, so the two take many short turns, and several pairs of clusters are measured.
+ * Measures the cost of metrics: a scraped cluster against one without an admin port, possibly of another build. The
+ * difference is below the machine's noise, so several pairs of clusters take many short turns.
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -11,7 +11,7 @@ import { measureScript } from './rounds.ts';
 import { type Server, startCluster } from './servers.ts';
 
 const PAIRS = 4;
-/** With one scrape among them: one for five seconds of load. */
+/** The turns add up to five seconds of load, with one scrape. */
 const TURNS = 25;
 const TURN = { connections: 50, seconds: 0.2 };
 
@@ -69,7 +69,7 @@ async function costOf(
 }
 
 async function scrape({ adminPorts = [] }: Server): Promise<void> {
-  // When the load has begun.
+  // Waits for the load to start.
   await new Promise((resolve) => setTimeout(resolve, 50));
   for (const port of adminPorts) await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
 }

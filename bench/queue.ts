@@ -1,10 +1,9 @@
 /**
- * `npm run bench -- queue`: a bucket as a queue. It is filled, then a consumer reads its first entry and deletes that, until
- * none is left: deletes pile up before the key that is looked for. The embedded store and `classic-level` take turns, a
- * tenth of the queue each, both used as their documentation shows.
+ * `npm run bench -- queue`: uses a bucket as a queue. A consumer reads and deletes the first entry until none is left, so
+ * tombstones pile up before it. The embedded store and `classic-level` take turns, a tenth of the queue each.
  *
- * A store has so many seconds for each tenth; what it has not taken by then is deleted without being read, so that each
- * tenth begins behind as many deletes for both.
+ * Each tenth has a time limit. Its remaining jobs are then deleted unread, so that both stores start the next tenth with
+ * equally many tombstones.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,9 +32,9 @@ interface Job {
 interface Queue {
   readonly name: string;
   add(keys: readonly string[]): Promise<void>;
-  /** The first key; it is deleted. */
+  /** Reads, deletes and returns the first key. */
   take(): Promise<string | undefined>;
-  /** Without reading. */
+  /** Deletes keys without reading them. */
   drop(keys: readonly string[]): Promise<void>;
   close(): Promise<void>;
 }
@@ -45,9 +44,9 @@ interface Tenth {
   readonly p50Us: number;
   readonly p99Us: number;
   readonly maxMs: number;
-  /** The longest that this thread has computed in one step, which nothing else could run in; null where the system does not tell. */
+  /** The most processor time that one step blocked this thread. Null where the system does not report it. */
   readonly threadMaxMs: number | null;
-  /** Of all threads, for each step. */
+  /** Processor time of all threads per step. */
   readonly cpuUs: number;
 }
 

@@ -1,7 +1,4 @@
-/**
- * `npm run bench -- reads`: GET by 50 unpipelined connections, by what a read rests on: a round of messages, the leader's
- * lease, or what the node that is asked has applied.
- */
+/** `npm run bench -- reads`: GET from 50 unpipelined connections, at each read level: linearizable, lease and stale. */
 import { DataSet } from './data_set.ts';
 import { cellsOf, measureInTurns, measureScript, TITLES } from './rounds.ts';
 import { startCluster } from './servers.ts';

@@ -1,7 +1,6 @@
 /**
- * `npm run bench -- rebuild`: a follower loses its disk and is replaced by a new node, which is sent the state, 1 GB of
- * it, by snapshot, while clients write. How fast that goes, and what the writers notice of it. `-- rebuild 300` does it
- * with 300 MB.
+ * `npm run bench -- rebuild [MB]`: replaces a follower by a new node, which receives a snapshot of 1 GB while clients write.
+ * Measures the transfer rate and the writers' latency.
  */
 import { rmSync, statSync } from 'node:fs';
 import { Client } from '../src/client/client.ts';
@@ -12,7 +11,7 @@ import { formatTable } from './table.ts';
 const MB = 1e6;
 const STATE_MB = 1000;
 const FILL_VALUE_BYTES = 10_000;
-/** Writes of the filling that are under way at a time. */
+/** Writes in flight while filling the store. */
 const FILL_WINDOW = 64;
 const WRITERS = 20;
 const VALUE_BYTES = 100;
@@ -27,7 +26,7 @@ export async function benchRebuild(args: readonly string[]): Promise<void> {
     await cluster.allAnswer();
     await fill(leader, stateBytes);
     const [lost = 0, other = 0] = cluster.ports.filter((port) => port !== leader);
-    // What was written is in tables, and merging them is not what is measured.
+    // Flushes and compacts first, so that this work is not measured.
     for (const port of cluster.ports) await command(port, 'MERGE');
     const load = new SteadyLoad({
       ports: [leader, other],
@@ -43,7 +42,7 @@ export async function benchRebuild(args: readonly string[]): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
 
     const id = 1 + cluster.ports.indexOf(lost);
-    // Leadership may have moved on a machine this busy, and the loss of a leader is another bench.
+    // Leadership may have moved on a busy machine. This benchmark must lose a follower.
     if ((await cluster.leader()) === lost) {
       await cluster.member(leader, 'transfer', String(1 + cluster.ports.indexOf(leader)));
       await eventually('another leader', 10_000, async () =>
@@ -115,7 +114,7 @@ async function fill(port: number, stateBytes: number): Promise<void> {
     while (next < count) {
       const n = next++;
       if (n % 10_000 === 0) process.stderr.write(`filled ${((n * FILL_VALUE_BYTES) / MB).toFixed(0)} MB\n`);
-      // Every value is another, in the way that compression could not help.
+      // The values are distinct and incompressible.
       await client.set(`fill:${n}`, `${n}:`.repeat(FILL_VALUE_BYTES).slice(0, FILL_VALUE_BYTES));
     }
   };

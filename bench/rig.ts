@@ -1,7 +1,6 @@
 /**
- * `npm run bench -- rig`: how many bugs the simulator finds in an hour of processor time. Bugs of all layers are hunted one after
- * the other, and the processor time is added up: other work on the machine slows that down much less than the clock on the
- * wall. An earlier checkout hunts the same ones behind that, as it did then.
+ * `npm run bench -- rig`: how many bugs the simulator finds per hour of processor time, which is less noisy than wall time.
+ * It hunts bugs of all layers in turn. An earlier checkout can hunt the same bugs for comparison.
  */
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +23,7 @@ const USAGE = `Usage: npm run bench -- rig [BUG ...] [--against DIRECTORY] [--se
   --seconds S          after which a hunt is given up; 60 unless said otherwise
 `;
 
-/** Drawn at random from those that fit into earlier checkouts too, not by who finds them. Those with a colon are generated. */
+/** A random sample of the bugs that also fit earlier checkouts. Names with a colon are generated bugs. */
 const BUGS = [
   'table-name-not-synced',
   'deletes-not-digested',
@@ -115,7 +114,7 @@ async function huntAll(
   return [checkout, `${count} of ${mutants.length}`, seconds.toFixed(0), perHour.toFixed(0)];
 }
 
-/** Null: the code that a generated bug was drawn from has changed. */
+/** Returns null if a generated bug's source line has changed. */
 function find(name: string): Mutant | null {
   try {
     return findMutant(name);
@@ -130,10 +129,10 @@ function fits({ file, find }: Mutant, root: string): boolean {
   return existsSync(path) && readFileSync(path, 'utf8').split(find).length === 2;
 }
 
-/** As that checkout's own command did: a new thread for each bug, with a bundle of its own. */
+/** Hunts as an earlier checkout did, with a new thread and bundle for each bug. */
 async function huntAnew(root: string, mutant: Mutant, seconds: number): Promise<Hunt> {
   const endMs = performance.now() + seconds * 1000;
-  // Where hunts had a worker of their own, that of campaigns answered otherwise.
+  // Some checkouts have a separate worker for hunts.
   const own = 'sim/mutants/worker.ts';
   const entry = existsSync(join(root, own)) ? own : 'sim/cli/worker.ts';
   const worker = new Worker(await bundle(entry, planting(mutant, root), root), { eval: true });

@@ -1,4 +1,4 @@
-/** Figures of a server under a load, rows of a bench that take turns, and their medians. */
+/** Measures a server under load, interleaves the rows of a benchmark, and takes medians. */
 import { type LoadResult, type Script, withLoad } from './load.ts';
 import { memoryBytes, processorUs, type Server } from './servers.ts';
 
@@ -11,7 +11,7 @@ const COLUMNS = {
   /** Processor time for an operation. */
   leaderUs: ['leader us', 1],
   followerUs: ['follower us', 1],
-  /** The most that a node held. */
+  /** The peak memory of any node. */
   memoryMb: ['MB', 0],
 } as const;
 const MEMORY_POLL_MS = 100;
@@ -59,10 +59,10 @@ export function measureScript(
   );
 }
 
-/** Runs all rows once a round, so that a noisy machine disturbs them alike. Medians; of memory the maximum. */
+/** Runs every row once per round, so that noise affects all alike. Returns medians, and the maximum of memory. */
 export async function measureInTurns(rows: readonly Row[], rounds: number): Promise<Figures[]> {
   const results = rows.map((): Figures[] => []);
-  // The first row alone would pay for compiling.
+  // A warm-up, so that the first row does not pay for compilation.
   await rows[0].run();
   for (let round = 1; round <= rounds; round++) {
     for (const [at, row] of rows.entries()) {

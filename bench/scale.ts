@@ -22,7 +22,7 @@ const USUAL = { keys: 10_000, values: 100, connections: 50, nodes: 3 };
 const STEPS = {
   keys: [10_000, 100_000, 1_000_000, 10_000_000],
   values: [10, 100, 1024, 16_384, 131_072, 1_048_576],
-  // A node takes 10,000, those of its peers among them.
+  // A node accepts 10,000 connections, including those of its peers.
   connections: [1, 10, 100, 1000, 9990],
   nodes: [1, 3, 5, 7],
 };
@@ -88,7 +88,7 @@ async function measureAlong(dimension: Dimension, seconds: number): Promise<Poin
   return points;
 }
 
-/** Until most code is compiled. */
+/** Runs long enough for the JIT compiler to finish. */
 async function warmUp(cluster: Server): Promise<void> {
   const data = new DataSet({ keys: USUAL.keys, valueBytes: USUAL.values });
   await data.fill(cluster.ports[0]);
@@ -112,7 +112,7 @@ async function report(dimension: string, points: readonly Point[], plots: string
   });
 }
 
-/** Each connection has had one answer. */
+/** Each connection gets one reply before memory is measured. */
 async function measureIdle(): Promise<void> {
   const node = await startCluster(1);
   try {

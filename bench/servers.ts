@@ -1,4 +1,4 @@
-/** Servers under measurement, on loopback, and what their processes use by Linux's /proc; elsewhere that is NaN. */
+/** Starts servers on loopback, and reads their resource use from Linux's /proc. On other systems the figures are NaN. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ import { withLoad } from './load.ts';
 
 export interface Server {
   readonly adminPorts?: readonly number[];
-  /** The leader's first. */
+  /** The leader's port comes first. */
   readonly ports: readonly number[];
   readonly pids: readonly number[];
   /** Loads use TLS, and trust this authority. */
@@ -44,14 +44,14 @@ export async function startCluster(
   }
 }
 
-/** With mutual TLS between the nodes. It takes plain clients too, which fill it. */
+/** A cluster with mutual TLS between the nodes. It also accepts plain clients, which load its data. */
 export async function startTlsCluster(): Promise<Server> {
   const { ca, issue, remove } = await makeAuthority();
   const server = await startCluster(3, [...(await issue()).flags, '--tls-clients', 'accept']);
   return { ...server, ca, stop: () => server.stop().finally(remove) };
 }
 
-/** A single one that syncs before each answer. */
+/** One Redis server that syncs before each reply. */
 export async function startRedis(directory: string): Promise<Server> {
   const ports = await freePorts(1);
   const durable = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
@@ -69,7 +69,7 @@ export function serverOf(ports: readonly number[], children: readonly ChildProce
   return { ports, pids: children.map(({ pid }) => pid ?? 0), stop };
 }
 
-/** Says on standard error which version it is, or that it is left out. */
+/** Prints the program's version to standard error, or that it is skipped. */
 export function isInstalled(program: string): boolean {
   const { status, stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
   process.stderr.write(
@@ -78,7 +78,7 @@ export function isInstalled(program: string): boolean {
   return status === 0;
 }
 
-/** Of all threads, in the process and in the kernel. */
+/** User and system time of all threads. */
 export function processorUs(pid: number): number {
   const stat = proc(pid, 'stat');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

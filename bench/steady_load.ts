@@ -1,13 +1,13 @@
 /**
- * Writers that go on until they are told to stop, each with one write at a time over a connection of its own, and what
- * became of each write: when it was answered and how long that took. For benches in which something happens meanwhile.
+ * Background writers for benchmarks that inject an event. Each has its own connection and one write in flight. The time and
+ * latency of every reply are recorded.
  */
 import { Client, ClientError } from '../src/client/client.ts';
 
 const HOST = '127.0.0.1';
 
 export interface SteadyLoadOptions {
-  /** Writers are dealt out over these in turn. */
+  /** Writers are spread over these ports in turn. */
   readonly ports: readonly number[];
   readonly writers: number;
   readonly valueBytes: number;
@@ -15,7 +15,7 @@ export interface SteadyLoadOptions {
 }
 
 export interface Answer {
-  /** `performance.now()` when it came. */
+  /** `performance.now()` when the reply arrived. */
   readonly atMs: number;
   readonly latencyMs: number;
 }
@@ -70,7 +70,7 @@ export class SteadyLoad {
         if (error.code === 'REPLY') continue;
         client?.close();
         client = null;
-        // The node is not there: its writers look now and then whether it is back.
+        // The node is down, so its writers poll for its return.
         await new Promise((resolve) => setTimeout(resolve, 50));
       }
     }

@@ -1,4 +1,4 @@
-/** The process that holds one store and runs one workload after the other, as it is told. */
+/** A child process that holds one store and runs workloads on request. */
 import { readFileSync } from 'node:fs';
 import type { ContenderName, Statistics } from './contender.ts';
 import { contender } from './contenders.ts';
@@ -9,7 +9,7 @@ export type Order =
   | { readonly type: 'open' | 'reopen'; readonly directory: string }
   | { readonly type: 'run'; readonly workload: WorkloadName; readonly keys: number; readonly seed: number }
   | { readonly type: 'look' }
-  /** Waits for background work, then looks. */
+  /** Waits for background work, then reports statistics. */
   | { readonly type: 'settle' }
   | { readonly type: 'fill'; readonly mib: number }
   | { readonly type: 'close' };

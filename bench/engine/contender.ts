@@ -1,37 +1,36 @@
-/** What the bench of engines asks of a store. Each runs in a process of its own, so that calls stay monomorphic. */
+/** The interface of a store in the engine benchmark. Each store has its own process, so that calls stay monomorphic. */
 
 export interface Contender {
   open(directory: string): Promise<void>;
   close(): Promise<void>;
-  /** One atomic batch, buffered: fulfilled when it can be read. */
+  /** Writes one atomic batch without a sync. Resolves once it is readable. */
   writeBatch(keys: readonly Uint8Array[], values: readonly Uint8Array[]): Promise<void>;
   /** Fulfilled when the write survives a crash of the machine. */
   putDurably(key: Uint8Array, value: Uint8Array): Promise<void>;
   /** A value that the caller may keep. */
   get(key: Uint8Array): Uint8Array | undefined;
-  /** Reads the first `limit` keys and values in order; how many there were. */
+  /** Reads the first `limit` entries in order, and returns their count. */
   scan(direction: Direction, limit: number): Promise<number>;
-  /** Reads the first `count` entries from a key on; how many there were. */
+  /** Reads `count` entries starting at a key, and returns how many it found. */
   readFrom(key: Uint8Array, count: number): Promise<number>;
-  /** Null: the store has nothing of the kind. */
+  /** Null if the store has no compaction. */
   readonly compact: (() => Promise<void>) | null;
-  /** Null: the store does not tell. */
+  /** Null if the store reports none. */
   statistics(): Statistics | null;
-  /** Brings what was written into tables and waits until background work rests; at once when the store does not tell. */
+  /** Flushes and waits for background work. Returns at once if the store cannot report that. */
   settle(): Promise<void>;
 }
 
 export type Direction = 'forward' | 'backward';
 
 export interface Statistics {
-  /** Bytes of tables written for each byte that was asked to be written, the log not counted. */
+  /** Table bytes written per user byte, excluding the log. */
   readonly writeAmplification: number;
-  /** Bytes that the index of the tables, and their filters, keep in memory. */
+  /** Memory used by the tables' indexes and filters. */
   readonly indexBytes: number;
   readonly filterBytes: number;
 }
 
-/** A contender for each name, made where it runs. */
 export type ContenderName =
   | 'envelopedb'
   | 'envelopedb-tiered'
@@ -46,8 +45,8 @@ export const CONTENDERS: readonly ContenderName[] = [
   'lmdb',
 ];
 
-/** To be had by name. */
+/** Every contender that can be chosen by name. */
 export const ALL_CONTENDERS: readonly ContenderName[] = [...CONTENDERS, 'envelopedb-deflate'];
 
-/** Memory that each store may use to gather writes, where it can be told. */
+/** The write buffer of each store that has such a setting. */
 export const WRITE_BUFFER_BYTES: number = 16 * 1024 * 1024;

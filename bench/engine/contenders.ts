@@ -1,4 +1,4 @@
-/** The stores that are compared, each with its defaults but for what `docs/performance.md` names. */
+/** The compared stores. They use their defaults, except where `docs/performance.md` says otherwise. */
 import { ClassicLevel } from 'classic-level';
 import { open as openLmdb, type RootDatabase } from 'lmdb';
 import type { Bucket, Database } from '../../src/index.ts';
@@ -238,7 +238,7 @@ class Lmdb implements Contender {
   }
 }
 
-/** What is handed out already is one: the bench makes keys and values as `Buffer`s. */
+/** No copy is needed, since the benchmark creates keys and values as `Buffer`s. */
 function buffer(bytes: Uint8Array): Buffer {
   return bytes instanceof Buffer ? bytes : Buffer.from(bytes);
 }

@@ -1,4 +1,4 @@
-/** What the bench of engines writes and reads: the same keys and values, in the same order, for every store. */
+/** The engine benchmark's keys and values. Every store gets the same ones in the same order. */
 export const KEY_BYTES = 16;
 export const VALUE_BYTES = 100;
 export const VALUES_BYTES = 1024 * 1024;
@@ -28,7 +28,7 @@ export function permutation(count: number, draw: Draw): Uint32Array {
   return order;
 }
 
-/** Four decimal digits of every number below 10,000: a key that was made digit by digit took as long as half a read. */
+/** The four digits of each number below 10,000. Building a key digit by digit would take half as long as a read. */
 const DIGITS = makeDigits();
 
 function makeDigits(): Uint8Array {

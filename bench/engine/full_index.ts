@@ -1,12 +1,12 @@
-/** What the index would take that a store of hash tables keeps: all keys in memory, each with a place in a file. */
+/** Measures the index that a hash-table store would need: every key in memory, with a file offset. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { KEY_BYTES } from './data.ts';
 
-/** More keys take no less each. */
+/** The cost per key does not fall beyond this count. */
 const MEASURED_KEYS_MAX = 500_000;
 
-/** Bytes of a `Map` from keys, as strings of one byte a character, to numbers, for each key; measured. */
+/** Measures the bytes per key of a `Map` from one-byte strings to numbers. */
 export function fullIndexBytesPerKey(keys: number): number {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
@@ -17,7 +17,7 @@ export function fullIndexBytesPerKey(keys: number): number {
   for (let n = 0; n < count; n++) index.set(String(n).padStart(KEY_BYTES, '0').slice(0), 116 * n);
   collect();
   const bytes = process.memoryUsage().heapUsed - before;
-  // So that it is there until then.
+  // Keeps the map alive until it has been measured.
   if (index.size !== count) throw new Error('keys differ');
   return bytes / count;
 }

@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- engine`: the embedded store against `classic-level` and `lmdb`, with the workloads that LevelDB's
- * `db_bench` made usual. Each store has a process and a fresh directory for each round; they take turns at every workload,
- * in an order that is drawn anew, so that a slow minute of the machine meets all of them.
+ * `npm run bench -- engine`: the embedded store against `classic-level` and `lmdb`, with the workloads of LevelDB's
+ * `db_bench`. Each store has its own process, and a fresh directory per round. They take turns in random order, so that
+ * noise affects all alike.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
@@ -92,7 +92,7 @@ export async function benchEngine(args: readonly string[]): Promise<void> {
   );
 }
 
-/** Then each store holds what many overwrites leave, and its amplifications tell. */
+/** Amplification is measured after this workload. */
 const AFTER_WHICH: WorkloadName = 'overwrite';
 
 interface Round {
@@ -110,7 +110,7 @@ async function runRound({ round, keys, directory, stores, workloads, draw, measu
   try {
     for (const store of running) await store.open();
     for (const workload of workloads) {
-      // What is filled twice is a store of its own each time, as in `db_bench`.
+      // Each fill starts with an empty store, as in `db_bench`.
       const seed = 1 + draw(1e9);
       for (const store of shuffled(running, draw)) {
         if (workload === 'fillrandom') await store.renew();
@@ -130,7 +130,7 @@ async function runRound({ round, keys, directory, stores, workloads, draw, measu
   }
 }
 
-/** One store after the other, once. */
+/** Measures each store once, in turn. */
 async function reopenLarge(
   directory: string,
   stores: readonly ContenderName[],
@@ -155,7 +155,7 @@ async function reopenLarge(
   }
 }
 
-/** A store in its process. */
+/** The handle of a store's child process. */
 class Running {
   readonly name: ContenderName;
   readonly #directory: string;
@@ -189,7 +189,7 @@ class Running {
     await this.#ask({ type: 'fill', mib });
   }
 
-  /** What there is once background work rests. */
+  /** Statistics after background work has finished. */
   async settle(): Promise<Filled> {
     const reply = await this.#ask({ type: 'settle' });
     if (reply.type !== 'seen') throw new Error(`a look is wanted, not '${reply.type}'`);

@@ -1,4 +1,4 @@
-/** What was measured of the stores, as tables. */
+/** Formats the engine benchmark's results as tables. */
 import { availableParallelism } from 'node:os';
 import { formatTable } from '../table.ts';
 import type { Memory } from './child.ts';
@@ -9,24 +9,24 @@ import type { Outcome, WorkloadName } from './workloads.ts';
 const RIVALS: readonly ContenderName[] = ['classic-level', 'lmdb'];
 const MIB = 1024 * 1024;
 
-/** When a store has been overwritten many times and rests. */
+/** Figures of an idle store after many overwrites. */
 export interface Filled {
   readonly statistics: Statistics | null;
   readonly diskBytes: number;
 }
 
-/** At the end. */
+/** Figures after all workloads. */
 export interface Seen extends Filled {
   readonly memory: Memory;
   readonly reopenMs: number;
 }
 
-/** What was measured of a store, a list entry for each round. */
+/** A store's measurements, with one list entry per round. */
 export interface Measured {
   readonly outcomes: Map<WorkloadName, Outcome[]>;
   readonly filled: Filled[];
   readonly seen: Seen[];
-  /** Of a large store of its own, once. */
+  /** Measured once, on a separate large store. */
   reopenMs: number | null;
 }
 
@@ -36,9 +36,9 @@ export interface Report {
   readonly keys: number;
   readonly rounds: number;
   readonly reopenMib: number;
-  /** What all keys in a `Map` would take. */
+  /** The memory that a `Map` of all keys would take. */
   readonly fullIndexBytes: number;
-  /** How it was run, if that is to be told. */
+  /** The command line to print, if any. */
   readonly command: string | null;
 }
 
@@ -73,7 +73,7 @@ function formatRates({ measured, workloads, keys, rounds }: Report): string {
   return formatTable([[title, ...stores, ...rivals.map((rival) => `of ${rival}`)], ...rows]);
 }
 
-/** What other work on the machine changes less than rates. Background work that outlasts a workload counts in part. */
+/** Processor time is less noisy than throughput. It misses background work that outlasts a workload. */
 function formatProcessorTimes({ measured, workloads }: Report): string {
   const stores = [...measured.keys()];
   const rows = workloads.map((workload) => [
@@ -88,7 +88,7 @@ function formatProcessorTimes({ measured, workloads }: Report): string {
   return formatTable([['processor time of all threads, us an operation', ...stores], ...rows]);
 }
 
-/** Of workloads that time each read; with how they compare with those beside which the store did nothing else. */
+/** Latencies of individually timed reads, with their ratio to those of an idle store. */
 function formatLatencies({ measured, workloads }: Report): string {
   const rows = workloads.flatMap((workload) =>
     [...measured].flatMap(([name, { outcomes }]) => {
@@ -172,7 +172,7 @@ function number(value: number | null, digits: number): string {
   return value === null ? '' : value.toFixed(digits);
 }
 
-/** Null: of nothing. */
+/** Null for an empty list. */
 function median(values: readonly number[]): number | null {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.floor(sorted.length / 2)] ?? null;

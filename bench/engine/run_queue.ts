@@ -1,7 +1,6 @@
 /**
- * How long this thread has been kept from running although it could have: by other threads of the machine, those of its own
- * process included. Linux counts it for each thread; without that a long turn of the event loop says little on a busy
- * machine.
+ * Reads from Linux how long this thread has waited for a processor. On a busy machine, that separates a long turn of the
+ * event loop from starvation.
  */
 import { openSync, readSync } from 'node:fs';
 
@@ -12,7 +11,7 @@ export class RunQueue {
   readonly #fd: number;
   readonly #text = Buffer.alloc(TEXT_BYTES);
 
-  /** Of the thread that calls it; null where the system does not tell. */
+  /** Measures the calling thread. Null where the system has no such counter. */
   static open(): RunQueue | null {
     try {
       return new RunQueue(openSync(SCHEDSTAT, 'r'));
@@ -25,19 +24,19 @@ export class RunQueue {
     this.#fd = fd;
   }
 
-  /** Since the thread was started; some microseconds. */
+  /** The total wait since the thread started. A call takes some microseconds. */
   waitedMs(): number {
     return this.#read(1);
   }
 
-  /** As `waitedMs`: that it has spent on a processor. */
+  /** The total time that the thread has run. */
   ranMs(): number {
     return this.#read(0);
   }
 
   #read(field: number): number {
     const bytes = readSync(this.#fd, this.#text, 0, TEXT_BYTES, 0);
-    // Nanoseconds on a processor, and waiting for one, and how often.
+    // The fields are nanoseconds running, nanoseconds waiting, and time slices.
     return Number(this.#text.toString('latin1', 0, bytes).split(' ')[field]) / 1e6;
   }
 }

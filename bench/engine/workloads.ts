@@ -1,4 +1,4 @@
-/** The workloads of the bench of engines, by the names that LevelDB's `db_bench` gave them. They run beside the store. */
+/** The engine benchmark's workloads, named as in LevelDB's `db_bench`. They run in the store's process. */
 import type { Contender, Direction } from './contender.ts';
 import {
   type Draw,
@@ -15,13 +15,13 @@ import {
 import { RunQueue } from './run_queue.ts';
 
 const BATCH_KEYS = 100;
-/** Batches under way at a time, so that a store with a writer thread need not wait for its caller. */
+/** Batches in flight, so that a store with a writer thread need not wait for its caller. */
 const BATCHES_IN_FLIGHT = 8;
 const WRITERS = 50;
 const SEEK_ENTRIES = 10;
 /** Reads between two turns of the event loop, where each is timed. */
 const READS_PER_TURN = 50;
-/** Read before the clock starts: what is measured is a process whose code has been compiled, not one that has just started. */
+/** Reads before the clock starts, to warm up the JIT compiler. */
 const WARM_READS = 50_000;
 const TIMED_MS = 3000;
 const DURABLE_MS = 3000;
@@ -30,19 +30,19 @@ const LARGE_VALUE_BYTES = 1000;
 export interface Outcome {
   readonly operations: number;
   readonly ms: number;
-  /** Processor time of all threads of the store's process, what the bench itself takes included, in microseconds. */
+  /** Processor time of the store's whole process, including the benchmark's own work. */
   readonly cpuUs?: number;
-  /** Of single reads, and what the event loop was away for between them. */
+  /** Latencies of single reads, and stalls of the event loop between them. */
   readonly latencies?: Latencies;
 }
 
 export interface Latencies {
   readonly p50Us: number;
   readonly p99Us: number;
-  /** The longest time between two turns in which the reader did nothing itself, and the 99th percentile. */
+  /** The longest stall between the reader's turns, and the 99th percentile. */
   readonly awayMaxMs: number;
   readonly awayP99Ms: number;
-  /** The longest without what the thread waited for a processor in it; null where the system does not tell. */
+  /** The longest stall minus its wait for a processor. Null where the system does not report that. */
   readonly awayOwnMaxMs: number | null;
 }
 
@@ -83,13 +83,13 @@ export const WORKLOADS = {
   readwhilecompacting: async (store, keys, draw) => {
     const { compact } = store;
     if (compact === null) return null;
-    // So that there is something to do.
+    // Gives the compaction some work.
     await write(store, Math.ceil(keys / 2), () => draw(keys));
     return await readTimed(store, keys, draw, compact());
   },
 } satisfies Readonly<Record<string, Workload>>;
 
-/** Reads ahead of a workload whose reads are not timed each. */
+/** Warms up before a workload whose reads are not timed individually. */
 export async function warmUp(store: Contender, workload: WorkloadName, keys: number): Promise<void> {
   switch (workload) {
     case 'readrandom':
@@ -163,7 +163,7 @@ export async function fillLarge(store: Contender, mib: number): Promise<void> {
   }
 }
 
-/** Over the keys that are there, each writer with one write at a time, for a set time. */
+/** Overwrites existing keys for a fixed time. Each writer has one write in flight. */
 async function fillDurably(store: Contender, keys: number, draw: Draw): Promise<Outcome> {
   let operations = 0;
   const start = performance.now();
@@ -198,7 +198,7 @@ async function readPoints(
   return outcome;
 }
 
-/** Between the keys that are there, not behind them. */
+/** Makes a missing key that lies between existing ones. */
 function makeMissing(key: Buffer): void {
   key[KEY_BYTES - 1] = 0x2e;
 }

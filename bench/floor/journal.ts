@@ -1,6 +1,5 @@
 /**
- * The floor's disk: one file of zeros, written in place and synced, one sync in flight, everything that has come meanwhile
- * in the next. At its end it starts over: the floor keeps nothing, it only does the work.
+ * The floor's log: a preallocated file, overwritten in a circle, with group commit and one sync in flight. It is never read.
  */
 import { closeSync, fdatasync, fsyncSync, openSync, writeSync } from 'node:fs';
 

@@ -64,7 +64,7 @@ function primary(listenPort: number, path: string, followers: number[]): void {
   const links = followers.map((followerPort, at) => {
     const link = connect({ host: HOST, port: followerPort, noDelay: true });
     link.on('data', (bytes) => {
-      // Whole acknowledgements: they are far smaller than a segment, and only the last counts.
+      // Acknowledgements are far smaller than a TCP segment, so they arrive whole. Only the last one matters.
       copied[at] = bytes.readUInt32LE(bytes.length - 4);
       answer();
     });

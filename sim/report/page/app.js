@@ -37,9 +37,9 @@ import { pan, reveal, viewAround, viewFromHash, viewToHash, wholeRun, zoom } fro
 
 const GUTTER = 84;
 const KEY_ZOOM = 1.5;
-/** Of the view, that an arrow key moves by. */
+/** The share of the view that an arrow key pans by. */
 const KEY_PAN = 0.15;
-/** The address follows the view after so long a rest, so that a place can be sent to somebody. */
+/** The URL is updated after this idle time, so that a view can be shared. */
 const HASH_MS = 300;
 
 export class App {
@@ -67,7 +67,7 @@ export class App {
   /** @type {{ x: number, y: number } | null} */
   #pointer = null;
   #isPlanned = false;
-  /** The picture no longer shows the scene. */
+  /** The canvas needs a redraw. */
   #isStale = true;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #hashTimer;
@@ -111,7 +111,7 @@ export class App {
 
   // --- drawing
 
-  /** @param {'all' | 'overlay'} what Has changed: with the pointer only what lies over the picture does. */
+  /** @param {'all' | 'overlay'} what The part to redraw. Pointer moves change only the overlay. */
   #plan(what = 'all') {
     if (what === 'all') this.#isStale = true;
     if (this.#isPlanned) return;
@@ -146,7 +146,7 @@ export class App {
     byId('status').textContent = `${span} in view · ${inView.toLocaleString('en')} messages${part}`;
   }
 
-  /** What is selected, what the pointer is at, and when. */
+  /** Draws the selection, the hovered item and the time cursor. */
   #drawOverlay() {
     const scene = this.#scene;
     const palette = this.#palette;
@@ -165,7 +165,7 @@ export class App {
     drawCursor(context, scene, palette, us, formatInstant(us));
   }
 
-  // --- what is shown
+  // --- filter and search
 
   #applyFilter() {
     const scene = this.#scene;
@@ -250,12 +250,12 @@ export class App {
   #revealFinding() {
     const finding = lastFinding(this.#scene.items);
     this.#select(finding, 'from picture');
-    // Where everything stands is known only when the page is laid out.
+    // Positions are known only after layout.
     if (finding !== null) requestAnimationFrame(() => this.#revealLane(finding));
     byId('to-finding').hidden = this.#scene.record.header.check === null;
   }
 
-  // --- moving about
+  // --- navigation
 
   /** @param {import('./viewport.js').Viewport} view */
   #look(view) {
@@ -268,7 +268,7 @@ export class App {
 
   /**
    * @param {number} factor
-   * @param {number | null} x Stays where it is; null: the middle.
+   * @param {number | null} x The fixed point of the zoom, or null for the middle.
    */
   #zoom(factor, x) {
     const scene = this.#scene;
@@ -276,7 +276,7 @@ export class App {
     this.#look(zoom(scene.view, factor, at, scene.record.header.endUs));
   }
 
-  /** @param {number} share Of the view, forward in time. */
+  /** @param {number} share The fraction of the view to move forward. */
   #pan(share) {
     const { view, record } = this.#scene;
     this.#look(pan(view, share * (view.toUs - view.fromUs), record.header.endUs));

@@ -1,8 +1,7 @@
 // @ts-check
 /**
- * Which of many items overlap a range of time. Items are in order of their beginning; of each block of them the latest
- * end is known, so that blocks which end before the range are passed over as one: a query costs the blocks before the
- * range plus what it finds.
+ * Finds the items that overlap a time range. Items are sorted by start. Each block stores its latest end, so a query
+ * skips whole blocks that end before the range.
  */
 
 const BLOCK = 64;

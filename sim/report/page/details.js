@@ -1,4 +1,4 @@
-/** What the panel at the side says about an item. */
+/** The side panel's description of an item. */
 import { outcomeText } from './items.js';
 import { formatDuration, formatInstant } from './units.js';
 

@@ -14,7 +14,7 @@ export function element(name, attributes = {}, children = []) {
 }
 
 /**
- * An element that the page has.
+ * An element that must exist.
  * @param {string} id
  * @returns {HTMLElement}
  */
@@ -25,7 +25,7 @@ export function byId(id) {
 }
 
 /**
- * A canvas of the size of its place, sharp on any screen.
+ * Sizes a canvas to its container, at the screen's pixel density.
  * @param {HTMLCanvasElement} canvas
  * @returns {{ context: CanvasRenderingContext2D, width: number, height: number }}
  */

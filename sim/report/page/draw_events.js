@@ -1,4 +1,4 @@
-/** What happens on the ground: messages as arrows, operations as bars, marks. */
+/** Draws the events: messages as arrows, operations as bars, and marks. */
 import { FONT, FONT_BOLD, FONT_SMALL, textInBar, widthOf } from './draw_text.js';
 import { AXIS_HEIGHT, pointOf, rectOf, sceneX, sceneY, segmentOf } from './geometry.js';
 import { outcomeText } from './items.js';
@@ -15,7 +15,7 @@ import { termColour } from './palette.js';
  * @typedef {import('./items.js').OperationItem} OperationItem
  */
 
-/** More messages than that in view are not all drawn: a picture of so many says nothing, and takes its time. */
+/** With more messages in view, only a sample is drawn: all of them would be slow and unreadable. */
 export const MESSAGES_DRAWN_MAX = 4000;
 const HEADS_MAX = 1500;
 const LABELS_MAX = 120;
@@ -131,7 +131,7 @@ function drawFate(context, scene, palette, item) {
 }
 
 /**
- * Its name, along the arrow.
+ * Writes a message's name along its arrow.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette
@@ -146,7 +146,7 @@ function drawLabel(context, scene, palette, item, room) {
   const text = arrowText(item.record);
   context.font = FONT_SMALL;
   const width = widthOf(context, text);
-  // Steep ones stand close together: their words would cover each other.
+  // Steep arrows are close together, so their labels would overlap.
   if (Math.hypot(x2 - x1, y2 - y1) < width + 26 || Math.abs(x2 - x1) < LABEL_DX_MIN) return;
   const [x, y, angle] = [(x1 + x2) / 2, (y1 + y2) / 2, Math.atan2(y2 - y1, x2 - x1)];
   if (!room.take({ x, y, angle, width })) return;
@@ -164,7 +164,7 @@ function drawLabel(context, scene, palette, item, room) {
 }
 
 /**
- * What stands at an arrow: of Raft's messages the name and term, of what clients say the words.
+ * An arrow's label: the name and term of a Raft message, or the text of a client's.
  * @param {import('../record.ts').MessageRecord} message
  */
 export function arrowText({ kind, name, term, text }) {
@@ -249,7 +249,7 @@ export function drawMarks(context, scene, palette) {
     const point = pointOf(scene, item);
     if (point === null) return;
     if (item.record.kind === 'commit') {
-      // What stands on the pixel of another can't be told from it.
+      // Skips a mark on the same pixel as the previous one.
       if (point.x < (drawn.get(item.lane) ?? Number.NEGATIVE_INFINITY) + 1) return;
       drawn.set(item.lane, point.x);
       drawCommit(context, palette, item, point, written);
@@ -364,7 +364,7 @@ function star(context, x, y, radius) {
 }
 
 /**
- * Shows what is selected, or under the pointer, over everything else.
+ * Draws the selected or hovered item on top.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Item | null} item
@@ -400,7 +400,7 @@ export function drawHighlight(context, scene, item, colour) {
 }
 
 /**
- * Outlines what else was done to the key of an operation: that is what its answer hangs on.
+ * Outlines the other operations on the selected operation's key, since its result depends on them.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Item | null} selected
@@ -415,7 +415,7 @@ export function drawSameKey(context, scene, selected, colour) {
   index.query(scene.view.fromUs, scene.view.toUs, (at) => {
     const item = items[at];
     if (item.type !== 'operation' || item === selected || scene.mask[item.id] === 0) return;
-    // Those that contradict the check are framed already.
+    // Offending operations are already outlined.
     if (item.record.isOffending) return;
     const rect = item.record.key === selected.record.key ? rectOf(scene, item) : null;
     if (rect !== null) context.strokeRect(rect.x - 0.5, rect.y - 0.5, rect.width + 1, rect.height + 1);

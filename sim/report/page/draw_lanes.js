@@ -1,4 +1,4 @@
-/** The ground of the picture: lanes, roles and terms, what lasts, the axis and the names. */
+/** Draws the background: lanes, roles and terms, spans, the axis and the lane names. */
 import { FONT, FONT_BOLD, FONT_SMALL, fitText, textInBar, widthOf } from './draw_text.js';
 import { AXIS_HEIGHT, rectOf, sceneX, sceneY } from './geometry.js';
 import { hatching, termColour } from './palette.js';
@@ -64,7 +64,7 @@ export function drawSpans(context, scene, palette) {
 }
 
 /**
- * What role a node plays and in which term, over the arrows that cross its lane.
+ * Writes each node's role and term on top of the arrows that cross its lane.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette
@@ -174,7 +174,7 @@ function visibleSpans(scene) {
 }
 
 /**
- * The line of each node along which its messages come and go.
+ * Draws each node's lifeline, where its messages start and end.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette
@@ -230,7 +230,7 @@ function drawSyncs(context, scene, palette, spans) {
     const rect = item.className === 'sync' ? rectOf(scene, item) : null;
     if (rect === null) continue;
     const end = rect.x + rect.width;
-    // From afar thousands stand on the same pixels.
+    // When zoomed out, thousands of syncs share a pixel.
     if (end < (ends.get(rect.y) ?? Number.NEGATIVE_INFINITY) + 1) continue;
     ends.set(rect.y, end);
     context.fillRect(rect.x, rect.y, rect.width, rect.height);
@@ -238,7 +238,7 @@ function drawSyncs(context, scene, palette, spans) {
 }
 
 /**
- * Over the whole lane of a node.
+ * Shades a node's whole lane during a span.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {SpanItem} item
@@ -266,7 +266,7 @@ function drawVeil(context, scene, item, fill, edge, palette) {
 }
 
 /**
- * A label on paper of its own, to be read over a hatching.
+ * A label with an opaque background, readable over hatching.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette

@@ -1,4 +1,4 @@
-/** Text that fits where it is put. */
+/** Fits text into a given width. */
 
 const ELLIPSIS = '…';
 /** Below that width nothing can be read. */

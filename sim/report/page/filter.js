@@ -26,7 +26,7 @@ export function passes(item, filter) {
 }
 
 /**
- * Part of what a failed check has found.
+ * Whether the item is evidence of a failed check.
  * @param {Item} item
  */
 export function isFinding(item) {
@@ -46,7 +46,7 @@ export function maskOf(items, filter) {
 }
 
 /**
- * Lines that hold every word of the query, in any case; words in quotation marks stand together.
+ * Lines that hold every word of the query, in any case; quoted words must be adjacent.
  * @param {readonly { text: string, lower: string }[]} lines
  * @param {string} query
  * @returns {number[]} Their positions.

@@ -1,5 +1,5 @@
 // @ts-check
-/** Where to begin to look: at what contradicts a check, if anything does. */
+/** Chooses the initial view and selection: the evidence of a failed check, if there is any. */
 import { isFinding } from './filter.js';
 import { viewAround, wholeRun } from './viewport.js';
 
@@ -8,12 +8,12 @@ import { viewAround, wholeRun } from './viewport.js';
  * @typedef {import('./items.js').Item} Item
  */
 
-/** A failure that no operation shows is looked at with so much before it. */
+/** The time shown before a failure that has no offending operation. */
 const BEFORE_FAILURE_US = 400_000;
 const FINDINGS_IN_VIEW = 4;
 
 /**
- * What contradicts a check, if anything does; the end, when a run failed without; else the whole run.
+ * Shows the offending operations, or else the end of a failed run, or else the whole run.
  * @param {RunRecord} record
  * @param {readonly Item[]} items
  */
@@ -21,7 +21,7 @@ export function firstView(record, items) {
   const { endUs, check } = record.header;
   const last = lastFinding(items);
   if (last !== null) {
-    // All of them could be too long a time for any to be read.
+    // Showing all of them could zoom out too far to read any.
     const latest = items
       .filter((item) => item.type === 'operation' && isFinding(item) && item.record.outcome === 'ok')
       .sort((a, b) => a.toUs - b.toUs)
@@ -32,7 +32,7 @@ export function firstView(record, items) {
 }
 
 /**
- * Of the operations that contradict a check the one that was answered last: without it there is no contradiction.
+ * The offending operation that was answered last. It completes the contradiction.
  * @param {readonly Item[]} items
  * @returns {Item | null}
  */

@@ -25,7 +25,7 @@ import { timeOf, xOf } from './viewport.js';
 
 /** Height of the axis at the top. */
 export const AXIS_HEIGHT = 26;
-/** Operations are at least so wide, to be seen and hit. */
+/** The minimum width of an operation, so that it can be seen and clicked. */
 export const BAR_WIDTH_MIN = 3;
 /** How near to a line or a mark the pointer must be, in pixels. */
 const REACH = 6;
@@ -55,7 +55,7 @@ export function sceneY(scene, y) {
 }
 
 /**
- * From where to where a message goes. One that was lost ends half way; one that is still on its way, before that.
+ * A message's line. It ends half way if the message was lost, and earlier if it is still in flight.
  * @param {Scene} scene
  * @param {MessageItem} item
  * @returns {Segment | null} Null: a lane is hidden.
@@ -69,7 +69,7 @@ export function segmentOf(scene, item) {
   const y1 = sceneY(scene, from.lifeline);
   const y2 = sceneY(scene, to.lifeline);
   const x1 = sceneX(scene, item.fromUs);
-  // What was on its way at the end of the run would else be a line through all of it.
+  // A message still in flight at the end would otherwise cross the whole run.
   const x2 = fate === 'flight' ? x1 + 14 : sceneX(scene, item.toUs);
   return { x1, y1, x2, y2: y1 + share * (y2 - y1) };
 }
@@ -140,7 +140,7 @@ function markOffset(kind) {
 }
 
 /**
- * The item at a point: marks before operations before messages before what lies under them.
+ * The item at a point. Marks take precedence, then operations, messages and spans.
  * @param {Scene} scene
  * @param {number} x
  * @param {number} y

@@ -1,9 +1,9 @@
-/** The head of the page: which run this is, how it ended, and how to have it again. */
+/** The head of the page: which run this is, how it ended, and how to replay it. */
 import { byId, element } from './dom.js';
 
 /** @typedef {import('../record.ts').Header} Header */
 
-/** Of the window, in pixels, for the finding to be open at first. */
+/** The window height, in pixels, from which the finding starts expanded. */
 const FINDING_HEIGHT_MIN = 850;
 
 /** @param {Header} header */

@@ -19,7 +19,7 @@
  */
 
 /**
- * What can be shown and hidden, in the order of the switches.
+ * The classes of items that can be hidden, in the order of their switches.
  * @type {readonly { name: string, title: string, isOn: boolean }[]}
  */
 export const CLASSES = [

@@ -1,7 +1,6 @@
 // @ts-check
 /**
- * Where everything stands from top to bottom. A lane has a lifeline, at which messages begin and end; what lasts and
- * overlaps in a lane is stacked in rows.
+ * The vertical layout. Messages start and end at a lane's lifeline. Overlapping spans are stacked in rows.
  */
 
 /**
@@ -24,7 +23,7 @@ const CLIENT_PADDING = 6;
 const CLIENT_ROW_HEIGHT = 15;
 const CLIENT_ROW_HEIGHT_MIN = 6;
 const CLIENT_ROWS_HEIGHT_MAX = 90;
-/** More rows than that overlap. */
+/** Further syncs share a row. */
 const SYNC_ROWS_MAX = 3;
 export const SYNC_HEIGHT = 4;
 

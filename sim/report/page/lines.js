@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * The transcript: one line for each thing that happens, in order of time. What lasts has a line at its beginning and one
- * at its end, so that cause and effect stand in their order.
+ * The transcript: one line for each thing that happens, in order of time. A span has a line at its start and one at
+ * its end, so that causes precede effects.
  */
 import { outcomeText } from './items.js';
 import { formatDuration } from './units.js';
@@ -12,7 +12,7 @@ import { formatDuration } from './units.js';
  * @typedef {{ item: Item, atUs: number, lane: number, text: string }} Line
  */
 
-/** Spans whose end is told by what comes next. */
+/** Spans that need no line at their end, since the next span implies it. */
 const ENDLESS = new Set(['follower', 'candidate', 'leader', 'down', 'starting', 'phase']);
 
 /**

@@ -1,4 +1,4 @@
-/** The whole run in a strip: who led, what was broken, how much was said; and the part that is in view, to be dragged. */
+/** An overview strip of the whole run: leaders, faults and traffic, with a draggable window for the view. */
 import { isFinding } from './filter.js';
 import { termColour } from './palette.js';
 import { clamp } from './units.js';

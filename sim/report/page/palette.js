@@ -1,4 +1,4 @@
-/** Colours, for paper that is light or dark. Kinds keep their hue in both. */
+/** Colours for the light and dark themes. Each kind has the same hue in both. */
 
 /**
  * @typedef {object} Palette

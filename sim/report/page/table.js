@@ -1,6 +1,5 @@
 /**
- * The transcript as a table that knows only the rows in view: the list may have a hundred thousand. The page's height is
- * kept by an empty block of the height of all rows.
+ * The transcript as a virtualised table, since it may have 100,000 rows. An empty block provides the scroll height.
  */
 import { element } from './dom.js';
 

@@ -1,4 +1,4 @@
-/** A few words beside the pointer about what it is at. */
+/** The tooltip for the hovered item. */
 import { detailsOf } from './details.js';
 import { byId, element } from './dom.js';
 
@@ -27,7 +27,7 @@ export function hideTip() {
 }
 
 /**
- * Behind the pointer, or before it where there is no room.
+ * After the pointer, or before it if there is no room.
  * @param {number} at
  * @param {number} size
  * @param {number} room

@@ -20,7 +20,7 @@ export function formatDuration(us) {
 }
 
 /**
- * A tick's time, with as many decimals as tell it from the next.
+ * A tick's time, with enough decimals to distinguish it from the next.
  * @param {number} us
  * @param {number} stepUs
  */
@@ -30,7 +30,7 @@ export function formatTick(us, stepUs) {
 }
 
 /**
- * The smallest of 1, 2, 5, 10, 20 ... microseconds that is not below.
+ * The smallest of 1, 2, 5, 10, 20 ... microseconds that is at least `leastUs`.
  * @param {number} leastUs
  */
 export function niceStep(leastUs) {

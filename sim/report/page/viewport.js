@@ -12,7 +12,7 @@ export const VIEW_US_MIN = 50;
 const MARGIN = 0.01;
 
 /**
- * The view that holds a range, with some air around it.
+ * The view that holds a range, with a margin.
  * @param {number} fromUs
  * @param {number} toUs
  * @param {number} endUs Of the run.
@@ -89,7 +89,7 @@ export function timeOf(view, x, width) {
 }
 
 /**
- * A view as the end of an address: `#5.2-5.4`, in seconds.
+ * A view as a URL fragment: `#5.2-5.4`, in seconds.
  * @param {Viewport} view
  */
 export function viewToHash(view) {
