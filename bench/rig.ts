@@ -132,9 +132,9 @@ function fits({ file, find }: Mutant, root: string): boolean {
 /** Hunts as an earlier checkout did, with a new thread and bundle for each bug. */
 async function huntAnew(root: string, mutant: Mutant, seconds: number): Promise<Hunt> {
   const endMs = performance.now() + seconds * 1000;
-  // Some checkouts have a separate worker for hunts.
-  const own = 'sim/mutants/worker.ts';
-  const entry = existsSync(join(root, own)) ? own : 'sim/cli/worker.ts';
+  // The worker of hunts has moved over time.
+  const earlier = ['sim/mutants/worker.ts', 'sim/worker.ts'].find((file) => existsSync(join(root, file)));
+  const entry = earlier ?? 'sim/cli/worker.ts';
   const worker = new Worker(await bundle(entry, planting(mutant, root), root), { eval: true });
   const hunt = { found: false, seeds: 0 };
   await new Promise<void>((done, reject) => {
