@@ -1,4 +1,4 @@
-/** The latest refusals, for `ACL LOG`. The node's log hears of them too, at most once a second. */
+/** The latest access denials, for `ACL LOG`. They also go to the node's log, at most once a second. */
 import type { Clock } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
 

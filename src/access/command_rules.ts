@@ -30,14 +30,14 @@ const STORED_CATEGORIES = new Map(
 );
 
 /**
- * Earlier nodes ignore a ban such as `-command|docs`, so `-command` is stored with it. This rule follows: they ignore it too, and
- * here it means `+command`.
+ * Earlier nodes ignore a ban such as `-command|docs`, so `-command` is stored with it, followed by this rule. They ignore
+ * this rule too, while current nodes read it as `+command`.
  */
 const ALL_OF_COMMAND = '+command|*';
 
 type Named = Pick<FoundCommand, 'name' | 'categories'>;
 
-/** Whether stored rules allow a command. @param argument Its first one, where rules may name that. */
+/** Whether the stored rules allow a command. @param argument The first argument, which a rule may name. */
 export function allows(stored: readonly string[], command: Named, argument?: string): boolean {
   return decide(unguarded(stored), asStored(command), argument);
 }
@@ -62,12 +62,12 @@ export function toShown(stored: readonly string[], commands: Commands): readonly
   }, unguarded(stored));
 }
 
-/** The rule at the end, in place of an earlier one of the same name. */
+/** Appends a rule, and removes an earlier one of the same name. */
 export function appending(rules: readonly string[], rule: string): readonly string[] {
   return [...rules.filter((old) => old.slice(1) !== rule.slice(1)), rule];
 }
 
-/** Whether a rule in small letters names a category or a command, of this server or of Redis. */
+/** Whether a lower-case rule names a category or a command of this server or of Redis. */
 export function isKnown(rule: string, commands: Commands): boolean {
   const name = rule.slice(1);
   if (name[0] === '@') return name === '@all' || CATEGORIES.includes(name.slice(1));
@@ -111,7 +111,7 @@ function asStored({ name, categories }: Named): Named {
   return { name, categories: STORED_CATEGORIES.get(name) ?? categories };
 }
 
-/** Appends the rules that make the decisions about `to` what they are about `from`. */
+/** Appends rules so that `to` is allowed exactly when `from` is. */
 function translate(rules: readonly string[], from: Named, to: Named): readonly string[] {
   return argumentsOf(rules, from).reduce((all, word) => {
     const isAllowed = decide(rules, from, word);
@@ -120,7 +120,7 @@ function translate(rules: readonly string[], from: Named, to: Named): readonly s
   }, rules);
 }
 
-/** Undefined for the command as a whole, then the first arguments that the rules name. */
+/** The cases to decide: undefined for the whole command, then each first argument that a rule names. */
 function argumentsOf(rules: readonly string[], { name }: Named): (string | undefined)[] {
   const named = rules.filter((rule) => rule.startsWith(`${name}|`, 1));
   return [undefined, ...named.map((rule) => rule.slice(name.length + 2))];

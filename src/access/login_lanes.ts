@@ -1,15 +1,16 @@
 /**
- * Slows down the guessing of passwords. Logins from one host as one user are checked one at a time, and a failure keeps that lane for
- * a fixed time. So many connections guess no faster than one, and other hosts and users do not wait.
+ * Slows down password guessing. Logins with the same host and user share a lane, and are checked one at a time. A failure
+ * blocks the lane for a fixed time. Opening more connections therefore does not help, and other hosts and users are not
+ * delayed.
  */
 import type { Clock, Timer } from '../io/clock.ts';
 
 const FAILURE_MS = 250;
-/** A further login in a lane fails unchecked. */
+/** Logins beyond this many in a lane fail without a check. */
 const LANE_MAX = 10_000;
 
 export interface Login {
-  /** A digest of the password. Equal ones that wait fail together: a pool with an old password does not block its lane. */
+  /** A digest of the password. Equal guesses fail together, so a pool with an old password does not block its lane. */
   readonly guess: string;
   /** Its connection has closed. */
   readonly isAbandoned: () => boolean;

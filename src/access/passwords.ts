@@ -12,27 +12,27 @@ import { problemWith } from './user.ts';
 const SALT_BYTES = 16;
 const REMEMBERED_MAX = 10_000;
 const RULES_MAX = 1024;
-/** Begins as a rule about rights does. Any other word may be a password that lacks its `>`. */
+/** Matches the start of an access rule. Any other word may be a password that lacks its `>`. */
 const RULE_LIKE = /^([-+@~%&(]|all|bucket|no(comm|pass)|reset)/i;
 
 export class Passwords {
   readonly #secrets: Secrets;
-  /** By stored hash: the digest that it matches, signed with that hash. */
+  /** For each stored hash, the password digest that has matched it, signed with that hash. */
   readonly #matched = new Map<string, string>();
 
   constructor(secrets: Secrets) {
     this.#secrets = secrets;
   }
 
-  /** Tells the hash that the password matches, or null; maybe before this returns. */
+  /** Calls `done` with the hash that the password matches, or null. It may do so before returning. */
   match(password: Uint8Array, hashes: readonly string[], done: (hash: string | null) => void): void {
     this.#match(this.#secrets.sha256(password), hashes, done);
   }
 
   /**
-   * Checks the words of `ACL SETUSER`, and puts stored hashes in the place of passwords. An error names the word that is
-   * refused, or only its position if it may be a password.
-   * @param hashes Those that the user has.
+   * Validates the words of `ACL SETUSER`, and replaces passwords by hashes. An error quotes the invalid word, or gives only
+   * its position if it may be a password.
+   * @param hashes The user's current hashes.
    */
   toRules(
     words: readonly Uint8Array[],

@@ -1,6 +1,6 @@
 /** The names that Redis' access rules may use, so that rules can be copied from there. */
 
-/** Those of data types and modules that are missing here are empty. */
+/** Categories of data types and modules that this server lacks are empty. */
 export const CATEGORIES = words(`
   keyspace read write string admin fast slow dangerous connection transaction scripting vectorset search
   set sortedset list hash bitmap hyperloglog geo stream pubsub blocking array

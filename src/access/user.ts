@@ -1,6 +1,6 @@
 /**
- * Users, and the rules of `ACL SETUSER` that change them. A user is stored as the rules that make it from nothing, one user a line.
- * `command_rules.ts` says how those differ from what `ACL LIST` shows. Passwords arrive here as hashes: see `passwords.ts`.
+ * Users, and the `ACL SETUSER` rules that change them. Each user is stored as one line of the rules that create it.
+ * `command_rules.ts` explains how those differ from `ACL LIST`. Passwords arrive here as hashes: see `passwords.ts`.
  */
 import { utf8 } from '../codec/bytes.ts';
 import { GLOB_REST_BYTES_MAX } from '../kv/glob.ts';
@@ -12,11 +12,11 @@ export const DEFAULT_USER = 'default';
 export interface User {
   readonly name: string;
   readonly isOn: boolean;
-  /** Null: any password will do. */
+  /** Null accepts any password. */
   readonly hashes: readonly string[] | null;
   /** `~pattern`, `%R~pattern`, `%W~pattern`. */
   readonly keys: readonly string[];
-  /** Patterns; null: all buckets. */
+  /** Bucket patterns. Null allows all buckets. */
   readonly buckets: readonly string[] | null;
   /** `+get`, `-@write`: see `command_rules.ts`. */
   readonly commands: readonly string[];
@@ -32,17 +32,17 @@ const ALIASES = new Map([
 ]);
 const NOBODY = { isOn: false, hashes: [], keys: [], buckets: null, commands: ['-@all'] };
 
-/** As long as no user is made. */
+/** The user table until the first user is created. */
 export const NO_USERS: UserTable = parseUsers(`user ${DEFAULT_USER} on nopass ~* +@all`);
 
-/** @param before Left out: a new user, who is off and may do nothing. Rules that `problemWith` refuses change nothing. */
+/** Invalid rules are ignored. @param before Defaults to a new user, who is disabled and has no rights. */
 export function applyRules(name: string, rules: readonly string[], before?: User): User {
   let user: User = before ?? { name, ...NOBODY };
   for (const rule of rules) user = { ...user, ...changeBy(rule, user) };
   return user;
 }
 
-/** Null: it is no rule. */
+/** Returns null for an invalid rule. */
 function changeBy(given: string, user: User): Partial<User> | null {
   const rule = ALIASES.get(given.toLowerCase()) ?? given;
   const word = rule.toLowerCase();
@@ -70,12 +70,12 @@ function adding(items: readonly string[] | null, item: string): string[] {
   return [...new Set([...(items ?? []), item])];
 }
 
-/** Whether the text can be a name or a rule: stored users are words in lines. */
+/** Whether the text can be a name or a rule. Stored users are separated by lines, and their rules by spaces. */
 export function isOneWord(text: string): boolean {
   return /^[^\s\p{Cc}\ufffd]+$/u.test(text) && utf8(text).length <= GLOB_REST_BYTES_MAX;
 }
 
-/** Why a rule is refused; null: it is not. */
+/** Why a rule is invalid, or null if it is valid. */
 export function problemWith(rule: string, commands: Commands): string | null {
   if (rule[0] === '(') return 'selectors are not supported: make a user for each';
   if (!isOneWord(rule)) return `a rule has 1 to ${GLOB_REST_BYTES_MAX} bytes of UTF-8, without blanks`;

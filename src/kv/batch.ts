@@ -1,5 +1,5 @@
 /**
- * The edits of a batch as bytes: gathered one by one, without an object for each, and carried out from there. One byte
+ * The edits of a batch, written and applied as bytes, without an object for each. One byte
  * says whether any expires (0: none does); then, for each edit:
  *
  * | bytes  | field                                                                     |
@@ -27,15 +27,15 @@ export class BatchWriter {
   #bytes: Uint8Array = NOTHING;
   #end = 1;
   #bucket: string | null = null;
-  /** Edits so far. */
+  /** The number of edits. */
   size = 0;
 
-  /** @param allocate Gives memory, whatever is in it, that the writer owns until `take`. */
+  /** @param allocate Returns possibly uninitialised memory, which the writer owns until `take`. */
   constructor(allocate: (bytesMin: number) => Uint8Array = (bytesMin) => new Uint8Array(bytesMin)) {
     this.#allocate = allocate;
   }
 
-  /** The bytes are copied. @param ttlMs 0: it does not expire. */
+  /** Copies the bytes. @param ttlMs 0 for no expiry. */
   put(bucket: string, key: Uint8Array, value: Uint8Array, ttlMs: number): void {
     this.#begin(ttlMs > 0 ? EditKind.PutForTime : EditKind.Put, bucket, key, value.length);
     if (ttlMs > 0) {
@@ -50,7 +50,7 @@ export class BatchWriter {
     this.#begin(EditKind.Delete, bucket, key, 0);
   }
 
-  /** Bytes that `edits` has now. */
+  /** The current length of `edits`. */
   get sizeBytes(): number {
     return this.#end;
   }
@@ -60,7 +60,7 @@ export class BatchWriter {
     return this.#bytes === NOTHING ? new Uint8Array(1) : this.#bytes.subarray(0, this.#end);
   }
 
-  /** The edits: their memory is the caller's from now on. The writer is as after `clear`. */
+  /** Hands the edits and their memory to the caller, and clears the writer. */
   take(): Uint8Array {
     const { edits } = this;
     this.#bytes = NOTHING;
@@ -100,7 +100,7 @@ export class BatchWriter {
   }
 }
 
-/** What `BatchReader.putInto` needs: keys and values as ranges of bytes, for which no view is made. */
+/** Receives puts without expiry as byte ranges, which avoids a view for each key and value. */
 export interface LastingPuts {
   putLasting(
     bucket: string,
@@ -113,11 +113,11 @@ export interface LastingPuts {
   ): void;
 }
 
-/** Goes through the edits of a batch. */
+/** Iterates over the edits of a batch. */
 export class BatchReader {
   kind: number = EditKind.Put;
   bucket = '';
-  /** Milliseconds; 0: it does not expire. */
+  /** 0 for no expiry. */
   ttlMs = 0;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -133,7 +133,10 @@ export class BatchReader {
     this.#varints = new VarintReader(edits, 1);
   }
 
-  /** To the next edit; false when there is none. @throws EnvelopeError `FORMAT` when the bytes are not those of edits. */
+  /**
+   * Moves to the next edit. Returns false at the end.
+   * @throws EnvelopeError `FORMAT` if the bytes are malformed.
+   */
   next(): boolean {
     const varints = this.#varints;
     if (varints.offset >= this.#bytes.length) return false;
@@ -166,12 +169,12 @@ export class BatchReader {
     return this.#bytes.subarray(this.#keyStart, this.#keyEnd);
   }
 
-  /** A view of the edits; of a put. */
+  /** The value of a put, as a view. */
   get value(): Uint8Array {
     return this.#bytes.subarray(this.#valueStart, this.#valueEnd);
   }
 
-  /** Puts what is at hand, which never expires. */
+  /** Applies the current edit, which must be a put without expiry. */
   putInto(keys: LastingPuts): void {
     keys.putLasting(
       this.bucket,
@@ -184,7 +187,7 @@ export class BatchReader {
     );
   }
 
-  /** Where the field that begins with its length ends; `#varints` stands at its first byte then. */
+  /** Reads a field's length and returns its end offset. `#varints` is left at the field's first byte. */
   #field(bytesMax: number): number {
     const length = this.#varints.read();
     const end = this.#varints.offset + length;
@@ -193,7 +196,7 @@ export class BatchReader {
   }
 }
 
-/** Whether the time of the state machine matters to it. */
+/** Whether any edit has an expiry, and so depends on the state machine's time. */
 export function expires(edits: Uint8Array): boolean {
   return edits[0] === 1;
 }

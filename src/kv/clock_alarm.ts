@@ -1,21 +1,21 @@
-/** Says in the log that the wall clock and the time by which keys expire have parted, again from time to time, and when they agree. */
+/** Logs when the wall clock and the expiry time drift apart, repeats the warning, and logs when they agree again. */
 import type { LogFields, Logger } from '../io/logger.ts';
 
-/** No machine that asks for the time is off by so much. */
+/** A synchronised clock is never off by this much. */
 const OFF_MS_MAX = 10_000;
 const LOOK_PAUSE_MS = 1000;
-/** Before it is said for the second time; then twice as long each time. */
+/** The pause before the first repeat. It doubles each time. */
 const REPEAT_PAUSE_MS = 600_000;
 
 export class ClockAlarm {
   readonly #logger: Logger;
   readonly #fields: LogFields;
   #nextLookMs = Number.NEGATIVE_INFINITY;
-  /** When it is said again, and the pause after that; 0: the clocks agree. */
+  /** The time of the next warning, and the pause after it. 0 while the clocks agree. */
   #repeatAtMs = 0;
   #pauseMs = 0;
 
-  /** @param fields Who says it. */
+  /** @param fields Identify the node in the log. */
   constructor(logger: Logger, fields: LogFields) {
     this.#logger = logger;
     this.#fields = fields;

@@ -13,7 +13,7 @@ import type { KeyValueStore } from './key_value_store.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { decodeStored } from './stored_value.ts';
 
-/** One log entry looks at so many index entries, or ends after reading so many bytes of their values. */
+/** One log entry examines at most this many index entries, and this many bytes of their values. */
 const PRUNED_ENTRIES_MAX = 1024;
 const PRUNED_BYTES_MAX = 4 * 1024 * 1024;
 /** With more sessions than this, the index is pruned instead of cleared. */
@@ -23,7 +23,7 @@ const SAMPLES = 64;
 const STALE_SHARE_MIN = 1 / 4;
 const TABLE_SHARE_MIN = 1 / 32;
 
-/** For when no client key is left. Only the sessions keep their entries. */
+/** Clears the index once no client key is left. Only the sessions keep their entries. */
 export function clearExpiryIndex(store: KeyValueStore, keys: LiveKeys): void {
   const sessions = keysIn(store, sessionRange, SESSIONS_MAX + 1);
   if (sessions.length > SESSIONS_MAX) return;

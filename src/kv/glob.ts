@@ -31,7 +31,7 @@ export function matchesAnything(pattern: Uint8Array): boolean {
 
 export class Glob {
   readonly prefix: Uint8Array;
-  /** Null: anything may follow the prefix. */
+  /** Null if any suffix matches. */
   readonly #rest: Automaton | null;
 
   constructor(pattern: Uint8Array) {
@@ -46,7 +46,7 @@ export class Glob {
   }
 }
 
-/** Bit n of a state: the first n places of the pattern have matched. Stars are no places. */
+/** Bit n of a state means that the pattern's first n places have matched. A place matches one byte; stars are not places. */
 class Automaton {
   readonly #words: number;
   /** For each byte, the states that it leads into. */

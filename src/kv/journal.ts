@@ -1,9 +1,9 @@
 /**
- * Which keys the last entries have written: what the change feed is read from. In memory only, so every replica has its
- * own, from its last start on, and of a bounded size. Values are not in it; a feed reads the current ones.
+ * The keys that recent entries wrote, for the change feed. Each replica keeps its own bounded journal in memory, from its
+ * last start. It holds no values: a feed reads the current ones.
  *
- * Two parts, an older and a newer. Changes go into the newer; when that is full it becomes the older, whose
- * predecessor is forgotten. Adding a change copies its key and allocates nothing.
+ * It has two parts. Changes go into the newer one. When that is full it replaces the older one. Adding a change copies its
+ * key and allocates nothing.
  */
 import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
@@ -19,7 +19,7 @@ export interface Change {
   readonly key: Uint8Array;
 }
 
-/** Of each of the two parts. With no changes at all, none are kept: no feed can be read. */
+/** The limits of each of the two parts. A limit of zero changes disables feeds. */
 export interface JournalLimits {
   readonly changes: number;
   readonly keyBytes: number;
@@ -34,14 +34,14 @@ export class Journal {
   #older: Part | null = null;
   #newer: Part;
 
-  /** @param start The changes of the entries behind this one will be added. */
+  /** @param start The journal will hold the changes after this index. */
   constructor(start: Index, limits: JournalLimits) {
     this.#limits = limits;
     this.#start = start;
     this.#newer = new Part(limits);
   }
 
-  /** All changes of the entries behind this one are here. */
+  /** The journal holds all changes after this index. */
   get start(): Index {
     return this.#start;
   }
@@ -61,7 +61,7 @@ export class Journal {
     }
   }
 
-  /** Changes of entries behind `revision`, which is not below `start`: oldest first, until `visit` has enough. */
+  /** Visits the changes after `revision`, oldest first, until `visit` stops. `revision` must be at least `start`. */
   since(revision: Index, visit: (change: Change) => 'more' | 'end'): void {
     assert(revision >= this.#start, 'what is asked for is still here', { revision, start: this.#start });
     for (const part of [this.#older, this.#newer]) {
@@ -73,12 +73,12 @@ export class Journal {
 const FIRST_CHANGES = 64;
 const FIRST_KEY_BYTES = 1024;
 
-/** Grows to its limits; the first key fits whatever its length. */
+/** One part of the journal. It grows up to its limits, but always accepts its first key. */
 class Part {
   readonly #limits: JournalLimits;
   #revisions = new Float64Array(FIRST_CHANGES);
   #kinds = new Uint8Array(FIRST_CHANGES);
-  /** Where the key behind a change's own begins. */
+  /** The end offset of each change's key. */
   #ends = new Uint32Array(FIRST_CHANGES);
   #bytes = new Uint8Array(FIRST_KEY_BYTES);
   #count = 0;
@@ -91,7 +91,7 @@ class Part {
     return this.#count === 0 ? 0 : this.#revisions[this.#count - 1];
   }
 
-  /** False when it is full. */
+  /** Returns false if the part is full. */
   add(revision: Index, kind: ChangeKind, key: Uint8Array): boolean {
     const start = this.#count === 0 ? 0 : this.#ends[this.#count - 1];
     const end = start + key.length;

@@ -1,8 +1,9 @@
 /**
- * Decodes a long entry in slices. All replicas decode it at the same moment, and in one piece the longest transaction would keep
- * each of them from its peers for a good part of the election timeout.
+ * Decodes a long entry in slices. All replicas decode it at the same moment, and decoding the longest transaction at once
+ * would block them for much of the election timeout.
  *
- * The library decodes only whole values. So the items of a long array are measured here, and handed to it in chunks.
+ * The MessagePack library decodes only whole values, so this file finds the borders of a long array's items and passes them
+ * on in chunks.
  */
 import { Decoder } from '@msgpack/msgpack';
 import type { Request } from './request.ts';
@@ -16,9 +17,9 @@ const ITEM_COST = 1;
 
 const [FIXMAP, FIXARRAY, FIXSTR, NIL, NEGATIVE_FIXINT] = [0x80, 0x90, 0xa0, 0xc0, 0xe0];
 const [ARRAY_16, ARRAY_32] = [0xdc, 0xdd];
-/** By first byte: bytes of the length of a binary or a string. */
+/** The size of a binary's or string's length field, by its first byte. */
 const LENGTH_BYTES: Partial<Record<number, number>> = { 196: 1, 197: 2, 198: 4, 217: 1, 218: 2, 219: 4 };
-/** By first byte: bytes of a nil, a boolean or a number after it. */
+/** The payload size of a nil, boolean or number, by its first byte. */
 const SCALAR_BYTES: Partial<Record<number, number>> = {
   192: 0,
   194: 0,

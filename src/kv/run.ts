@@ -2,35 +2,35 @@
 import { bytesOfFields, ITEM_BYTES, isWrite, type Request } from './request.ts';
 import type { Result } from './result.ts';
 
-/** Writes, or reads of equal terms; a request of any other kind is alone. Never empty. */
+/** Consecutive writes, or reads at the same consistency. Any other request forms its own run. Never empty. */
 export type Run = readonly Request[];
 
-/** What became of a run: the requests in front were carried out, and those behind them certainly were not. */
+/** The outcome of a run: a prefix of its requests was executed, and the rest certainly was not. */
 export interface RunOutcome {
-  /** Of the requests in front, in their order. */
+  /** The results of the executed prefix, in order. */
   readonly results: readonly Result[];
-  /** Why the next one was not carried out; null: nothing stands in its way. */
+  /** Why the next request was refused, or null if it may simply be sent again. */
   readonly refusal: Result | null;
 }
 
 export type RunDone = (outcome: RunOutcome) => void;
 
-/** The client of a run. Once it has given up, a write that is not proposed yet is dropped: the client may have sent it again. */
+/** The client of a run. Once it has given up, unproposed writes are dropped, since it may have resent them. */
 export interface Caller {
   readonly hasGivenUp: boolean;
 }
 
-/** It was certainly not carried out. */
+/** Whether the request was refused without being executed. */
 export function isUnavailable(result: Result): boolean {
   return result.type === 'error' && result.code === 'unavailable';
 }
 
-/** What was to be read is damaged on the disk of the node that was asked. */
+/** Whether the read met corrupt data on the answering node. */
 export function isDamage(result: Result): boolean {
   return result.type === 'error' && result.code === 'corruption';
 }
 
-/** Of a run of one. */
+/** The outcome of a run with a single request. */
 export function outcomeOfOne(request: Request, result: Result): RunOutcome {
   const isRefused = isUnavailable(result) || (!isWrite(request) && isDamage(result));
   return isRefused ? { results: [], refusal: result } : { results: [result], refusal: null };

@@ -1,12 +1,11 @@
 /**
- * Client sessions: a numbered write of a session is carried out once, however often it comes, and every repetition gets
- * the first answer (Ongaro's thesis, section 6.3). So a client that lost its connection, or was told that the outcome is
- * unknown, asks again under the same number, at any node.
+ * Client sessions: a numbered write is executed once, and every retry gets the first answer (Ongaro's thesis, section 6.3).
+ * After a lost connection or an unknown outcome, a client resends the write with the same number, at any node.
  *
- * A session is a stored value under its own key, with an expiry that each use moves on: it is gone when it has not been
- * used for its `idleMs`, by the time of the state machine, on every replica at the same entry. Answers are kept under
- * keys of their own, the last `WINDOW` numbers of each session. Within the window a number without an answer was never
- * carried out and may come late, so a pipeline of up to `WINDOW` writes can be repeated whole.
+ * A session is a stored value whose expiry each use extends by `idleMs`. It expires by the state machine's time, so at the
+ * same entry on every replica. The answers to its last `WINDOW` numbers are stored under their own keys. A number in the
+ * window without an answer was never executed and may still arrive, so a whole pipeline of up to `WINDOW` writes can be
+ * retried.
  */
 
 import { Decoder, Encoder } from '@msgpack/msgpack';
@@ -21,7 +20,7 @@ import { decodeResult, encodeResult } from './result_codec.ts';
 import { decodeStored, encodeStored } from './stored_value.ts';
 import type { Work } from './work.ts';
 
-/** Writes of one session that may be under way at a time. */
+/** The most writes that one session may have in flight. */
 export const WINDOW = 64;
 const RECORD_BYTES_MAX = 16;
 
@@ -30,7 +29,7 @@ const decoder = new Decoder();
 
 interface SessionRecord {
   readonly idleMs: number;
-  /** The highest number carried out; 0: none. */
+  /** The highest number executed, or 0. */
   readonly last: number;
   /** The user who opened it; empty for `default`. */
   readonly owner: string;
@@ -42,13 +41,13 @@ export function openSession(keys: LiveKeys, idleMs: number, owner = ''): Result 
   return { type: 'count', count: keys.revision };
 }
 
-/** Closing what is closed does nothing: it may be a repetition. */
+/** Closing a closed session succeeds, since the request may be a retry. */
 export function closeSession(keys: LiveKeys, session: number, owner = ''): Result {
   if ((load(keys, session)?.owner ?? owner) === owner) forgetSession(keys.cells, session);
   return { type: 'ok' };
 }
 
-/** @param carryOut Is called at most once, before anything of the session is written. */
+/** @param carryOut Executes the write. It is called at most once, before the session's records change. */
 export function* writeOnce(
   keys: LiveKeys,
   { session, number, write, owner = '' }: Extract<Write, { type: 'session-write' }>,
@@ -60,7 +59,7 @@ export function* writeOnce(
   }
   const known = keys.cells.get(answerKey(session, number));
   if (known !== null) {
-    // A repetition is short, and what it is answered with may be long.
+    // A retry is short, but its stored answer may be long.
     keys.touchedBytes += known.length;
     store(keys, session, record);
     return decodeResult(decoder.decode(known.slice()) as unknown[]);
@@ -79,7 +78,7 @@ export function* writeOnce(
   return result;
 }
 
-/** Removes all that is kept of a session. */
+/** Deletes a session and its stored answers. */
 export function forgetSession(cells: Cells, session: number): void {
   const bytes = cells.get(sessionKey(session));
   if (bytes === null) return;
@@ -88,7 +87,7 @@ export function forgetSession(cells: Cells, session: number): void {
   cells.delete(sessionKey(session));
 }
 
-/** Of numbers `from` to `to`, both included. */
+/** Deletes the answers to the numbers `from` to `to`, inclusive. */
 function forgetAnswers(cells: Cells, session: number, from: number, to: number): void {
   for (let number = Math.max(1, from); number <= to; number++) {
     const key = answerKey(session, number);
@@ -103,7 +102,7 @@ function load(keys: LiveKeys, session: number): SessionRecord | null {
   return stored.expiresAtMs <= keys.state.nowMs ? null : decodeRecord(stored.value);
 }
 
-/** A session is looked at by the sweep when it could first have expired, and again as often as it has been used since. */
+/** The sweep checks a session at its earliest possible expiry, and reschedules the check if it has been used since. */
 function store(keys: LiveKeys, session: number, record: SessionRecord): void {
   const key = sessionKey(session);
   const value = new Uint8Array(RECORD_BYTES_MAX);

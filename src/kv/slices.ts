@@ -27,7 +27,7 @@ export function finished(started: ResultOrWork): Result {
 
 export class Slices<T> {
   readonly work: Work<T>;
-  /** Of the last slice. */
+  /** The cost of the last slice. */
   cost = 0;
 
   constructor(work: Work<T>) {
@@ -47,7 +47,7 @@ export class Slices<T> {
   }
 }
 
-/** Null: the work needs more than a slice, and was given up. */
+/** Runs work that fits in one slice. Otherwise cancels it and returns null. */
 export function firstSlice(work: Work<Result>): Result | null {
   const result = new Slices(work).next();
   if (result !== 'unfinished') return result;

@@ -1,20 +1,17 @@
 /**
- * A digest of what applying does to the store, by which replicas find out that they have drifted apart.
+ * A digest of the writes that applied entries make. Replicas compare digests to detect divergence.
  *
- * Entries are counted off in windows of `windowEntries`: `k * windowEntries + 1` to `(k + 1) * windowEntries`. The digest
- * of a window is a CRC chained over its entries and all that each of them writes, in order: puts with key and value,
- * deletes, deleted ranges. All replicas write the same at the same entry, so two that differ in a window have not
- * read the same state before it, or have not carried out an entry in the same way.
+ * The log is divided into windows of `windowEntries`: `k * windowEntries + 1` to `(k + 1) * windowEntries`. A window's
+ * digest chains a CRC over its entries and their puts, deletes and range deletes, in order. If two replicas differ in a
+ * window, they read different state or executed an entry differently.
  *
- * Nothing is kept on the disk. A window that was not applied whole, in one go, by this process has no digest: where a
- * process starts in its middle, where a snapshot takes the place of its state, where an entry was taken back
- * (`StateMachine.abandonEntry`). No digest is better than one that raises a false alarm.
+ * Digests live in memory only. To avoid false alarms, a window has none unless this process applied all of it without
+ * interruption by a restart, a snapshot or an abandoned entry (`StateMachine.abandonEntry`).
  *
- * What is not seen: a key that has been lost or changed behind the back of the state machine, before an entry depends on
- * it. Checksums and the scrubber look for that.
+ * A digest misses a key that was corrupted on disk until an entry depends on it. Checksums and the scrubber cover that.
  *
- * Measured on Node 20, per entry that puts a key of 16 bytes: 0.08 us with a value of 32 bytes, 0.15 us with 128, 0.5 us
- * with 1 KiB; 4 ns where there is nobody to compare with.
+ * Cost on Node 20 per put of a 16-byte key: 0.08 us with a 32-byte value, 0.15 us with 128, 0.5 us with 1 KiB, and 4 ns on a
+ * node without peers.
  */
 import { assert } from '../base/assert.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -22,16 +19,16 @@ import type { Index } from '../log/entry.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
 export const DEFAULT_DIGEST_WINDOW_ENTRIES = 1024;
-/** Digests of so many windows are kept: for as long as somebody may still ask who did what. */
+/** The number of digests kept, enough for a poll about a divergence to finish. */
 export const DIGEST_WINDOWS_MAX = 64;
 
 const Mutation = { Put: 1, Delete: 2, DeleteRange: 3 } as const;
 const EMPTY = new Uint8Array(0);
-/** Odd, so that multiplying loses nothing; 2^32 divided by the golden ratio. */
+/** 2^32 divided by the golden ratio. It is odd, so multiplying by it is reversible. */
 const SPREAD = 0x9e3779b1;
 
 export interface WindowDigest {
-  /** Of the window's last entry. */
+  /** The index of the window's last entry. */
   readonly index: Index;
   /** An unsigned integer of 32 bits. */
   readonly digest: number;
@@ -40,15 +37,15 @@ export interface WindowDigest {
 export class StateDigest {
   /** The same on all replicas that are compared. */
   readonly windowEntries: number;
-  /** Of the latest windows that were applied whole, ascending. */
+  /** Digests of the latest complete windows, in ascending order. */
   #windows: WindowDigest[] = [];
   #isActive = true;
   /** The entry that was begun last is unfinished. */
   #isSuspended = false;
-  /** The window at hand has been applied whole up to `#lastIndex`. */
+  /** Every entry of the current window up to `#lastIndex` has been digested. */
   #isWhole = false;
   #lastIndex: Index = 0;
-  /** The last entry of the window at hand. */
+  /** The last index of the current window. */
   #endIndex: Index = 0;
   #digest = 0;
 
@@ -60,12 +57,12 @@ export class StateDigest {
     this.windowEntries = windowEntries;
   }
 
-  /** Of at most `DIGEST_WINDOWS_MAX` windows, ascending. */
+  /** At most `DIGEST_WINDOWS_MAX` digests, in ascending order. */
   get windows(): readonly WindowDigest[] {
     return this.#windows;
   }
 
-  /** Whether there is anybody to compare with; otherwise no digest is made. */
+  /** Digests are computed only while there is a peer to compare with. */
   setActive(isActive: boolean): void {
     this.#isActive = isActive;
     if (!isActive) this.#isWhole = false;
@@ -90,7 +87,7 @@ export class StateDigest {
     if (this.#isWhole) this.#add(Mutation.DeleteRange, gte, lt);
   }
 
-  /** The entry that was begun last is applied: if its window ends with it, that has a digest from now on. */
+  /** Ends the current entry, and publishes the window's digest if this was its last entry. */
   settle(): void {
     if (!this.#isWhole || this.#isSuspended || this.#lastIndex !== this.#endIndex) return;
     this.#isWhole = false;
@@ -106,12 +103,12 @@ export class StateDigest {
     this.#isSuspended = false;
   }
 
-  /** The entry that was begun last has been taken back. */
+  /** The current entry was rolled back. */
   abandonEntry(): void {
     this.#isWhole = false;
   }
 
-  /** The state is another one now: what was done to the one before says nothing of it. */
+  /** Forgets all digests, because the state was replaced. */
   clear(): void {
     this.#isWhole = false;
     this.#lastIndex = 0;
@@ -127,7 +124,7 @@ export class StateDigest {
   }
 
   #add(kind: number, key: Uint8Array, value: Uint8Array): void {
-    // The lengths, so that no byte can move from the one to the other unseen.
+    // Mixes in the lengths, so that moving a byte between key and value changes the digest.
     const seed = mix(mix(this.#digest, kind + 4 * key.length), value.length);
     this.#digest = crc32(value, crc32(key, seed));
   }
@@ -138,7 +135,7 @@ function mix(digest: number, value: number): number {
   return Math.imul(digest ^ (value | 0), SPREAD) >>> 0;
 }
 
-/** The store, with a note in the digest of everything that is written. */
+/** Wraps a store, and adds every write to the digest. */
 export class DigestedStore implements KeyValueStore {
   readonly #store: KeyValueStore;
   readonly #digest: StateDigest;

@@ -1,41 +1,40 @@
 /**
- * The time by which keys expire: the wall clock's, but at the pace of the monotonic clock.
+ * The time by which keys expire. It follows the wall clock, but advances at the pace of the monotonic clock.
  *
- * Each answer is the last one plus what has passed on the monotonic clock, and at most a hundredth of that more or less, to
- * come nearer to the wall clock. So the time never runs back, and a key that lives for a second does so within 1 %,
- * whatever becomes of the wall clock.
+ * Each reading adds the elapsed monotonic time, adjusted by at most 1 % towards the wall clock. The time therefore never
+ * goes back, and a key's lifetime is accurate to 1 % whatever the wall clock does.
  *
- * A wall clock that is suddenly ahead is believed only as long as it may not have been set yet after a start of the machine:
- * in the first minutes after the store was opened, and while it shows a date that cannot be. Then the time is *settled*. Whether a
- * later jump is a mistake or makes up for one cannot be told, and what expires by mistake is lost: people have to decide.
+ * A forward jump of the wall clock is accepted only while that clock may still be unset after a boot: in the first minutes
+ * after the store opens, or while it shows an implausible date. After that the time is *settled*. A later jump may be a
+ * mistake or a correction, and keys that expire by mistake are lost, so an operator must decide.
  */
 import type { Clock } from '../io/clock.ts';
 
 export interface SteadyTimeOptions {
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
-  /** How long a wall clock that is set ahead is believed; `SETTLING_MS` unless said. */
+  /** How long forward jumps of the wall clock are accepted. Defaults to `SETTLING_MS`. */
   readonly settlingMs?: number | undefined;
 }
 
-/** What one node tells another of the time. */
+/** The time as one node reports it to another. */
 export interface ToldTime {
   readonly timeMs: number;
   readonly isSettled: boolean;
 }
 
-/** Machines without a clock that runs while they are off ask for the time when the network is up. */
+/** Machines without a hardware clock set their time only once the network is up. */
 export const SETTLING_MS = 600_000;
 /** A wall clock that shows less has not been set: 2020-01-01T00:00:00Z. */
 const PLAUSIBLE_MS = 1_577_836_800_000;
 /** How much faster or slower than the monotonic clock the time runs, to meet the wall clock. */
 const CORRECTION = 0.01;
-/** The time goes on in steps of this at least. */
+/** The smallest step by which the time advances. */
 const STEP_MS = 1;
 
 export class SteadyTime {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
   readonly #settledFromMs: number;
-  /** The time as of `#atMs` on the monotonic clock; 0: not known yet. */
+  /** The time as of `#atMs` on the monotonic clock, or 0 while unknown. */
   #timeMs = 0;
   #atMs: number;
   #isSettled = false;
@@ -47,12 +46,12 @@ export class SteadyTime {
   }
 
   /**
-   * The time by this machine's own clocks, for the one that decides what time it is.
+   * The time by this machine's own clocks. Only the leader, or an embedded store, calls this.
    * @param leastMs The time that the state machine has reached.
    */
   nowMs(leastMs: number): number {
     const atMs = this.#clock.monotonicMs();
-    // Every write asks, and some machines take 200 ns to read a clock: one is enough.
+    // Every write calls this, and reading a clock can take 200 ns, so the fast path reads only one.
     const isKnown = this.#timeMs > 0 && this.#timeMs >= leastMs;
     if (isKnown && atMs < this.#atMs + STEP_MS) return this.#timeMs;
     const wallMs = this.#clock.wallMs();
@@ -63,14 +62,14 @@ export class SteadyTime {
     return this.#timeMs;
   }
 
-  /** The time as it was last told or decided, and what has passed since: for those that follow another machine. */
+  /** The last known time plus the time elapsed since. Followers use this. */
   peekMs(leastMs: number): number {
     const pacedMs =
       this.#timeMs === 0 ? this.#clock.wallMs() : this.#timeMs + this.#clock.monotonicMs() - this.#atMs;
     return Math.max(pacedMs, leastMs);
   }
 
-  /** Another machine tells the time. That may take a while: the time is no less than that. */
+  /** Takes another node's report. It is a lower bound, since the message may have been delayed. */
   hear({ timeMs, isSettled }: ToldTime): void {
     const atMs = this.#clock.monotonicMs();
     if (!this.#isSettled) {
@@ -80,13 +79,13 @@ export class SteadyTime {
     } else if (isSettled) this.#follow(timeMs, atMs, Number.POSITIVE_INFINITY);
   }
 
-  /** What to tell others; null: nothing is known yet. */
+  /** The report for other nodes, or null while the time is unknown. */
   get told(): ToldTime | null {
     if (this.#timeMs === 0) return null;
     return { timeMs: Math.floor(this.peekMs(0)), isSettled: this.#isSettled };
   }
 
-  /** By how much this machine's wall clock is ahead of the time; negative: behind. */
+  /** How far the wall clock is ahead of this time. Negative if it lags. */
   wallAheadMs(leastMs: number): number {
     return Math.round(this.#clock.wallMs() - this.peekMs(leastMs));
   }

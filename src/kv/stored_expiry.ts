@@ -1,11 +1,9 @@
 /**
- * By what rule the state machine's records expire, for a store that drops them by itself: keys of users, and the entries of
- * the index of expiries whose time has come.
+ * The rule by which compaction drops expired user keys and due entries of the expiry index.
  *
- * For the embedded store, which never sweeps. The nodes of a cluster must not use it. Their sweep deletes what has expired
- * by an entry of the log, which the change feed tells of, and goes on from key to key by what is there: it must be the same
- * on every replica at that entry, whatever each of them has compacted by then. Sessions are left to the sweep too,
- * which finds their answers by them.
+ * Only the embedded store uses it, since it never sweeps. Cluster nodes must not: their sweep is a log entry whose effect
+ * depends on the stored keys, so those must be equal on all replicas however far each has compacted. Sessions are always
+ * left to the sweep, which needs them to find their stored answers.
  */
 import { CorruptionError } from '../base/errors.ts';
 import type { ExpiryRule } from '../lsm/expiry.ts';
@@ -23,7 +21,7 @@ export const storedExpiry: ExpiryRule = {
   },
 };
 
-/** What is no value stays: whoever reads it is told. */
+/** A malformed value is kept, so that a read reports it. */
 function expiryOf(value: Uint8Array): number {
   try {
     return decodeStored(value).expiresAtMs;

@@ -3,7 +3,7 @@ import { sharedBytes } from '../codec/bytes.ts';
 import { Glob } from './glob.ts';
 
 export class Visibility {
-  /** Null: all keys. */
+  /** Null if all keys are visible. */
   readonly #globs: readonly Glob[] | null;
 
   constructor(patterns: readonly Uint8Array[] | undefined) {
@@ -18,7 +18,7 @@ export class Visibility {
     return this.#globs?.some((glob) => glob.matches(key)) ?? true;
   }
 
-  /** A prefix, no shorter than `prefix`, of all visible keys that begin with it. */
+  /** Extends `prefix` as far as all visible keys that start with it agree. */
   narrow(prefix: Uint8Array): Uint8Array {
     let common = this.#globs?.[0]?.prefix ?? prefix;
     for (const glob of this.#globs ?? []) common = common.subarray(0, sharedBytes(common, glob.prefix));

@@ -1,7 +1,7 @@
 /**
- * Long work as a generator, so that its caller can spread it over several turns of the event loop. It yields what it has cost
- * since the last yield, in the steps of a script (about a microsecond each), or `wait` when it depends on something else and
- * is best resumed a little later. Work that is given up is ended by `return`, which frees what it holds.
+ * Long work as a generator, so that the caller can spread it over turns of the event loop. It yields its cost since the last
+ * yield, in script steps of about a microsecond, or `wait` to be resumed a little later. Calling `return` cancels the work
+ * and frees its resources.
  */
 export type Work<T> = Generator<number | 'wait', T, void>;
 

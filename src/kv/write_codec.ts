@@ -29,7 +29,7 @@ export const ERASING_REVISION = 6;
 type CommonRevision = () => number;
 const EARLIEST: CommonRevision = () => 0;
 
-/** A write as it travels: what replicas know of time is what the leader wrote into the entry. */
+/** A write with the leader's timestamp, which is the only time that replicas use. */
 export interface TimedWrite {
   readonly timeMs: number;
   readonly write: Write;
@@ -44,7 +44,7 @@ export function encodeWrite(write: Write, timeMs: number, revision = EARLIEST): 
   return encode(write, timeMs, revision, makeBytes);
 }
 
-/** As `encodeWrite`, in memory that the next call of this function writes over: for who copies it at once. */
+/** Like `encodeWrite`, but the next call overwrites the result. The caller must copy it at once. */
 export function lendEncodedWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
   return encode(write, timeMs, revision, lendBytes);
 }
@@ -54,7 +54,7 @@ export function entryTimeOf(timeMs: number): number {
   return Math.min(Math.max(0, Math.floor(timeMs)), TIME_MS_MAX);
 }
 
-/** What most writes fit into, those of batches included. */
+/** Large enough for most writes, including batches. */
 const SCRATCH_BYTES = 128 * 1024;
 let scratch: Uint8Array | null = null;
 
@@ -68,7 +68,7 @@ function lendBytes(length: number): Uint8Array {
   return scratch;
 }
 
-/** @param allocate Gives memory of so many bytes or more, whatever is in it. */
+/** @param allocate Returns at least that many bytes, possibly uninitialised. */
 function encode(
   write: Write,
   timeMs: number,

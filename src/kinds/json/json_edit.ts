@@ -9,19 +9,19 @@ import { compact, type Range, type Scan, type Step, scanJson } from './json_scan
 
 export type Edit =
   | { readonly type: 'absent' }
-  /** `part`: the text of the part that was changed, where the caller wants to know it. */
+  /** `part` is the new text of the changed part, for callers that need it. */
   | { readonly type: 'document'; readonly text: string; readonly part?: string }
   | { readonly type: 'error'; readonly message: string };
 
-/** So that no replica's stack decides what is a document. */
+/** A fixed limit, so that validity never depends on a replica's stack size. */
 const DEPTH_MAX = 512;
 const DIGITS_MAX = 400;
-/** Starts and ends of cuts that are made without a pause. */
+/** The number of cut offsets processed between pauses. */
 const CHUNK_CUTS = 2048;
 
 /**
- * Replaces the part at `path`, or adds it: a member to an object, an element at the end of an array. What it is to be
- * added to must be there. `$` replaces all.
+ * Replaces the part at `path`, or adds a new object member or last array element. The parent must exist. `$` replaces the
+ * whole document.
  */
 export function* jsonSet(document: Edit, path: string, json: string): Work<Edit> {
   if (document.type === 'error') return document;
@@ -46,7 +46,7 @@ export function* jsonSet(document: Edit, path: string, json: string): Work<Edit>
   return replaced(text, { start: itemsEnd, end: itemsEnd }, items === 0 ? item : `,${item}`);
 }
 
-/** Null when there is no such part. All members of its name go: otherwise an earlier one would take its place. */
+/** Returns null if the part is missing. Duplicate members are all deleted, or an earlier one would reappear. */
 export function* jsonDelete(document: Edit, path: string): Work<Edit | null> {
   if (document.type !== 'document') return document;
   const steps = yield* parsePath(path);
@@ -58,7 +58,7 @@ export function* jsonDelete(document: Edit, path: string): Work<Edit | null> {
   return { type: 'document', text: yield* without(document.text, scan.parent.cuts) };
 }
 
-/** Adds to a number: exactly, where both are written as integers, else as JavaScript adds. `part` is the sum. */
+/** Adds to a number: exactly if both are written as integers, otherwise as doubles. `part` is the sum. */
 export function* jsonAdd(document: Edit, path: string, by: string): Work<Edit> {
   if (document.type !== 'document') return document;
   const steps = yield* parsePath(path);
@@ -75,7 +75,7 @@ export function* jsonAdd(document: Edit, path: string, by: string): Work<Edit> {
   return sum === null ? failed('increment would overflow') : { ...replaced(text, part, sum), part: sum };
 }
 
-/** Null: the text is not JSON, or is nested too deeply. */
+/** Returns null if the text is not JSON, or is nested too deeply. */
 function* scanWithin(text: string, steps: readonly Step[]): Work<Scan | null> {
   const scan = yield* scanJson(text, steps);
   return scan !== null && scan.depth <= DEPTH_MAX ? scan : null;

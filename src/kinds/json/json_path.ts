@@ -15,7 +15,7 @@ const CHUNK_STEPS = 1024;
 /** The path of the whole document. A member of this name is `["$"]`. */
 export const ROOT = '$';
 
-/** A string is answered raw, anything else as JSON text without the spaces that mean nothing. */
+/** Returns a string unquoted, and anything else as JSON without insignificant white space. */
 export function* jsonGet(document: string, path: string): Work<Result> {
   const steps = yield* parsePath(path);
   if (steps === null) return errorResult('invalid', `invalid path '${path.slice(0, 64)}'`);

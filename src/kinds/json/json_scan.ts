@@ -14,11 +14,11 @@ export interface Range {
 /** The value that holds the part, or would hold it. */
 export interface Parent {
   readonly start: number;
-  /** Members or elements. */
+  /** The number of members or elements. */
   items: number;
-  /** The end of the last of them, or the place after the opening bracket. */
+  /** The offset after the last item, or after the opening bracket if there is none. */
   itemsEnd: number;
-  /** Starts and ends, by turns, of the text that goes when the part is deleted: each item of its name, with one comma. */
+  /** Start and end offsets of the text to remove for a delete: each item with the part's name, and one comma each. */
   readonly cuts: number[];
 }
 
@@ -26,7 +26,7 @@ export interface Scan {
   /** The deepest nesting. */
   depth: number;
   part: Range | null;
-  /** Values in the part, itself included, and the objects among them. */
+  /** The number of values in the part, itself included, and how many of them are objects. */
   partValues: number;
   partObjects: number;
   parent: Parent | null;
@@ -34,7 +34,7 @@ export interface Scan {
 
 const [TAB, LF, CR, SPACE, QUOTE, COMMA, COLON, BACKSLASH] = codesOf('\t\n\r ",:\\');
 const [OPEN_ARRAY, OPEN_OBJECT] = codesOf('[{');
-/** From an opening bracket to its closing one, in ASCII. */
+/** The ASCII distance from an opening bracket to its closing one. */
 const TO_CLOSING = 2;
 const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
@@ -43,7 +43,7 @@ const INVALID = -1;
 const CHUNK_CHARACTERS = 16 * 1024;
 const CHARACTERS_PER_COST = 64;
 
-/** Null: the text is not JSON. */
+/** Returns null if the text is not JSON. */
 export function* scanJson(text: string, steps: readonly Step[]): Work<Scan | null> {
   const scanner = new Scanner(text, steps);
   for (;;) {
@@ -77,7 +77,7 @@ export function* compact(text: string): Work<string> {
   return chunks.join('');
 }
 
-/** The place after the closing quote of the string that begins at `start`; -1: the string is not valid. */
+/** The offset after the closing quote of the string at `start`, or -1 if the string is invalid. */
 export function endOfString(text: string, start: number): number {
   for (let at = start + 1; at < text.length; ) {
     const code = text.charCodeAt(at);
@@ -126,7 +126,7 @@ class Scanner {
     return 'more';
   }
 
-  /** Reads a member's name, if one is due, and a scalar or an opening bracket. False: they are not valid. */
+  /** Reads a member's name if one is expected, then a scalar or an opening bracket. Returns false on a syntax error. */
   #beginItem(): boolean {
     const text = this.#text;
     const closers = this.#closers;

@@ -11,7 +11,7 @@ const MINUS = 0x2d;
 const POINT = 0x2e;
 const ZERO = 0x30;
 
-/** NaN: it is not a decimal number. */
+/** Returns NaN if the word is not a decimal number. */
 export function parseDouble(word: Uint8Array): number {
   const text = word.length <= NUMBER_BYTES_MAX ? fromUtf8(word) : '';
   return DECIMAL.test(text) ? Number(text) : Number.NaN;

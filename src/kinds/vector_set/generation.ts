@@ -19,18 +19,18 @@ export interface GenerationHost {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** A checkpoint is written for so many changes at least. */
+  /** The minimum number of changes between checkpoints. */
   readonly checkpointChanges: number;
   newArena(spec: VectorSpec): Arena;
   pathOf(id: number): string;
   workersFor(arena: Arena): VectorWorkers;
-  /** `step` has something to do again. */
+  /** Signals that `step` has work again. */
   wake(id: number): void;
-  /** The generation is of no more use. */
+  /** Signals that the generation is unusable. */
   fail(id: number, error: Error): void;
 }
 
-/** A checkpoint is due when this part of the index is not in the last one: while changes wait, and when none does. */
+/** A checkpoint is due when this share of the index is unsaved: one limit while changes are pending, one when idle. */
 const UNSAVED_WHILE_BUSY = 1 / 3;
 const UNSAVED_AT_REST = 1 / 16;
 
@@ -42,7 +42,7 @@ export class Generation {
   readonly #host: GenerationHost;
   readonly #id: number;
   readonly #opening: Steps<void>;
-  /** The states that searches under way have pinned. Building waits for them: it would take out vectors that they still see. */
+  /** The states pinned by running searches. Building waits for them, or it would remove vectors that they still see. */
   readonly #readers: number[] = [];
   #isHeldUp = false;
   #build: Build<Task> | null = null;
@@ -62,21 +62,21 @@ export class Generation {
     return this.#stopSaving !== null;
   }
 
-  /** Changes that are not built; 0 when they are too few for a batch. */
+  /** The number of changes not yet in the index, or 0 if they are too few for a batch. */
   pendingOf(collection: Collection): number {
     const { structure } = this;
     const pending = collection.changes - (structure?.builtChanges ?? 0);
     return pending > (structure?.slack ?? 0) ? pending : 0;
   }
 
-  /** A step towards a structure in which all changes can be searched. False: none was left. @throws CorruptionError, DiskError */
+  /** Does one step towards making all changes searchable. Returns false when done. @throws CorruptionError, DiskError */
   load(): boolean {
     if (this.structure !== null) return this.structure.load();
     this.#opening.next();
     return true;
   }
 
-  /** A step of background work. False: the next one has to wait for `wake`. @throws as `load` */
+  /** Does one step of background work. Returns false if the next must wait for `wake`. @throws as `load` */
   step(): boolean {
     const hasLoaded = this.load();
     const { structure } = this;
@@ -118,7 +118,7 @@ export class Generation {
     this.#releaseArena();
   }
 
-  /** Waits for the last search: a further task would hand the arena to the workers again, for good. */
+  /** Waits for the last search, since a later task would share the arena with the workers again and never release it. */
   #releaseArena(): void {
     const arena = this.structure?.arena;
     if (arena !== undefined && this.#readers.length === 0) this.#host.workersFor(arena).release(arena);

@@ -1,6 +1,6 @@
 /**
- * The vector indexes of one store: derived state, which follows the collections in the background, a short step in each turn.
- * Nothing waits for it and nothing rests on it: where an index is missing, behind or broken, a search reads the store instead.
+ * The vector indexes of one store. They are derived state, and follow the collections in the background, one short step per
+ * turn. Correctness never depends on them: if an index is missing, lagging or broken, a search reads the store.
  */
 import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -17,15 +17,15 @@ import { Generation, type GenerationHost } from './generation.ts';
 import { headerRange, lastNumberOf } from './records.ts';
 
 export interface VectorTuning {
-  /** Left out: tasks run on this thread, in steps. */
+  /** Without workers, tasks run on this thread in steps. */
   readonly workers?: VectorWorkers | undefined;
   readonly kernel?: 'simd' | 'scalar';
   /** A collection with fewer changes has no index. */
   readonly indexedFrom?: number;
   readonly checkpointChanges?: number;
-  /** A search of the index that is estimated to take more nanoseconds goes to the workers. */
+  /** A search estimated to take more nanoseconds than this runs on a worker. */
   readonly inlineWorkMax?: number;
-  /** A leader waits so long between the ticks that add older keys to an index. */
+  /** The leader's pause between the ticks that add existing keys to an index. */
   readonly backfillPauseMs?: number;
 }
 
@@ -41,7 +41,7 @@ export interface VectorIndexesOptions extends VectorTuning {
 }
 
 export interface IndexStatus {
-  /** Changes that wait to be built. Searches see them all the same. */
+  /** Changes that are not in the index yet. Searches still see them. */
   readonly pending: number;
   /** A checkpoint is being written, or the next step may begin one. */
   readonly isBusy: boolean;
@@ -63,10 +63,10 @@ const DEFAULTS = {
 } as const;
 const CHECKPOINT_NAME = /^vectors-(\d+)(\.new)?$/;
 const SURVEYED_AT_ONCE = 64;
-/** Nanoseconds to compare a vector that only the store has. */
+/** Nanoseconds to compare a vector that must be read from the store. */
 const STORED_WORK = 2000;
 const RETRY_MS = 10_000;
-/** Further searches of a turn go to the workers, if there are several. */
+/** Searches beyond this many per turn run on the workers, if there are several workers. */
 const INLINE_SEARCHES_MAX = 2;
 
 export class VectorIndexes {
@@ -75,14 +75,14 @@ export class VectorIndexes {
   readonly #options: VectorIndexesOptions & Required<Pick<VectorTuning, keyof typeof DEFAULTS>>;
   readonly #host: GenerationHost;
   readonly #stepped: VectorWorkers;
-  /** By collection: the current generation first, then an older one for as long as that searches faster. */
+  /** By collection: the current generation, then an older one while that still searches faster. */
   readonly #generations = new Map<number, Generation[]>();
   readonly #failures = new Map<number, { readonly error: Error; readonly retryAtMs: number }>();
-  /** Collections that may have work, in the order of their turns. */
+  /** Collections that may have work, in round-robin order. */
   readonly #due = new Set<number>();
-  /** All collections up to this number have been looked at since the store was opened or replaced; null: all. */
+  /** The highest collection id surveyed since the store was opened or replaced. Null once all are surveyed. */
   #surveyed: number | null = 0;
-  /** When to repeat a survey that could not read the store; null: none has failed. */
+  /** When to retry a survey that failed to read the store, or null. */
   #surveyAtMs: number | null = null;
   /** Collections that may have a checkpoint. */
   readonly #withFile = new Set<number>();
@@ -116,7 +116,7 @@ export class VectorIndexes {
     return totals;
   }
 
-  /** The collection has changed, or is gone. */
+  /** Call it when the collection has changed or was deleted. */
   wake(id: number): void {
     this.#due.add(id);
     this.review();
@@ -129,7 +129,7 @@ export class VectorIndexes {
     this.#options.clock.later(this.#turn);
   }
 
-  /** The store holds another state. Checkpoints are used again where they fit it. */
+  /** Call it when the store was replaced. Checkpoints that still match are reused. */
   reload(): void {
     for (const id of [...this.#generations.keys()]) this.#close(id);
     this.#failures.clear();
@@ -145,7 +145,7 @@ export class VectorIndexes {
     return (arena.memory === null ? undefined : this.#options.workers) ?? this.#stepped;
   }
 
-  /** Whether a search of so many nanoseconds is best run by the caller itself. */
+  /** Whether a search with this estimate, in nanoseconds, should run on the caller's thread. */
   runsInline(work: number): boolean {
     const { workers, clock, inlineWorkMax } = this.#options;
     if (work > inlineWorkMax) return false;
@@ -154,12 +154,12 @@ export class VectorIndexes {
     return this.#searchesInTurn <= INLINE_SEARCHES_MAX;
   }
 
-  /** Searches that follow do not compete with those so far. */
+  /** Resets the count of searches in this turn. */
   readonly onSearchesEnded = (): void => {
     this.#searchesInTurn = 0;
   };
 
-  /** The generation to search; null: there is none. */
+  /** The generation to search, if there is one. */
   best(collection: Collection): Generation | null {
     const { id } = collection;
     if (!this.#generations.has(id) && collection.changes >= this.#options.indexedFrom) {
@@ -224,7 +224,7 @@ export class VectorIndexes {
     this.#isPlanned = false;
     if (!this.#isReady) return;
     if (this.#surveyed !== null && this.#due.size < SURVEYED_AT_ONCE) this.#survey(this.#surveyed);
-    // Most are small sets, with nothing to do.
+    // Most collections are small sets that need no work.
     let left = SURVEYED_AT_ONCE;
     for (const id of this.#due) {
       this.#due.delete(id);
@@ -235,7 +235,7 @@ export class VectorIndexes {
     this.review();
   };
 
-  /** Finds the collections that no write or search has named yet, and the files of those that are gone. */
+  /** Finds the collections that no write or search has touched yet, and the files of deleted ones. */
   #survey(after: number): void {
     const { store, disk, directory, clock } = this.#options;
     this.#surveyed = null;

@@ -51,7 +51,7 @@ export class Importer {
     }
   }
 
-  /** Tells a person why the import stopped, and exactly how far it came. */
+  /** Explains why the import stopped, and exactly how many records it applied. */
   describeStop(error: unknown): string {
     const { imported } = this;
     const place = error instanceof RecordError ? `line ${error.line} (record ${imported + 1}): ` : '';
@@ -121,7 +121,7 @@ async function* inBatches(writes: AsyncIterable<Write>): AsyncGenerator<Write[]>
       bytes = 0;
     }
   } finally {
-    // Also before a parse error is passed on.
+    // Also runs before a parse error propagates.
     if (batch.length > 0) yield batch;
   }
 }
