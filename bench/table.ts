@@ -1,4 +1,3 @@
-
 /** The first row is the header; the first column is text, the others are numbers. As Markdown, readable as it is. */
 export function formatTable(rows: readonly (readonly string[])[]): string {
   const [header = []] = rows;

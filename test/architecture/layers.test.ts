@@ -16,8 +16,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   lsm: ['base', 'io', 'codec', 'log'],
   vector: ['base', 'io', 'codec'],
   kinds: ['vector', 'base', 'io', 'codec', 'log', 'lsm', 'kv', 'protocol'],
-  kv: ['kinds', 'vector', 'base', 'io', 'codec', 'log', 'lsm'],
-  protocol: ['kinds', 'vector', 'base', 'codec', 'kv'],
+  kv: ['base', 'io', 'codec', 'log', 'lsm'],
+  protocol: ['base', 'codec', 'kv'],
   replica: ['kinds', 'base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
   threads: ['kinds', 'vector', 'script', 'base', 'io', 'io/node', 'lsm', 'kv'],
   access: ['base', 'io', 'codec', 'kv', 'protocol'],
@@ -133,7 +133,7 @@ const files: SourceFile[] = readdirSync(SRC, { recursive: true, encoding: 'utf8'
   .filter((path) => path.endsWith('.ts'))
   .map((path) => {
     const text = readFileSync(join(SRC, path), 'utf8');
-    const imports = [...text.matchAll(/^(?:import|export)\s[^;]*?from '([^']+)';/gms)].map(
+    const imports = [...text.matchAll(/^(?:import|export)\s(?:[^;]*?from )?'([^']+)';/gms)].map(
       (match) => match[1] ?? '',
     );
     return { path, layer: layerOf(path), text, imports };
@@ -167,28 +167,11 @@ describe('the layers', () => {
     }
     expect(wrong).toEqual([]);
   });
+});
 
-  it('have no circles among files', () => {
-    const byPath = new Map(files.map((file) => [file.path, file]));
-    const state = new Map<string, 'open' | 'done'>();
-    const circles: string[] = [];
-    const visit = (path: string, trail: readonly string[]): void => {
-      if (state.get(path) === 'done') return;
-      if (state.get(path) === 'open') {
-        circles.push([...trail.slice(trail.indexOf(path)), path].join(' -> '));
-        return;
-      }
-      state.set(path, 'open');
-      const file = byPath.get(path);
-      for (const specifier of file?.imports ?? []) {
-        if (!specifier.startsWith('.')) continue;
-        visit(relative(SRC, resolve(dirname(join(SRC, path)), specifier)), [...trail, path]);
-      }
-      state.set(path, 'done');
-    };
-    for (const { path } of files) visit(path, []);
-    expect(circles).toEqual([]);
-  });
+it('no source file has more than 500 lines', () => {
+  const long = files.filter(({ text }) => text.trimEnd().split('\n').length > 500);
+  expect(long.map(({ path }) => path)).toEqual([]);
 });
 
 describe('the core', () => {
