@@ -1,5 +1,6 @@
 /** Stopping a replica during a long read. */
 import { expect, it } from 'vitest';
+import '../../src/kinds/index.ts';
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimProcess } from '../../sim/env/process.ts';
 import { Scheduler } from '../../sim/env/scheduler.ts';
