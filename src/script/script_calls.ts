@@ -7,6 +7,7 @@ import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
 import type { ScriptStore } from '../kv/evaluation.ts';
+import { operationOf } from '../kv/operation.ts';
 import { isStep, isWrite, type Script } from '../kv/request.ts';
 import type { Work } from '../kv/work.ts';
 import { answer, pageForScript } from '../protocol/answer.ts';
@@ -67,8 +68,8 @@ export class ScriptCalls {
       if (from === null) return errorReply(unknownCursor(command.cursor));
       request = { ...command.request, from };
     }
-    if (request.type.startsWith('index-'))
-      return errorReply('VSEARCH and VINDEX are not allowed from script');
+    const { scriptRefusal } = operationOf(request);
+    if (scriptRefusal !== null) return errorReply(scriptRefusal);
     if (!isStep(request) || request.type === 'script' || 'terms' in request) return NOT_ALLOWED;
     if (this.#mode === 'read' && isWrite(request))
       return errorReply('Write commands are not allowed from read-only scripts.');
