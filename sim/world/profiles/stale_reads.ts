@@ -40,7 +40,7 @@ export const STALE_READS: Profile = {
       surroundings: {
         ...quiet.surroundings,
         clockDriftPpm: DRIFT_PPM_MAX,
-        longTailPermille: random.pick([0, 5, 100]),
+        longTailPermille: random.pick([5, 30, 100]),
       },
     };
   },
@@ -64,6 +64,9 @@ function injectShortFaults(world: WorldState, random: SimRandom): void {
   const node = random.pick(nodes);
   if (random.chance(15)) injectFor({ kind: 'pause', node }, { kind: 'resume', node }, 400);
   if (random.chance(5)) injectFor({ kind: 'crash', node }, { kind: 'boot', node }, 200);
+  // A slow disk makes a follower apply entries late.
+  if (random.chance(15))
+    injectFor({ kind: 'slow-disk', node, factor: 100 }, { kind: 'slow-disk', node, factor: 1 }, 800);
   if (!random.chance(15)) return;
   const side = nodes.filter(() => random.chance(400));
   const outgoing = side.flatMap((from) =>
