@@ -15,6 +15,10 @@ const drawn = Array.from({ length: SEEDS }, (_none, seed) =>
 function valuesByPath(): Map<string, Set<unknown>> {
   const values = new Map<string, Set<unknown>>();
   const visit = (value: unknown, path: string): void => {
+    if (Array.isArray(value)) {
+      visit(value.join(), path);
+      return;
+    }
     if (typeof value === 'object' && value !== null) {
       for (const [name, part] of Object.entries(value))
         visit(part, `${path}${path === '' ? '' : '.'}${name}`);
@@ -67,7 +71,7 @@ describe('the options drawn from a seed', () => {
     const inSources = new Set<string>();
     for (const path of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
       // Simulated servers make no copies; the copy trial enables that rare path itself.
-      if (!path.endsWith('.ts') || path.startsWith('backup')) continue;
+      if (!path.endsWith('.ts') || path.includes('backup')) continue;
       for (const [, name] of readFileSync(`src/${path}`, 'utf8').matchAll(/\bmaybe\('([^']+)'\)/g))
         inSources.add(name);
     }

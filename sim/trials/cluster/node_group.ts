@@ -42,8 +42,6 @@ export interface NodeGroupOptions {
   /** The first `founders` machines found the cluster. Default: all. */
   readonly founders?: number;
   readonly networkFaults?: ConstructorParameters<typeof SimNetwork>[0]['faults'];
-  /** The largest clock drift in either direction. Default: 0. */
-  readonly driftPpmMax?: number;
   /** Extra node options, requested at each start. */
   readonly nodeOptions: (machine: GroupMachine) => Partial<NodeOptions>;
   /** Called when a node fails, panics or cannot open. Default: the trial fails. */
@@ -199,9 +197,7 @@ export class NodeGroup {
     const random = this.#options.random.fork(`machine${id}`);
     const process = new SimProcess(`node${id}`, scheduler);
     const disk = new SimDisk({ scheduler, random: random.fork('disk'), trace, faults: {} });
-    const { driftPpmMax = 0 } = this.#options;
-    const driftPpm = driftPpmMax === 0 ? 0 : random.between(-driftPpmMax, driftPpmMax);
-    const clock = new SimClock(scheduler, process, { offsetMs: random.below(10_000), driftPpm });
+    const clock = new SimClock(scheduler, process, { offsetMs: random.below(10_000), driftPpm: 0 });
     const machine = { id, host: `node${id}`, disk, process, clock, node: null, isUp: false };
     process.onPanic = (error) => this.#onFailure(machine, error);
     return machine;
