@@ -1,4 +1,4 @@
-/** Categories against those recorded from Redis, and stored rules against the way in which 86155f7 reads them. */
+/** Compares ACL categories with those recorded from Redis, and checks that commit 86155f7 reads stored rules safely. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
@@ -24,7 +24,7 @@ const LEAVES = leavesOf(COMMAND_TABLE);
 const TODAY: Categories = new Map(LEAVES.map(({ name, categories }) => [name, categories]));
 const EARLIER_LEAVES = LEAVES.filter(({ name }) => FORMER.has(name));
 
-/** The last rule that names the command decides. 86155f7 has no `argument`. */
+/** Evaluates rules: the last one that names the command decides. Commit 86155f7 has no `argument`. */
 function judge(rules: readonly string[], table: Categories, name: string, argument?: string): boolean {
   const categories = ['all', ...(table.get(name) ?? [])].map((category) => `@${category}`);
   const names = [name, name.split('|')[0], `${name}|${argument}`, ...categories];
@@ -48,15 +48,15 @@ function talker() {
   return (line: string) => client.askUntilAnswered(command(line)).replaceAll('\r\n', ' ').trim();
 }
 
-/** Logged in as a user with all keys and these rules. */
+/** Returns a client logged in as a user who has these rules and access to all keys. */
 function userWith(rules: string) {
   const say = talker();
   expect([say(`ACL SETUSER ann on nopass ~* ${rules}`), say('AUTH ann x')]).toEqual(['+OK', '+OK']);
   return (...lines: string[]) => lines.filter((line) => !say(line).startsWith('-NOPERM'));
 }
 
-describe('a category', () => {
-  it('has the members that it has in Redis', () => {
+describe('an ACL category', () => {
+  it('contains the same commands as in Redis', () => {
     const shared = [...COMMAND_TABLE.all, ...LEAVES].filter(({ name }) => REDIS.has(name));
     expect(shared.length).toBeGreaterThan(100);
     expect(shared.map(({ name, categories }) => [name, ...categories.toSorted()])).toEqual(
@@ -64,7 +64,7 @@ describe('a category', () => {
     );
   });
 
-  it('grants those, in scripts too', () => {
+  it('grants its commands, in scripts too', () => {
     const inScript = (words: string) => `EVAL \`return redis.call(${words})\` 0`;
     const [mget, set] = [inScript("'mget', 'a'"), inScript("'set', 'a', 1")];
     expect(
@@ -77,7 +77,7 @@ describe('a stored user', () => {
   const allowed = ({ commands }: User) =>
     EARLIER_LEAVES.filter((leaf) => allows(commands, leaf)).map(({ name }) => name);
 
-  it('keeps the rights that 86155f7 gave it, also when it is changed, or listed and made again', () => {
+  it('keeps the rights that commit 86155f7 gave it, also after a change or after being listed and recreated', () => {
     const random = new SimRandom('stored');
     for (let round = 0; round < 500; round++) {
       const stored = applyRules('ann', drawRules(random));
@@ -89,7 +89,7 @@ describe('a stored user', () => {
     }
   });
 
-  it('has the rights that were meant, and no more on a node of 86155f7', () => {
+  it('has the intended rights, and no more than those on a node that runs commit 86155f7', () => {
     const random = new SimRandom('meant');
     for (let round = 0; round < 500; round++) {
       const steps = [1, 2, 3].map(() => drawRules(random, ['command|docs', 'command|docs', 'command|info']));
@@ -117,7 +117,7 @@ describe('a stored user', () => {
 });
 
 describe('ACL SETUSER', () => {
-  it("takes the name of each of Redis' commands and categories", () => {
+  it('accepts the name of every Redis command and category', () => {
     const names = [...REDIS].flatMap(([name, categories]) => [name, ...categories.map((one) => `@${one}`)]);
     expect([...new Set(names)].filter((name) => problemWith(`-${name}`, COMMAND_TABLE) !== null)).toEqual([]);
   });
@@ -128,7 +128,7 @@ describe('ACL SETUSER', () => {
     '-@all +@read +@connection -@dangerous +cluster',
     '-@all +@read +select|1 -sort_ro +config|get -keys',
     '+@all -@admin +debug|sleep -client|pause +json.get',
-  ])('keeps %s as it is given', (rules) => {
+  ])('keeps %s unchanged', (rules) => {
     const say = talker();
     expect(say(`ACL SETUSER ann on sanitize-payload ~* resetchannels &a* ${rules}`)).toBe('+OK');
     expect(say('ACL SETUSER ann off')).toBe('+OK');

@@ -8,13 +8,13 @@ describe('the vector bench', () => {
   const base = [...mixture(shape, 'base')];
   const [query] = mixture(shape, 'queries', 1);
 
-  it('draws the same unit vectors every time, and other ones as queries', () => {
+  it('generates the same unit vectors every time, and different ones as queries', () => {
     expect([...mixture(shape, 'base')]).toEqual(base);
     expect(base).not.toContainEqual(query);
     expect(Math.hypot(...query)).toBeCloseTo(1);
   });
 
-  it('takes the ten nearest matching rows as the truth', () => {
+  it('uses the ten nearest matching rows as the ground truth', () => {
     const distance = (row: number) => Math.hypot(...base[row].map((value, i) => value - query[i]));
     const sorted = [...base.keys()].sort((a, b) => distance(a) - distance(b));
     const isRare = (row: number) => row % 200 === 0;

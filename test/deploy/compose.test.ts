@@ -40,7 +40,7 @@ function programOf(lab: Lab, name: string): Program {
 }
 
 it.skipIf(!HAS_LAB)(
-  `the compose services form a closed cluster when their names appear late${LEFT_OUT}`,
+  `the compose services form a secured cluster even when their names resolve late${LEFT_OUT}`,
   async () => {
     const lab = labOfTest();
     const client = await lab.addHost();
@@ -59,7 +59,7 @@ it.skipIf(!HAS_LAB)(
     for (const { name, host } of nodes) lab.setName(name, host.address);
     for (const { checkHealth } of nodes) await until(checkHealth);
 
-    // The published port 127.0.0.1:9001 is that of the first node.
+    // The published port 127.0.0.1:9001 belongs to the first node.
     expect(compose.services.node1.ports).toEqual(['127.0.0.1:9001:9001']);
     await until(() => lab.shell(nodes[0].host, documented('Docker Compose', 'users.txt')));
     const ask = (command: string, access: string) =>
@@ -77,7 +77,7 @@ it.skipIf(!HAS_LAB)(
 );
 
 it.skipIf(!HAS_LAB)(
-  `a tool that is process 1 of a container ends at SIGTERM${LEFT_OUT}`,
+  `a tool that is process 1 of a container exits on SIGTERM${LEFT_OUT}`,
   async () => {
     const lab = labOfTest();
     const args = ['envelopedb', 'backup', '--from', '127.0.0.1:9001', 'monday'];
@@ -88,7 +88,7 @@ it.skipIf(!HAS_LAB)(
   120_000,
 );
 
-it('names the image of this version everywhere', () => {
+it('the deployment files all name the image of this version', () => {
   const { version } = JSON.parse(deployFile('../package.json')) as { version: string };
   for (const file of ['Dockerfile', 'compose.yaml', 'kubernetes.yaml', '../docs/deploy.md']) {
     expect(new Set(deployFile(file).match(/envelopedb:\d+\.[\d.]+/g)), file).toEqual(

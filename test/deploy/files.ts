@@ -50,7 +50,7 @@ export function labOfTest(): Lab {
   return lab;
 }
 
-/** Each try may start processes, so they are far apart. */
+/** Polls `check` at long intervals, because each attempt may start processes. */
 export function until<T>(check: () => T | Promise<T>): Promise<T> {
   return vi.waitFor(check, { timeout: 60_000, interval: 250 });
 }

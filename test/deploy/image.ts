@@ -1,4 +1,4 @@
-/** Follows the Dockerfile without an engine, in a directory that stands for the root of its file system. */
+/** Executes the Dockerfile without a container engine. A directory serves as the root of the image. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ export function buildImage(context: string, root: string): string {
       const [, from, to] = inRoot(argument).split(' ');
       cpSync(from, to, { recursive: true, verbatimSymlinks: true });
     } else if (instruction === 'RUN') {
-      // Only root can give a directory away.
+      // Only root can change a directory's owner.
       const script = inRoot(argument).replace(/ -o \d+ -g \d+/, '');
       const env = { ...process.env, npm_config_prefer_offline: 'true' };
       execFileSync('sh', ['-c', script], { cwd, env, stdio: 'pipe' });

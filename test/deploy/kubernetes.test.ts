@@ -67,7 +67,7 @@ class Pod {
     return this.#life ?? expect.fail(`${this.name} does not run`);
   }
 
-  /** With a new address, and no name yet. */
+  /** Creates the pod with a new address. Its name does not resolve yet. */
   async create(): Promise<void> {
     const fields: Labels = { 'metadata.name': this.name, 'metadata.namespace': NAMESPACE };
     const environment: Labels = {};
@@ -137,7 +137,7 @@ it('selects the pods in both services and the disruption budget, which keeps a m
 });
 
 it.skipIf(!HAS_LAB)(
-  `the pods form a cluster, are updated under load, and get over a lost volume${LEFT_OUT}`,
+  `the pods form a cluster, are updated under load, and recover from a lost volume${LEFT_OUT}`,
   async () => {
     const lab = labOfTest();
     const outside = await lab.addHost();

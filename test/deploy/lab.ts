@@ -27,7 +27,7 @@ export const LEFT_OUT = HAS_LAB
 
 export interface Host {
   readonly address: string;
-  /** The process that keeps its network namespace. */
+  /** The process that keeps the host's network namespace alive. */
   readonly holder: ChildProcess;
 }
 
@@ -42,17 +42,17 @@ export interface Program {
   readonly environment?: Readonly<Record<string, string>>;
   readonly mounts?: readonly Mount[];
   readonly directory?: string;
-  /** Default 1000. */
+  /** The user id. Default: 1000. */
   readonly user?: number;
 }
 
 export interface Running {
-  /** Both streams. */
+  /** Standard output and standard error so far. */
   readonly output: () => string;
   readonly write: (text: string) => void;
-  /** Closes its standard input, and gives its exit status. */
+  /** Closes the program's standard input and returns its exit status. */
   readonly finish: () => Promise<number | null>;
-  /** Sends SIGTERM from outside, as an engine does, and gives its exit status. */
+  /** Sends SIGTERM from outside, as a container engine does, and returns the exit status. */
   readonly stop: () => Promise<number | null>;
 }
 
@@ -65,7 +65,7 @@ export class Lab {
   readonly #names = new Map<string, string>();
   #bridge: Promise<ChildProcess> | null = null;
   #count = 0;
-  /** What all programs have said, for when a test fails. */
+  /** The output of all programs, shown when a test fails. */
   log = '';
 
   constructor() {
@@ -85,11 +85,12 @@ export class Lab {
     return `${this.directory}/${name}`;
   }
 
-  /** Null: the name no longer resolves. */
+  /** Makes `name` resolve to `address`, or removes the name if `address` is null. */
   setName(name: string, address: string | null): void {
     if (address === null) this.#names.delete(name);
     else this.#names.set(name, address);
-    // One write of a constant length: the file is mounted, so it cannot be replaced, and no reader may find it empty.
+    // Overwrite the file with one write of constant length. It is mounted, so it cannot be replaced, and no reader may find
+    // it empty.
     const text = [...this.#names].map(([host, at]) => `${at} ${host}\n`).join('');
     const flag = this.#names.size === 1 && name === 'localhost' ? 'w' : 'r+';
     writeFileSync(`${this.directory}/hosts`, text.padEnd(2048, '\n'), { flag });

@@ -8,7 +8,10 @@ import { HAS_LAB, type Lab, LEFT_OUT, type Mount, type Program } from './lab.ts'
 const UNITS = ['envelopedb.service', 'envelopedb-backup.service', 'envelopedb-backup.timer'];
 const DAY_SECONDS = 86_400;
 
-/** One for each `ExecStart`. As under `ProtectSystem=strict`, it can write only its state directory and /tmp. */
+/**
+ * Returns one program for each `ExecStart`. As under `ProtectSystem=strict`, it can write only to its state directory and
+ * /tmp.
+ */
 function programsOf(lab: Lab, unit: string, machine: string): Program[] {
   const text = deployFile(`systemd/${unit}`).replaceAll('\\\n', ' ');
   const values = (name: string) =>
@@ -79,7 +82,7 @@ it.skipIf(!hasSystemd)(
   `systemd accepts the units${hasSystemd ? '' : ' (left out: needs systemd-analyze)'}`,
   () => {
     const directory = labOfTest().makeDirectory('units');
-    // It looks for the program, which is not installed.
+    // systemd-analyze looks for the program, which is not installed.
     for (const unit of UNITS)
       writeFileSync(
         `${directory}/${unit}`,
@@ -87,7 +90,7 @@ it.skipIf(!hasSystemd)(
       );
     const paths = UNITS.map((unit) => `${directory}/${unit}`);
     const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...paths], { encoding: 'utf8' });
-    // It also reports on the machine's own units.
+    // systemd-analyze also reports on the machine's own units.
     expect([status, stderr.split('\n').filter((line) => line.includes('envelopedb'))]).toEqual([0, []]);
   },
 );

@@ -1,4 +1,4 @@
-/** Increments a counter through the nodes that its arguments name until its input ends, and fails at a wrong count. */
+/** Increments a counter through the nodes named in the arguments until standard input ends. Fails if a count is wrong. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { OnceClient } from '../../src/client/once_client.ts';

@@ -66,13 +66,13 @@ function importTwo(link: BucketLink): Promise<string> {
   );
 }
 
-it('repeats an unanswered batch under the same number', async () => {
+it('import retries an unanswered batch with the same request number', async () => {
   const { link, heard } = await scripted([':7', 'drop', '-UNKNOWN outcome', TIMEOUT_MS / 2, '+OK']);
   expect(await importTwo(link)).toBe('done');
   expect(heard.slice(1)).toEqual(Array(4).fill(`SESSION DO 7 1 ${BATCH}`));
 });
 
-it('replaces an expired session when nothing is in doubt', async () => {
+it('import replaces an expired session when no batch has an unknown outcome', async () => {
   const { link, heard } = await scripted([':7', '-UNAVAILABLE no leader', EXPIRED, ':8', '+OK']);
   expect(await importTwo(link)).toBe('done');
   expect(heard.at(-1)).toBe(`SESSION DO 8 2 ${BATCH}`);
@@ -83,13 +83,13 @@ it.each([
   [['drop', EXPIRED]],
   [['drop', '-NOPERM no']],
   [['-INTERNAL disk']],
-])('names the records in doubt after %j', async (steps) => {
+])('import names the records whose outcome is unknown after %j', async (steps) => {
   const { link, heard } = await scripted([':7', ...steps]);
   expect(await importTwo(link)).toContain('Unknown, all or none: records 1 to 2 (lines 1 to 2).');
   expect(heard).toHaveLength(1 + steps.length);
 });
 
-it('exports a key that keeps changing from a transaction', async () => {
+it('export uses a transaction to read a key that keeps changing', async () => {
   const page = '*2\r\n$-1\r\n*2\r\n$1\r\nk\r\n$1\r\na';
   const changed = ['*2\r\n:1\r\n$1\r\na', ':-1', '*2\r\n:2\r\n$1\r\nb'];
   const transaction = ['+OK', '+QUEUED', '+QUEUED', '*2\r\n$1\r\nc\r\n:99'];
@@ -98,7 +98,7 @@ it('exports a key that keeps changing from a transaction', async () => {
   expect(value).toEqual([{ key: Buffer.from('k'), value: Buffer.from('c'), expiresAtMs: 99 }]);
 });
 
-it('stops an export when another vector set takes the key', async () => {
+it('export stops when another vector set replaces the one being read', async () => {
   const info = (id: number) =>
     `*6\r\n+vector-dim\r\n:1\r\n+projection-input-dim\r\n:0\r\n+vset-uid\r\n:${id}`;
   const page = '*2\r\n$-1\r\n*2\r\n$1\r\nk\r\n$-1';

@@ -40,7 +40,7 @@ describe.each([formatJson, formatRedis])('%o', (format) => {
       RUNS,
     ));
 
-  it('is refused when it is cut inside a record', () =>
+  it('is refused when it is truncated inside a record', () =>
     fc.assert(
       fc.asyncProperty(entry, fc.nat(), async (one, cut) => {
         const whole = format(one);
@@ -82,7 +82,7 @@ it.each([
   '{"key":"a","value":"é😀"}\r\n\r\n{"key":"b","value":2}',
   '[{"key":"a",\n"value":"é😀"},\n {"key":"b","value":2}\n]\n',
   'SET a é😀\r\n\r\nSET b 2',
-])('reads %j in UTF-8 and UTF-16, with and without a mark', async (plain) => {
+])('reads %j in UTF-8 and UTF-16, with and without a byte order mark', async (plain) => {
   for (const text of [plain, `\ufeff${plain}`]) {
     for (const saved of [text, Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()]) {
       expect(shown(await read(saved, 1))).toEqual(['1: SET|a|é😀', '3: SET|b|2']);

@@ -1,4 +1,4 @@
-/** Random logs: every kind of write, over few keys and short times, so that they meet each other. */
+/** Random logs with every kind of write. Keys are few and expiry times short, so that the writes interact. */
 import fc from 'fast-check';
 import type { Edit } from '../../sim/spec/model.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -6,7 +6,7 @@ import { BatchWriter } from '../../src/kv/batch.ts';
 import type { Guard, LongRead, OnceWrite, PointRead, PointWrite, Write } from '../../src/kv/request.ts';
 
 export interface LogEntry {
-  /** What the leader's clock showed: it may go back, as from one leader to the next. */
+  /** The leader's clock. It may go backwards, as after a change of leader. */
   readonly timeMs: number;
   readonly write: Write;
 }
@@ -171,7 +171,7 @@ const onceWrite: fc.Arbitrary<OnceWrite> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('drop-bucket' as const), bucket }) },
 );
 
-/** What the edits of the batches made here say. */
+/** Maps each generated batch to its decoded edits. */
 export const editsOf = new WeakMap<Uint8Array, readonly Edit[]>();
 
 const edit: fc.Arbitrary<Edit> = fc.record({
@@ -223,7 +223,7 @@ const write: fc.Arbitrary<Write> = fc.oneof(
   },
 );
 
-/** Time goes on in small steps, so that what expires does so one after the other; now and then a clock is behind. */
+/** Time advances in small steps, so that keys expire one after another. Now and then a clock lags. */
 export const log: fc.Arbitrary<LogEntry[]> = fc
   .array(
     fc.record({

@@ -20,7 +20,7 @@ const edit: fc.Arbitrary<Edit> = fc.record({
 
 function written(edits: readonly Edit[]): Uint8Array {
   const writer = new BatchWriter();
-  // What a cleared batch held leaves no trace.
+  // Clearing a batch must leave no trace of its earlier edits.
   writer.put('before', utf8('k'), utf8('v'), 5);
   writer.clear();
   for (const { bucket, key, value, ttlMs } of edits) {
@@ -56,7 +56,7 @@ describe('the edits of a batch', () => {
     );
   });
 
-  it('are refused, or are edits, whatever the bytes', () => {
+  it('are either refused or valid, whatever the bytes', () => {
     fc.assert(
       fc.property(
         fc.array(edit, { minLength: 1, maxLength: 4 }),
@@ -73,7 +73,7 @@ describe('the edits of a batch', () => {
             expect(error).toBeInstanceOf(EnvelopeError);
             return;
           }
-          // What is accepted can be gone through, and reads nothing from outside.
+          // An accepted batch can be iterated without reading outside its bytes.
           const reader = new BatchReader(damaged);
           let bytesRead = 0;
           while (reader.next()) bytesRead += reader.key.length;
@@ -84,10 +84,10 @@ describe('the edits of a batch', () => {
     );
   });
 
-  it('are cut short nowhere without a refusal', () => {
+  it('are refused when truncated', () => {
     const bytes = written([{ bucket: 'b', key: utf8('key'), value: utf8('value'), ttlMs: 0 }]);
     for (let length = 0; length < bytes.length; length++) {
-      // One byte alone says that there are no edits.
+      // A single byte is a valid batch with no edits.
       if (length !== 1) expect(() => checkEdits(bytes.subarray(0, length))).toThrow('a batch is malformed');
     }
   });

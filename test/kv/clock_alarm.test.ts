@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ClockAlarm } from '../../src/kv/clock_alarm.ts';
 
-it('says when the clocks part, again after ever longer pauses, and when they agree', () => {
+it('the clock alarm reports when clocks diverge, repeats at growing intervals, and reports when they agree again', () => {
   const lines: string[] = [];
   const alarm = new ClockAlarm(
     {

@@ -56,7 +56,7 @@ describe('the state machine', () => {
     );
   });
 
-  it('has nothing left of what has expired, was dropped or closed, once ticks have swept it', () => {
+  it('keeps no expired keys, dropped buckets or closed sessions once ticks have swept them', () => {
     fc.assert(
       fc.property(log, (entries) => {
         const rig = new Rig('swept');
@@ -86,7 +86,7 @@ describe('the state machine', () => {
   });
 });
 
-describe('time', () => {
+describe('expiry', () => {
   const START = 1_700_000_000_000;
   const bucket = 'default';
   const k = utf8('k');
@@ -117,7 +117,7 @@ describe('time', () => {
     };
   }
 
-  it('asks for a tick where a read meets a key that should have expired, and only there', () => {
+  it('requests a tick only when a read finds a key that should have expired', () => {
     const { machine, apply } = machineWithKeyFor(100);
     expect(plain(machine.read(get, START + 99))).toBe('v');
     expect(machine.read(get, START + 100)).toBe('due');
@@ -128,7 +128,7 @@ describe('time', () => {
     expect(plain(machine.read(get, START + 100))).toBe(null);
   });
 
-  it('never brings back what has expired, whatever the next leader takes for the time', () => {
+  it("never revives an expired key, whatever the next leader's clock says", () => {
     const { machine, apply } = machineWithKeyFor(100);
     apply(START + 100);
     apply(START - 5000);
@@ -136,7 +136,7 @@ describe('time', () => {
     expect(plain(machine.read(get, START))).toBe(null);
   });
 
-  it('says how long a key has left by the later of its own time and the time of who asks', () => {
+  it("computes a key's TTL from the later of the state machine's time and the reader's time", () => {
     const { machine } = machineWithKeyFor(10_000);
     const ttl = (unit: 's' | 'ms', wallMs: number): Answer =>
       plain(machine.read({ type: 'expiry', bucket, key: k, from: 'now', unit }, wallMs));

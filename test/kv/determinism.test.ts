@@ -1,4 +1,4 @@
-/** Replicas differ in when they flush, merge, crash and want results. Their stores must not. */
+/** Replicas flush, compact and crash at different times, and only some compute replies. Their stores must still be equal. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import '../../src/kinds/index.ts';
@@ -33,8 +33,8 @@ function apply(
   );
 }
 
-describe('one log', () => {
-  it('gives the same bytes and the same answers on stores that flush and merge at other times', () => {
+describe('the same log', () => {
+  it('gives the same bytes and replies on stores that flush and compact at different times', () => {
     fc.assert(
       fc.property(log, fc.nat({ max: 5 }), (entries, pace) => {
         const small = new Rig('small');
@@ -57,7 +57,7 @@ describe('one log', () => {
     );
   });
 
-  it('gives the same bytes and the same answers when a replica crashes and replays what its tables lack', () => {
+  it('gives the same bytes and replies when a replica crashes and replays the entries that it had not flushed', () => {
     fc.assert(
       fc.property(log, fc.array(fc.nat({ max: 44 }), { minLength: 1, maxLength: 4 }), (entries, crashes) => {
         const calm = new Rig('calm');
@@ -77,7 +77,7 @@ describe('one log', () => {
           for (let index = store.appliedIndex + 1; index <= at + 1; index++) {
             const again = entries[index - 1];
             if (again !== undefined) expect(apply(b, index, again, 'wanted')).toBe(answers[index - 1]);
-            // Mostly what is being flushed gets done, sometimes the crash comes between.
+            // Usually the pending flush finishes. Sometimes the crash interrupts it.
             if (index % 7 === 0) crashing.settle();
             else crashing.steps(2);
           }
@@ -89,7 +89,7 @@ describe('one log', () => {
     );
   });
 
-  it('comes out of its entries as it went in', () => {
+  it('is unchanged by encoding and decoding its entries', () => {
     fc.assert(
       fc.property(log, (entries) => {
         for (const { write, timeMs } of entries) {

@@ -1,4 +1,7 @@
-/** Erasing entries: drops that cost by tables, and ticks that prune the expiry index. */
+/**
+ * Erasing entries drop buckets at a cost that depends on the number of tables, not keys. Also tests the ticks that prune the
+ * expiry index.
+ */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { loadCatalogue } from '../../src/kinds/vector_set/catalogue.ts';
@@ -72,7 +75,7 @@ class Bench {
     return keysIn(this.store, range).length;
   }
 
-  /** @param steps Records that the read may look at. */
+  /** @param steps The most records that the read may visit. */
   read(read: Exclude<LongRead, { type: 'feed' }>, steps = 1e6, machine = this.machine): Result | null {
     return machine.walk(read).step(steps);
   }
@@ -97,7 +100,7 @@ describe.each(DROPS)('an erasing $type', (drop) => {
     expect([bench.count(SYSTEM_BUCKET), bench.records(expiryRange)]).toEqual([1, 0]);
   });
 
-  it('is not used until all members know it', () => {
+  it('is not used until all members support it', () => {
     const [earlier, later] = [5, 6].map((revision) => encodeWrite(drop, 1, () => revision));
     expect([earlier[0], later[0], encodeWrite(drop, 1)[0]]).toEqual([3, 5, 3]);
     const bench = new Bench().fill('a', 1000);
@@ -107,7 +110,7 @@ describe.each(DROPS)('an erasing $type', (drop) => {
     expect(bench.sweep()).toBe(4);
   });
 
-  it('happens once in a session, which still expires', () => {
+  it('is executed once in a session, and the session still expires', () => {
     const bench = new Bench().fill('a', 10, DAY_MS);
     bench.apply({ type: 'session-open', idleMs: 100 });
     const once = {
@@ -136,7 +139,7 @@ describe.each(DROPS)('an erasing $type', (drop) => {
     expect(texts.match(/delete|drop|set/g)).toEqual(['delete', 'drop', 'set']);
   });
 
-  it.each([3, ERASED_SETS_MAX + 3])('frees %i vector sets, but not one that is made afterwards', (sets) => {
+  it.each([3, ERASED_SETS_MAX + 3])('frees %i vector sets, but not one created afterwards', (sets) => {
     const bench = new Bench().fill('a', 500);
     for (let n = 0; n < sets; n++) bench.addVector('a', `a${n}`);
     bench.apply(drop);
@@ -148,7 +151,7 @@ describe.each(DROPS)('an erasing $type', (drop) => {
     ]);
   });
 
-  it('empties a JSON vector index, which follows later writes', () => {
+  it('empties a JSON vector index, which still indexes later writes', () => {
     const bench = new Bench();
     bench.set('a', 'unread', '[5,6]');
     bench.apply({ type: 'index-create', index: 'i', bucket: 'a', prefix: EMPTY, path: '$', dimensions: 2 });
@@ -159,7 +162,10 @@ describe.each(DROPS)('an erasing $type', (drop) => {
     expect(Collection.find(bench.store, loadCatalogue(bench.store).indexes[0].id)?.size).toBe(1);
   });
 
-  it.each(['ascending', 'descending'] as const)('costs a fork nothing for the keys (%s)', (order) => {
+  it.each([
+    'ascending',
+    'descending',
+  ] as const)('lets a fork scan the bucket without visiting the erased keys (%s)', (order) => {
     const bench = new Bench().fill('a', 3000);
     const fork = bench.machine.fork();
     const set = (key: string): Write => ({ type: 'set', bucket: 'a', key: utf8(key), value: EMPTY });
@@ -204,7 +210,7 @@ it.each([
 });
 
 describe('the expiry pruner', () => {
-  /** Runs for a minute; returns the number of its ticks. */
+  /** Runs the pruner for a minute and returns the number of ticks that it proposed. */
   function prune(bench: Bench, eachSecond = (): void => {}): number {
     let ticks = 0;
     const pruner = new ExpiryPruner({
@@ -233,7 +239,7 @@ describe('the expiry pruner', () => {
     return bench;
   }
 
-  it('removes the entries of dropped and rewritten keys once, and the rest still expires', () => {
+  it('removes the entries of dropped and rewritten keys once, and the other keys still expire', () => {
     const bench = withStaleEntries();
     expect(prune(bench)).toBe(4);
     expect(bench.records(expiryRange)).toBe(201);
@@ -242,7 +248,7 @@ describe('the expiry pruner', () => {
     expect([bench.records(userRange), bench.records(sessionRange)]).toEqual([0, 0]);
   });
 
-  it('proposes nothing for a sound index, under load, or among earlier members', () => {
+  it('proposes nothing for an index without stale entries, under load, or while a member runs an earlier version', () => {
     expect(prune(new Bench().fill('a', 2000, DAY_MS))).toBe(0);
     const busy = withStaleEntries();
     expect(prune(busy, () => busy.fill('c', 150))).toBe(0);

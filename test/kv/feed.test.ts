@@ -56,7 +56,7 @@ function entries(machine: StateMachine, prefix: string): Map<string, string> {
   return found;
 }
 
-/** A copy of a part of a bucket, kept up by nothing but the feed. */
+/** A copy of part of a bucket, updated only from the feed. */
 class Copy {
   readonly values = new Map<string, string>();
   readonly #prefix: string;
@@ -67,7 +67,7 @@ class Copy {
     this.#prefix = prefix;
   }
 
-  /** One page. True when it told all. */
+  /** Applies one page of the feed. Returns true when the copy has caught up. */
   follow(machine: StateMachine, limit: number, applied: number): boolean {
     const page = feed(machine, this.#through, this.#prefix, limit);
     if (page.type === 'error') {
@@ -82,7 +82,7 @@ class Copy {
     const told = listOf(changes);
     for (const change of told) {
       const [revision, word, key, value] = listOf(change);
-      // So of a key nothing older is ever told behind something newer.
+      // So the feed never reports an older change of a key after a newer one.
       expect(countOf(revision)).toBeGreaterThan(this.#through);
       expect(countOf(revision)).toBeLessThanOrEqual(countOf(through));
       if (textOf(word) === 'drop') this.values.clear();
@@ -97,7 +97,7 @@ class Copy {
 }
 
 describe('the feed', () => {
-  it('keeps a copy equal that reads it from time to time, a page at a time', () => {
+  it('keeps a copy up to date that polls it one page at a time', () => {
     fc.assert(
       fc.property(
         log,
@@ -119,7 +119,7 @@ describe('the feed', () => {
           }
           for (let pages = 0; !copy.follow(machine, limit, index); pages++) expect(pages).toBeLessThan(200);
           expect(new Map([...copy.values].sort())).toEqual(entries(machine, prefix));
-          // A range is forgotten with all that was noted before it.
+          // A range delete makes the journal drop all earlier changes.
           const hasRanges = written.some(({ write }) => write.type === 'delete-range');
           if (journalChanges === 1000 && !hasRanges) expect(copy.restarts).toBe(0);
         },
@@ -128,7 +128,7 @@ describe('the feed', () => {
     );
   });
 
-  it('tells a key that has changed again behind the page only there', () => {
+  it('leaves a key out of a page when the key changes again after that page', () => {
     const machine = new StateMachine(new Rig('again').open(TINY));
     const copy = new Copy('');
     for (const [at, name] of ['a', 'b', 'c', 'a', 'd'].entries()) {
@@ -142,7 +142,7 @@ describe('the feed', () => {
     expect([...copy.values.keys()]).toEqual(['b', 'c', 'd']);
   });
 
-  it('tells a drop where it happened: in front of what was written behind it', () => {
+  it('reports a bucket drop before the writes that followed it', () => {
     const machine = new StateMachine(new Rig('drop').open(TINY));
     const set = { type: 'set', bucket: BUCKET, key: utf8('k'), value: utf8('v') } as const;
     for (const [at, write] of [set, { type: 'drop-bucket', bucket: BUCKET } as const, set].entries()) {
@@ -152,7 +152,7 @@ describe('the feed', () => {
     expect(words).toEqual(['drop', 'set']);
   });
 
-  it('says where it begins when that is asked for which is gone, and what the last revision is', () => {
+  it('names the oldest kept revision when a request is too old, and the last revision when it is too new', () => {
     const machine = new StateMachine(new Rig('gone').open(TINY), { changes: 2, keyBytes: 1000 });
     for (let index = 1; index <= 7; index++) {
       const write = { type: 'set', bucket: BUCKET, key: utf8(`k${index}`), value: utf8('v') } as const;
@@ -172,7 +172,7 @@ describe('the feed', () => {
 });
 
 describe('a journal', () => {
-  it('gives back all changes behind its start, in order, whatever was forgotten', () => {
+  it('returns all changes after its start in order, however many it has dropped', () => {
     const key = fc.uint8Array({ maxLength: 40 });
     fc.assert(
       fc.property(fc.array(fc.tuple(key, fc.nat({ max: 2 })), { maxLength: 400 }), (added) => {
@@ -192,7 +192,7 @@ describe('a journal', () => {
           });
           expect(found).toEqual(all.filter((change) => change.revision > since));
         }
-        // Of the newest changes some are always there.
+        // The journal always keeps some of the newest changes.
         expect(journal.start).toBeLessThanOrEqual(revision);
       }),
     );

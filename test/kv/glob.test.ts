@@ -8,9 +8,9 @@ import { runs } from '../long.ts';
 const textOf = (signs: string, maxLength: number) =>
   fc.string({ unit: fc.constantFrom(...signs), maxLength });
 
-describe('a pattern', () => {
-  it('matches what a regular expression of it matches', () => {
-    // The padding moves the pattern across the borders of the automaton's words.
+describe('a glob pattern', () => {
+  it('matches the same keys as the equivalent regular expression', () => {
+    // The padding moves the pattern across the word boundaries of the automaton's bit set.
     const property = fc.property(
       textOf('aab**?[]^-\\', 7),
       textOf('aaabb]^-\\*', 4),

@@ -42,12 +42,12 @@ describe('jsonSet', () => {
     it(`${text}, ${path}, ${json}`, () => expect(shown(jsonSet(document(text), path, json))).toBe(expected));
   }
 
-  it('makes a document only with the path of the whole', () => {
+  it('creates a document only at the root path', () => {
     expect(shown(jsonSet({ type: 'absent' }, '$', '{"a": 1}'))).toBe('{"a":1}');
     expect(shown(jsonSet({ type: 'absent' }, 'a', '1'))).toMatch(/^! there is no such key/);
   });
 
-  it('refuses what is nested deeper than 512', () => {
+  it('refuses nesting deeper than 512 levels', () => {
     const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
     expect(shown(jsonSet({ type: 'absent' }, '$', nested(512)))).toBe(nested(512));
     expect(shown(jsonSet({ type: 'absent' }, '$', nested(513)))).toBe('! invalid JSON value');
@@ -89,8 +89,8 @@ describe('jsonAdd', () => {
   }
 });
 
-describe('edits', () => {
-  it('do to any document what JavaScript does to the parsed one', () => {
+describe('JSON edits', () => {
+  it('change any document as JavaScript changes the parsed value', () => {
     const json = fc.jsonValue({ maxDepth: 3 });
     fc.assert(
       fc.property(
@@ -119,7 +119,7 @@ describe('edits', () => {
   });
 });
 
-/** Also where the name is `__proto__`. */
+/** Returns the object with this member set. Works for the name `__proto__` too. */
 function withMember(object: Record<string, unknown>, name: string, value: unknown): Record<string, unknown> {
   return Object.fromEntries([...Object.entries(object).filter(([key]) => key !== name), [name, value]]);
 }

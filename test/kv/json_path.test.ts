@@ -52,13 +52,13 @@ describe('JSON paths', () => {
     it(`find ${JSON.stringify(path)}`, () => expect(ask(DOCUMENT, path)).toBe(expected));
   }
 
-  it('refuse what is not JSON', () => {
+  it('refuse a document that is not JSON', () => {
     for (const text of ['', 'Pending', '{"a":1', "{'a':1}", '{"a":1} x', 'NaN']) {
       expect(ask(text, 'a')).toBe('error: invalid JSON');
     }
   });
 
-  it('walk documents nested deeper than any stack', () => {
+  it('walk documents nested too deeply for recursion', () => {
     const depth = 200_000;
     const answer = ask(`${'['.repeat(depth)}7${']'.repeat(depth)}`, '[0]');
     expect(answer === 'error: invalid JSON: nested too deeply' || answer.length === 2 * (depth - 1) + 1).toBe(
@@ -66,7 +66,7 @@ describe('JSON paths', () => {
     );
   });
 
-  it('find in any document what JSON.parse and walking find', () => {
+  it('find the same value as a walk over the result of JSON.parse', () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 4 }), fc.nat(2), (value, indent) => {
         const text = JSON.stringify(value, null, indent);
@@ -80,7 +80,7 @@ describe('JSON paths', () => {
     );
   });
 
-  it('parse into the steps that they show', () => {
+  it('parse into the expected steps', () => {
     expect(finish(parsePath('a[0].b["c.d"][12]'))).toEqual(['a', 0, 'b', 'c.d', 12]);
   });
 });
@@ -94,7 +94,7 @@ function leaves(value: unknown, path: string): [string, unknown][] {
   );
 }
 
-/** What UTF-8 makes of a text: half a surrogate pair cannot be encoded. */
+/** Returns the text after a round trip through UTF-8, which cannot encode half a surrogate pair. */
 function wellFormed(text: string): string {
   return new TextDecoder().decode(new TextEncoder().encode(text));
 }

@@ -30,7 +30,7 @@ function parses(text: string): boolean {
   }
 }
 
-it('accepts exactly what JSON.parse accepts', () => {
+it('the JSON scanner accepts exactly what JSON.parse accepts', () => {
   const agrees = (text: string) => (finish(scanJson(text, ['a', 0])) !== null) === parses(text);
   fc.assert(fc.property(fc.oneof(edited, jumbled), agrees), { seed: 31, numRuns: runs(5000) });
 });
@@ -42,12 +42,12 @@ it.each([
   ['{"0":1}', [0], null],
   ['[1]', ['0'], null],
   ['[[0,1],[2,3]]', [1, 0], '2'],
-])('finds in %s at %j the part %j', (text, steps, expected) => {
+])('scanning %s for path %j finds %j', (text, steps, expected) => {
   const part = finish(scanJson(text, steps))?.part;
   expect(part && text.slice(part.start, part.end)).toBe(expected);
 });
 
-it('scans and compacts a long document in short pieces, at a cost that does not grow with the path', () => {
+it('scans and compacts a long document in short slices, at a cost that does not grow with the path', () => {
   const text = `${'['.repeat(500)}${'{"a": 1}, '.repeat(100_000)}0${']'.repeat(500)}`;
   const costs = (work: Work<unknown>): number[] => [...work].map(Number);
   const deep = costs(scanJson(text, Array(499).fill(0)));

@@ -22,7 +22,7 @@ const { value } = fc.letrec((tie) => ({
   ),
 }));
 
-it('unpacks what the library does', () => {
+it('unpacks the same values as the MessagePack library', () => {
   const agrees = (items: unknown[]) => {
     const bytes = encode(items);
     return Buffer.from(encode(finish(unpackInSlices(bytes)))).equals(encode(decode(bytes)));
@@ -50,14 +50,14 @@ it.each<Write>([
   transaction,
   { type: 'session-write', session: 1, number: 2, write: transaction, owner: 'ann' },
   { type: 'set-many', bucket: 'b', keys, values: keys, condition: 'always' },
-])('decodes a long $type in short pieces, to the same write', (write) => {
+])('decodes a long $type in short slices and gets the same write', (write) => {
   const bytes = encodeWrite(write, 5);
   const { timed, costMax } = inSlices(bytes);
   expect(JSON.stringify(timed, showBigInts)).toBe(JSON.stringify(decodeWrite(bytes), showBigInts));
   expect(costMax).toBeLessThan(SLICE_COST);
 });
 
-it('refuses a long payload that is cut short or has more bytes', () => {
+it('refuses a long payload that is truncated or has trailing bytes', () => {
   const bytes = encodeWrite(transaction, 5);
   for (const wrong of [bytes.subarray(0, bytes.length - 3), Uint8Array.from([...bytes, 1])])
     expect(() => inSlices(wrong)).toThrow(/a write is malformed/);

@@ -37,7 +37,7 @@ class Bench {
     return this.write({ type: 'session-write', session, number, write });
   }
 
-  /** Keys that the state machine keeps for itself, the time not among them. */
+  /** Returns the state machine's internal keys, except the one that stores the time. */
   ownKeys(): string[] {
     const names: string[] = [];
     const iterator = this.store.iterator({ lt: new Uint8Array([1]) });
@@ -52,7 +52,7 @@ const one: Result = { type: 'integer', value: 1n };
 const two: Result = { type: 'integer', value: 2n };
 
 describe('a session', () => {
-  it('carries a numbered write out once and repeats its first answer', () => {
+  it('executes a numbered write once and answers a retry with the first reply', () => {
     const bench = new Bench();
     const session = bench.open(60_000);
     expect(bench.once(session, 1, increment)).toEqual(one);
@@ -62,7 +62,7 @@ describe('a session', () => {
     expect(bench.once(bench.open(60_000), 1, increment)).toEqual({ type: 'integer', value: 3n });
   });
 
-  it('repeats an error too, and the results of a transaction', () => {
+  it('also replays errors and transaction results', () => {
     const bench = new Bench();
     const session = bench.open(60_000);
     bench.write({ type: 'set', bucket: 'default', key: utf8('n'), value: utf8('x') });
@@ -88,7 +88,7 @@ describe('a session', () => {
     expect(bench.once(session, 2, both)).toEqual(first);
   });
 
-  it('carries out late what was lost on its way, as long as its number is within the window', () => {
+  it('executes a delayed write as long as its number is within the window', () => {
     const bench = new Bench();
     const session = bench.open(60_000);
     bench.once(session, WINDOW + 1, increment);
@@ -99,14 +99,14 @@ describe('a session', () => {
     });
   });
 
-  it('keeps a bounded number of answers', () => {
+  it('keeps a bounded number of replies', () => {
     const bench = new Bench();
     const session = bench.open(60_000);
     for (let number = 1; number <= 3 * WINDOW; number++) bench.once(session, number, increment);
     expect(bench.ownKeys().filter((key) => key.startsWith('\0a'))).toHaveLength(WINDOW);
   });
 
-  it('ends when it has not been used for long enough, and not before', () => {
+  it('expires after its idle timeout, and not before', () => {
     const bench = new Bench();
     const session = bench.open(100);
     bench.nowMs += 99;
@@ -121,7 +121,7 @@ describe('a session', () => {
     expect(bench.once(session, 1, increment)).toMatchObject(gone);
   });
 
-  it('leaves nothing behind: neither closed nor expired', () => {
+  it('leaves no records once it is closed or expired', () => {
     const bench = new Bench();
     const closed = bench.open(100);
     const expired = bench.open(100);
@@ -129,7 +129,7 @@ describe('a session', () => {
     bench.write({ type: 'session-close', session: closed });
     bench.nowMs += 99;
     bench.once(expired, 2, increment);
-    // It is due by the expiry that it began with, and is looked at again by the one that it has now.
+    // The sweep visits the session at its original expiry, and reschedules it for its current one.
     bench.nowMs += 50;
     bench.write({ type: 'tick' });
     expect(bench.once(expired, 3, increment)).toMatchObject({ type: 'integer' });

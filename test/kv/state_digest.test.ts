@@ -1,4 +1,4 @@
-/** One log gives one digest on every replica; whatever a replica does otherwise gives another one, or none. */
+/** The same log gives the same digest on every replica. A replica that diverges gets a different digest, or none. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -43,7 +43,7 @@ const KEY = utf8('key');
 const VALUE = utf8('value');
 const USUAL = digestOf((digest) => digest.put(KEY, VALUE));
 
-/** What another replica does at entry 2. */
+/** Ways in which a replica can diverge at entry 2. */
 const OTHERWISE: readonly (readonly [string, (digest: StateDigest) => void])[] = [
   ['writes nothing', () => {}],
   ['writes another value', (digest) => digest.put(KEY, utf8('valuf'))],
@@ -60,8 +60,8 @@ const OTHERWISE: readonly (readonly [string, (digest: StateDigest) => void])[] =
   ],
 ];
 
-describe('digests of what is applied', () => {
-  it('are the same on stores that flush and merge at other times, and where no answer is wanted', () => {
+describe('digests of applied entries', () => {
+  it('are equal on stores that flush and compact at different times, and on replicas that compute no replies', () => {
     let compared = 0;
     fc.assert(
       fc.property(log, fc.nat({ max: 5 }), fc.integer({ min: 1, max: 5 }), (entries, pace, windowEntries) => {
@@ -85,7 +85,7 @@ describe('digests of what is applied', () => {
     expect(compared).toBeGreaterThan(100);
   });
 
-  it('are the same where a replica crashes and replays, of the windows that it replays whole', () => {
+  it('are equal after a crash, for every window that the replica replays in full', () => {
     let compared = 0;
     fc.assert(
       fc.property(
@@ -125,17 +125,17 @@ describe('digests of what is applied', () => {
     expect(compared).toBeGreaterThan(50);
   });
 
-  it.each(OTHERWISE)('differ where a replica %s', (_what, otherwise) => {
+  it.each(OTHERWISE)('differ when a replica %s', (_what, otherwise) => {
     const [first, second] = digestOf((digest, index) => {
       if (index === 2) otherwise(digest);
       else digest.put(KEY, VALUE);
     });
     expect(first).not.toBe(USUAL[0]);
-    // Each window is one of its own.
+    // A difference in one window does not affect the next.
     expect(second).toBe(USUAL[1]);
   });
 
-  it('differ where two writes change places, or belong to another entry', () => {
+  it('differ when two writes are swapped, or a write moves to another entry', () => {
     const twice = digestOf((digest, index) => {
       if (index !== 2) return;
       digest.put(KEY, VALUE);
@@ -153,7 +153,7 @@ describe('digests of what is applied', () => {
     expect(new Set([twice[0], swapped[0], later[0]]).size).toBe(3);
   });
 
-  it('are kept of the latest windows only', () => {
+  it('are kept only for the latest windows', () => {
     const digest = new StateDigest(1);
     for (let index = 1; index <= 200; index++) digest.beginEntry(index);
     digest.settle();
@@ -164,7 +164,7 @@ describe('digests of what is applied', () => {
   });
 });
 
-/** Applies entries of one key each and returns where windows of three of them ended. */
+/** Applies entries of one key each, in windows of three. Returns the last index of each window that has a digest. */
 function endsAfter(steps: (digest: StateDigest) => void): readonly number[] {
   const digest = new StateDigest(3);
   steps(digest);
@@ -179,13 +179,13 @@ function enter(digest: StateDigest, from: number, to: number): void {
   }
 }
 
-describe('a window that was not applied whole has no digest', () => {
-  it('where a process begins in its middle', () => {
+describe('a partly applied window has no digest', () => {
+  it('when the process starts in the middle of it', () => {
     expect(endsAfter((digest) => enter(digest, 2, 7))).toEqual([6]);
     expect(endsAfter((digest) => enter(digest, 4, 7))).toEqual([6]);
   });
 
-  it('where a snapshot skips entries', () => {
+  it('when a snapshot skips entries', () => {
     const ends = endsAfter((digest) => {
       enter(digest, 1, 4);
       enter(digest, 6, 9);
@@ -193,7 +193,7 @@ describe('a window that was not applied whole has no digest', () => {
     expect(ends).toEqual([3, 9]);
   });
 
-  it('where the state is replaced without going on, and those before it are forgotten', () => {
+  it('when the state is replaced at the same index, which also drops earlier digests', () => {
     const ends = endsAfter((digest) => {
       enter(digest, 1, 4);
       digest.clear();
@@ -202,7 +202,7 @@ describe('a window that was not applied whole has no digest', () => {
     expect(ends).toEqual([9]);
   });
 
-  it('where an entry was taken back and applied again', () => {
+  it('when an entry was rolled back and applied again', () => {
     const ends = endsAfter((digest) => {
       enter(digest, 1, 5);
       digest.abandonEntry();
@@ -211,7 +211,7 @@ describe('a window that was not applied whole has no digest', () => {
     expect(ends).toEqual([3, 9]);
   });
 
-  it('but the one that an entry taken back has begun is begun anew with it', () => {
+  it('unless the rolled-back entry was its first, which restarts the window', () => {
     const digest = new StateDigest(3);
     enter(digest, 1, 4);
     digest.put(KEY, utf8('half of it'));
@@ -221,7 +221,7 @@ describe('a window that was not applied whole has no digest', () => {
     expect(digest.windows.map((window) => window.digest)).toEqual(USUAL);
   });
 
-  it('where nobody was there to compare with', () => {
+  it('when digests were off for part of it', () => {
     const ends = endsAfter((digest) => {
       digest.setActive(false);
       enter(digest, 1, 4);

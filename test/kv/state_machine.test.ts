@@ -21,7 +21,7 @@ const write: fc.Arbitrary<Plain> = fc.oneof(
   fc.record({ type: fc.constant('delete' as const), bucket, keys: fc.array(key, { maxLength: 3 }) }),
 );
 
-/** Long reads in steps of two keys. */
+/** Runs a read. Long reads advance two keys at a time. */
 function read(machine: StateMachine, request: Read): Result {
   if (!isLongRead(request)) {
     const result = machine.read(request, 0);
@@ -38,7 +38,7 @@ function read(machine: StateMachine, request: Read): Result {
 }
 
 describe('writes', () => {
-  it('come out of a log entry as they went in', () => {
+  it('survive a round trip through a log entry', () => {
     fc.assert(
       fc.property(write, fc.nat(), (sent, timeMs) => {
         const received = decodeWrite(encodeWrite(sent, timeMs + 0.5));
@@ -116,7 +116,7 @@ describe('forwarded requests and results', () => {
     { type: 'error', code: 'aborted', message: 'why' },
     { type: 'error', code: 'unknown', message: 'why' },
   ];
-  it('come out as they went in', () => {
+  it('survive encoding and decoding', () => {
     for (const request of requests) expect(decodeRequest(encodeRequest(request))).toEqual(request);
     for (const result of results) expect(decodeResult(encodeResult(result))).toEqual(result);
   });
@@ -140,7 +140,7 @@ describe('forwarded requests and results', () => {
 });
 
 describe('the state machine', () => {
-  it('answers as buckets of maps do', () => {
+  it('answers like a model with one map per bucket', () => {
     fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), fc.boolean(), (writes, wanted) => {
         const rig = new Rig('state machine');
@@ -180,7 +180,7 @@ describe('the state machine', () => {
     );
   });
 
-  it('keeps the keys of one bucket from another, whatever their bytes', () => {
+  it('keeps the keys of different buckets apart, whatever their bytes', () => {
     const rig = new Rig('buckets');
     const machine = new StateMachine(rig.open(TINY));
     const set = (index: number, name: string, text: string): void => {
@@ -202,7 +202,7 @@ describe('the state machine', () => {
     });
   });
 
-  it('answers damage as damage, with file and offset', () => {
+  it('reports corruption as an error with file and offset', () => {
     const rig = new Rig('damaged');
     const store = rig.open(TINY);
     const machine = new StateMachine(store);
@@ -218,7 +218,7 @@ describe('the state machine', () => {
     const result = read(machine, { type: 'get', bucket: 'b', key: utf8('k') });
     expect(result).toMatchObject({ type: 'error', code: 'corruption' });
     expect(result.type === 'error' && result.message).toContain(`${table} at offset 0`);
-    // A delete still happens, though what it removed cannot be counted.
+    // A delete is still applied, although it cannot count the keys that it removed.
     const remove = encodeWrite({ type: 'delete', bucket: 'b', keys: [utf8('k')] }, 0);
     expect(machine.apply(2, remove, 'wanted')).toMatchObject({
       type: 'error',

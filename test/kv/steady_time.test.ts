@@ -6,7 +6,7 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 const YEAR_MS = 365 * DAY_MS;
-/** What time it is in truth when a test begins. */
+/** The true time at the start of each test. */
 const START_MS = Date.UTC(2026, 0);
 
 class TestClock {
@@ -31,7 +31,7 @@ class TestClock {
   }
 }
 
-/** A time that has been settled by its own clocks, and is that of the wall clock. */
+/** Returns a steady time that has settled on its own clocks and equals the wall clock. */
 function settled(): { clock: TestClock; time: SteadyTime } {
   const clock = new TestClock(START_MS);
   const time = new SteadyTime({ clock, settlingMs: 0 });
@@ -40,7 +40,7 @@ function settled(): { clock: TestClock; time: SteadyTime } {
 }
 
 describe('steady time', () => {
-  it('never runs back, and passes within 1 % of the monotonic clock, whatever becomes of the wall clock', () => {
+  it('never runs backwards and stays within 1 % of the monotonic rate, however the wall clock jumps', () => {
     const step = fc.record({ passMs: fc.nat(HOUR_MS), jumpMs: fc.integer({ min: -YEAR_MS, max: YEAR_MS }) });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
@@ -62,7 +62,7 @@ describe('steady time', () => {
     ['a second ahead', 1000, 100_000],
     ['a second back', -1000, 100_000],
     ['an hour back', -HOUR_MS, 100 * HOUR_MS],
-  ])('meets a wall clock again that was set %s', (_what, byMs, afterMs) => {
+  ])('converges on a wall clock that was set %s', (_what, byMs, afterMs) => {
     const { clock, time } = settled();
     clock.wall += byMs;
     clock.pass(0.99 * afterMs);
@@ -71,7 +71,7 @@ describe('steady time', () => {
     expect(time.nowMs(0)).toBeCloseTo(clock.wall);
   });
 
-  it('is that of the wall clock again when a jump of years was a mistake that is corrected', () => {
+  it('matches the wall clock again after a mistaken jump of years is corrected', () => {
     const { clock, time } = settled();
     clock.wall += 10 * YEAR_MS;
     clock.pass(MINUTE_MS);
@@ -86,7 +86,7 @@ describe('steady time', () => {
     ['a minute after a start in 1970', 0, MINUTE_MS],
     ['a day after a start in 1970', 0, DAY_MS],
     ['a minute after a start with the time of the last stop', START_MS - DAY_MS, MINUTE_MS],
-  ])('follows a wall clock at once that is set %s', (_what, wallMs, afterMs) => {
+  ])('immediately follows a wall clock that is set %s', (_what, wallMs, afterMs) => {
     const clock = new TestClock(wallMs);
     const time = new SteadyTime({ clock });
     const reachedMs = START_MS - DAY_MS;
@@ -98,12 +98,12 @@ describe('steady time', () => {
     expect(time.nowMs(reachedMs)).toBe(clock.wall);
   });
 
-  it('is that of the wall clock when a store is opened that was closed for a year', () => {
+  it('matches the wall clock when a store is reopened after a year', () => {
     const time = new SteadyTime({ clock: new TestClock(START_MS) });
     expect(time.nowMs(START_MS - YEAR_MS)).toBe(START_MS);
   });
 
-  it('goes on from the time of a store that is years ahead', () => {
+  it("continues from a store's time that is years ahead", () => {
     const { clock, time } = settled();
     const reachedMs = START_MS + 10 * YEAR_MS;
     expect(time.nowMs(reachedMs)).toBe(reachedMs);
@@ -111,7 +111,7 @@ describe('steady time', () => {
     expect(time.nowMs(reachedMs)).toBe(reachedMs + 990);
   });
 
-  it('is what another machine tells, and passes by this one, whatever its wall clock shows', () => {
+  it("adopts another node's time and advances it locally, whatever the local wall clock shows", () => {
     const clock = new TestClock(START_MS + YEAR_MS);
     const time = new SteadyTime({ clock, settlingMs: 0 });
     expect(time.peekMs(0)).toBe(clock.wall);
@@ -120,7 +120,7 @@ describe('steady time', () => {
     clock.pass(1000);
     expect(time.peekMs(0)).toBe(START_MS + 1000);
     expect(time.told).toEqual({ timeMs: START_MS + 1000, isSettled: true });
-    // It was on its way for half a second.
+    // The message was in flight for half a second.
     time.hear({ timeMs: START_MS + 500, isSettled: true });
     expect(time.peekMs(0)).toBe(START_MS + 990);
     time.hear({ timeMs: START_MS + 1200, isSettled: true });
@@ -128,7 +128,7 @@ describe('steady time', () => {
     expect(time.nowMs(0)).toBe(START_MS + 1301);
   });
 
-  it('is that of the wall clock for a machine that was told a time that is not settled', () => {
+  it('uses the local wall clock when the time received from another node is not settled', () => {
     const clock = new TestClock(START_MS);
     const time = new SteadyTime({ clock });
     time.hear({ timeMs: START_MS - HOUR_MS, isSettled: false });

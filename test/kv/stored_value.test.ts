@@ -4,7 +4,7 @@ import { compareBytes } from '../../src/codec/bytes.ts';
 import { decodeStored, encodeStored, NEVER } from '../../src/kv/stored_value.ts';
 
 describe('a stored value', () => {
-  it('comes back with its revision and its expiry', () => {
+  it('decodes with its revision and expiry', () => {
     fc.assert(
       fc.property(
         fc.oneof(fc.uint8Array({ maxLength: 20 }), fc.constant(new Uint8Array(20_000).fill(7))),

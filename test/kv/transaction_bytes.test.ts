@@ -1,4 +1,4 @@
-/** A transaction is applied in one turn on all replicas: how long the values may be that it goes through. */
+/** Every replica applies a transaction in one event loop turn, so the bytes of values that it may process are limited. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
@@ -34,7 +34,7 @@ function transaction(...success: readonly Point[]): Write {
 const append: Point = { type: 'append', bucket, key, value: utf8('x') };
 
 describe('a transaction over long values', () => {
-  it('is refused with the limit when it goes through more than twice the longest, and has changed nothing', () => {
+  it('is refused, changing nothing, when it processes more than twice the maximum value size', () => {
     const { write } = machine();
     write({ type: 'set', bucket, key, value: new Uint8Array(15 * MIB) });
     expect(write(transaction(append, append, append))).toEqual({
@@ -47,7 +47,7 @@ describe('a transaction over long values', () => {
     expect(write(transaction(append, append))).toMatchObject({ type: 'transaction', branch: 'success' });
   });
 
-  it('may meet more of them in what does not depend on their length, but not without end', () => {
+  it("has a higher limit for commands whose cost does not depend on the value's length", () => {
     const { write } = machine();
     write({ type: 'set', bucket, key, value: new Uint8Array(15 * MIB) });
     const lengths = (count: number): Point[] =>
@@ -72,8 +72,8 @@ describe('a transaction over long values', () => {
   });
 });
 
-describe('a command that only asks whether keys are there', () => {
-  it('is refused with the limit when their values are longer than it goes through in one turn', () => {
+describe('a command that only checks whether keys exist', () => {
+  it('is refused when their values exceed the byte limit of one turn', () => {
     const store = new Rig('exists').open(TINY);
     const state = new StateMachine(store);
     state.apply(
@@ -93,8 +93,8 @@ describe('a command that only asks whether keys are there', () => {
   });
 });
 
-describe('what an entry has met', () => {
-  it('is counted anew for each, in transactions as well', () => {
+describe('the count of bytes that an entry touched', () => {
+  it('restarts with each entry, transactions included', () => {
     const rig = machine();
     rig.write({ type: 'set', bucket, key, value: new Uint8Array(MIB) });
     expect(rig.touchedBytes).toBe(0);
@@ -107,7 +107,7 @@ describe('what an entry has met', () => {
     expect(rig.touchedBytes).toBeGreaterThanOrEqual(MIB);
   });
 
-  it('is counted of a transaction that is refused as well', () => {
+  it('includes the work of an aborted transaction', () => {
     const rig = machine();
     rig.write({ type: 'set', bucket, key, value: new Uint8Array(MIB) });
     const number: Point = { type: 'add', bucket, key, by: 1n };
@@ -115,7 +115,7 @@ describe('what an entry has met', () => {
     expect(rig.touchedBytes).toBeGreaterThanOrEqual(2 * MIB);
   });
 
-  it('is counted of a repetition, which has an answer to give and nothing to do', () => {
+  it('includes the stored reply of a retried session write', () => {
     const rig = machine();
     rig.write({ type: 'set', bucket, key, value: new Uint8Array(MIB) });
     const opened = rig.write({ type: 'session-open', idleMs: 1000 });

@@ -69,7 +69,7 @@ describe('the vector of a document', () => {
   });
 });
 
-it.each(['dropped', 'expired'])('sweeps few %s sets in a tick, and all in the end', (how) => {
+it.each(['dropped', 'expired'])('sweeps a few %s sets per tick, and eventually all', (how) => {
   const { store, apply, add, sweep, leftOver } = opened();
   for (let n = 0; n < 30; n++) {
     add(`s${n}`, 'a', n);
@@ -83,7 +83,7 @@ it.each(['dropped', 'expired'])('sweeps few %s sets in a tick, and all in the en
   expect(leftOver()).toEqual([]);
 });
 
-it('goes on with pq when a set outgrows a graph', () => {
+it('switches to pq when a set outgrows the graph', () => {
   const { store, add } = opened();
   add('s', 'a', 1);
   const set = () => Collection.find(store, 1) ?? expect.fail();
@@ -91,7 +91,7 @@ it('goes on with pq when a set outgrows a graph', () => {
   expect(['b', 'c'].map((name) => add('s', name, 2) && set().indexSpec.quantization)).toEqual(['int8', 'pq']);
 });
 
-it('mends collections, whichever records are lost or come back', () => {
+it('repairs collections, whichever records are lost or revert to older versions', () => {
   const fates = fc.infiniteStream(fc.constantFrom('kept', 'kept', 'lost', 'older'));
   fc.assert(
     fc.property(fates, (fate) => {

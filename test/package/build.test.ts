@@ -16,7 +16,7 @@ beforeAll(() => {
 }, 120_000);
 
 describe('the built package', () => {
-  it('has a file for each door and command that package.json names, with types', () => {
+  it('has a file and types for each entry point and command in package.json', () => {
     const { exports, bin } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
       exports: Record<string, string | Record<string, string>>;
       bin: Record<string, string>;
@@ -32,13 +32,13 @@ describe('the built package', () => {
     ['index', 'src/index'],
     ['level', 'src/embedded/level/index'],
     ['sim', 'sim/index'],
-  ])('gives the same by entry/%s.js, which leads to it', async (entry, module) => {
+  ])('exports the same names from entry/%s.js as from the built module', async (entry, module) => {
     const names = async (path: string): Promise<string[]> =>
       Object.keys((await import(join(ROOT, path))) as object).sort();
     expect(await names(`entry/${entry}.js`)).toEqual(await names(`dist/${module}.js`));
   });
 
-  it('holds none of the marks that only the simulator needs', () => {
+  it('contains no coverage marks, which only the simulator needs', () => {
     const built = join(ROOT, 'dist/src');
     const marked = readdirSync(built, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.js') && !path.endsWith('rare.js'))
@@ -47,7 +47,7 @@ describe('the built package', () => {
   });
 });
 
-describe('the package as it is installed', () => {
+describe('the installed package', () => {
   let consumer: Consumer;
 
   beforeAll(() => {
@@ -57,7 +57,7 @@ describe('the package as it is installed', () => {
 
   afterAll(() => consumer.remove());
 
-  it('opens a store, and needs nothing of Level for it', () => {
+  it('opens a store without the Level packages', () => {
     const printed = consumer.run(
       'store.js',
       `import { open } from 'envelopedb';
@@ -72,7 +72,7 @@ describe('the package as it is installed', () => {
     expect(printed).toBe('100 1\nERR_MODULE_NOT_FOUND true\n');
   });
 
-  it('simulates', () => {
+  it('runs a simulation', () => {
     const printed = consumer.run(
       'sim.js',
       `import { runSeed } from 'envelopedb/sim';
@@ -82,7 +82,7 @@ describe('the package as it is installed', () => {
     expect(printed).toBe('null true\n');
   }, 120_000);
 
-  it('runs the counter service of docs/simulation.md, and prints what stands there', () => {
+  it('runs the counter service of docs/simulation.md and prints the documented output', () => {
     const page = readFileSync(join(ROOT, 'docs/simulation.md'), 'utf8');
     const program = /```js\n(import \{ runLab \}.*?)```\n/s.exec(page)?.[1] ?? '';
     const printed = /\$ node counter\.mjs\n([^`]*)```/.exec(page)?.[1] ?? 'nothing is said to be printed';
@@ -98,7 +98,7 @@ describe('the package as it is installed', () => {
     expect(consumer.run('history.js', told)).toBe('linearizable\n');
   }, 60_000);
 
-  it('is a database of Level where abstract-level is installed', () => {
+  it('works as a Level database when abstract-level is installed', () => {
     consumer.install('abstract-level');
     const printed = consumer.run(
       'level.js',
@@ -112,7 +112,7 @@ describe('the package as it is installed', () => {
     expect(printed).toBe('a 1\nb 2\n');
   });
 
-  it('says so when a bundler has left out the thread that writes tables, and does without it', () => {
+  it('warns and keeps working when a bundler has left out the table-writer thread', () => {
     const program = (options: string): string =>
       `import { open } from 'envelopedb';
       open('./data', ${options}).then(async (db) => {
@@ -140,11 +140,11 @@ describe('the package as it is installed', () => {
   ])('runs the examples of %s as they are written', (page) => {
     const examples = [...readFileSync(join(ROOT, page), 'utf8').matchAll(/```ts\n(.*?)```/gs)];
     expect(examples.length).toBeGreaterThan(1);
-    // The first is what a stranger tries, in whatever version of Node: nothing makes older code of it.
+    // A new user tries the first example on any version of Node, so it must run without transpiling.
     expect(consumer.run('first.mjs', examples[0][1])).toBe('{ score: 100 }\n');
     const sources: Record<string, string> = {};
     for (const [at, [, text]] of examples.entries()) {
-      // One that goes on from those before needs a store.
+      // An example that continues an earlier one needs an open store.
       const opening = text.includes('open(') ? '' : "await using db = await open('./data');\n";
       const imports = text.includes('import ') ? '' : "import { open } from 'envelopedb';\n";
       const source = text.includes('import ') ? text : `${imports}${opening}${text}`;
@@ -176,7 +176,7 @@ describe('the package as it is installed', () => {
     });
   }, 60_000);
 
-  it('has types that need no others, those of Node included', () => {
+  it("has types that depend on no other types, not even Node's", () => {
     consumer.check(
       {
         'alone.ts': `import { open, verifyStore } from 'envelopedb';
@@ -198,7 +198,7 @@ describe('the package as it is installed', () => {
     consumer.check({ 'node.ts': withNode });
   }, 60_000);
 
-  it('has types that say what its doors take', () => {
+  it('has types that reject wrong arguments to its entry points', () => {
     consumer.check({
       'types.ts': `import { type Bucket, type DatabaseStatistics, json, open } from 'envelopedb';
       import { EnvelopeLevel } from 'envelopedb/level';

@@ -1,4 +1,4 @@
-/** A project that has a release of the built package: packed, and unpacked into its `node_modules`. Nothing is fetched. */
+/** A project with the built package installed: packed, then unpacked into its `node_modules`. Nothing is downloaded. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 export class Consumer {
   readonly #directory = mkdtempSync(join(tmpdir(), 'envelopedb-consumer-'));
 
-  /** `dist` has been built. */
+  /** Requires `dist` to be built. */
   constructor() {
     const release = join(this.#directory, 'release');
     for (const name of ['dist', 'docs', 'LICENSE', 'README.md']) {
@@ -33,20 +33,20 @@ export class Consumer {
     writeFileSync(join(this.#directory, 'package.json'), '{ "type": "module" }');
   }
 
-  /** A package that this project has. */
+  /** Makes one of this repository's dependencies available to the project. */
   install(name: string): void {
     const place = join(this.#directory, 'node_modules', name);
     mkdirSync(dirname(place), { recursive: true });
     symlinkSync(join(ROOT, 'node_modules', name), place);
   }
 
-  /** What a program prints. @throws Error with all of that when it fails. */
+  /** Runs a program and returns its output. @throws Error with the whole output when it fails. */
   run(name: string, text: string): string {
     writeFileSync(join(this.#directory, name), text);
     return this.#run(process.execPath, [name]);
   }
 
-  /** As `run`, of what a bundler makes of the program, in a directory of its own. */
+  /** Like `run`, but bundles the program first and runs it in a separate directory. */
   runBundled(name: string, text: string, options: BuildOptions): string {
     const entry = join(this.#directory, name);
     writeFileSync(entry, text);
@@ -64,9 +64,10 @@ export class Consumer {
   }
 
   /**
-   * @param files By name.
-   * @param types The packages whose global types the compiler knows.
-   * @throws Error with what the compiler finds wrong, in the declarations of packages too.
+   * Type-checks files.
+   * @param files The source texts by file name.
+   * @param types The packages whose global types the compiler loads.
+   * @throws Error with the compiler's errors, including those in the declarations of packages.
    */
   check(files: Readonly<Record<string, string>>, types: 'node' | 'none' = 'node'): void {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(this.#directory, name), text);

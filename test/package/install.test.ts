@@ -47,7 +47,7 @@ function run(directory: string, command: string, ...args: string[]): string {
   return execFileSync(command, args, { cwd: directory, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 }
 
-/** @returns the directory of a project that has the package. */
+/** @returns the directory of a project with the package installed. */
 function install(name: string, from: string): string {
   const project = join(root, name);
   mkdirSync(project);
@@ -63,7 +63,7 @@ beforeAll(() => {
   for (const name of [...TRACKED, 'tsconfig.build.json']) {
     cpSync(join(ROOT, name), join(repository, name), { recursive: true });
   }
-  // npm would install the project's tools for a git URL, 200 MB of them, and with scripts blocked it uses none.
+  // For a git URL npm would install 200 MB of development tools, although it uses none with scripts blocked.
   const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as object;
   writeFileSync(
     join(repository, 'package.json'),
@@ -100,7 +100,7 @@ describe('the package with install scripts blocked', () => {
     expect(run(project, 'node', 'program.js')).toBe('7 1\n');
   }, 120_000);
 
-  it('stops cleanly at a signal that comes while it compiles its sources', () => {
+  it('stops cleanly on a signal that arrives while it compiles its sources', () => {
     rmSync(join(repository, 'dist'), { recursive: true, force: true });
     const signal = `import fs from 'node:fs'; import module from 'node:module';
       const { mkdtempSync } = fs;
@@ -125,7 +125,7 @@ describe('the package with install scripts blocked', () => {
     expect([status, stderr]).toEqual([0, expect.stringContaining('stopping cause=SIGTERM')]);
   }, 120_000);
 
-  it('runs from a release, which holds no sources and needs nothing to build them with', () => {
+  it('runs from a release, which contains no sources and needs no build tools', () => {
     const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
     rmSync(join(repository, 'dist'), { recursive: true, force: true });
     mkdirSync(join(repository, 'deploy/tls'), { recursive: true });
@@ -159,7 +159,7 @@ describe('the package with install scripts blocked', () => {
   }, 120_000);
 });
 
-describe('the commands of the Dockerfile make a program', () => {
+describe('the commands of the Dockerfile build a working program', () => {
   function expectImageOf(name: string, context: string): void {
     const image = join(root, `image-of-${name}`);
     expect(run(root, buildImage(context, image), 'config', 'server')).toContain('port = 8888');
@@ -167,13 +167,17 @@ describe('the commands of the Dockerfile make a program', () => {
     expect([packages.includes('koffi'), packages.includes('typescript')]).toEqual([true, false]);
   }
 
-  it('of a release', () => expectImageOf('release', join(root, 'release/node_modules/envelopedb')), 300_000);
+  it(
+    'from a release',
+    () => expectImageOf('release', join(root, 'release/node_modules/envelopedb')),
+    300_000,
+  );
 
-  it.skipIf(!IS_LONG)('of a package from a git URL that has never run', () => {
+  it.skipIf(!IS_LONG)('from a package that was installed from a git URL and has never run', () => {
     const context = join(root, 'git/node_modules/envelopedb');
     rmSync(join(context, 'dist'), { recursive: true });
     expectImageOf('git', context);
   });
 
-  it.skipIf(!IS_LONG)('of a clone, which installs all tools for that', () => expectImageOf('clone', ROOT));
+  it.skipIf(!IS_LONG)('from a clone, after installing the build tools', () => expectImageOf('clone', ROOT));
 });

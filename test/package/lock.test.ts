@@ -12,7 +12,7 @@ interface LockedPackage {
   readonly integrity?: string;
 }
 
-/** Whether Node finds `name` from the package at `from`: in it, or in a folder above. */
+/** Whether Node resolves `name` from the package at `from`, in that folder or a parent. */
 function isFound(packages: Record<string, LockedPackage>, from: string, name: string): boolean {
   for (let folder = from; ; folder = folder.slice(0, Math.max(0, folder.lastIndexOf('node_modules/') - 1))) {
     if (packages[`${folder && `${folder}/`}node_modules/${name}`] !== undefined) return true;
@@ -25,7 +25,7 @@ describe('the lock file', () => {
     packages: Record<string, LockedPackage>;
   };
 
-  it('names every package, those of other platforms too, or npm ci refuses to install any', () => {
+  it('lists the packages of all platforms, without which npm ci refuses to install', () => {
     const missing: string[] = [];
     for (const [from, locked] of Object.entries(packages)) {
       const needed = { ...locked.dependencies, ...locked.devDependencies, ...locked.optionalDependencies };
@@ -37,12 +37,12 @@ describe('the lock file', () => {
     expect(missing).toEqual([]);
   });
 
-  it('has a checksum of each', () => {
+  it('has a checksum for every package', () => {
     const unchecked = Object.entries(packages).filter(([path, { integrity }]) => path !== '' && !integrity);
     expect(unchecked.map(([path]) => path)).toEqual([]);
   });
 
-  it('has no address of a registry', () => {
+  it('contains no registry URL', () => {
     expect(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')).not.toMatch(
       /"resolved"|https?:\/\/registry/,
     );

@@ -1,4 +1,4 @@
-/** Backup and restore as docs/backups.md says: all directories, whole, of nodes that do not run. */
+/** Offline backup and restore as in docs/backups.md: copies of the whole directories of all stopped nodes. */
 import { mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -42,7 +42,7 @@ async function startAll(running: ProcessCluster): Promise<void> {
   await running.allAnswer();
 }
 
-it('brings back what was there when the nodes were stopped, in place and under other addresses', async () => {
+it('an offline backup restores the data of the stopped nodes, in place and at other addresses', async () => {
   backup = mkdtempSync(join(tmpdir(), 'envelopedb-backup-'));
   const running = await ProcessCluster.start();
   cluster = running;

@@ -1,4 +1,4 @@
-/** An authority made for one test, and certificates of it for loopback, in a temporary directory. */
+/** Creates a certificate authority for one test and issues loopback certificates, in a temporary directory. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ const KIND = { keyType: 'ec', algorithm: 'sha256' } as const;
 export type Authority = Awaited<ReturnType<typeof makeAuthority>>;
 
 type Options = NonNullable<Parameters<typeof generate>[1]>;
-/** How a certificate differs from the usual one. */
+/** Overrides for the default certificate. */
 export type Traits = Pick<Options, 'notBeforeDate' | 'notAfterDate' | 'extensions' | 'keyType' | 'ca'>;
 
 export const AUTHORITY_EXTENSIONS: NonNullable<Options['extensions']> = [
@@ -17,7 +17,7 @@ export const AUTHORITY_EXTENSIONS: NonNullable<Options['extensions']> = [
   { name: 'keyUsage', keyCertSign: true, critical: true },
 ];
 
-/** Valid between these days, counted from now. */
+/** Returns a validity period, in days from now. */
 export function days(from: number, to: number): Traits {
   const [notBeforeDate, notAfterDate] = [from, to].map((day) => new Date(Date.now() + day * 86_400_000));
   return { notBeforeDate, notAfterDate };
@@ -35,7 +35,10 @@ export async function makeAuthority(traits: Traits = {}) {
     ...traits,
   });
   const caFile = file('ca.crt', root.cert);
-  /** Issued again, a name's files are replaced. With `ca`, that intermediate authority signs, and follows in the file. */
+  /**
+   * Issuing a name again replaces its files. If `ca` is given, that intermediate authority signs and is appended to the
+   * file.
+   */
   const issue = async (name = 'envelopedb-node', { extensions = [], ...others }: Traits = {}) => {
     const { cert: own, private: key } = await generate([{ name: 'commonName', value: name }], {
       ...KIND,

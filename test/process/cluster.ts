@@ -10,16 +10,16 @@ import { freePorts } from './ports.ts';
 const HOST = '127.0.0.1';
 
 export class ProcessCluster {
-  /** What Node is given to run `envelopedb`. */
+  /** The arguments that make Node run `envelopedb`. */
   static program: readonly string[] = PROGRAM;
   readonly directory: string;
   readonly ports: readonly number[];
-  /** Of every node, beside those that say who belongs to the cluster. */
+  /** Options for every node, in addition to those that list the members. */
   options: readonly string[];
-  /** How `connect` and `info` get in. */
+  /** The credentials and TLS options that `connect` and `info` use. */
   access: ConnectOptions = {};
   readonly #children = new Map<number, ChildProcess>();
-  /** What the nodes said, for when a test fails. */
+  /** The output of the nodes, shown when a test fails. */
   log = '';
 
   private constructor(ports: readonly number[], options: readonly string[]) {
@@ -28,12 +28,12 @@ export class ProcessCluster {
     this.directory = mkdtempSync(join(tmpdir(), 'envelopedb-cluster-'));
   }
 
-  /** Ports and an empty directory; no node runs yet. */
+  /** Picks ports and creates an empty directory, but starts no node. */
   static async prepare(options: readonly string[] = [], nodes = 3): Promise<ProcessCluster> {
     return new ProcessCluster(await freePorts(nodes), options);
   }
 
-  /** @param options Of every node. */
+  /** @param options Passed to every node. */
   static async start(options: readonly string[] = []): Promise<ProcessCluster> {
     const cluster = await ProcessCluster.prepare(options);
     for (const port of cluster.ports) cluster.start(port);
@@ -44,22 +44,22 @@ export class ProcessCluster {
     this.#spawn(port, ['--peers', peersOf(this.ports)], program);
   }
 
-  /** Starts a node that is told of other members, or in another order. */
+  /** Starts a node with a different list of peers, or the same peers in another order. */
   startAmong(port: number, ports: readonly number[]): void {
     this.#spawn(port, ['--peers', peersOf(ports)]);
   }
 
-  /** Starts a node that joins the cluster by way of another, or starts one that has joined before. */
+  /** Starts a node that joins the cluster through node `via`, or restarts a node that joined earlier. */
   join(port: number, via: number, ...options: readonly string[]): void {
     this.#spawn(port, ['--join', `${HOST}:${via}`, ...options]);
   }
 
-  /** What `envelopedb member` prints, on either stream. */
+  /** Runs `envelopedb member` and returns its standard output and standard error. */
   async member(via: number, ...words: readonly string[]): Promise<string> {
     return await this.run('member', ...words, '--node', `${HOST}:${via}`);
   }
 
-  /** What `envelopedb` prints, on either stream. */
+  /** Runs `envelopedb` and returns its standard output and standard error. */
   async run(...words: readonly string[]): Promise<string> {
     const args = [...ProcessCluster.program, ...words];
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -94,7 +94,7 @@ export class ProcessCluster {
     return child !== undefined && child.exitCode === null && child.signalCode === null;
   }
 
-  /** Ends a node and returns once it is gone: its code, or the signal that ended it. */
+  /** Signals a node and waits for it to exit. Returns its exit code, or the signal that killed it. */
   async end(port: number, signal: 'SIGKILL' | 'SIGTERM'): Promise<number | string> {
     const child = this.#children.get(port);
     if (child === undefined || !this.isRunning(port))
@@ -106,7 +106,7 @@ export class ProcessCluster {
     return gone;
   }
 
-  /** Stops a node where it is, without its doing anything about it, and lets it go on. */
+  /** Suspends a node's process without warning, until `thaw` resumes it. */
   freeze(port: number): void {
     this.#children.get(port)?.kill('SIGSTOP');
   }
@@ -119,7 +119,7 @@ export class ProcessCluster {
     return await Client.connect({ host: HOST, port }, this.access);
   }
 
-  /** Makes an administrator, and turns `default` off. */
+  /** Creates an administrator and disables the user `default`. */
   async lock(user: string, password: string): Promise<void> {
     const client = await this.connect(this.ports[0]);
     for (const rules of [
@@ -133,7 +133,7 @@ export class ProcessCluster {
     this.access = { ...this.access, user, password };
   }
 
-  /** The INFO of a node as pairs; null when it does not answer. */
+  /** Returns a node's INFO fields, or null if it does not answer. */
   async info(port: number): Promise<Map<string, string> | null> {
     try {
       const client = await this.connect(port);
@@ -150,7 +150,7 @@ export class ProcessCluster {
     }
   }
 
-  /** The port of the node that a majority of those running takes for the leader. */
+  /** Returns the port of the leader, as reported by a majority of the running nodes. */
   async leader(): Promise<number> {
     return await eventually('a leader', 20_000, async () => {
       const votes = new Map<string, number>();
@@ -166,7 +166,7 @@ export class ProcessCluster {
     });
   }
 
-  /** A leader may be known to two nodes while the third still starts: waits until every node answers. */
+  /** Waits until every node answers. Two nodes may already know a leader while the third is still starting. */
   async allAnswer(): Promise<void> {
     for (const port of this.ports) {
       await eventually('an answer of every node', 20_000, async () => await this.info(port));
@@ -179,7 +179,7 @@ export class ProcessCluster {
   }
 }
 
-/** Tries until it gets something, or fails naming what it waited for. */
+/** Polls until it gets a result. On timeout it throws an error that names what it waited for. */
 export async function eventually<T>(
   what: string,
   withinMs: number,
@@ -190,7 +190,7 @@ export async function eventually<T>(
     const found = await attempt();
     if (found !== null) return found;
     if (performance.now() > end) throw new Error(`not seen within ${withinMs} ms: ${what}`);
-    // The pace of asking, not a wait for something to be true.
+    // This is only the polling interval: correctness does not depend on it.
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }

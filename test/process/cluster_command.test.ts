@@ -1,4 +1,4 @@
-/** `envelopedb cluster`, which `npm start` runs: it starts whole or not at all, and nothing of it outlives it. */
+/** `envelopedb cluster`, which `npm start` runs, starts all nodes or none, and no node outlives it. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -23,17 +23,17 @@ beforeEach(async () => {
 });
 
 afterEach(() => {
-  // Its whole process group, in case that the test has failed.
+  // Kill the whole process group, in case the test failed.
   try {
     if (started?.pid !== undefined) process.kill(-started.pid, 'SIGKILL');
   } catch {
-    // It has ended.
+    // The process group has already exited.
   }
   started = null;
   rmSync(join(data, '..'), { recursive: true, force: true });
 });
 
-describe('a cluster that cannot start whole', () => {
+describe('a cluster that cannot start all its nodes', () => {
   it('starts no node when one of its ports is taken, and says which and what to do', async () => {
     const holder = createServer();
     await new Promise<void>((resolve) => holder.listen(port + 1, '127.0.0.1', resolve));
@@ -48,7 +48,7 @@ describe('a cluster that cannot start whole', () => {
     expect(existsSync(data)).toBe(false);
   });
 
-  it('stops the others when one of its nodes ends at its start', async () => {
+  it('stops the other nodes when one exits during startup', async () => {
     data = join(data, '..');
     writeFileSync(join(data, `node-${port + 2}`), 'a file where a directory should be');
     const { code, stdout, stderr } = await runCli(['cluster', '--port', String(port), '--data', data]);
@@ -58,7 +58,7 @@ describe('a cluster that cannot start whole', () => {
   }, 60_000);
 });
 
-describe('the nodes of a cluster end', () => {
+describe('the nodes of a cluster exit', () => {
   const ports = (): number[] => [port, port + 1, port + 2];
 
   async function serve(program: string, args: readonly string[]): Promise<ChildProcess> {
@@ -96,7 +96,7 @@ describe('the nodes of a cluster end', () => {
     await expectEnd();
   }, 90_000);
 
-  // npm hands a SIGTERM to a shell that may keep it for itself, and cannot hand on a SIGKILL.
+  // npm passes SIGTERM to a shell that may not forward it, and npm cannot forward SIGKILL.
   it.runIf(NPM).each(['SIGTERM', 'SIGKILL'] as const)(
     'when npm start gets a %s (left out where there is no npm)',
     async (signal) => {

@@ -9,7 +9,7 @@ import { eventually, ProcessCluster } from './cluster.ts';
 
 type Plain = string | number | bigint | null | readonly Plain[];
 
-/** Errors begin with a minus sign. */
+/** Converts a reply to a plain value. Errors begin with a minus sign. */
 function plain(reply: ClientReply): Plain {
   switch (reply.type) {
     case 'simple':
@@ -31,7 +31,7 @@ async function ask(client: Client, line: string): Promise<Plain> {
 
 const hasRedisCli = spawnSync('redis-cli', ['--version']).status === 0;
 
-describe('over sockets', () => {
+describe('commands over sockets', () => {
   let cluster: ProcessCluster;
   let clients: Client[] = [];
 
@@ -46,7 +46,7 @@ describe('over sockets', () => {
     await cluster.stop();
   });
 
-  /** Lines in turn through the three nodes. */
+  /** Sends the lines to the three nodes in turn and checks each reply. */
   async function play(lines: readonly (readonly [string, Plain])[]): Promise<void> {
     for (const [at, [line, expected]] of lines.entries()) {
       const client = clients[at % clients.length];
@@ -55,7 +55,7 @@ describe('over sockets', () => {
     }
   }
 
-  it('reads by choice, on each node and from one to the next', async () => {
+  it('read levels, on each node and across nodes', async () => {
     await play([
       ['SET chosen 1', 'OK'],
       ['READ LEASE GET chosen', '1'],
@@ -81,7 +81,7 @@ describe('over sockets', () => {
     await play([['DEL chosen', 1]]);
   });
 
-  it('conditional writes, counters and many keys', async () => {
+  it('conditional writes, counters and multi-key commands', async () => {
     await play([
       ['SET k v NX', 'OK'],
       ['SET k w NX', null],
@@ -94,7 +94,7 @@ describe('over sockets', () => {
     ]);
   });
 
-  it("updates that lose nobody else's", async () => {
+  it('concurrent updates lose no write', async () => {
     const counted = async (client: Client): Promise<void> => {
       for (let n = 0; n < 20; ) {
         const found = await client.getRevision('shared');
@@ -163,7 +163,7 @@ describe('over sockets', () => {
   });
 
   it.skipIf(!hasRedisCli)(
-    'what redis-cli --pipe sends (left out where redis-cli is not installed)',
+    'input from redis-cli --pipe (left out where redis-cli is not installed)',
     async () => {
       const port = String(cluster.ports[1]);
       const input = `${Array.from({ length: 1000 }, (_none, n) => `SET piped:${n} ${n}`).join('\r\n')}\r\n`;
@@ -174,7 +174,7 @@ describe('over sockets', () => {
     },
   );
 
-  it('each increment once, although the leader is killed among them', async () => {
+  it('each increment is applied once, although the leader is killed midway', async () => {
     const leader = await cluster.leader();
     const addresses = cluster.ports.map((port) => ({ host: '127.0.0.1', port }));
     const writers = [1, 2, 3, 4].map(() => new OnceClient({ addresses }));

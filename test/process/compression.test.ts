@@ -8,7 +8,7 @@ import { eventually, ProcessCluster } from './cluster.ts';
 
 const VALUES = 500;
 const VALUE_BYTES = 4000;
-/** So little that what was written is soon in tables. */
+/** Small, so that writes are soon flushed to tables. */
 const KEPT_LOG_BYTES = 1024 * 1024;
 
 let cluster: ProcessCluster | null = null;
@@ -20,7 +20,7 @@ afterEach(async () => {
 
 const valueAt = (n: number): string => `${n}:`.padEnd(VALUE_BYTES, '.');
 
-it('holds what was written in tables that are a fraction of it, and reads it back from them', async () => {
+it('a cluster stores data in tables a fraction of its size, and reads it back from them', async () => {
   const options = ['--log-bytes', String(KEPT_LOG_BYTES), '--compression', 'deflate'];
   const running = await ProcessCluster.start(options);
   cluster = running;
@@ -37,7 +37,7 @@ it('holds what was written in tables that are a fraction of it, and reads it bac
   const tables = readdirSync(`${directory}/tables`).filter((name) => name.startsWith('table-'));
   expect(tables.length).toBeGreaterThan(0);
   const bytes = tables.reduce((sum, name) => sum + statSync(join(directory, 'tables', name)).size, 0);
-  // Each value is an entry of its own, and few other entries stand before them.
+  // Each value is one log entry, and few other entries precede them.
   expect(bytes).toBeLessThan((flushed * VALUE_BYTES) / 8);
   const verified = await runCli(['verify', directory]);
   expect([verified.code, verified.stderr]).toEqual([0, '']);
@@ -51,7 +51,7 @@ it('holds what was written in tables that are a fraction of it, and reads it bac
   again.close();
 });
 
-it('is not started with a compression that there is none of', async () => {
+it('a node refuses to start with an unknown compression', async () => {
   const { code, stderr } = await runCli(['node', '9001', '--compression', 'lzma']);
   expect(code).toBe(2);
   expect(stderr).toContain('--compression takes one of none, deflate, brotli');

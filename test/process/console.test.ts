@@ -1,4 +1,4 @@
-/** `top` and `cli` as a user meets them. The tests share one node, and the last one grows it into a cluster. */
+/** Drives `top` and `cli` as a user would. The tests share one node, and the last test grows it into a cluster. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -75,7 +75,7 @@ describe('without a terminal', PATIENT, () => {
     });
   });
 
-  it('cli runs the command in its arguments, and tells by its status how that went', () => {
+  it('cli runs the command in its arguments and reports the outcome in its exit status', () => {
     const cli = (...words: string[]): [number | null, string] => {
       const { status, stdout, stderr } = spawnSync(process.execPath, [...PROGRAM, 'cli', ...words], {
         input: 'PING\n',
@@ -97,7 +97,7 @@ describe('without a terminal', PATIENT, () => {
     expect(cli(...once, 'SET', 'k', '\ufffd')).toEqual([2, expect.stringContaining('not UTF-8')]);
   });
 
-  it('top says that it needs one', async () => {
+  it('top says that it needs a terminal', async () => {
     expect(await cluster.run('top', address)).toContain('top needs a terminal');
   });
 
@@ -252,7 +252,7 @@ describe.skipIf(!HAS_PTY)('in a terminal', PATIENT, () => {
     await top.shows(/set +news +\\x1b\]0;title\\x07/);
     await top.type('5t0\r', '(y/N)');
     await top.type('y\r', 'node 1: OK');
-    // At this threshold even top's own polls are slow.
+    // At this threshold even top's own polls count as slow commands.
     await top.shows(/ms +127\.0\.0\.1:\d+ +INFO/);
     top.resize(40, 10);
     await top.shows('Enlarge');
@@ -263,7 +263,7 @@ describe.skipIf(!HAS_PTY)('in a terminal', PATIENT, () => {
     expectRestored(top);
   });
 
-  it('top changes members, and outlasts a hanging node', async () => {
+  it('top changes members and survives a hung node', async () => {
     const [first, second, third] = cluster.ports;
     const top = open(['top', '--interval-ms', '100'], { NO_COLOR: '1' });
     await top.shows('1/1 up');

@@ -1,4 +1,6 @@
-/** Bytes of one node's tables change, while it runs and while it does not: it mends them, and never answers wrongly. */
+/**
+ * One node's tables are corrupted, both while it runs and while it is stopped. It repairs them and never answers wrongly.
+ */
 import { closeSync, openSync, readdirSync, readSync, statSync, writeSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
@@ -18,7 +20,9 @@ function textFor(n: number): string {
   return `${n}:`.padEnd(VALUE_BYTES, '.');
 }
 
-/** Flips a bit in every so many bytes of the tables in a directory, from their first block on; how many. */
+/**
+ * Flips one bit per `everyBytes` bytes in a directory's tables, starting at the first block. Returns the number of flips.
+ */
 function flipBits(directory: string, everyBytes: number): number {
   let flipped = 0;
   for (const name of readdirSync(directory).filter((one) => one.startsWith('table-'))) {
@@ -36,7 +40,7 @@ function flipBits(directory: string, everyBytes: number): number {
   return flipped;
 }
 
-/** All keys, asked of one node; from its own tables alone when `stale`. */
+/** Reads all keys through one node. A `stale` read uses only that node's tables. */
 async function checkAll(running: ProcessCluster, port: number, consistency: 'linearizable' | 'stale') {
   const client = await running.connect(port);
   for (let n = 0; n < KEYS; n += 50) {
@@ -56,7 +60,7 @@ async function mended(running: ProcessCluster, port: number): Promise<void> {
   });
 }
 
-it('are mended from another node, and all reads are right meanwhile', async () => {
+it('damaged tables are repaired from another node, and all reads stay correct meanwhile', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   await running.leader();
@@ -73,7 +77,7 @@ it('are mended from another node, and all reads are right meanwhile', async () =
   await mended(running, harmed);
   await checkAll(running, harmed, 'stale');
 
-  // And while it does not run.
+  // Now corrupt the tables while the node is stopped.
   expect(await running.end(harmed, 'SIGKILL')).toBe('SIGKILL');
   expect(flipBits(tables, 3000)).toBeGreaterThan(50);
   running.start(harmed);

@@ -9,7 +9,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('a node whose --peers differ is named by all of them, in the log, INFO and the list of members', async () => {
+it('all nodes report a node whose --peers differ, in the log, INFO and the member list', async () => {
   const running = await ProcessCluster.prepare();
   cluster = running;
   const [one = 0, two = 0, three = 0] = running.ports;
@@ -29,6 +29,6 @@ it('a node whose --peers differ is named by all of them, in the log, INFO and th
   const list = await running.member(one, 'list');
   expect(list).toMatch(/^3 127\.0\.0\.1:\d+ voter$/m);
   expect(list).toMatch(/^peer-unreachable since .*: 3 at /m);
-  // What an operator sends along with a question.
+  // The log has the details that an operator needs for a bug report.
   expect(running.log).toMatch(/^\S+ info starting version=\d+\.\d+\.\d+/);
 }, 90_000);

@@ -1,4 +1,4 @@
-/** What earlier versions have stored opens whole: see `test/fixtures/make_*.ts` for how the stores were made. */
+/** Stores written by earlier versions open with all their data. `test/fixtures/make_*.ts` shows how they were made. */
 
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -34,7 +34,7 @@ afterEach(async () => {
   rmSync(scratch, { recursive: true, force: true });
 });
 
-/** A copy, which may be written to. */
+/** Makes a writable copy of a fixture store. */
 function copyOf(commit: string, store: string, to: string): void {
   cpSync(join(FIXTURES, commit, store), to, { recursive: true });
 }
@@ -94,8 +94,8 @@ it.each([
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
 
-describe('what commit 86155f7 has stored', { timeout: 120_000 }, () => {
-  /** Has this version write the users and all tables anew, and start from them. */
+describe('a store written by commit 86155f7', { timeout: 120_000 }, () => {
+  /** Makes this version rewrite the users and all tables, then restarts the node from them. */
   async function rewrite(running: ProcessCluster, client: Client): Promise<Client> {
     await expectAnswers(client, [
       ['AUTH ann hers', 'OK'],
@@ -107,14 +107,14 @@ describe('what commit 86155f7 has stored', { timeout: 120_000 }, () => {
     return await start(running);
   }
 
-  it('opens whole, and stays whole through a merge and a restart', async () => {
+  it('opens with all its data, and keeps it through a compaction and a restart', async () => {
     const running = await prepareWith('86155f7', 'with-everything');
     const client = await start(running);
     await expectAnswers(client, EVERYTHING);
     await expectAnswers(await rewrite(running, client), EVERYTHING);
   });
 
-  it('opens whole as an embedded store with batches, deleted ranges and vectors', async () => {
+  it('opens as an embedded store with all its batches, deleted ranges and vectors', async () => {
     scratch = mkdtempSync(join(tmpdir(), 'envelopedb-earlier-'));
     copyOf('86155f7', 'embedded-batches', scratch);
     const db = await open(scratch);
@@ -134,7 +134,7 @@ describe('what commit 86155f7 has stored', { timeout: 120_000 }, () => {
     }
   });
 
-  it('gives its users exactly the rights that they had, also after the users were written anew', async () => {
+  it('gives its users exactly their former rights, also after the users are rewritten', async () => {
     const had: Record<string, string[]> = JSON.parse(
       readFileSync(join(FIXTURES, '86155f7/rights.json'), 'utf8'),
     );
@@ -149,8 +149,8 @@ describe('what commit 86155f7 has stored', { timeout: 120_000 }, () => {
   });
 });
 
-describe.each(COMMITS)('what commit %s has stored', (commit) => {
-  it('opens whole as an embedded store, and takes writes', async () => {
+describe.each(COMMITS)('a store written by commit %s', (commit) => {
+  it('opens as an embedded store with all its data, and accepts writes', async () => {
     scratch = mkdtempSync(join(tmpdir(), 'envelopedb-earlier-'));
     copyOf(commit, 'embedded', scratch);
     const found = new Map<string, Map<string, string>>();
@@ -168,7 +168,7 @@ describe.each(COMMITS)('what commit %s has stored', (commit) => {
     ['a standalone server, which was killed', 1],
     ['the nodes of a cluster, one of which was killed', 3],
   ])(
-    'opens whole as %s, and takes writes',
+    'opens as %s with all its data, and accepts writes',
     async (_name, nodes) => {
       const running = await ProcessCluster.prepare([], nodes);
       cluster = running;

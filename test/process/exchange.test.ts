@@ -111,7 +111,7 @@ it.each([
   ['refused', 'INCRBYFLOAT n x'],
   ['failing', 'RENAME none n'],
   ['malformed', 'SET "'],
-])('imports exactly the records before a %s one', async (bucket, bad) => {
+])('imports exactly the records that precede a %s record', async (bucket, bad) => {
   await expect(load(bucket, `${'INCR n\n'.repeat(1030)}\n${bad}\nINCR n`)).rejects.toThrow(
     /line 1032 \(record 1031\): .*\nImported: up to record 1030 \(line 1030\)\.$/,
   );

@@ -1,4 +1,4 @@
-/** A real server whose syncs fail as the test says. */
+/** A real server whose syncs fail when the test chooses. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -54,7 +54,7 @@ function healSyncs(): void {
   rmSync(join(directory, 'errno'));
 }
 
-it('ends with a status of its own when a sync fails for good, and has all that was acknowledged at the next start', async () => {
+it('a server exits with a distinct status when a sync fails permanently, and restarts with all acknowledged writes', async () => {
   const client = await start();
   await client.set('a', '1');
   const ended = new Promise((resolve) => child?.once('exit', resolve));
@@ -65,12 +65,12 @@ it('ends with a status of its own when a sync fails for good, and has all that w
   client.close();
   healSyncs();
   const again = await start();
-  // The second write may have been carried out: nobody was told.
+  // The second write was never acknowledged, so it may or may not have been applied.
   expect(['1', '2']).toContain(fromUtf8((await again.get('a')) ?? new Uint8Array(0)));
   again.close();
 }, 60_000);
 
-it('waits when a sync tells that there is no space, and goes on by itself', async () => {
+it('a server waits when a sync reports a full disk, and resumes by itself', async () => {
   const client = await start();
   await client.set('a', '1');
   failSyncs('ENOSPC');

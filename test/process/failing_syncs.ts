@@ -1,6 +1,6 @@
 /**
- * Loaded into a process before the program: while the file that `FAILING_SYNCS` names is there, every sync of a file fails
- * with the error whose name it holds, and does nothing.
+ * Preloaded into a process. While the file named by `FAILING_SYNCS` exists, every file sync does nothing and fails with the
+ * error code that this file contains.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

@@ -1,4 +1,4 @@
-/** Starts more syncs than Node's pool has threads in the directory given, then hashes a password and looks up a name. */
+/** Starts more syncs in the given directory than Node's pool has threads, then hashes a password and looks up a name. */
 import { lookup } from 'node:dns/promises';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 import { nodeSecrets } from '../../src/io/node/secrets.ts';
@@ -10,6 +10,6 @@ for (let n = 0; n < 4; n++) {
   disk.preallocate(`${directory}/spare-${n}`, 0, () => {});
   disk.syncDirectory(directory, () => {});
 }
-// Several times, since a directory is opened before its sync can hang.
+// Look up several times, because a directory must be opened before its sync can hang.
 for (let n = 0; n < 3; n++) await lookup('localhost');
 nodeSecrets.stretch('secret', 'salt', () => process.stdout.write('done'));

@@ -1,4 +1,4 @@
-/** Idle nodes give the disk space of dead keys back, within a minute. */
+/** Idle nodes reclaim the disk space of dead keys within a minute. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -34,7 +34,7 @@ it.concurrent.each([
   { way: 'FLUSHALL', nodes: 3, compaction: 'levelled', restarts: false },
   { way: 'DEL', nodes: 1, compaction: 'size-tiered', restarts: true },
   { way: 'expiry', nodes: 1, compaction: 'levelled', restarts: false },
-])('after $way, on $nodes $compaction node(s), restarted: $restarts', async ({
+])('disk space is reclaimed after $way, on $nodes $compaction node(s), restarted: $restarts', async ({
   way,
   nodes,
   compaction,

@@ -1,4 +1,4 @@
-/** `--join --clear` empties a directory for a node that is to come back as another: not before the group takes it. */
+/** `--join --clear` empties a node's directory so that it can rejoin as a new member, but only once the group accepts it. */
 import { existsSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
@@ -11,7 +11,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('leaves the directory of a node that is still a member as it is, and empties it once the node was removed', async () => {
+it('--join --clear keeps the directory while the node is still a member, and empties it once the node is removed', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   const leader = await running.leader();

@@ -1,4 +1,4 @@
-/** `--join` while the group has no leader: the node waits, says so, and is taken when there is one. */
+/** With `--join` and no leader, the node waits and logs why. It joins once a leader is elected. */
 import { afterEach, it } from 'vitest';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
@@ -10,7 +10,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('joins a group that has no leader yet as soon as it has one', async () => {
+it('a node joins a leaderless group as soon as the group elects a leader', async () => {
   const running = await ProcessCluster.prepare();
   cluster = running;
   const [first = 0, ...others] = running.ports;

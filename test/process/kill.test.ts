@@ -9,7 +9,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-/** Writes numbered keys through one node, one at a time, until told to stop; keeps what was acknowledged. */
+/** Writes numbered keys through one node, one at a time, until it is stopped. Records the acknowledged writes. */
 class Writer {
   readonly acknowledged: string[] = [];
   #stopped = false;
@@ -34,7 +34,7 @@ class Writer {
         this.acknowledged.push(key);
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
-        // Not acknowledged: whatever became of it is fine. Without a connection there is nothing left to do.
+        // An unacknowledged write may have any outcome. Stop if the connection is lost.
         if (error.code !== 'REPLY') return;
       }
     }
@@ -92,7 +92,7 @@ describe('a cluster of real processes', () => {
     });
     expect(await missing(running, leader, acknowledged)).toEqual([]);
 
-    // All three at once.
+    // Kill all three nodes at once.
     await Promise.all(running.ports.map((port) => running.end(port, 'SIGKILL')));
     for (const port of running.ports) running.start(port);
     await running.leader();
@@ -100,7 +100,7 @@ describe('a cluster of real processes', () => {
     for (const port of running.ports) expect(await missing(running, port, acknowledged)).toEqual([]);
   }, 120_000);
 
-  it('stops in order at SIGTERM and finds its data at the next start', async () => {
+  it('shuts down cleanly on SIGTERM and finds its data at the next start', async () => {
     const running = await ProcessCluster.start();
     cluster = running;
     const leader = await running.leader();

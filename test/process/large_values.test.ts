@@ -15,7 +15,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-it.each(['the leader', 'followers'])('values of 16 MiB through %s cost no term and no connection', {
+it.each(['the leader', 'followers'])('values of 16 MiB through %s cause no election and no lost connection', {
   timeout: 120_000,
 }, async (way) => {
   await inOneTerm(cluster, async (leader) => {

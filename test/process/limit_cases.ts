@@ -6,9 +6,9 @@ export interface LimitCase {
   readonly name: string;
   /** Pipelines, sent one after the other over one connection, which starts in an empty bucket. */
   readonly pipelines: () => Iterable<readonly (Words | string)[]>;
-  /** The errors that are right; without it, every reply must be a success. */
+  /** The acceptable errors. If omitted, every reply must be a success. */
   readonly errors?: RegExp;
-  /** It is also sent through a follower, which encodes its commands and decodes their results. */
+  /** Whether the case is also sent through a follower, which encodes the commands and decodes the results. */
   readonly isForwarded?: boolean;
 }
 
@@ -17,12 +17,12 @@ const WORDS_MAX = 131_072;
 const VALUE_BYTES = 16 * MIB;
 const KEY = 'k'.repeat(65_536);
 const OTHER_KEY = 'o'.repeat(65_536);
-/** Each counts some 150 bytes towards the 17 MiB of a transaction. */
+/** Each queued command counts about 150 bytes towards a transaction's limit of 17 MiB. */
 const QUEUED_MAX = 110_000;
 
 const times = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at));
-/** Distinct, and not in key order. */
+/** Generates distinct keys in unsorted order. */
 const keyAt = (at: number): string => (Math.imul(at + 1, 0x9e3779b1) >>> 0).toString(36);
 const keys = (count: number, first = 0): string[] => times(count, (at) => keyAt(first + at));
 const pairs = (count: number, first = 0): string[] => keys(count, first).flatMap((key) => [key, 'v']);
@@ -43,13 +43,13 @@ function forwarded(limitCase: LimitCase): LimitCase {
   return { ...limitCase, isForwarded: true };
 }
 
-/** Each command with as many words as it takes, and with the longest word in its last required place. */
+/** Yields each command with the most arguments that it accepts, and with the longest word as its last required argument. */
 export function* extremesOf(commands: readonly FoundCommand[]): Generator<Words[]> {
   const [many, long] = [keys(WORDS_MAX), value()];
   for (const { verb, args, keys: keyPlaces } of commands) {
     const words = verb.split(' ');
     const [least, most] = args;
-    // The cases below give commands of keys words that they accept.
+    // The cases below cover the short key commands, with valid arguments.
     if (most === 0 || (keyPlaces !== 'none' && most <= 3)) continue;
     yield [[...words, ...many.slice(0, Math.min(most, WORDS_MAX - words.length))]];
     yield [[...words, ...many.slice(0, Math.max(0, least - 1)), long], ['RESET']];
@@ -245,7 +245,7 @@ export const LIMIT_CASES: readonly LimitCase[] = [
       [['VSEARCH', keyAt(0), 'K', '100000', 'VECTOR', '[1,2]']],
       [['VINDEX', 'DROP', keyAt(0)]],
     ],
-    // From an attempt that was cut short.
+    // An interrupted earlier attempt may have left this behind.
     errors: /exists already/,
   },
 ];

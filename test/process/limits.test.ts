@@ -1,4 +1,4 @@
-/** No command that the limits allow costs the leader its term. The cluster has default settings. */
+/** No command within the limits makes the leader lose its leadership. The cluster has default settings. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { COMMAND_TABLE } from '../../src/protocol/commands.ts';
 import type { ProcessCluster } from './cluster.ts';
@@ -36,12 +36,12 @@ async function run({ pipelines, errors }: LimitCase, role: 'leader' | 'follower'
 }
 
 describe.each(LIMIT_CASES)('$name', { timeout: 180_000 }, (limitCase) => {
-  it('end no term at the leader', async () => await run(limitCase, 'leader'));
+  it('cause no election when sent to the leader', async () => await run(limitCase, 'leader'));
   if (limitCase.isForwarded)
-    it('end no term through a follower', async () => await run(limitCase, 'follower'));
+    it('cause no election when sent through a follower', async () => await run(limitCase, 'follower'));
 });
 
-it('no command of the table ends a term with its most words or its longest word', {
+it('no command causes an election with its most arguments or its longest argument', {
   timeout: 180_000,
 }, async () => {
   const commands = COMMAND_TABLE.all.flatMap((command) => command.subcommands?.all ?? [command]);

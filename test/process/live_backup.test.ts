@@ -36,7 +36,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
       });
     }
   });
-  // A failure is reported where they are awaited, or has ended the test before.
+  // Avoid an unhandled rejection: a failure is reported where `load` is awaited, unless the test has already ended.
   void Promise.allSettled(load);
   const [first, second] = [`${old.directory}/first`, `${old.directory}/second.tar.gz`];
   expect(await old.run('backup', '--from', from, first)).toContain('every checksum holds');
@@ -53,7 +53,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
   const fresh = await ProcessCluster.prepare();
   clusters.push(fresh);
   const restore = ['--peers', fresh.ports.map(at).join()];
-  // The third is restored from the wrong backup.
+  // The third node is restored from the wrong backup.
   for (const [place, backup] of [second, second, first].entries())
     expect(
       await fresh.run('restore', backup, fresh.directory, ...restore, '--node', String(place + 1)),
@@ -75,7 +75,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
   expect([wrong?.get('leader'), wrong?.get('cluster') === right?.get('cluster')]).toEqual(['none', false]);
 }, 180_000);
 
-it('keeps to its rate, resumes, fetches only what is new, and goes through a pipe', async () => {
+it('a backup respects its rate limit, resumes, fetches only new data, and works through a pipe', async () => {
   const server = await ProcessCluster.prepare(['--table-bytes', '100kB'], 1);
   clusters.push(server);
   const { directory, ports } = server;
@@ -111,7 +111,7 @@ it('keeps to its rate, resumes, fetches only what is new, and goes through a pip
   expect(readdirSync(directory).sort()).toEqual(['a', `node-${ports[0]}`, 'store']);
 }, 120_000);
 
-it('makes different clusters of backups that differ only in a value', async () => {
+it('backups that differ in only one value restore to different clusters', async () => {
   const place = await ProcessCluster.prepare();
   clusters.push(place);
   const numbers = [];

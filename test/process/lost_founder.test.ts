@@ -1,4 +1,4 @@
-/** A founding node is started again with an empty directory, as docs/operations.md warns: it is refused and stops. */
+/** A founding node restarts with an empty directory. As docs/operations.md warns, it is refused and stops. */
 import { rmSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
@@ -11,7 +11,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('stops with an error that says what to do, and is let in under another number', async () => {
+it('a founder that lost its data stops with an error that says what to do, and can rejoin under a new id', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   await running.leader();
@@ -20,7 +20,7 @@ it('stops with an error that says what to do, and is let in under another number
   const [lost = 0] = running.ports.filter((port) => port !== leader);
   const client = await running.connect(leader);
   await client.set('a', '1');
-  // Restarted as it was, it is let in.
+  // The node is accepted when it restarts with its data intact.
   await running.end(lost, 'SIGTERM');
   running.start(lost);
   await running.allAnswer();

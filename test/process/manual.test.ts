@@ -19,11 +19,11 @@ function blocksOf(page: string, kind: string): string[] {
 }
 
 it.skipIf(!hasTools)(
-  'runs every command for operators',
+  'runs every command in the operator documentation',
   async () => {
     const place = await ProcessCluster.prepare([], PORTS.length);
     const real = (port: string) => place.ports[PORTS.indexOf(port)];
-    // No command is repeated, so a busy machine must not cause an election.
+    // The test retries no command, so a busy machine must not cause an election.
     const options = {
       cwd: place.directory,
       env: {
@@ -41,7 +41,7 @@ it.skipIf(!hasTools)(
       await stop(...PORTS);
       await place.stop();
     });
-    /** Until these nodes are ready voters, and agree on who else is. */
+    /** Waits until these nodes are ready voters and agree on the membership. */
     const settle = (...ports: string[]) =>
       vi.waitFor(async () => {
         for (const port of ports) {

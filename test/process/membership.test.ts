@@ -58,13 +58,13 @@ describe('a cluster of processes', () => {
       await voters(running, first, [1, 2, 3, 4, 5].slice(0, 4 + at).join(' '));
     }
     expect((await running.member(first, 'list')).split('\n').length).toBe(7);
-    // A node that has joined is one of the cluster for good: it is started again without more ado.
+    // A node that has joined is a permanent member: it restarts without extra steps.
     const [fourth = 0, fifth = 0] = added;
     expect(await running.end(fourth, 'SIGTERM')).toBe(0);
     running.join(fourth, first);
     await eventually('the node that was restarted', 20_000, async () => await running.info(fourth));
 
-    // One that has lost its disk is not, under its old number.
+    // A node that has lost its disk cannot return under its old id.
     expect(await running.end(fifth, 'SIGKILL')).toBe('SIGKILL');
     rmSync(`${running.directory}/node-${fifth}`, { recursive: true });
     running.join(fifth, first);

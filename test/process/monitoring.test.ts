@@ -1,4 +1,4 @@
-/** The admin port, the logs and systemd's socket, of real nodes that run by a configuration file. */
+/** Tests the admin port, the logs and systemd notifications on real nodes started from a configuration file. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -65,7 +65,7 @@ async function scrape(node: number): Promise<Record<string, number>> {
 
 const events = () => (cluster.log.match(/^.+\n/gm) ?? []).map((line) => JSON.parse(line));
 
-it('counts what was sent, and tells of nodes that are killed', async () => {
+it('metrics count the commands sent and show killed nodes', async () => {
   await start(3);
   const leader = await cluster.leader();
   const [asked, killed] = cluster.ports.filter((port) => port !== leader);
@@ -140,7 +140,7 @@ it('counts what was sent, and tells of nodes that are killed', async () => {
   );
 }, 120_000);
 
-it('asks for TLS and a user, except of probes', async () => {
+it('the admin port requires TLS and a user, except for health probes', async () => {
   const authority = await makeAuthority();
   const { ca } = authority;
   await start(1, (await authority.issue()).flags);
@@ -179,7 +179,7 @@ it('asks for TLS and a user, except of probes', async () => {
 }, 60_000);
 
 it.skipIf(!hasPromtool)(
-  'has metrics, alerts and a dashboard that Prometheus takes, and that fit each other',
+  'Prometheus accepts the metrics, alerts and dashboard, and they are consistent with each other',
   async () => {
     await start(1);
     await cluster.info(cluster.ports[0]);
@@ -207,7 +207,7 @@ it.skipIf(!hasPromtool)(
 );
 
 it.skipIf(!canNotify)(
-  'tells systemd when it is ready and when it stops',
+  'a node notifies systemd when it is ready and when it stops',
   async () => {
     const name = `envelopedb-test-${process.pid}`;
     const listen = `import socket\ns = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)\ns.settimeout(60)\ns.bind('\\0${name}')\nprint(flush=True)\nprint(s.recv(99).decode(), s.recv(99).decode())`;

@@ -1,6 +1,6 @@
 /**
- * Takes all descriptors of this process while an embedded store writes, gives them back, and prints, as JSON, what has become
- * of the writes. Argument: a directory for the store.
+ * Exhausts this process's file descriptors while an embedded store writes, frees them, and prints the outcome of the writes
+ * as JSON. Argument: a directory for the store.
  */
 import { closeSync, openSync } from 'node:fs';
 import { open } from '../../src/index.ts';

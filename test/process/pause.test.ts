@@ -1,4 +1,4 @@
-/** A leader's process stands still and goes on, not knowing that the world has: it must not answer from the past. */
+/** The leader's process is suspended and resumes without knowing that it was replaced. It must not serve stale reads. */
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.ts';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
@@ -7,7 +7,7 @@ import { eventually, ProcessCluster } from './cluster.ts';
 
 const PAUSE_MS = 5000;
 const MAX_AGE_MS = 1000;
-/** Shorter than the silence after which a peer is taken for gone. */
+/** Shorter than the timeout after which a silent peer is considered dead. */
 const HANG_MS = 2500;
 const WRITERS = Array.from({ length: 24 }, (_none, at) => at);
 
@@ -22,7 +22,7 @@ const KINDS = Object.keys(READS) as Kind[];
 
 interface Asked {
   readonly kind: Kind;
-  /** What was acknowledged before the read was sent; before the age that it allows, for a stale one. */
+  /** The highest count acknowledged before the read was sent. For a stale read, before its maximum age. */
   readonly atLeast: number;
   readonly reply: Promise<ClientReply>;
 }
@@ -42,12 +42,12 @@ async function connect(running: ProcessCluster, port: number): Promise<Client> {
   return client;
 }
 
-/** Counts up through a node until told to stop, and knows when it got how far. */
+/** Increments a counter through a node until it is stopped, and records when each count was acknowledged. */
 class Counter {
   readonly #acknowledged: { readonly n: number; readonly atMs: number }[] = [{ n: 0, atMs: 0 }];
   #stopped = false;
 
-  /** The highest number that had been acknowledged then. */
+  /** Returns the highest count acknowledged by time `ms`. */
   at(ms: number): number {
     return this.#acknowledged.findLast(({ atMs }) => atMs <= ms)?.n ?? 0;
   }
@@ -74,7 +74,7 @@ function ask(readers: Readonly<Record<Kind, Client>>, counter: Counter, into: As
   }
 }
 
-/** Answers from the past, and how many reads of each kind were answered with a value. */
+/** Returns the replies that were too old, and how many reads of each kind returned a value. */
 async function judge(asked: readonly Asked[]): Promise<{ past: string[]; answered: Record<Kind, number> }> {
   const past: string[] = [];
   const answered = { linearizable: 0, lease: 0, stale: 0 };
@@ -88,7 +88,7 @@ async function judge(asked: readonly Asked[]): Promise<{ past: string[]; answere
   return { past, answered };
 }
 
-it('answers no read from before the pause, by whatever its reads rest on', async () => {
+it('a resumed leader returns no outdated value, at any read level', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   await running.leader();
@@ -116,7 +116,7 @@ it('answers no read from before the pause, by whatever its reads rest on', async
   const asked: Asked[] = [];
   while (performance.now() - frozenAtMs < PAUSE_MS) {
     ask(readers, counter, asked);
-    // The pace of asking: the node reads them all when it goes on.
+    // This only paces the requests. The node reads them all when it resumes.
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
   const during = counter.at(performance.now());
@@ -129,12 +129,12 @@ it('answers no read from before the pause, by whatever its reads rest on', async
   await counting;
   const { past, answered } = await judge(asked);
   expect(past).toEqual([]);
-  // Otherwise nothing was asked of it: the others went on, and it answers again.
+  // The test is meaningful only if the other nodes made progress and the paused node answers again.
   expect(during).toBeGreaterThan(before + 20);
   for (const kind of KINDS) expect(answered[kind]).toBeGreaterThan(50);
 }, 40_000);
 
-it('keeps no client of another node waiting, be it for what was asked while the leader stood still', async () => {
+it('a suspended leader does not stall clients of other nodes, even for requests sent during the pause', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   await running.allAnswer();
@@ -152,11 +152,11 @@ it('keeps no client of another node waiting, be it for what was asked while the 
         longestMs = Math.max(longestMs, performance.now() - Math.max(askedAtMs, frozenAtMs));
     }
   });
-  // Everybody is answered, through either node.
+  // Every client gets a reply, through either node.
   for (const client of writers) expect((await client.command('INCR', 'n')).type).toBe('integer');
   running.freeze(leader);
   frozenAtMs = performance.now();
-  // What is measured: the leader stands still for so long.
+  // This sleep is the fault under test: the leader stays suspended for this long.
   await new Promise((resolve) => setTimeout(resolve, HANG_MS));
   running.thaw(leader);
   await eventually('a leader that all know', 10_000, async () => {
@@ -167,6 +167,6 @@ it('keeps no client of another node waiting, be it for what was asked while the 
   });
   isOver = true;
   await Promise.all(writing);
-  // A second and a half where nothing else runs; without an end it is that of patience, ten seconds.
+  // About 1.5 s on an idle machine. A request that is never resolved would wait for the full timeout of 10 s.
   expect(longestMs).toBeLessThan(6000);
 }, 60_000);

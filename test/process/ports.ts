@@ -3,14 +3,14 @@ import { createServer } from 'node:net';
 const HOST = '127.0.0.1';
 
 /**
- * Below the range from which systems give ports to outgoing connections, and with a band for each worker of the test runner: so
- * nobody takes a port between its choice and its use, or while its node restarts.
+ * Ports come from below the ephemeral range, and each test worker has its own band. So nothing takes a port between its
+ * choice and its use, or while its node restarts.
  */
 const BAND = 500;
 const FIRST = 12_000 + BAND * (Number(process.env.VITEST_POOL_ID ?? 0) % 40);
 let next = Math.floor(Math.random() * BAND);
 
-/** Loopback ports that nobody listens on at the moment. */
+/** Returns loopback ports that are currently free. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   for (let tried = 0; ports.length < count; tried++) {
@@ -21,7 +21,7 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-/** The first of so many consecutive ones. */
+/** Returns the first of `count` consecutive free ports. */
 export async function freeRange(count: number): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const ports = await freePorts(count);
@@ -30,7 +30,7 @@ export async function freeRange(count: number): Promise<number> {
   throw new Error(`there are no ${count} consecutive free ports`);
 }
 
-/** Whether nobody listens there. */
+/** Whether nothing listens on the port. */
 export function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();

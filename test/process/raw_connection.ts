@@ -1,4 +1,4 @@
-/** A connection for tests that send more than `Client` takes in one call: any number of words, or bytes as they are. */
+/** A connection for tests that send more than `Client` accepts in one call: any number of arguments, or raw bytes. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type ClientReply, ReplyReader } from '../../src/client/reply_reader.ts';

@@ -1,4 +1,4 @@
-/** A cluster that nodes have joined and left is moved to other addresses: `envelopedb readdress`. */
+/** `envelopedb readdress` moves a cluster to new addresses, after nodes have joined and left it. */
 import { readFileSync, renameSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
 import { runReaddress } from '../../src/cli/readdress.ts';
@@ -18,7 +18,7 @@ const votersAre = (running: ProcessCluster, port: number, voters: string): Promi
     (await running.info(port))?.get('voters') === voters ? true : null,
   );
 
-it('goes on at its new addresses with all that it held, and takes another node', async () => {
+it('a readdressed cluster keeps all its data and accepts a new node', async () => {
   const running = await ProcessCluster.prepare();
   cluster = running;
   const [one = 0, two = 0, three = 0] = running.ports;
@@ -44,7 +44,7 @@ it('goes on at its new addresses with all that it held, and takes another node',
     `--peers must give each member of the cluster its address, and nobody else; ${directoryOf(two)} knows 2=127.0.0.1:${two},3=`,
   );
   await expect(runReaddress(directoryOf(one), moves)).rejects.toThrow('has left its cluster');
-  // What one says of places, another may say of numbers; and twice is as once.
+  // A move can name a node by address or by id, and running it twice changes nothing more.
   expect(await runReaddress(directoryOf(two), moves)).toContain(
     `envelopedb node ${newTwo} --host 127.0.0.1 --data ${running.directory}`,
   );
@@ -76,7 +76,7 @@ it('goes on at its new addresses with all that it held, and takes another node',
   expect(members.type === 'bulk' ? fromUtf8(members.value ?? new Uint8Array(0)) : '').toMatch(
     new RegExp(`^2 127.0.0.1:${newTwo} .*\\r\\n3 127.0.0.1:${newThree} .*\\r\\n4 127.0.0.1:${newFour} `),
   );
-  // A node that was not told of the new addresses is of another cluster.
+  // The cluster id has changed, so a node that was not readdressed belongs to another cluster.
   expect((await running.info(five))?.get('cluster')).not.toBe(oldCluster);
   reader.close();
   client.close();

@@ -1,4 +1,4 @@
-/** A node whose disk is lost, replaced as docs/operations.md says, under load, when the logs reach back no further. */
+/** A node loses its disk and is replaced under load, as in docs/operations.md, after the logs have been truncated. */
 import { rmSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
@@ -14,7 +14,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-/** Writes numbered keys through one node, some at a time, and keeps what was acknowledged and what failed. */
+/** Writes numbered keys through one node, several at a time, and records acknowledged and failed writes. */
 class Writer {
   readonly name: string;
   acknowledged = 0;
@@ -50,7 +50,7 @@ class Writer {
   }
 }
 
-it('is rebuilt by a snapshot while clients write, and then holds everything itself', async () => {
+it('a replaced node is rebuilt from a snapshot while clients write, and then has all the data', async () => {
   const running = await ProcessCluster.start(['--log-bytes', String(KEPT_LOG_BYTES)]);
   cluster = running;
   await running.leader();
@@ -77,7 +77,7 @@ it('is rebuilt by a snapshot while clients write, and then holds everything itse
   expect(writers.flatMap(({ failures }) => failures)).toEqual([]);
   expect(running.log).toContain('snapshot-installed');
   for (const port of running.ports) {
-    // While a snapshot is held; and a segment more.
+    // The bound allows for the log retained during a snapshot, plus one segment.
     const bytes = Number((await running.info(port))?.get('log_bytes'));
     expect(bytes).toBeLessThan(9 * KEPT_LOG_BYTES);
   }

@@ -42,7 +42,7 @@ describe.skipIf(!isThere)("Redis' tools", () => {
     expect(measured.split('\n')).toHaveLength(7);
   });
 
-  it('take an operator to mutual TLS with two users by the ten commands of the manual', async () => {
+  it('set up mutual TLS and two users with the ten commands of the manual', async () => {
     const manual = readFileSync(new URL('../../docs/security.md', import.meta.url), 'utf8').replaceAll(
       '9001',
       String(await freeRange(3)),

@@ -1,4 +1,4 @@
-/** A node that finds at its start that it cannot go on ends, with an error that says why: what runs it sees that it failed. */
+/** A node that cannot start exits with an error that says why, so its supervisor sees the failure. */
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
 import { open } from '../../src/index.ts';
@@ -11,7 +11,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('ends when its tables cover more than its log holds, and when there is no log', async () => {
+it('a node exits when its tables are ahead of its log, or its log is missing', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   const leader = await running.leader();
@@ -24,7 +24,7 @@ it('ends when its tables cover more than its log holds, and when there is no log
   await running.allAnswer();
   const client = await running.connect(port);
   await client.set('a', '1');
-  // The write is the second entry; when it was answered, this node need not have applied it.
+  // The write is the second entry. This node may not have applied it yet when it was acknowledged.
   await eventually('tables that cover the write', 20_000, async () => {
     await client.command('FLUSH');
     const info = await client.command('INFO');
@@ -46,7 +46,7 @@ it('ends when its tables cover more than its log holds, and when there is no log
   await refusedWith('log records are missing, its last segments maybe');
 }, 120_000);
 
-it('is no embedded store, of which it says how one becomes a server', async () => {
+it('a node refuses to open an embedded store, and says how to convert it', async () => {
   const running = await ProcessCluster.prepare();
   cluster = running;
   const [port = 0] = running.ports;

@@ -64,7 +64,7 @@ function made(name: string): string {
   return `${root}/${name}`;
 }
 
-describe('an existing directory', () => {
+describe('an existing target directory', () => {
   it.skipIf(!mayMount).each([
     ['restore', 'restore backup'],
     ['restore of an archive', 'restore backup.tar --as server'],
@@ -72,7 +72,7 @@ describe('an existing directory', () => {
     ['backup --from', 'backup --from $FROM'],
     ['repair', 'repair backup --to'],
   ])(
-    `takes %s as a mount point with an unreadable lost+found, in a read-only parent${left}`,
+    `works for %s when it is a mount point with an unreadable lost+found and a read-only parent${left}`,
     (name, words) => {
       const parent = made(`under_${name.replaceAll(' ', '_')}`);
       const script = `mount -t tmpfs none ${parent}; mkdir ${parent}/data; mount -t tmpfs none ${parent}/data
@@ -94,7 +94,7 @@ describe('an existing directory', () => {
     },
   );
 
-  it('stays the same directory, with its mode, behind a symbolic link', async () => {
+  it('keeps its identity and mode when reached through a symbolic link', async () => {
     const real = made('real');
     chmodSync(real, 0o750);
     const { ino } = statSync(real);
@@ -105,13 +105,13 @@ describe('an existing directory', () => {
     expect(await valueIn(real)).toBe('value');
   });
 
-  it('is missing behind a link, and the message says so', async () => {
+  it('is reported as missing when the link to it dangles', async () => {
     symlinkSync(`${root}/nowhere`, `${root}/dangling`);
     const { stderr } = await runCli(['restore', `${root}/backup`, `${root}/dangling`]);
     expect(stderr).toContain(`is a link to ${root}/nowhere, which does not exist`);
   });
 
-  it('takes a checkpoint beside lost+found', async () => {
+  it('accepts a checkpoint next to lost+found', async () => {
     const db = await open(made('source'), { background: 'steps' });
     await db.bucket('default').put('key', 'value');
     made('checkpoint/lost+found');
@@ -120,7 +120,7 @@ describe('an existing directory', () => {
     expect(await valueIn(`${root}/checkpoint`)).toBe('value');
   });
 
-  it('keeps a log that lies on another disk, through restore and --clear', async () => {
+  it('keeps its log on another disk through restore and --clear', async () => {
     const data = made('split');
     made('other_disk/lost+found');
     symlinkSync(`${root}/other_disk`, `${data}/log`);
@@ -204,7 +204,7 @@ describe('an archive', () => {
     expect(await succeeds('inspect', `${root}/node-${server.ports[0]}/founder.json`)).toMatch(/identity=\d+/);
   });
 
-  it('is read by repair, which reports a loss when it is cut short', async () => {
+  it('is read by repair, which reports data loss if it is truncated', async () => {
     expect(await succeeds('repair', `${root}/backup.tar`)).toContain('nothing is lost');
     expect(await valueIn(`${root}/backup.tar.repaired`)).toBe('value');
     const bytes = readFileSync(`${root}/backup.tar`);
@@ -214,7 +214,7 @@ describe('an archive', () => {
     expect((await runCli(['verify', `${root}/short.tar`])).code).toBe(1);
   });
 
-  it('is the base of the next backup', async () => {
+  it('can be the base of the next backup', async () => {
     const told = await succeeds('backup', '--from', from, made('next'), '--base', `${root}/backup.tar`);
     expect(told).toContain('; 0 bytes fetched');
     expect(readdirSync(`${root}/next`).sort()).toEqual(['BACKUP', 'log', 'tables']);

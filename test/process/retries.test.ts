@@ -42,7 +42,7 @@ async function ask(...words: readonly string[]): Promise<ClientReply> {
   return await client.command(...words).finally(() => client.close());
 }
 
-/** Read by a write, which takes its place after all that waited. */
+/** Reads the counter with a write, which is ordered after all pending writes. */
 async function count(key: string): Promise<number> {
   return await eventually('a write that succeeds', 30_000, async () => {
     const reply = await ask('INCRBY', key, '0');
@@ -62,7 +62,7 @@ async function awaitNoLeader(): Promise<void> {
   });
 }
 
-/** Until so many clients have sent INCR as their last command. */
+/** Waits until `writers` clients have sent INCR as their last command. */
 async function awaitWriters(writers: number): Promise<void> {
   await eventually(`${writers} waiting clients`, 20_000, async () => {
     const reply = await ask('CLIENT', 'LIST');
@@ -71,7 +71,9 @@ async function awaitWriters(writers: number): Promise<void> {
   });
 }
 
-it('refuses a whole pipeline before its client times out', { timeout: TEST_MS }, async () => {
+it('a leader without a quorum refuses a whole pipeline before the client times out', {
+  timeout: TEST_MS,
+}, async () => {
   await start();
   setFollowers('freeze');
   const socket = send('SET x 1\nGET x\nINCR n\nGET x\nINCR n\nQUIT\n');
@@ -82,7 +84,9 @@ it('refuses a whole pipeline before its client times out', { timeout: TEST_MS },
   expect(await count('n')).toBe(0);
 });
 
-it('drops the write of a client that is gone, and keeps that of `nc -N`', { timeout: TEST_MS }, async () => {
+it('a leader drops the write of a disconnected client, but keeps that of a half-closed one (`nc -N`)', {
+  timeout: TEST_MS,
+}, async () => {
   await start(['--no-leader-timeout-ms', '60s']);
   setFollowers('freeze');
   await awaitNoLeader();
@@ -102,7 +106,7 @@ describe.runIf(hasGo)('go-redis with its defaults', () => {
     await promisify(execFile)('go', ['build', ...flags, '-o', GO_CLIENT, './retry'], { cwd: GO_SOURCES });
   }, 600_000);
 
-  it('counts a pipeline once, or shows an error', { timeout: TEST_MS }, async ({ onTestFinished }) => {
+  it('applies a pipeline once, or reports an error', { timeout: TEST_MS }, async ({ onTestFinished }) => {
     await start();
     const child = spawn(GO_CLIENT, [`127.0.0.1:${leader}`], { stdio: ['pipe', 'pipe', 'inherit'] });
     onTestFinished(() => void child.kill());

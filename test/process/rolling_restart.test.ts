@@ -1,10 +1,10 @@
-/** What an operator does to bring in a new version: each node is stopped in order and started again, under load. */
+/** A rolling upgrade under load: each node in turn is shut down cleanly and restarted. */
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Client, ClientError } from '../../src/client/client.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
-/** A built checkout of an earlier version, from which the cluster is brought to this one. */
+/** A built checkout of the earlier version from which the cluster is upgraded. */
 const EARLIER = process.env.ENVELOPEDB_EARLIER;
 const UPGRADES: [string, readonly string[]][] =
   EARLIER === undefined
@@ -23,10 +23,10 @@ afterEach(async () => {
   cluster = null;
 });
 
-/** Writes numbered keys one at a time; goes to the next node when the one it talks to says that it stops. */
+/** Writes numbered keys one at a time. Moves to the next node when the current one says that it is stopping. */
 class Writer {
   acknowledged = 0;
-  /** Operations whose outcome is open: a stop in order must leave none. */
+  /** Operations with an unknown outcome. A clean shutdown must leave none. */
   readonly failures: string[] = [];
   longestMs = 0;
   #stopped = false;
@@ -54,7 +54,7 @@ class Writer {
           isDone = true;
         } catch (error) {
           if (!(error instanceof ClientError)) throw error;
-          // Not executed, and says so, or not sent: another node takes it.
+          // If the write was not sent, or the node says that it was not executed, retry it at another node.
           const isOpen = error.code !== 'CLOSED' && !error.message.includes('the node is stopping');
           if (isOpen) this.failures.push(`${n}: ${error.message}`);
           client.close();
@@ -81,14 +81,14 @@ class Writer {
 }
 
 describe('a rolling restart', () => {
-  it('loses no write that a node without a processor still had in hand for a leader that was gone by then', async () => {
+  it('loses no write that a suspended follower had yet to forward when the leader stopped', async () => {
     const running = await ProcessCluster.start();
     cluster = running;
     const leader = await running.leader();
     await running.allAnswer();
     const slow = running.ports.find((port) => port !== leader) ?? 0;
     const clients = [await running.connect(slow), await running.connect(slow)];
-    // Before the leader stops, the node has sent requests by the connection that will end.
+    // Make the follower forward requests over the connection that will close when the leader stops.
     for (const client of clients) await client.command('INCR', 'n');
     running.freeze(slow);
     const answers = clients.map((client) => [1, 2, 3].map(() => client.command('INCR', 'n')));
@@ -99,7 +99,7 @@ describe('a rolling restart', () => {
       const replies = await Promise.all(ofClient);
       expect(replies.filter(({ type }) => type !== 'integer')).toEqual([]);
       const values = replies.map((reply) => (reply.type === 'integer' ? reply.value : 0));
-      // In the order in which this client asked, each once.
+      // Each write was applied once, in the order in which this client sent it.
       expect(values).toEqual(values.toSorted((a, b) => a - b));
       counted.push(...values);
     }
@@ -107,21 +107,21 @@ describe('a rolling restart', () => {
     for (const client of clients) client.close();
   }, 60_000);
 
-  it('lets no client that comes while a node stops wait for an answer in vain', async () => {
+  it('leaves no client hanging that connects while a node stops', async () => {
     const running = await ProcessCluster.start();
     cluster = running;
     await running.leader();
     await running.allAnswer();
     const lost: string[] = [];
     let told = 0;
-    /** Connects so many milliseconds after the signal, and asks a moment later. */
+    /** Connects `comesMs` after the signal, and sends a command a moment later. */
     const ask = async (port: number, comesMs: number, asksMs: number): Promise<void> => {
       await new Promise((resolve) => setTimeout(resolve, comesMs));
       let client: Client;
       try {
         client = await running.connect(port);
       } catch {
-        // It was not let in.
+        // The connection was refused.
         return;
       }
       await new Promise((resolve) => setTimeout(resolve, asksMs));
@@ -174,7 +174,7 @@ describe('a rolling restart', () => {
         const isMixed = !knowsVectors && port !== running.ports[2];
         const prober = await running.connect(port);
         const reply = await prober.command('VADD', 'recent', 'VALUES', '1', '0.5', 'a');
-        // An earlier node would stop at an erasing entry.
+        // A node of an earlier version would crash on an erasing entry, which it cannot apply.
         expect(await prober.command('DROP', 'BUCKET', 'other')).toMatchObject({ text: 'OK' });
         prober.close();
         expect(reply).toMatchObject(
@@ -184,7 +184,7 @@ describe('a rolling restart', () => {
       for (const writer of writers) writer.stop();
       await Promise.all(done);
       expect(writers.flatMap((writer) => writer.failures)).toEqual([]);
-      // Every one of them was stopped at a time at which it had answered something.
+      // Each writer must have had writes acknowledged, or the restarts happened without load.
       for (const writer of writers) expect(writer.acknowledged).toBeGreaterThan(10);
 
       const client = await running.connect(running.ports[0] ?? 0);

@@ -1,4 +1,4 @@
-/** Bits of a node's log flip while it is stopped; it starts all the same, mends its log, and nothing is lost. */
+/** Bits in a stopped node's log flip. The node still starts, refetches the damaged entries, and loses nothing. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
@@ -20,7 +20,7 @@ function valueAt(n: number): string {
   return `value ${n} `.padEnd(200, '.');
 }
 
-/** Flips bits evenly over the log, up to the marker that a node in order leaves at the end. */
+/** Flips bits evenly across the log, up to the marker that a clean shutdown leaves at its end. */
 function flipBits(running: ProcessCluster, port: number): void {
   const directory = join(running.directory, `node-${port}`, 'log');
   const names = readdirSync(directory).filter((name) => name.endsWith('.log'));
@@ -42,7 +42,7 @@ async function isWhole(running: ProcessCluster, port: number, reference: number)
   return info.get('durable_index') === others.get('durable_index') ? true : null;
 }
 
-it('mends as a follower what has rotted, and everything can be read through it', async () => {
+it('a follower refetches its damaged log entries, and then serves all the data', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   await running.leader();
@@ -58,7 +58,7 @@ it('mends as a follower what has rotted, and everything can be read through it',
   running.start(rotten);
   await eventually('a mended log', 20_000, () => isWhole(running, rotten, leader));
   expect(running.log).toContain('log-damaged');
-  // The group now lives by what was mended.
+  // From here on the group depends on the refetched entries.
   await running.end(leader, 'SIGKILL');
   await running.end(other, 'SIGTERM');
   running.start(other);

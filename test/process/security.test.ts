@@ -21,7 +21,7 @@ afterEach(async () => {
   authority.remove();
 });
 
-/** The answer, or why there is none. */
+/** Returns the reply, or the reason why there is none. */
 async function ask(port: number, options: ConnectOptions, line = 'ACL WHOAMI'): Promise<string> {
   try {
     const client = await Client.connect({ host, port }, options);
@@ -35,7 +35,7 @@ async function ask(port: number, options: ConnectOptions, line = 'ACL WHOAMI'): 
 const logged = (text: string) => vi.waitFor(() => expect(cluster.log).toContain(text), 20_000);
 
 describe('a node', () => {
-  it('serves TLS on two ports, knows users by certificate, and takes renewed files', async () => {
+  it('serves TLS on two ports, identifies users by certificate, and reloads renewed certificates', async () => {
     const [second] = await freePorts(1);
     cluster = await ProcessCluster.prepare(
       [...(await authority.issue()).flags, '--tls-port', String(second)],
@@ -67,7 +67,7 @@ describe('a node', () => {
     held.close();
   });
 
-  it('keeps its certificate when an expired one replaces it, and does not start with that one', async () => {
+  it('keeps its certificate when the file is replaced by an expired one, and refuses to start with the expired one', async () => {
     const { flags } = await authority.issue();
     cluster = await ProcessCluster.prepare(flags, 1);
     cluster.access = { tls: { ca: authority.ca } };
@@ -119,7 +119,7 @@ describe('a node', () => {
     await logged('tls-refused from=127.0.0.1 why="its certificate does not hold: CERT_HAS_EXPIRED"');
   });
 
-  it('takes a new password from its own host, running or stopped, and stores none', async () => {
+  it('lets its own host set a new password, running or stopped, and stores no plaintext password', async () => {
     cluster = await ProcessCluster.prepare([], 1);
     const [port] = cluster.ports;
     const directory = `${cluster.directory}/node-${port}`;
@@ -148,7 +148,7 @@ describe('a node', () => {
 });
 
 describe('a cluster', () => {
-  it('turns mutual TLS and a secret on node by node under load, and then takes only nodes that have both', async () => {
+  it('enables mutual TLS and a secret node by node under load, and then accepts only nodes that have both', async () => {
     const { flags, tls } = await authority.issue();
     const secret = ['--cluster-secret-file', authority.file('secret', 'sixteen characters and more\n')];
     cluster = await ProcessCluster.start();

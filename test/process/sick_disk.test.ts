@@ -1,4 +1,4 @@
-/** Real nodes with default settings, whose system calls hang or crawl under `sick_disk.c`. */
+/** Real nodes with default settings, whose system calls `sick_disk.c` blocks or slows down. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -41,7 +41,7 @@ async function start(nodes: number, flags: readonly string[] = [], earlier = 0):
     await soon(async () => expect(await get(port, '/readyz')).toBe('200 ok\n'));
 }
 
-/** @param part Of the paths that are struck; empty: all in the data directory. */
+/** @param part Only paths that contain this text are affected. If empty, the whole data directory is. */
 function sicken(port: number, call: 'sync' | 'read' | 'write', part: string, ms: number): void {
   writeFileSync(`${cluster.directory}/${port}.sick`, `${call} ${part || cluster.directory} ${ms}`);
 }
@@ -77,7 +77,10 @@ async function roles(): Promise<{ leader: number; followers: number[] }> {
   return { leader, followers: cluster.ports.filter((port) => port !== leader) };
 }
 
-/** Writes through `via` until another node than `sick` leads and a write succeeds. Returns the longest time without one. */
+/**
+ * Writes through `via` until a node other than `sick` leads and a write succeeds. Returns the longest gap between successful
+ * writes.
+ */
 async function writeUntilReplaced(via: number, sick: number, value = 'v'): Promise<number> {
   const client = await connect(via);
   let [lastMs, longestMs] = [performance.now(), 0];
@@ -91,7 +94,7 @@ async function writeUntilReplaced(via: number, sick: number, value = 'v'): Promi
   return longestMs;
 }
 
-describe.runIf(canPreload)('a sick disk', { timeout: 120_000 }, () => {
+describe.runIf(canPreload)('a hung or slow disk', { timeout: 120_000 }, () => {
   beforeAll(() => {
     library = mkdtempSync(join(tmpdir(), 'envelopedb-sick-disk-'));
     const source = fileURLToPath(new URL('./sick_disk.c', import.meta.url));
@@ -105,7 +108,7 @@ describe.runIf(canPreload)('a sick disk', { timeout: 120_000 }, () => {
     await cluster.stop();
   });
 
-  it('makes its leader hand over, say so, serve through the others, and come back', async () => {
+  it('makes the leader transfer leadership, report it, serve through the others, and recover', async () => {
     await start(3);
     const { leader, followers } = await roles();
     const own = await connect(leader);
@@ -156,20 +159,23 @@ describe.runIf(canPreload)('a sick disk', { timeout: 120_000 }, () => {
     await soon(async () => expect(await get(leader, '/readyz')).toMatch(/^503 disk (slow|hung)/));
   });
 
-  it.runIf(EARLIER !== undefined)('makes a leader hand over to nodes of an earlier version', async () => {
-    await start(3, [], 2);
-    const [leader, follower] = cluster.ports;
-    const own = await connect(leader);
-    await soon(async () => {
-      await ask(own, 'MEMBER', 'TRANSFER', '1');
-      expect(await cluster.leader()).toBe(leader);
-    });
-    sicken(leader, 'sync', '', HANGS);
-    expect(await writeUntilReplaced(follower, leader)).toBeLessThan(RESUME_MS);
-    expect(await ask(own, 'SET', 'a', '1')).toBe('OK');
-    expect(await ask(own, 'GET', 'a')).toBe('1');
-    expect(cluster.log).not.toContain('peer-message-refused');
-  });
+  it.runIf(EARLIER !== undefined)(
+    'makes the leader transfer leadership to nodes of an earlier version',
+    async () => {
+      await start(3, [], 2);
+      const [leader, follower] = cluster.ports;
+      const own = await connect(leader);
+      await soon(async () => {
+        await ask(own, 'MEMBER', 'TRANSFER', '1');
+        expect(await cluster.leader()).toBe(leader);
+      });
+      sicken(leader, 'sync', '', HANGS);
+      expect(await writeUntilReplaced(follower, leader)).toBeLessThan(RESUME_MS);
+      expect(await ask(own, 'SET', 'a', '1')).toBe('OK');
+      expect(await ask(own, 'GET', 'a')).toBe('1');
+      expect(cluster.log).not.toContain('peer-message-refused');
+    },
+  );
 
   it('lets the others take over when a read blocks the whole process', async () => {
     await start(3, ['--read-tables', 'pieces']);
@@ -184,7 +190,7 @@ describe.runIf(canPreload)('a sick disk', { timeout: 120_000 }, () => {
     expect(await blocked).toBe('1');
   });
 
-  it('is found on an idle follower, which goes on serving reads and logins', async () => {
+  it('is detected on an idle follower, which keeps serving reads and logins', async () => {
     await start(3);
     const { leader, followers } = await roles();
     const own = await connect(followers[0]);
@@ -233,7 +239,7 @@ describe.runIf(canPreload)('a sick disk', { timeout: 120_000 }, () => {
     expect(await ask(client, 'GET', 'a')).toBe('1');
   });
 
-  it('changes no leader when every sync takes 2 s everywhere, and a lost one is still replaced', async () => {
+  it('causes no leader change when every sync takes 2 s on all nodes, and a dead leader is still replaced', async () => {
     await start(3);
     const { leader, followers } = await roles();
     const client = await connect(followers[0]);

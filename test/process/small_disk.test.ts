@@ -1,4 +1,7 @@
-/** Embedded stores that run out of real space, on a file system of a few MiB in a mount namespace of its own, or of descriptors. */
+/**
+ * Embedded stores run out of file descriptors or of real disk space. The disk is a file system of a few MiB in a separate
+ * mount namespace.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +14,7 @@ const PROGRAM = fileURLToPath(new URL('./small_disk.ts', import.meta.url));
 const WITHOUT_DESCRIPTORS = fileURLToPath(new URL('./no_descriptors.ts', import.meta.url));
 const MOUNTED = 'mount -t tmpfs -o size=4m tmpfs "$0" && exec "$@"';
 
-/** Runs a command with a small file system on the directory. */
+/** Runs a command with a small file system mounted on the directory. */
 function runOn(directory: string, command: readonly string[]): string {
   const args = ['--mount', '--map-root-user', 'sh', '-c', MOUNTED, directory, ...command];
   return execFileSync('unshare', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
@@ -33,7 +36,7 @@ const isPermitted = mayMount();
 const left = isPermitted ? '' : ' (left out: this system does not let unshare(1) mount a file system)';
 
 it.skipIf(!isPermitted)(
-  `a store on a full disk waits with its writes until there is space${left}`,
+  `a store on a full disk delays writes until there is space${left}`,
   () => {
     const directory = mkdtempSync(join(tmpdir(), 'envelopedb-small-disk-'));
     try {
@@ -51,7 +54,7 @@ it.skipIf(!isPermitted)(
 );
 
 it.skipIf(process.platform === 'win32')(
-  'a store without descriptors waits with its tables until there are some',
+  'a store without file descriptors delays writing tables until some are free',
   () => {
     const directory = mkdtempSync(join(tmpdir(), 'envelopedb-no-descriptors-'));
     const limited = 'ulimit -n 128 && exec "$0" "$@"';

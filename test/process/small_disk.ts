@@ -1,5 +1,5 @@
 /**
- * Fills a small file system under an embedded store, makes space again, and prints, as JSON, what has become of the writes.
+ * Fills a small file system under an embedded store, frees space again, and prints the outcome of the writes as JSON.
  * Argument: a directory on that file system.
  */
 import { closeSync, openSync, rmSync, writeSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * For tests that fail on a new term. Three busy nodes and their client may share two cores. The system then keeps a node waiting
- * for a good part of the election timeout, which no node can prevent. A failed attempt during which that happened is repeated.
+ * Support for tests that fail on an election. Three busy nodes and their client may share two cores, so the system can
+ * starve a node for much of the election timeout. No node can prevent that, so an attempt that failed during starvation is
+ * retried.
  */
 import { expect } from 'vitest';
 import { eventually, ProcessCluster } from './cluster.ts';

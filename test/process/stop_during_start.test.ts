@@ -1,4 +1,4 @@
-/** SIGTERM and SIGINT in each phase of a start: the process logs that it stops, and exits with 0. */
+/** Sends SIGTERM and SIGINT in each phase of startup. The process must log that it is stopping and exit with 0. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -67,7 +67,7 @@ function start(nodeOptions: readonly string[], args: readonly string[], program 
 
 const nodeOf = (): string[] => ['node', '--peers', `127.0.0.1:${port}`];
 
-describe('a signal is a clean stop', () => {
+describe('a signal causes a clean shutdown', () => {
   it.each([
     ['node', 'SIGTERM'],
     ['server', 'SIGINT'],
@@ -111,7 +111,7 @@ describe('a signal is a clean stop', () => {
     reader.close();
   });
 
-  it('while a node waits for its own name', async () => {
+  it('while a node waits for its own host name to resolve', async () => {
     const unknown = `dns.lookup = (_host, _options, done) =>
       setImmediate(done, Object.assign(new Error('unknown'), { code: 'ENOTFOUND' }))`;
     const node = start(patched(unknown), ['server', '--host', 'localhost']);
@@ -127,7 +127,7 @@ describe('a signal is a clean stop', () => {
     await node.stopsCleanly('SIGINT');
   });
 
-  it('while the group adds a node, which keeps the number that it gets', async () => {
+  it('while the group adds a node, which keeps its assigned id', async () => {
     let asked: Socket | undefined;
     const group = createServer((socket) => {
       socket.on('error', () => {});
@@ -150,7 +150,7 @@ describe('a signal is a clean stop', () => {
     expect(JSON.parse(identity)).toMatchObject({ node: 4, cluster: 7 });
   });
 
-  it('while the nodes of a cluster start, and none is left', async () => {
+  it('while the nodes of a cluster start, and no node keeps running', async () => {
     const cluster = start([], ['cluster']);
     await cluster.says('info starting');
     cluster.child.kill('SIGTERM');

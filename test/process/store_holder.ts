@@ -1,7 +1,11 @@
 /**
- * Opens an embedded store and says `open`, or why not. Then each line of its input is a key: it is written with the value
- * `kept`, and the answer is `written`, or why not. Arguments: the directory; `without-koffi` where that package is to be
- * missing; `with-child` to start a process that outlives this one, whose id is said first.
+ * Opens an embedded store and prints `open` or the error. Then it writes each input line as a key with the value `kept`, and
+ * prints `written` or the error.
+ *
+ * Arguments:
+ * - the directory
+ * - `without-koffi`: act as if that package were missing
+ * - `with-child`: start a process that outlives this one, and print its id first
  */
 import { spawn } from 'node:child_process';
 import { Module } from 'node:module';

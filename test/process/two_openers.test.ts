@@ -1,6 +1,6 @@
 /**
- * One directory, two openers that know nothing of each other: the second is refused, also where neither can see the other's
- * process, as in two containers with one volume.
+ * Two processes open one directory. The second is refused, even when neither can see the other's process, as in two
+ * containers that share a volume.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { freePorts } from './ports.ts';
 
 const HOLDER = fileURLToPath(new URL('store_holder.ts', import.meta.url));
 const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
-/** Gives a program process ids of its own, as a container does. */
+/** Runs a program in its own PID namespace, as a container does. */
 const CONTAINER = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const ELSEWHERE = 'process 1 of another container or machine';
 
@@ -48,7 +48,7 @@ class Talker {
     }
   }
 
-  /** The next line of its output that has one of these words. */
+  /** Returns the next output line that contains one of these words. */
   async hear(...words: readonly string[]): Promise<string> {
     for (;;) {
       const at = this.#lines.findIndex((line) => words.some((word) => line.includes(word)));
@@ -115,13 +115,13 @@ describe.skipIf(!isolated)('in two containers', () => {
     first.say('a');
     expect(await first.hear('')).toBe('written');
     await first.kill();
-    // What was killed is the container, whose process ends a moment later.
+    // The test killed the container. The process inside exits a moment later.
     const store = await eventually('the end of the first', 20_000, async () => await openUnlessLocked(root));
     expect(store.bucket().get('a')).toBe('kept');
     await store.close();
   }, 60_000);
 
-  it('without koffi the first no longer writes when the second has taken the directory', async () => {
+  it('without koffi, the first store stops writing once the second has taken over the directory', async () => {
     const first = start('container', HOLDER, root, 'without-koffi');
     expect(await first.hear('')).toBe('open');
     first.say('a');
@@ -140,7 +140,7 @@ describe.skipIf(!isolated)('in two containers', () => {
   }, 60_000);
 });
 
-it('a killed holder leaves nothing that keeps others out, and its child process does not either', async () => {
+it('a killed process leaves no lock behind, even if its child process survives', async () => {
   const holder = start('here', HOLDER, root, 'with-child');
   const child = Number((await holder.hear('child')).split(' ')[1]);
   try {

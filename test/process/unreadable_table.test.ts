@@ -1,6 +1,6 @@
 /**
- * The system ends a process that reads mapped bytes which the disk does not give. With `--read-tables pieces` a table
- * that cannot be read is damage like any other. A file that is cut stands for such a disk: it fails in the same way.
+ * The system kills a process that reads memory-mapped bytes which the disk cannot deliver. With `--read-tables pieces` an
+ * unreadable table is treated like any other damage. The test truncates a file, which fails in the same way as such a disk.
  */
 import { readdirSync, truncateSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
@@ -16,7 +16,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('mends a table whose bytes the disk does not give any more, while the node runs', async () => {
+it('a running node repairs a table that has become unreadable', async () => {
   const running = await ProcessCluster.start(['--read-tables', 'pieces']);
   cluster = running;
   const leader = await running.leader();

@@ -14,7 +14,7 @@ const LINES = [
 ];
 
 it.skipIf(EARLIER === undefined)(
-  'both versions give a user the same rights, whichever made or changed it',
+  'both versions give a user the same rights, whichever version created or changed the user',
   async () => {
     const cluster = await ProcessCluster.prepare([], 2);
     onTestFinished(() => cluster.stop());

@@ -11,7 +11,7 @@ import { ProcessCluster } from './cluster.ts';
 let cluster: ProcessCluster;
 
 beforeAll(async () => {
-  // No command is repeated, so a busy machine must not cause an election.
+  // The test retries no command, so a busy machine must not cause an election.
   cluster = await ProcessCluster.start([
     '--vector-threads',
     '2',
@@ -34,7 +34,7 @@ async function askAll(port: number, commands: (string | Uint8Array)[][]): Promis
   return replies.map(answerOfReply);
 }
 
-it('answers the lines of docs/vectors.md as it says', async () => {
+it('answers the example commands of docs/vectors.md as documented', async () => {
   const lines = readFileSync('docs/vectors.md', 'utf8').match(/^(V[A-Z]+|SET|DEL) .*/gm) ?? [];
   expect(lines.length).toBeGreaterThan(10);
   for (const [line, name] of lines.map((one) => one.split(/ +# /))) {
@@ -48,7 +48,7 @@ it('answers the lines of docs/vectors.md as it says', async () => {
   }
 }, 60_000);
 
-it('builds the same graph on a node that is killed while it builds, and returns too late for the log', async () => {
+it('a node that is killed while indexing and catches up by snapshot builds the same graph', async () => {
   const leader = await cluster.leader();
   const victim = cluster.ports.find((port) => port !== leader) ?? 0;
   const draw = clustered('cluster', 200);

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { PROGRAM } from '../loader.ts';
 
-/** The namespace of processes ends the server with the shell. */
+/** The PID namespace makes the server exit with the shell. */
 const UNSHARE = ['--map-root-user', '--net', '--pid', '--kill-child'];
 const hasNamespaces = spawnSync('unshare', [...UNSHARE, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
 if (!hasNamespaces) process.stderr.write('left out: a server on a wildcard; needs unshare and ip\n');

@@ -1,4 +1,4 @@
-/** What one command may cost before anybody has looked at what it asks: levels of the stack, objects, keys. */
+/** Bounds on what parsing one command may cost: stack depth, objects and keys. */
 import { describe, expect, it } from 'vitest';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
@@ -51,7 +51,7 @@ describe('a command within a command', () => {
     }
   }
 
-  it('costs no stack, however deep it is said to be', () => {
+  it('uses no extra stack, however deeply it is nested', () => {
     const once = 'SESSION DO 1 1 '.repeat(1_000_000);
     expect(line(`${once}GET k`)).toEqual([invalid("SESSION DO takes a write, not 'session'"), PING]);
     expect(line(` ${once}`)).toEqual([invalid("SESSION DO takes a write, not 'session'"), PING]);
@@ -60,8 +60,8 @@ describe('a command within a command', () => {
   });
 });
 
-describe('a command of too many words', () => {
-  it('is refused, and the next one read', () => {
+describe('a command with too many words', () => {
+  it('is refused, and the next command is still parsed', () => {
     const rest = ' a'.repeat(WORDS_MAX);
     expect(line(`MGET${rest}`)).toEqual([
       invalid(`the command has more than ${WORDS_MAX} words, the limit is ${WORDS_MAX} (max command words)`),
@@ -70,20 +70,20 @@ describe('a command of too many words', () => {
     expect(array(`MGET${rest}`.split(' '))).toEqual([
       {
         ...invalid(`the command has ${WORDS_MAX + 1} words, the limit is ${WORDS_MAX} (max command words)`),
-        // Its verb is not kept.
+        // The parser has discarded the verb, so the command could have been a WATCH.
         unwatched: true,
       },
       PING,
     ]);
   });
 
-  it('is one word fewer when it is read', () => {
+  it('is accepted with one word fewer', () => {
     const rest = ' a'.repeat(WORDS_MAX - 1);
     for (const [command] of [line(`MGET${rest}`), array(`MGET${rest}`.split(' '))])
       expect(command).toHaveProperty('keys.length', WORDS_MAX - 1);
   });
 
-  it('keeps none of them', () => {
+  it('is discarded as it arrives, and refused at its end', () => {
     const parser = new ClientParser(DEFAULT_LIMITS);
     const element = utf8('$1\r\na\r\n');
     parser.push(
@@ -94,7 +94,7 @@ describe('a command of too many words', () => {
     expect(readable(parser.next())).toMatchObject({ verb: 'invalid', fatal: false });
   });
 
-  it('a value of as many is a value', () => {
+  it('is accepted when the words are all part of one value', () => {
     const value = 'VALUE '.repeat(WORDS_MAX + 1);
     expect(line(`SETX k VALUE ${value}`)).toEqual([expect.objectContaining({ type: 'set-if' }), PING]);
     expect(line(`SET k ${value}`)).toEqual([{ type: 'set', key: 'k', value }, PING]);

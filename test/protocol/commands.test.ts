@@ -1,4 +1,4 @@
-/** Commands beyond the plainest: what their arguments mean, and what is said of wrong ones. */
+/** Parsing of the more complex commands: what their arguments mean, and the errors for wrong ones. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -9,7 +9,7 @@ import { formatCursor } from '../../src/protocol/scan_commands.ts';
 import { runs } from '../long.ts';
 import { CONTEXT, readable } from './readable.ts';
 
-/** As a RESP client would send it: words are arguments. */
+/** Parses the line as a RESP command with one argument per word. */
 function fromWords(line: string): unknown {
   const words = line.split(' ').map(utf8);
   return readable(makeCommand(words[0] ?? utf8(''), words.slice(1), CONTEXT));
@@ -169,11 +169,11 @@ const table: readonly (readonly [string, unknown])[] = [
   ['SESSION WHAT', invalid("unknown subcommand 'WHAT'")],
 ];
 
-describe('commands as words', () => {
+describe('commands as RESP arrays', () => {
   for (const [line, expected] of table) it(`reads ${line}`, () => expect(fromWords(line)).toEqual(expected));
 });
 
-describe('commands as lines', () => {
+describe('commands as text lines', () => {
   const lines: readonly (readonly [string, unknown])[] = [
     ['SETNX k  two words', set({ value: ' two words', condition: { type: 'absent' }, answer: 'flag' })],
     ['SETEX k 1  v ', set({ value: ' v ', expiry: { type: 'after', ms: 1000 } })],
@@ -204,7 +204,7 @@ describe('commands as lines', () => {
 });
 
 describe('the cursor of a scan', () => {
-  it('is a number that names the key to go on at, whatever its bytes', () => {
+  it('is a number that encodes the next key, whatever its bytes', () => {
     for (const key of ['', '\0', '\0\0a', 'user:1', 'x'.repeat(300)]) {
       const cursor = formatCursor(utf8(key), null);
       expect(cursor).toMatch(/^[1-9]\d*$/);
@@ -214,7 +214,7 @@ describe('the cursor of a scan', () => {
   });
 });
 
-describe('any words behind any verb', () => {
+describe('arbitrary words after any verb', () => {
   const verbs =
     'SET SETX SETNX SETEX PSETEX GETSET GETDEL GETEX GETREV APPEND STRLEN INCR DECRBY MGET MSET MSETNX EXPIRE PEXPIREAT TTL PERSIST JSET JDEL JINCR SCAN KEYS RANGE FEED DROP WATCH TXN SESSION';
   const words =
@@ -225,7 +225,7 @@ describe('any words behind any verb', () => {
     { weight: 1, arbitrary: fc.constantFrom(...verbs.split(' ')).map(utf8) },
   );
 
-  it('are a command or a line that says what is wrong', () => {
+  it('parse to a command or to a one-line error', () => {
     fc.assert(
       fc.property(fc.constantFrom(...verbs.split(' ')), fc.array(word, { maxLength: 12 }), (verb, args) => {
         const command = makeCommand(utf8(verb), args, CONTEXT);

@@ -30,7 +30,7 @@ const terms: fc.Arbitrary<ReadTerms> = fc.oneof(
   }),
 );
 
-describe('the terms of a read', () => {
+describe('the consistency options of a read', () => {
   it.each([
     ['CONSISTENCY', { verb: 'consistency', terms: null }],
     ['CONSISTENCY lease', { verb: 'consistency', terms: { consistency: 'lease' } }],
@@ -55,7 +55,7 @@ describe('the terms of a read', () => {
     expect(parse(line)).toEqual(command);
   });
 
-  it('are read back as they are written', () => {
+  it('survive encoding and decoding', () => {
     fc.assert(
       fc.property(terms, (chosen) => {
         expect(parse(`CONSISTENCY ${formatTerms(chosen)}`)).toEqual({ verb: 'consistency', terms: chosen });

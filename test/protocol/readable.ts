@@ -5,7 +5,10 @@ import { COMMAND_TABLE } from '../../src/protocol/commands.ts';
 export const CONTEXT: CommandContext = { ...DEFAULT_LIMITS, commands: COMMAND_TABLE, bucket: 'b', used: [] };
 export const PING = { verb: 'say', name: 'ping', reply: { type: 'simple', text: 'PONG' } };
 
-/** Of what is asked of the group the request alone, and its form where that is odd; texts in place of byte strings. */
+/**
+ * Simplifies a command for comparison. Byte strings become text, and an `ask` becomes its request plus any non-default
+ * options.
+ */
 export function readable(command: ClientCommand | null): unknown {
   if (command?.verb !== 'ask') return show(command);
   const { request, form, waitMs } = command;
@@ -22,7 +25,7 @@ function show(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
     Object.entries(value)
-      // That of the connection is left out, unless it is all that is said.
+      // Omit the connection's bucket, except in a bucket drop, where it is the only argument.
       .filter(([name]) => name !== 'bucket' || !('type' in value) || value.type === 'drop-bucket')
       .map(([name, field]) => [name, show(field)]),
   );

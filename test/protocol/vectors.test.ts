@@ -25,7 +25,7 @@ function parse([verb, ...args]: readonly string[]) {
   return makeCommand(utf8(verb), args.map(utf8), { ...CONTEXT, used: [] });
 }
 
-it('turns a damaged command into a refusal, or a request that other nodes decode', () => {
+it('a mangled vector command is either refused or becomes a request that other nodes can decode', () => {
   for (const words of VALID) expect(parse(words).verb).toBe('ask');
   const word = fc.oneof(fc.constantFrom(...ODD), fc.constantFrom(...VALID.flat()), fc.string());
   fc.assert(
@@ -45,7 +45,7 @@ it('turns a damaged command into a refusal, or a request that other nodes decode
   );
 });
 
-it('rounds components as the slow way does', () => {
+it('the fast parser rounds vector components as the slow one does', () => {
   const text = fc.oneof(
     fc.double().map(String),
     fc.stringMatching(/^-?\d{1,9}\.\d{0,26}$/, { size: 'medium' }),

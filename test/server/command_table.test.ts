@@ -38,7 +38,7 @@ describe('the command table', () => {
     expect(say('COMMAND COUNT')).toBe(`:${Object.keys(COMMANDS).length + 1}`);
   });
 
-  it('tells of each command the access and the keys that its requests have', () => {
+  it('declares for each command the same access and keys as its parsed request', () => {
     const draws = new Draws(new SimRandom('table'), 'resp');
     const checked = new Set();
     for (const [verb, { draw }] of Object.entries(STORE_COMMANDS)) {

@@ -3,7 +3,7 @@ import { ServerRig, type TestClient } from './rig.ts';
 
 type Transcript = readonly (readonly [string, string])[];
 
-/** What a client types, line by line, and what it is answered. */
+/** Sends each line of a transcript and checks the reply. */
 function play(client: TestClient, lines: Transcript): void {
   for (const [line, reply] of lines) {
     const answer = client.ask(`${line}\r\n`, 100).replaceAll('\r\n', ' ').trimEnd();
@@ -26,7 +26,7 @@ function bytes(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
-/** Each over a cluster of three, on a node that does not lead, in the text dialect. */
+/** Each transcript runs in the text dialect against a follower in a cluster of three. */
 const transcripts: Readonly<Record<string, Transcript>> = {
   'conditional writes': [
     ['SETX k NX VALUE first value', '+OK'],
@@ -84,7 +84,7 @@ const transcripts: Readonly<Record<string, Transcript>> = {
     ['JSET nobody a 1', "-ERR there is no such key: set all of it first, with the path '$'"],
     ['JINCR j a 1', '-ERR value is not a number'],
     ['JSET j n 0', '+OK'],
-    // Longer than what of a word is shown in an error.
+    // This number is longer than the part of a word that an error message quotes.
     [`JINCR j n 1${'0'.repeat(99)}`, `$100 1${'0'.repeat(99)}`],
     [`JINCR j n ${'1'.repeat(401)}`, '-ERR increment is not a number'],
   ],
@@ -99,7 +99,7 @@ describe('commands', () => {
     });
   }
 
-  it('write under the revision that was read, and under no other', () => {
+  it('with IFREV write only if the key still has the revision that was read', () => {
     const rig = cluster(1);
     const client = rig.connect(1);
     client.ask('SET k v\r\n');
@@ -116,7 +116,7 @@ describe('commands', () => {
     expect(client.ask('GETREV k\r\n')).toBe(`*2\r\n:${written}\r\n$1\r\nz\r\n`);
   });
 
-  it('let keys expire by the time of the group, on every node and after a change of leader', () => {
+  it("expire keys by the group's time, on every node and after a change of leader", () => {
     const rig = cluster(3);
     const first = rig.leader();
     const client = rig.connect(first);
@@ -136,7 +136,7 @@ describe('commands', () => {
       ['GET c', '$-1'],
     ]);
     rig.run(1000);
-    // Nothing was written meanwhile: the reads themselves bring it about that b is gone.
+    // Nothing was written meanwhile, so the reads themselves make b expire.
     for (const id of [1, 2, 3]) {
       play(rig.connect(id), [
         ['MGET a b', '*2 $1 v $-1'],
@@ -151,7 +151,7 @@ describe('commands', () => {
     expect(second.take() + second.ask('EXISTS a\nKEYS *\nLIST BUCKETS\n')).toBe(':0\r\n*0\r\n+default\r\n');
   });
 
-  it('go over the keys of a bucket in order, by pages', () => {
+  it('scan the keys of a bucket in order, page by page', () => {
     const rig = cluster(3);
     const client = rig.connect(1);
     for (let n = 10; n < 35; n++) client.send(`SET user:${n} v${n}\n`);
@@ -179,7 +179,7 @@ describe('commands', () => {
     ]);
   });
 
-  it('give a scan in RESP cursors of 64 bits, whatever the keys, which this node knows', () => {
+  it('return 64-bit scan cursors in RESP for any keys, valid at the node that issued them', () => {
     const rig = cluster(3);
     const client = rig.connect(1);
     for (let n = 10; n < 35; n++) client.send(words('SET', `a-rather-long-key:${n}`, 'v'));
@@ -219,7 +219,7 @@ describe('commands', () => {
       let keys = 0;
       while (stored?.next() === true) keys++;
       stored?.close();
-      // The two keys, and the time of the state machine.
+      // Two user keys remain, plus the key that stores the state machine's time.
       expect(keys).toBe(3);
     }
     play(client, [
@@ -229,7 +229,7 @@ describe('commands', () => {
     ]);
   });
 
-  it('carry out no transaction whose WATCH was refused, whyever', () => {
+  it('execute no transaction whose WATCH was refused, for any reason', () => {
     const rig = cluster(1);
     const client = rig.connect(1);
     const names = (count: number): string => Array.from({ length: count }, (_none, n) => `k${n}`).join(' ');
@@ -252,7 +252,7 @@ describe('commands', () => {
         ['MULTI', '+OK'],
         ['SET a 1', '+QUEUED'],
         ['EXEC', aborted],
-        // It is over with that, or with UNWATCH.
+        // The failed watch ends with that EXEC, or with UNWATCH.
         [watch, refusal],
         ['UNWATCH', '+OK'],
         ['MULTI', '+OK'],
@@ -261,7 +261,7 @@ describe('commands', () => {
         ['GET a', '$-1'],
       ]);
     }
-    // What was another command says nothing of keys that are watched.
+    // An error in another command does not affect the watched keys.
     play(client, [
       ['WATCH a', '+OK'],
       ['GET', "-ERR wrong number of arguments for 'GET'"],
@@ -271,7 +271,7 @@ describe('commands', () => {
     ]);
   });
 
-  it('carry a transaction out as one, unless a watched key has changed', () => {
+  it('execute a transaction atomically, unless a watched key has changed', () => {
     const rig = cluster(3);
     const mine = rig.connect(1);
     const yours = rig.connect(2);
@@ -324,11 +324,11 @@ describe('commands', () => {
     ]);
   });
 
-  it('watch the keys of the bucket that was in use, whatever a pipeline does behind', () => {
+  it('watch keys in the bucket that was selected at WATCH, even if the pipeline then switches buckets', () => {
     const rig = cluster(3);
     const client = rig.connect(2);
     client.ask('SET a 1\nUSE other\nSET a 1\nUSE default\n');
-    // The write between WATCH and MULTI is one to the watched key of the other bucket.
+    // The write between WATCH and MULTI goes to the key of the same name in the other bucket.
     expect(client.ask('WATCH a\nUSE other\nSET a 2\nMULTI\nSET b x\nEXEC\n')).toBe(
       '+OK\r\n+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n',
     );
@@ -340,7 +340,7 @@ describe('commands', () => {
     );
   });
 
-  it('do not carry a transaction out whose watch has failed', () => {
+  it('do not execute a transaction whose WATCH failed', () => {
     const rig = new ServerRig(3, { timeouts: { noLeaderMs: 300, answerMs: 1000 } });
     const leader = rig.leader();
     rig.run(200);
@@ -361,7 +361,7 @@ describe('commands', () => {
     expect(client.ask('MULTI\nSET a 2\nEXEC\n')).toMatch(/\*1\r\n\+OK\r\n$/);
   });
 
-  it('take a transaction in the middle of a pipeline, in RESP', () => {
+  it('accept a transaction in the middle of a RESP pipeline', () => {
     const rig = cluster(3);
     const client = rig.connect(2);
     const sent = [
@@ -380,7 +380,7 @@ describe('commands', () => {
     );
   });
 
-  it('compare, then write: all or nothing', () => {
+  it('in a TXN compare and then write atomically', () => {
     const rig = cluster(3);
     play(rig.connect(3), [
       ['SET a open', '+OK'],
@@ -394,7 +394,7 @@ describe('commands', () => {
     ]);
   });
 
-  it('are carried out once under a number, also when they are repeated at another node', () => {
+  it('in a session are executed once, even when retried at another node', () => {
     const rig = cluster(3);
     const first = rig.connect(1);
     const session = /^:(\d+)\r\n$/.exec(first.ask('SESSION OPEN\n'))?.[1] ?? '';
@@ -428,7 +428,7 @@ describe('commands', () => {
     ]);
   });
 
-  it('tell nothing of a document, and take no path, that is not UTF-8', () => {
+  it('refuse JSON documents and paths that are not UTF-8', () => {
     const client = cluster(3).connect(1);
     client.ask(bytes('SET j {"a":"\xff"}\n'));
     for (const line of ['JGET j a', 'JGET j $', 'JSET j a 1', 'JDEL j a', 'JINCR j a 1']) {
@@ -442,7 +442,7 @@ describe('commands', () => {
     expect(client.ask('GET j\n')).toBe('$9\r\n{"\ufffd":1}\r\n');
   });
 
-  it('bound what is between MULTI and EXEC by its bytes', () => {
+  it('between MULTI and EXEC are limited in total bytes', () => {
     const client = cluster(1).connect(1);
     const mget = words('MGET', ...Array.from({ length: 40_000 }, () => 'k'));
     expect(client.ask(words('MULTI') + mget.repeat(6), 1000)).toBe(`+OK\r\n${'+QUEUED\r\n'.repeat(6)}`);
@@ -454,7 +454,7 @@ describe('commands', () => {
     expect(client.ask(empty + empty, 1000)).toBe(`+OK\r\n${'+QUEUED\r\n'.repeat(6)}+OK\r\n`.repeat(2));
   });
 
-  it('feed changes from where the last answer ended, and wait for them', () => {
+  it('resume a FEED where the last reply ended, and wait for new changes', () => {
     const rig = cluster(3);
     const client = rig.connect(1);
     const writer = rig.connect(2);
@@ -474,7 +474,7 @@ describe('commands', () => {
     );
   });
 
-  it('ask nothing of the group for a feed that waits while nobody writes', () => {
+  it('send the group no requests while a FEED waits and nothing is written', () => {
     const rig = cluster(3);
     const eventsIn = (ms: number): number => {
       const before = rig.trace.count;
@@ -487,7 +487,7 @@ describe('commands', () => {
     expect(eventsIn(2000)).toBeLessThan(1.2 * atRest);
   });
 
-  it('tell a client whose feed waits at a node that is cut off, long before its time is up', () => {
+  it('fail a waiting FEED on a partitioned node long before its timeout', () => {
     const rig = cluster(3);
     const follower = (rig.leader() % 3) + 1;
     const client = rig.connect(follower);
@@ -498,7 +498,7 @@ describe('commands', () => {
     expect(client.ask('', 8000)).toBe('-ERR no leader\r\n');
   });
 
-  it('feed a key that expires as deleted, without anybody touching it', () => {
+  it('report an expired key as deleted in FEED, even if no client accesses it', () => {
     const rig = cluster(3);
     const client = rig.connect(1);
     client.ask('SETX k PX 400 VALUE v\n', 50);
@@ -506,7 +506,7 @@ describe('commands', () => {
     expect(client.ask('', 1000)).toMatch(/\$6\r\ndelete\r\n\$1\r\nk\r\n\$-1\r\n$/);
   });
 
-  it('leave nothing behind of a feed that waits, when its client goes away or the node stops', () => {
+  it('clean up a waiting FEED when its client disconnects or the node stops', () => {
     const rig = cluster(1);
     const gone = rig.connect(1);
     gone.send('FEED $ WAIT 60000\n');

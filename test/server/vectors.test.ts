@@ -1,4 +1,4 @@
-/** The vector commands, asked of a follower. `test/redis` compares those of sets with Redis. */
+/** The vector commands, sent to a follower. `test/redis` compares the vector set commands with Redis. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Peers } from '../../src/server/peers.ts';
 import { Router } from '../../src/server/router.ts';
@@ -23,7 +23,7 @@ const DOCUMENTS =
   'VINDEX CREATE i dim 2 Metric L2 PATH e ON default\nSET a {"e":[0,0],"n":1}\nSET b {"e":[3,4],"n":2}';
 
 describe('vector sets', () => {
-  it('take attributes and filters with spaces in lines, sessions and stale reads', () => {
+  it('accept attributes and filters that contain spaces, in text lines, sessions and stale reads', () => {
     const { say } = start();
     const once = `SESSION DO ${say('SESSION OPEN').slice(1)} 1 VADD s VALUES 2 1 0 a SETATTR {"t": "x } y"} M 8`;
     expect(say(`${once}\n${once}\nVGETATTR s a`)).toBe(':1 :1 $14 {"t": "x } y"}');
@@ -60,7 +60,7 @@ describe('vector sets', () => {
     expect(say('VADD b VALUES 2 -3 4 a BIN\nVEMB b a RAW')).toBe(`:1 *3 +bin $8 \x02${'\0'.repeat(7)} $1 5`);
   });
 
-  it('take a query before or after REDUCE', () => {
+  it('accept a query vector with the dimensions from before or after REDUCE', () => {
     const { say } = start();
     say('VADD s REDUCE 1 VALUES 3 1 2 4 a');
     expect(say('VSIM s VALUES 3 1 2 4\nVSIM s VALUES 1 1\nVSIM s VALUES 2 1 1')).toMatch(
@@ -68,7 +68,7 @@ describe('vector sets', () => {
     );
   });
 
-  it('are searched in runs that are bounded in number and bytes', () => {
+  it('are searched in batches that are bounded in count and bytes', () => {
     const { say } = start();
     say(`VADD s VALUES 1 1 a SETATTR ${'x'.repeat(600_000)}`);
     const route = vi.spyOn(Router.prototype, 'route');
@@ -138,7 +138,7 @@ describe('a restricted user', () => {
       expect(say(line.replace('?', 'i'))).toBe(say(line.replace('?', 'j')).replace("'j'", "'i'"));
   });
 
-  it('is held to categories', () => {
+  it('is limited to the granted ACL categories', () => {
     expect(logIn('~* +@vectorset -@write')('VCARD s\nVREM s a\nVINDEX LIST')).toMatch(
       /^:1 -NOPERM .* -NOPERM/,
     );
@@ -146,7 +146,7 @@ describe('a restricted user', () => {
   });
 });
 
-it('refuses vector writes while a member is of peer revision 4', () => {
+it('the cluster refuses vector writes while a member speaks peer protocol revision 4', () => {
   const { say } = start();
   const earliest = vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 4 });
   const add = 'VADD s VALUES 1 1 a';
@@ -167,7 +167,7 @@ it('refuses vector writes while a member is of peer revision 4', () => {
 it.each([
   [0, 'ready'],
   [5000, 'building'],
-])('answers in full with a backfill pause of %i ms, while the index is %s', (backfillPauseMs, state) => {
+])('a search returns all results with a backfill pause of %i ms, while the index is %s', (backfillPauseMs, state) => {
   const rig = new ServerRig(1, { vectors: { backfillPauseMs } });
   const client = rig.connect(rig.leader());
   client.ask(Array.from({ length: 100 }, (_none, n) => `SET k${n} [${n}]\n`).join(''), 1000);

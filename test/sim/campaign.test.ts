@@ -1,4 +1,4 @@
-/** What a campaign does beside running seeds. */
+/** Tests what a campaign does besides running seeds. */
 import { describe, expect, it } from 'vitest';
 import { Campaign, type CampaignSummary, formatSummary } from '../../sim/cli/campaign.ts';
 import { ProgressLine } from '../../sim/cli/progress_line.ts';
@@ -20,12 +20,12 @@ const OPTIONS = {
 
 describe('a campaign', () => {
   it('names the seed whose thread has died', async () => {
-    // A number that no code there can count with.
+    // An invalid number, which crashes the worker thread.
     const campaign = new Campaign({ ...OPTIONS, first: 77, stormMs: 1n as unknown as number });
     await expect(campaign.run()).rejects.toThrow(/^the thread that ran seed 77 has died: ./);
   });
 
-  it('counts a history that was too hard for neither', () => {
+  it('counts a history that was too hard to check as neither passed nor failed', () => {
     const figures = {
       simulatedSeconds: 1,
       events: 1,
@@ -70,14 +70,14 @@ describe('a campaign', () => {
     );
   });
 
-  it('of whole clusters alone has their marks and no others', async () => {
+  it('without trials reports only the coverage marks of its cluster runs', async () => {
     const summary = await new Campaign({ ...OPTIONS, seeds: 1, trials: 'none' }).run();
     const { events, marks } = runSeed('1', { stormMs: OPTIONS.stormMs, trials: 'none' });
     expect(summary).toMatchObject({ ok: true, events });
     expect(Object.keys(summary.marks)).toEqual(marks);
   }, 60_000);
 
-  it('shows how far it is, after each seed that it has time for', async () => {
+  it('reports progress after a seed once the reporting interval has passed', async () => {
     const shown: string[] = [];
     let nowMs = 0;
     const line = new ProgressLine({ isTTY: false, write: (text) => shown.push(text) }, () => {
@@ -92,7 +92,7 @@ describe('a campaign', () => {
     expect(shown[1]).toContain(`, ${marks} marks, 0 failed`);
   }, 60_000);
 
-  it('that is stopped ends with what there is', async () => {
+  it('returns the results so far when it is stopped', async () => {
     let nowMs = 0;
     const line = new ProgressLine({ write: () => campaign.stop() }, () => {
       nowMs += 60_000;

@@ -1,4 +1,4 @@
-/** What the simulator's commands make of what they are given: clear errors before any work, and files that can be used. */
+/** The simulator's commands report bad arguments clearly before doing any work, and write usable files. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ import { replayCommand } from '../../sim/cli/replay.ts';
 import { runCommand } from '../../sim/cli/run.ts';
 import { shrinkCommand } from '../../sim/cli/shrink.ts';
 
-/** A planted bug, and three requests at which clients see it. */
+/** A planted bug, and three requests that expose it to clients. */
 const UNASKED = ['--mutant', 'reads-of-a-follower-unasked'];
 const EXAMPLE = 'test/sim/scenarios/reads_of_a_follower_ask_the_leader.json';
 
@@ -27,7 +27,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** The message with which a command refuses its arguments, as wrong usage and nothing else. */
+/** Runs a command that must fail with a usage error, and returns the message. */
 async function refusal(run: () => unknown): Promise<string> {
   try {
     await run();
@@ -44,7 +44,7 @@ function sim(...args: readonly string[]): { status: number | null; stdout: strin
 }
 
 describe('a run', () => {
-  it('refuses options that it would pass over', async () => {
+  it('refuses options that it would otherwise ignore', async () => {
     const seeds = await refusal(() => runCommand(['--seed', '7', '--seeds', '3']));
     expect(seeds).toBe('--seeds is for many seeds, not for the one of --seed');
     const report = await refusal(() => runCommand(['--seeds', '3', '--report', 'x.html']));
@@ -62,7 +62,7 @@ describe('a run', () => {
     expect(message).toBe(`${option} takes a whole number from 1 to 999999999, not '0'`);
   });
 
-  it('refuses a seed without a text', async () => {
+  it('refuses an empty seed', async () => {
     expect(await refusal(() => runCommand(['--seed', '']))).toBe('--seed takes a text that is not empty');
     expect(await refusal(() => shrinkCommand(['']))).toBe('a seed is a text that is not empty');
   });
@@ -97,7 +97,7 @@ describe('one seed on the command line', () => {
     expect([once.status, twice.status]).toEqual([0, 0]);
   }, 120_000);
 
-  it('leaves a history that can be checked by itself, also when it is wrong', () => {
+  it('writes a history that can be checked separately, even an incorrect history', () => {
     const history = join(directory, 'history.jsonl');
     const right = sim('--seed', '7', '--storm-ms', '2000', '--history', history);
     expect(right.status).toBe(0);
@@ -110,14 +110,14 @@ describe('one seed on the command line', () => {
 });
 
 describe('files that a command reads', () => {
-  it('are named when they cannot be read', async () => {
+  it('are named in the error when they cannot be read', async () => {
     const missing = join(directory, 'none.json');
     expect(await refusal(() => checkCommand([directory]))).toMatch(`cannot read ${directory}: EISDIR`);
     expect(await refusal(() => replayCommand([missing]))).toMatch(`cannot read ${missing}: ENOENT`);
     expect(await refusal(() => shrinkCommand([missing]))).toMatch(`cannot read ${missing}: ENOENT`);
   });
 
-  it('are named when they are no scenario', () => {
+  it('are named in the error when they are not a scenario', () => {
     const file = join(directory, 'odd.json');
     writeFileSync(file, '{"format":2}');
     expect(() => replayCommand([file])).toThrow(
@@ -127,14 +127,14 @@ describe('files that a command reads', () => {
 });
 
 describe('planted bugs', () => {
-  it('are hunted for one seed at least', async () => {
+  it('are hunted with at least one seed', async () => {
     expect(await refusal(() => mutantsCommand(['--seeds', '0']))).toMatch('from 1');
     expect(await refusal(() => mutantsCommand(['none']))).toBe(
       "no planted bug 'none'; npm run mutants -- --list names them",
     );
   });
 
-  it('can be looked at in one run, and shrunk there', () => {
+  it('can be enabled in a single run, which can then be shrunk', () => {
     const out = join(directory, 'small.json');
     const shrunk = sim('shrink', EXAMPLE, ...UNASKED, '--seconds', '1', '--out', out);
     expect(shrunk.stdout).toContain(
@@ -144,7 +144,7 @@ describe('planted bugs', () => {
     expect(sim('replay', out).status).toBe(0);
   }, 120_000);
 
-  it('show as docs/simulation.md says', () => {
+  it('produce the output shown in docs/simulation.md', () => {
     const page = readFileSync('docs/simulation.md', 'utf8');
     const [, command = '', told = ''] = /\$ npm run sim -- (replay .*)\n([^`]*)```/.exec(page) ?? [];
     const args = command.replace('run.html', join(directory, 'run.html')).split(' ');
@@ -157,7 +157,7 @@ describe('planted bugs', () => {
 });
 
 describe('a trial that fails', () => {
-  it('is told apart from the cluster beside it, and has no schedule to shrink', () => {
+  it("is reported separately from the seed's cluster run, and has no schedule to shrink", () => {
     const planted = ['--storm-ms', '200', '--mutant', 'memtable-used-under-iterator'];
     const transcript = join(directory, 'run.txt');
     expect(sim('--seed', '1', ...planted, '--transcript', transcript).status).toBe(1);
@@ -171,7 +171,7 @@ describe('a trial that fails', () => {
 });
 
 describe('the command line', () => {
-  it('tells wrong usage in one line, with exit code 2', () => {
+  it('reports a usage error in one line, with exit code 2', () => {
     for (const args of [
       ['--frob'],
       ['--seed', '7', '--report', directory],
@@ -220,7 +220,7 @@ describe('the store of failing seeds', () => {
     expect(await refusal(() => new FailureStore(join(directory, 'none', 'x')))).toContain('cannot write');
   });
 
-  it('keeps a seed for each length of its storm, and lets go of the one that held', () => {
+  it('keeps one entry per seed and storm length, and removes the entry that now passes', () => {
     const file = join(directory, 'failures.json');
     const store = new FailureStore(file);
     store.failed({ seed: '1', stormMs: 200, check: 'liveness' });
@@ -231,13 +231,13 @@ describe('the store of failing seeds', () => {
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual(left);
   });
 
-  it('has its seeds run first, each in the storm that it failed in, and none twice', async () => {
+  it('has its seeds run first, each once, with the storm length at which it failed', async () => {
     const file = join(directory, 'failures.json');
     const store = new FailureStore(file);
     store.failed({ seed: '1', stormMs: 200, check: 'liveness' });
     store.failed({ seed: '1', stormMs: 300, check: 'liveness' });
     const summary = await new Campaign({ ...CAMPAIGN, failures: file }).run();
-    // Seed 1 with either storm; neither fails.
+    // Seed 1 runs with both storm lengths, and neither run fails.
     expect(summary).toMatchObject({ ok: true, seeds: 2 });
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual([]);
   }, 60_000);

@@ -1,4 +1,4 @@
-/** What `npm run sim -- --seed S --twice` says of two runs. */
+/** How `npm run sim -- --seed S --twice` compares two runs. */
 import { describe, expect, it } from 'vitest';
 import { Comparison } from '../../sim/cli/comparison.ts';
 
@@ -10,16 +10,16 @@ function differenceOf(first: readonly string[], second: readonly string[]): stri
 }
 
 describe('two runs of a seed', () => {
-  it('are the same when each event is', () => {
+  it('are equal when all their events are equal', () => {
     expect(differenceOf(['a', 'b'], ['a', 'b'])).toBeNull();
     expect(differenceOf([], [])).toBeNull();
   });
 
-  it('differ in the first event that is another one, whatever comes behind it', () => {
+  it('diverge at the first differing event, whatever follows it', () => {
     expect(differenceOf(['a', 'b', 'c', 'd'], ['a', 'x', 'c', 'y'])).toBe('event 2:\n  first  b\n  second x');
   });
 
-  it('differ where one of them ends', () => {
+  it('diverge where the shorter one ends', () => {
     expect(differenceOf(['a', 'b'], ['a'])).toBe('event 2:\n  first  b\n  second (none)');
     expect(differenceOf(['a'], ['a', 'b', 'c'])).toBe('event 2:\n  first  (none)\n  second b');
   });

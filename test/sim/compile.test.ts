@@ -6,7 +6,7 @@ import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
 import { bundle, THREAD_OPTIONS } from '../../sim/cli/compile.ts';
 
-it('names files and lines of the sources when it fails in a thread', async () => {
+it('the compiled simulator reports source files and lines when it fails in a worker thread', async () => {
   const program = await bundle('sim/env/random.ts', {
     filter: /sim[\\/]random\.ts$/,
     change: (_file, text) => `${text}\nnew SimRandom('seed').below(0);\n`,

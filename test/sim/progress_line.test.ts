@@ -1,4 +1,4 @@
-/** How long work of the simulator says how far it is. */
+/** How the simulator shows the progress of long work. */
 import { describe, expect, it } from 'vitest';
 import { ProgressLine } from '../../sim/cli/progress_line.ts';
 
@@ -14,7 +14,7 @@ function shown(isTTY: boolean, untilMs: number, everyMs: number): { written: str
 }
 
 describe('the progress line', () => {
-  it('is drawn over itself on a terminal, twice a second at most, and taken away', () => {
+  it('is redrawn in place on a terminal at most twice a second, and erased at the end', () => {
     const { written, line } = shown(true, 1700, 100);
     expect(written).toEqual(['\r\x1b[Kat 500', '\r\x1b[Kat 1000', '\r\x1b[Kat 1500']);
     line.end();
@@ -22,14 +22,14 @@ describe('the progress line', () => {
     expect(written.slice(3)).toEqual(['\r\x1b[K']);
   });
 
-  it('is a line a minute elsewhere, and nothing is taken away', () => {
+  it('is printed once a minute without a terminal, and never erased', () => {
     const { written, line } = shown(false, 130_000, 1000);
     expect(written).toEqual(['at 60000\n', 'at 120000\n']);
     line.end();
     expect(written).toHaveLength(2);
   });
 
-  it('says nothing of what is over at once', () => {
+  it('is not shown for work that finishes quickly', () => {
     expect(shown(true, 400, 100).written).toEqual([]);
   });
 });

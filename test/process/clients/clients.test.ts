@@ -19,7 +19,7 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
   let cluster: ProcessCluster;
   let port: number;
   let target: object;
-  /** A client may report the lost connection once, as it would with Redis. Its count goes on from where it was. */
+  /** A client may report the lost connection once, as it would with Redis. Its count must continue where it stopped. */
   const goesOn = async (name: string): Promise<void> => {
     expect(
       await vi.waitFor(jobs.get(name) as Job, { timeout: 25_000, interval: 200 }),
@@ -53,18 +53,18 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
     expect([await job(), await job()]).toEqual([1, 2]);
   }, 90_000);
 
-  describe('while the node is down', () => {
+  describe('while the killed node is down', () => {
     beforeAll(async () => {
       await cluster.end(port, 'SIGKILL');
     });
     it.each(NAMES.filter((name) => name.includes('cluster')))('%s follows the new leader', goesOn);
   });
 
-  describe('once it is back', () => {
+  describe('after the killed node is back', () => {
     beforeAll(async () => {
       cluster.start(port);
       await cluster.allAnswer();
     }, 60_000);
-    it.each(NAMES.filter((name) => !name.includes('cluster')))('%s goes on', goesOn);
+    it.each(NAMES.filter((name) => !name.includes('cluster')))('%s continues', goesOn);
   });
 });

@@ -1,5 +1,5 @@
-// Redis' clients for Node and what is built on them, each with its defaults. Each connects and returns its job: that does what the
-// library is for, and returns a count that it keeps in the cluster, one more each time.
+// Redis clients for Node and libraries built on them, each with its defaults. Each connects and returns a job. The job uses
+// the library in its typical way, increments a counter in the cluster, and returns the count.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import KeyvRedis from '@keyv/redis';
@@ -19,7 +19,7 @@ import Redlock from 'redlock';
 
 const host = '127.0.0.1';
 const HOUR_MS = 3_600_000;
-/** Lost connections are reported as events, which end a process that does not listen. */
+/** Clients report lost connections as error events, which crash a process that has no listener. */
 const ignore = () => {};
 
 const ioOptions = ({ ca, login }) => ({ ...login, ...(ca && { tls: { ca } }) });
@@ -96,7 +96,7 @@ async function serve(target, middleware, answer) {
   };
 }
 
-/** Those with `cluster` in their name go on while the node is down; the others know only that node. */
+/** Clients with `cluster` in their name keep working while the node is down. The others know only that node. */
 export const NODE_CLIENTS = {
   ioredis: (target) => plainJob(ioredis(target), 'ioredis'),
   'node-redis 4': async (target) => plainJob(await nodeRedis(target, redis4), 'redis4'),

@@ -58,7 +58,7 @@ const LANGUAGES = [
   },
 ];
 
-// They find the test's authority by SSL_CERT_FILE, which counts on Linux.
+// The clients find the test's certificate authority through SSL_CERT_FILE, which works on Linux.
 const present = LANGUAGES.filter(({ needs, programs }) => {
   const isThere =
     process.platform === 'linux' && needs.every((line) => spawnSync(line, { shell: true }).status === 0);

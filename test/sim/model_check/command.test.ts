@@ -7,7 +7,7 @@ import { modelCommand } from '../../../sim/cli/model.ts';
 
 const FIGURE_8 = fileURLToPath(new URL('./paths/figure_8.json', import.meta.url));
 
-/** Objects within objects are changed, not replaced. */
+/** Merges `changed` into `value` recursively. */
 function merged(value: unknown, changed: unknown): unknown {
   const isPlain = typeof changed === 'object' && changed !== null && !Array.isArray(changed);
   if (!isPlain) return changed;
@@ -34,7 +34,7 @@ describe('sim model', () => {
     vi.restoreAllMocks();
   });
 
-  it('plays a saved path: every property holds in it, and not when the bug is there that it was saved for', async () => {
+  it('replays a saved path, which violates a property only with the bug that it was saved for', async () => {
     expect(await modelCommand(['--path', FIGURE_8])).toBe(0);
     expect(printed).toContain('every property held');
     expect(await modelCommand(['--path', FIGURE_8, '--mutant', 'old-term-commit'])).toBe(1);
@@ -66,7 +66,7 @@ describe('sim model', () => {
       '\'steps[0].step\' is one of deliver, duplicate, drop, local, not "lose"',
     ],
     [{ steps: [{ step: 'drop', from: 1 }] }, "'steps[0].to' is from 1 to 7, not undefined"],
-  ])('refuses a saved path of %j', async (changed, message) => {
+  ])('refuses a saved path that contains %j', async (changed, message) => {
     const whole = JSON.parse(readFileSync(FIGURE_8, 'utf8'));
     const file = join(directory, 'path.json');
     writeFileSync(file, typeof changed === 'string' ? changed : JSON.stringify(merged(whole, changed)));

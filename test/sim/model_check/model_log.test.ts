@@ -13,7 +13,7 @@ function terms(log: ModelLog): number[] {
 }
 
 describe('ModelLog', () => {
-  it('loses what is not durable in a crash, but for the first records that are kept', () => {
+  it('loses unsynced records in a crash, except for the chosen prefix', () => {
     const log = new ModelLog();
     append(log, [1, 1], [2, 1], [3, 1]);
     log.sync(1);
@@ -23,7 +23,7 @@ describe('ModelLog', () => {
     expect(terms(log.afterCrash(2))).toEqual([1, 1, 1]);
   });
 
-  it('brings back a suffix that was superseded by a record which a crash loses', () => {
+  it('restores an overwritten suffix when a crash loses the record that overwrote it', () => {
     const log = new ModelLog();
     append(log, [1, 1], [2, 1], [3, 1]);
     log.sync(3);
@@ -34,7 +34,7 @@ describe('ModelLog', () => {
     expect(terms(log.afterCrash(1))).toEqual([1, 2]);
   });
 
-  it('calls no entry durable that a record which is not durable supersedes', () => {
+  it('does not report an entry as durable once an unsynced record overwrites it', () => {
     const log = new ModelLog();
     append(log, [1, 1], [2, 1], [2, 2]);
     log.sync(2);

@@ -4,14 +4,14 @@ import { pictureOf } from '../../../sim/model_check/picture.ts';
 const now = { nowMs: 100, timeMemoryMs: 3 };
 
 describe('pictureOf', () => {
-  it('tells values apart, and where they stand', () => {
+  it('distinguishes values and their positions', () => {
     const pictures = [{ a: 1 }, { a: '1' }, { a: null }, { a: [1] }, { b: 1 }, { a: { a: 1 } }].map((value) =>
       pictureOf(value, now),
     );
     expect(new Set(pictures).size).toBe(pictures.length);
   });
 
-  it('takes moments relative to now, and all that are further back than matters for one', () => {
+  it('records times relative to now, and treats all sufficiently old times as equal', () => {
     const at = (deadlineMs: number, nowMs: number): string =>
       pictureOf({ deadlineMs }, { nowMs, timeMemoryMs: 3 });
     expect(at(105, 100)).toBe(at(15, 10));
@@ -32,7 +32,7 @@ describe('pictureOf', () => {
     expect(pictureOf({ one }, now)).toBe(pictureOf({ one: other }, now));
   });
 
-  it('ends on a graph with cycles', () => {
+  it('terminates on a graph with cycles', () => {
     class Node {
       next: Node | null = null;
     }
@@ -42,7 +42,7 @@ describe('pictureOf', () => {
     expect(pictureOf(one, now)).toContain('@0');
   });
 
-  it('refuses state that it cannot see into', () => {
+  it('refuses state that it cannot inspect', () => {
     expect(() => pictureOf({ act: () => 1 }, now)).toThrow('holds a function');
   });
 });

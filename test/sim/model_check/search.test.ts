@@ -18,7 +18,7 @@ function run(model: Model, start: Start, strategy: Strategy = 'breadth', depth =
 }
 
 describe('the model checker', () => {
-  it('finds every property kept in every order of a write, a crash and its syncs', async () => {
+  it('finds no violation in any order of a write, a crash and its syncs', async () => {
     const model = await makeModel({
       bounds: { entries: 1, reads: 1, beats: 1, crashes: 1 },
       persistence: 'steps',
@@ -29,7 +29,7 @@ describe('the model checker', () => {
     expect(model.crowded).toBe(0);
   });
 
-  it('finds every property kept where figure 8 of the Raft paper begins', async () => {
+  it('finds no violation from the starting state of figure 8 of the Raft paper', async () => {
     const model = await makeModel({ bounds: { timeouts: 1 }, rarePaths: ['short-append'] });
     expect(run(model, 'diverged').outcome).toEqual({ type: 'exhausted' });
   });
@@ -42,7 +42,7 @@ describe('the model checker', () => {
     expect(depth.progress.distinct).toBe(breadth.progress.distinct);
   });
 
-  it('says so when its depth ends before the model does', async () => {
+  it('reports when the depth limit stops it before the model is exhausted', async () => {
     const model = await makeModel({ bounds: { timeouts: 1 } });
     for (const strategy of ['breadth', 'depth'] as const) {
       expect(run(model, 'empty', strategy, 3).outcome).toEqual({ type: 'limited', limit: 'depth' });
@@ -61,12 +61,12 @@ describe('the model checker', () => {
     expect(outcome.violation.property).toBe(property);
 
     const from = begin(model, start).state;
-    // The first violation of a search by levels has a path of the fewest steps.
+    // Breadth-first search finds the shortest path to a violation first.
     expect(shorten(model, from, outcome.steps, property)).toHaveLength(outcome.steps.length);
     const lines = describePath(model, from, outcome.steps);
     expect(lines.at(-1)).toContain(property);
 
-    // The same steps, kept as text, played on another build: with the bug they fail, without it they do not.
+    // Save the steps as text and replay them on another build. They must fail with the bug and pass without it.
     const saved = JSON.parse(JSON.stringify(outcome.steps.map(saveStep)));
     const again = await makeModel({ ...options, mutant });
     expect(play(again, begin(again, start).state, saved).violation?.property).toBe(property);

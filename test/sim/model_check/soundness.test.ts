@@ -1,4 +1,4 @@
-/** What the search takes for the same is the same: checked on random ways through the model. */
+/** Checks on random walks through the model that states which the search treats as equal behave alike. */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { Fingerprinter } from '../../../sim/model_check/fingerprints.ts';
@@ -18,7 +18,7 @@ const BOUNDS = {
   duplicates: 1,
 };
 
-/** A random way of steps that have an effect. */
+/** Takes a random walk, using only steps that have an effect. */
 function walk(
   model: Model,
   random: SimRandom,
@@ -40,7 +40,7 @@ function walk(
 }
 
 describe('the state of a node', () => {
-  it('decides what the node does next, whatever led to it', async () => {
+  it('determines what the node does next, however it was reached', async () => {
     const model = await makeModel({ bounds: BOUNDS, persistence: 'steps' });
     const raftClass = await loadOpenedRaft({});
     const random = new SimRandom('soundness');
@@ -94,7 +94,7 @@ describe('the state of a node', () => {
 });
 
 describe('a fingerprint', () => {
-  it('does not depend on how the nodes are numbered, and tells a state from the next', async () => {
+  it('does not depend on how the nodes are numbered, and distinguishes consecutive states', async () => {
     const model = await makeModel({ bounds: BOUNDS, persistence: 'steps' });
     const { locals } = model;
     const random = new SimRandom('symmetry');

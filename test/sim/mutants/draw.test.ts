@@ -22,21 +22,21 @@ function draw(count: number, name: string, isReached: (mutant: GeneratedMutant) 
   );
 }
 
-describe('a draw of generated bugs', () => {
-  it('is the same each time, and another one for another name', () => {
+describe('a random sample of generated bugs', () => {
+  it('is the same for the same name, and different for another name', () => {
     const first = draw(30, '1');
     expect(draw(30, '1')).toEqual(first);
     expect(draw(10, '1')).toEqual(first.slice(0, 10));
     expect(draw(30, '2')).not.toEqual(first);
   });
 
-  it('takes as many of each folder', () => {
+  it('takes the same number from each folder', () => {
     const folders = draw(30, '1').map((name) => name.split('/')[0]);
     for (const folder of ['raft', 'codec', 'lsm'])
       expect(folders.filter((each) => each === folder)).toHaveLength(10);
   });
 
-  it('prefers what is reached, and does not leave out the rest', () => {
+  it('prefers code that the simulator reaches, but does not exclude the rest', () => {
     const ofQuorum = (isReached: boolean): number =>
       draw(30, '1', ({ file }) => (file === 'src/raft/quorum.ts') === isReached).filter((name) =>
         name.startsWith('raft/quorum:'),
@@ -45,7 +45,7 @@ describe('a draw of generated bugs', () => {
     expect(ofQuorum(true)).toBeLessThan(10);
   });
 
-  it('can be planted, each under a name that leads back to its file', () => {
+  it('can be planted, each bug under a name that identifies its file', () => {
     const names = new Set(MUTANTS.map(({ name }) => name));
     expect(names.size).toBe(MUTANTS.length);
     for (const mutant of MUTANTS) {

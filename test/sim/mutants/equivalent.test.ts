@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { EQUIVALENT } from '../../../sim/mutants/equivalent.ts';
 import { outdated } from '../../../sim/mutants/generated/candidates.ts';
 
-it('what was judged to be equivalent is still a change of the sources', () => {
+it('every mutant listed as equivalent still applies to the sources', () => {
   expect(outdated(EQUIVALENT)).toEqual([]);
 });
 
-it('a judgement is outdated when its line has changed', () => {
+it('an entry in the list of equivalent mutants is outdated once its source line changes', () => {
   const entry = {
     file: 'src/raft/quorum.ts',
     before: 'return Math.floor(voters / 2) + 1;',

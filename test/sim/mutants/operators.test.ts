@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { changesOf, type Operator } from '../../../sim/mutants/generated/operators.ts';
 import { parseSource } from '../../../sim/mutants/generated/syntax.ts';
 
-/** Each text that one change makes of the source. */
+/** Returns every text that a single mutation makes of the source. */
 function changed(text: string, operator?: Operator): string[] {
   return changesOf(parseSource('src/any.ts', text))
     .filter((change) => operator === undefined || change.operator === operator)
@@ -37,7 +37,7 @@ describe('a generated bug', () => {
     "this.options.logger.log('warn', 'slow', { ms: 7 });",
     "const error = new FormatError('too long', 7);",
     'type A = 7;',
-  ])('is never in %s', (text) => {
+  ])('is never placed in %s', (text) => {
     expect(changed(text)).toEqual([]);
   });
 
@@ -45,7 +45,7 @@ describe('a generated bug', () => {
     ['const RETRY_MS = 5;', ['const RETRY_MS = 0;']],
     ['const READ_BYTES = 64 * 2;', ['const READ_BYTES = 0 * 2;', 'const READ_BYTES = 64 * 3;']],
     ['const HEADER_BYTES = 12;', ['const HEADER_BYTES = 13;', 'const HEADER_BYTES = 11;']],
-  ])('takes no other time or large amount for wrong that differs by one: %s', (text, some) => {
+  ])('changes a size by one only if it is exact, unlike a duration or a large amount: %s', (text, some) => {
     const all = changed(text);
     for (const one of some) expect(all).toContain(one);
     expect(all).not.toContain('const RETRY_MS = 6;');

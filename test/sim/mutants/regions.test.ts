@@ -18,7 +18,7 @@ function sign(n: number): string {
 `;
 
 describe('an instrumented source', () => {
-  it('does the same, and counts how often each piece of it was entered', () => {
+  it('behaves like the original, and counts how often each region is entered', () => {
     const source = parseSource('src/any.ts', TEXT);
     const { code } = transformSync(instrument(source), { loader: 'ts' });
     const world: { [COUNTS]?: Counts } = {};

@@ -6,7 +6,7 @@ import type { Verdict } from '../../../sim/mutants/generated/verdict.ts';
 
 const FILE = 'src/raft/quorum.ts';
 
-it('counts who found the bugs, and shows the change of each survivor', () => {
+it('the scoreboard counts bugs by what found them, and shows the mutation of each survivor', () => {
   const mutants = generateMutants(FILE, readSource(FILE)).slice(0, 4);
   const verdicts: Pick<Verdict, 'killedBy' | 'check' | 'seeds' | 'tests'>[] = [
     { killedBy: 'simulator', check: 'invariant', seeds: 2, tests: null },

@@ -1,15 +1,15 @@
-/** `npm run mutants -- --generated N` hunts as many as one likes; here: that the simulator has not gone blind. */
+/** A small check that the simulator still finds generated bugs. `npm run mutants -- --generated N` hunts any number. */
 import { expect, it, onTestFinished } from 'vitest';
 import { drawFromSources } from '../../../sim/mutants/generated/candidates.ts';
 import { Hunter } from '../../../sim/mutants/runner.ts';
 import { runs } from '../../long.ts';
 
 const BUGS = runs(20);
-/** Two of three are. Which ones are drawn changes with the sources, and a small draw may have bad luck. */
+/** About two in three bugs are found. The sample changes with the sources, and a small one may be unlucky. */
 const FOUND_MIN = 0.3 * BUGS;
 const LIMITS = { seeds: 1, seconds: 60, stormMs: 20_000, trials: 'all', shrinkSeconds: null } as const;
 
-it('finds many bugs that nobody planted with a single seed', async () => {
+it('the simulator finds many generated bugs with a single seed', async () => {
   const mutants = await drawFromSources(BUGS, 'npm test');
   const hunter = new Hunter(mutants);
   onTestFinished(() => hunter.end());

@@ -26,23 +26,23 @@ const MUTANTS = [
   mutant('of the module', 'FIRST = 1', 'FIRST = 10'),
 ];
 
-/** What the source comes to when the bug of this number is there. */
+/** Evaluates the source with bug number `bug` switched on. */
 function run(text: string, bug: number): unknown {
   const code = text.replaceAll(/: (number|void)(?= (=>|\{)|\))/g, '');
   return new Function('$bug', code)(bug);
 }
 
-describe('a source with switches', () => {
+describe('a source with a switch for each bug', () => {
   const numbers = new Map(MUTANTS.map(({ name }, at) => [name, at + 1]));
-  // The statement at its end is that of a function: only the part before it is a module.
+  // The final `return` is valid only in a function, so only the text before it is a module.
   const end = SOURCE.indexOf('return new');
   const text = switchIn(SOURCE.slice(0, end), MUTANTS, numbers) + SOURCE.slice(end);
 
-  it('does what it did, or what one bug makes of it', () => {
+  it('behaves like the original, or like the mutant that is switched on', () => {
     expect([0, 1, 2, 3].map((bug) => run(text, bug))).toEqual([3, -1, 4, 1]);
   });
 
-  it('has none for what is not within a function', () => {
+  it('has no switch for code outside functions', () => {
     expect([...numbers]).toEqual([
       ['inner', 1],
       ['outer', 2],

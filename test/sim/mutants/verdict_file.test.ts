@@ -13,7 +13,7 @@ function verdictOf(mutant: string): Verdict {
 }
 
 describe('a file of verdicts', () => {
-  it('goes on where a run was cut off, in the middle of a line', () => {
+  it('resumes after a run that was interrupted in the middle of a line', () => {
     const path = join(directory, 'new folder', 'verdicts.jsonl');
     const first = new VerdictFile(path);
     first.add(verdictOf('a'));

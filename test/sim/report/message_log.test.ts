@@ -77,7 +77,7 @@ describe('MessageLog', () => {
     );
   });
 
-  it('loses what was sent last and keeps what is still on its way', () => {
+  it('marks the last messages sent as lost, and earlier undelivered ones as in flight', () => {
     const log = new MessageLog(laneOf);
     const first = concatBytes([PREAMBLE, heartbeat(1)]);
     const second = heartbeat(2);
@@ -94,7 +94,7 @@ describe('MessageLog', () => {
     ]);
   });
 
-  it('calls bytes with a flipped bit damaged, and what follows them too', () => {
+  it('marks bytes with a flipped bit as damaged, and all bytes after them', () => {
     const log = new MessageLog(laneOf);
     const bytes = concatBytes([PREAMBLE, heartbeat(1)]);
     bytes[bytes.length - 1] ^= 4;
@@ -103,7 +103,7 @@ describe('MessageLog', () => {
     expect(log.finish(3).map(({ kind }) => kind)).toEqual(['damaged', 'damaged']);
   });
 
-  it('keeps nothing of the bytes that it was lent', () => {
+  it("keeps no reference to the caller's buffer", () => {
     const log = new MessageLog(laneOf);
     const bytes = concatBytes([PREAMBLE, heartbeat(1)]);
     const head = bytes.slice(0, 9);
@@ -113,7 +113,7 @@ describe('MessageLog', () => {
     expect(log.finish(3).map(({ kind }) => kind)).toEqual(['heartbeat']);
   });
 
-  it('shows what clients and nodes say as text, one message for what is sent at one time', () => {
+  it('shows client traffic as text, with one message for all bytes sent at the same time', () => {
     const log = new MessageLog(laneOf);
     log.onSend(1, 4, 'client1>node1', utf8('SET k '));
     log.onSend(1, 4, 'client1>node1', utf8('v\r\nGET k\r\n'));

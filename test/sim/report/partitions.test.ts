@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { describeCuts, PartitionLog } from '../../../sim/report/partitions.ts';
 
 describe('describeCuts', () => {
-  it('says once what is cut both ways', () => {
+  it('describes a two-way cut once', () => {
     expect(
       describeCuts([
         ['1', '2'],
@@ -33,7 +33,7 @@ describe('describeCuts', () => {
     ).toBe('3 ↛ 1 2');
   });
 
-  it('lists what has no common side', () => {
+  it('lists cuts that share no side separately', () => {
     expect(
       describeCuts([
         ['1', '2'],
@@ -45,7 +45,7 @@ describe('describeCuts', () => {
 });
 
 describe('PartitionLog', () => {
-  it('makes one span of what is cut and joined together', () => {
+  it('merges links that are cut and healed together into one span', () => {
     const log = new PartitionLog(0);
     for (const [from, to] of [
       ['node1', 'node2'],
@@ -68,7 +68,7 @@ describe('PartitionLog', () => {
     ]);
   });
 
-  it('lets what is still cut last until the end, and forgets what lasted no time', () => {
+  it('extends unhealed cuts to the end of the run, and drops cuts of zero duration', () => {
     const log = new PartitionLog(0);
     log.onBlock(10, 'node1', 'node2');
     log.onUnblock(10, 'node1', 'node2');

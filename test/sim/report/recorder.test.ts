@@ -20,13 +20,13 @@ function recordOf(seed: string): RunRecord {
 }
 
 describe('Recorder', () => {
-  it('leaves the run as it is: the same hash and figures with and without', () => {
+  it('does not change the run: hash and statistics are the same with and without it', () => {
     for (const seed of ['7', 'a talk']) {
       expect(runOf(seed).result).toEqual(runSeed(seed, { stormMs: STORM_MS }));
     }
   }, 60_000);
 
-  it('leaves a scenario that is played as it is', () => {
+  it('does not change a replayed scenario', () => {
     const { scenario } = recordSeed('12', 1500);
     expect(recordRun(scenario, RECORDING).result).toEqual(runScenario(scenario));
   });
@@ -35,12 +35,12 @@ describe('Recorder', () => {
     expect(JSON.stringify(recordRun('7', RECORDING).record)).toBe(JSON.stringify(recordOf('7')));
   });
 
-  it('is plain JSON', () => {
+  it('produces plain JSON', () => {
     const record = recordOf('12');
     expect(JSON.parse(JSON.stringify(record))).toEqual(record);
   });
 
-  it('puts everything into the run and into a lane', () => {
+  it("places every item within the run's duration and in a lane", () => {
     for (const seed of SEEDS) {
       const { lanes, header, messages, spans, marks, operations } = recordOf(seed);
       const times = [
@@ -71,7 +71,7 @@ describe('Recorder', () => {
     }
   });
 
-  it('shows every election that the invariants have counted, one a term', () => {
+  it('shows every election that the invariants counted, one per term', () => {
     let elections = 0;
     for (const seed of SEEDS) {
       const { result, record } = runOf(seed);
@@ -91,7 +91,7 @@ describe('Recorder', () => {
     }
   });
 
-  it('says of each answered operation which node was asked', () => {
+  it('records which node received each answered operation', () => {
     const answered = SEEDS.flatMap((seed) => {
       const { operations, lanes } = recordOf(seed);
       return operations.filter(({ outcome }) => outcome === 'ok').map(({ node }) => ({ node, lanes }));
@@ -100,7 +100,7 @@ describe('Recorder', () => {
     for (const { node, lanes } of answered) expect(node === null ? null : lanes[node].kind).toBe('node');
   });
 
-  it('understands every message between nodes when no bits flip', () => {
+  it('decodes every message between nodes when no bits flip', () => {
     const undisturbed = [...SEEDS, '2', '3', '4', '5', '6'].find((seed) => {
       const { nodes, surroundings } = recordOf(seed).header.options;
       return nodes > 1 && surroundings.bitFlipPerMillion === 0;

@@ -7,7 +7,7 @@ import { SAMPLE, WRITE } from './sample.ts';
 
 const NASTY = `</script><script>alert(1)</script> <!-- ]]> " ' & \u2028 \u2029 \\ \u0000 $& $1 {{record}} ${'`'}`;
 
-/** What a browser would find in the element that holds the record. */
+/** Extracts the run record from the page, as a browser would. */
 function recordIn(html: string): RunRecord {
   const open = '<script id="record" type="application/json">';
   const start = html.indexOf(open) + open.length;
@@ -15,16 +15,16 @@ function recordIn(html: string): RunRecord {
 }
 
 describe('renderReport', () => {
-  it('holds the whole record', () => {
+  it('embeds the whole record', () => {
     expect(recordIn(renderReport(SAMPLE))).toEqual(SAMPLE);
   });
 
-  it('holds the record of a real run', () => {
+  it('embeds the record of a real run', () => {
     const { record } = recordRun('7', { stormMs: 1000, replay: 'npm run sim -- --seed 7', commit: null });
     expect(recordIn(renderReport(record))).toEqual(record);
   });
 
-  it('lets no text of a run become markup or script', () => {
+  it("escapes the run's text, so that it cannot become markup or script", () => {
     const nasty: RunRecord = {
       ...SAMPLE,
       header: { ...SAMPLE.header, seed: NASTY, message: NASTY },
@@ -37,8 +37,8 @@ describe('renderReport', () => {
     expect(html).not.toContain('<!--');
   });
 
-  it('needs nothing but itself', () => {
-    // Types in comments are named by where they come from.
+  it('produces a page without external resources', () => {
+    // Remove comments first: their type annotations contain import paths.
     const html = renderReport(SAMPLE).replaceAll(/\/\*[\s\S]*?\*\//g, '');
     expect(html).not.toMatch(/\b(?:https?|wss?|ftp):/);
     expect(html).not.toMatch(/<(?:link|iframe|img|object|embed|base)\b/i);
@@ -53,13 +53,13 @@ describe('renderReport', () => {
 });
 
 describe('bundlePage', () => {
-  it('is one script in which no two parts share a name', () => {
+  it('produces one script in which no two modules declare the same name', () => {
     // In a block of strict code, as in a module, a name may be declared only once.
     expect(() => new Script(`'use strict'; { ${bundlePage()} }`)).not.toThrow();
     expect(() => new Script(`'use strict'; { ${bundlePage()} function clamp() {} }`)).toThrow(SyntaxError);
   });
 
-  it('has each part after those that it needs', () => {
+  it('puts each module after its dependencies', () => {
     const script = bundlePage();
     expect(script.indexOf('class IntervalIndex')).toBeLessThan(script.indexOf('class App'));
     expect(script.trimEnd().split('\n').at(-1)).toContain('new App(');

@@ -1,4 +1,4 @@
-/** A small record, made by hand, for tests of what is made of records. */
+/** A small fixed run record for tests of the reports. */
 
 import { SimRandom } from '../../../sim/env/random.ts';
 import {

@@ -3,7 +3,7 @@ import { formatTranscript } from '../../../sim/report/transcript.ts';
 import { SAMPLE } from './sample.ts';
 
 describe('formatTranscript', () => {
-  it('has a line for each thing that happened, cause before effect', () => {
+  it('prints one line per event, cause before effect', () => {
     expect(formatTranscript(SAMPLE)).toBe(`\
 # seed 5: failed: linearizability
 # commit unknown, hash 0123456789abcdef

@@ -29,7 +29,7 @@ describe('IntervalIndex', () => {
     );
   });
 
-  it('looks at few of a hundred thousand items to find the last', () => {
+  it('visits only a few of 100,000 items to find the last', () => {
     let looks = 0;
     const items = Array.from({ length: 100_000 }, (_none, at) => ({
       fromUs: at * 10,

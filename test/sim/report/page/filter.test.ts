@@ -23,7 +23,7 @@ describe('the filter', () => {
     expect(shown(filter)).not.toContain('append 1 node 1 → node 2');
   });
 
-  it('hides replies alone', () => {
+  it('can hide only the replies', () => {
     const titles = shown({ ...makeFilter(), replies: 'hidden' });
     expect(titles).toContain('append 1 node 1 → node 2');
     expect(titles).not.toContain('accepted 1 node 2 → node 1');
@@ -35,13 +35,13 @@ describe('the filter', () => {
     expect(titles).toContain('leads term 1');
   });
 
-  it('never hides what contradicts a check, unless its lane is hidden', () => {
+  it('never hides an item that violates a check, unless its lane is hidden', () => {
     const filter = { ...makeFilter(), classes: new Set<string>() };
     expect(shown(filter)).toEqual(['get 0/k', 'linearizability: key 0/k']);
     expect(shown({ ...filter, hiddenLanes: new Set([3]) })).toEqual(['linearizability: key 0/k']);
   });
 
-  it('finds lines that hold every word, and words in quotation marks together', () => {
+  it('finds lines that contain every word, and treats quoted words as a phrase', () => {
     const lines = ['node 1 append 12', 'node 2 append 13', 'node 2 vote'].map((text) => ({
       text,
       lower: text,

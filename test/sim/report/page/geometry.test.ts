@@ -41,8 +41,8 @@ function find(scene: Scene, title: string): Item {
   return item;
 }
 
-describe('pointing at the picture', () => {
-  it('finds each shown item in the middle of where it is drawn', () => {
+describe('hit testing', () => {
+  it('finds each visible item at the centre of its shape', () => {
     const scene = sceneOf();
     for (const item of scene.items) {
       if (scene.mask[item.id] === 0) continue;
@@ -54,7 +54,7 @@ describe('pointing at the picture', () => {
         middle = pointOf(scene, item);
       } else {
         const rect = rectOf(scene, item);
-        // A mark stands in the middle of no bar of the sample, but a message may pass there.
+        // No mark covers the middle of a bar in the sample, but a message may cross there.
         middle = rect && { x: rect.x + rect.width * 0.9, y: rect.y + rect.height / 2 };
       }
       if (middle === null) throw new Error('no lane is hidden');
@@ -89,7 +89,7 @@ describe('pointing at the picture', () => {
     expect(segmentOf(scene, message)).toBeNull();
   });
 
-  it('measures to the ends of a line, not beyond', () => {
+  it('measures distance to a line segment, not to its extension', () => {
     const segment = { x1: 0, y1: 0, x2: 10, y2: 0 };
     expect(distanceToSegment(segment, 5, 3)).toBe(3);
     expect(distanceToSegment(segment, 14, 3)).toBe(5);

@@ -13,7 +13,7 @@ function withOperations(intervals: readonly (readonly [number, number])[]): RunR
 }
 
 describe('the layout', () => {
-  it('puts what overlaps into different rows, and needs no more rows than there are at one time', () => {
+  it('puts overlapping items into different rows, and uses no more rows than there are concurrent items', () => {
     const anyIntervals = fc.array(fc.tuple(fc.nat(200), fc.integer({ min: 1, max: 60 })), { maxLength: 60 });
     fc.assert(
       fc.property(anyIntervals, (intervals) => {

@@ -10,14 +10,14 @@ import {
 } from '../../../../sim/report/page/units.js';
 
 describe('times', () => {
-  it('are named by what can be told of them', () => {
+  it('are formatted with a suitable unit and precision', () => {
     expect(formatInstant(12_345_678)).toBe('12.345678 s');
     expect(formatDuration(850)).toBe('850 µs');
     expect(formatDuration(1254)).toBe('1.25 ms');
     expect(formatDuration(2_400_000)).toBe('2.4 s');
   });
 
-  it('give each tick a name of its own', () => {
+  it('give each axis tick a distinct label', () => {
     fc.assert(
       fc.property(fc.nat(20_000_000), fc.integer({ min: 1, max: 5_000_000 }), (fromUs, leastUs) => {
         const step = niceStep(leastUs);

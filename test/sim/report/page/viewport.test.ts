@@ -22,7 +22,7 @@ const anyStep = fc.oneof(
 );
 
 describe('the view of a run', () => {
-  it('stays in the run, whatever is done to it', () => {
+  it('stays within the run after any panning or zooming', () => {
     fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 30 }), (steps) => {
         let view = wholeRun(END_US);
@@ -55,7 +55,7 @@ describe('the view of a run', () => {
     expect(timeOf(view, xOf(view, 4321, 800), 800)).toBeCloseTo(4321, 6);
   });
 
-  it('does not move to reveal what is well in view', () => {
+  it('does not move to reveal an item that is already visible', () => {
     const view = viewAround(1000, 9000, END_US);
     expect(reveal(view, 5000, END_US)).toBe(view);
     const moved = reveal(view, 5_000_000, END_US);
@@ -63,7 +63,7 @@ describe('the view of a run', () => {
     expect(moved.toUs).toBeGreaterThan(5_000_000);
   });
 
-  it('can be sent as the end of an address, to the microsecond', () => {
+  it('survives a round trip through a URL fragment, to the microsecond', () => {
     const view = { fromUs: 5_200_001, toUs: 5_400_002 };
     expect(viewToHash(view)).toBe('#5.200001-5.400002');
     expect(viewFromHash('#5.200001-5.400002', END_US)).toEqual(view);
