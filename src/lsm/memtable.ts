@@ -405,5 +405,3 @@ function arenaBytes(capacityBytes: number): number {
   const bytes = Math.ceil((capacityBytes * (1 + HEADROOM)) / WORD_BYTES) * WORD_BYTES + 1024;
   return bytes < LAZY_FROM_BYTES ? bytes : Math.max(bytes, LAZY_BYTES);
 }
-
-export { MemtableCursor } from './memtable_cursor.ts'; // FORWARD
