@@ -1,3 +1,5 @@
+// Sizes are declared when their modules load.
+import '../../src/server/node.ts';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
