@@ -420,7 +420,7 @@ export class Conversation {
    * @param least A revision that the node is known to have applied.
    */
   #takeRefusal(since: number | null, message: string, least: number): string | null {
-    const oldest = Number(/are not kept any more, only those behind (\d+):/.exec(message)?.[1] ?? 0);
+    const oldest = Number(/are not kept any more, only those after (\d+):/.exec(message)?.[1] ?? 0);
     this.#oldest = Math.max(this.#oldest, oldest);
     if (since !== null && since < oldest) return null;
     if (since !== null && since > least && message.includes('is in the future')) return null;
