@@ -27,7 +27,7 @@ export class CommandWorkload implements Workload {
   readonly type = 'commands';
   readonly buckets = ['b'];
   readonly keys = ALL_KEYS.map(utf8);
-  readonly batchMax = 24;
+  readonly batchMax = 16;
   readonly sessions: { readonly id: number; last: number }[] = [];
   readonly #random: SimRandom;
   readonly #draws: Draws;
