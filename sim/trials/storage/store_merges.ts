@@ -96,7 +96,6 @@ export function mergeAtRest(client: StoreClient): void {
       pressure: 'none',
       snapshots: 0,
       quarantinedTables: 0,
-      debtBytes: 0,
     };
     const expected = {
       ...found,

@@ -107,11 +107,13 @@ function runRounds(client: StoreClient): void {
 }
 
 function endLife(client: StoreClient): void {
-  const { random, machine, corrupted } = client.run;
+  const { random, machine, workload, corrupted } = client.run;
   const isIntact = !machine.files(DIRECTORY).some((path) => corrupted.has(path));
   if (isIntact && random.chance(400)) mergeRepeatedly(client);
   if (isIntact && random.chance(400)) mergeAtRest(client);
-  if (random.chance(500)) {
+  // The next start then finds a table that cannot even be opened.
+  if (workload.profile === 'repair' && random.chance(400)) machine.guarded(() => corruptTable(client));
+  if (workload.profile === 'repair' || random.chance(500)) {
     machine.guarded(() => {
       client.releaseAll();
       client.store.close();
