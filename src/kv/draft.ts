@@ -5,27 +5,34 @@
  */
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import { type Change, type ChangeTree, findIn, withItem } from './change_tree.ts';
+import { type Change, type ChangeTree, withItem } from './change_tree.ts';
 import { DraftIterator } from './draft_iterator.ts';
 import { type DeletedRanges, isHidden, rangeOver, withRange } from './draft_ranges.ts';
+import { nameOf } from './key_name.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import { recordCost } from './slices.ts';
 import type { Work } from './work.ts';
 
 export class Draft implements KeyValueStore {
-  appliedIndex: Index;
+  appliedIndex: Index = 0;
   readonly #base: Cells;
-  /** Both are immutable and replaced by each write, so an iterator keeps its snapshot. */
-  #changes: ChangeTree = null;
+  /** The latest change of each key, in the order of the keys' first writes. */
+  readonly #changes = new Map<string, Change>();
+  /** The same changes in key order. Undefined until an iterator needs them, since most transactions use none. */
+  #sorted: ChangeTree | undefined;
   #deleted: DeletedRanges = [];
   #sequence = 0;
-  /** The changed keys, in the order of their first write. */
-  readonly #order: Uint8Array[] = [];
 
-  /** @param appliedIndex That of the base. Only a fork needs it. */
-  constructor(base: Cells, appliedIndex: Index = 0) {
+  constructor(base: Cells) {
     this.#base = base;
-    this.appliedIndex = appliedIndex;
+  }
+
+  /** A draft of a whole store. It sorts each write at once, so that a scan after many writes causes no long pause. */
+  static fork(store: KeyValueStore): Draft {
+    const draft = new Draft(store);
+    draft.appliedIndex = store.appliedIndex;
+    draft.#sorted = null;
+    return draft;
   }
 
   beginEntry(index: Index): void {
@@ -33,8 +40,8 @@ export class Draft implements KeyValueStore {
   }
 
   get(key: Uint8Array): Uint8Array | null {
-    const change = findIn(this.#changes, key);
-    if (change !== null) return this.#valueOf(change);
+    const change = this.#changes.get(nameOf(key));
+    if (change !== undefined) return this.#valueOf(change);
     return rangeOver(this.#deleted, key) === null ? this.#base.get(key) : null;
   }
 
@@ -57,7 +64,8 @@ export class Draft implements KeyValueStore {
   }
 
   iterator(range: IteratorRange = {}): KeyValueIterator {
-    return new DraftIterator(this.#base.iterator(range), range, this.#changes, this.#deleted);
+    this.#sorted ??= [...this.#changes.values()].reduce<ChangeTree>(withItem, null);
+    return new DraftIterator(this.#base.iterator(range), range, this.#sorted, this.#deleted);
   }
 
   /**
@@ -69,22 +77,22 @@ export class Draft implements KeyValueStore {
       this.#base.deleteRange(gte, lt);
       yield recordCost(gte.length, lt.length);
     }
-    for (const key of this.#order) {
-      const value = this.#valueOf(findIn(this.#changes, key));
+    for (const change of this.#changes.values()) {
+      const { key } = change;
+      const value = this.#valueOf(change);
       if (value === null) this.#base.delete(key);
       else this.#base.put(key, value);
       yield recordCost(key.length, value?.length ?? 0);
     }
   }
 
-  #valueOf(change: Change | null): Uint8Array | null {
-    return change === null || isHidden(change, this.#deleted) ? null : change.value;
+  #valueOf(change: Change): Uint8Array | null {
+    return isHidden(change, this.#deleted) ? null : change.value;
   }
 
   #write(key: Uint8Array, value: Uint8Array | null): void {
-    const earlier = findIn(this.#changes, key);
-    const change = { key: earlier?.key ?? key.slice(), value, sequence: ++this.#sequence };
-    if (earlier === null) this.#order.push(change.key);
-    this.#changes = withItem(this.#changes, change);
+    const change = { key: key.slice(), value, sequence: ++this.#sequence };
+    this.#changes.set(nameOf(key), change);
+    if (this.#sorted !== undefined) this.#sorted = withItem(this.#sorted, change);
   }
 }

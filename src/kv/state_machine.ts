@@ -134,7 +134,7 @@ export class StateMachine {
   fork(): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
     const fork = new StateMachine(
-      new Draft(this.#store, this.appliedIndex),
+      Draft.fork(this.#store),
       NO_JOURNAL,
       'throw',
       null,

@@ -41,7 +41,7 @@ it('reads as a sorted map through drafts over drafts, and an iterator keeps its 
       let store = EMPTY_STORE;
       let value = 0;
       for (const layer of edits) {
-        store = new Draft(store);
+        store = layer.length % 2 === 0 ? new Draft(store) : Draft.fork(store);
         for (const { type, at, to } of layer) {
           if (type === 'put') store.put(keyOf(at), Uint8Array.of(++value));
           else if (type === 'delete') store.delete(keyOf(at));

@@ -34,9 +34,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'transaction-reads-the-past',
     what: 'reads in a transaction do not see its own writes',
     file: 'src/kv/draft.ts',
-    find: '    const change = findIn(this.#changes, key);\n    if (change !== null) return',
-    replace:
-      '    const change = findIn(this.#changes, key);\n    if (change !== null && this.appliedIndex > 0) return',
+    find: 'if (change !== undefined) return',
+    replace: 'if (change !== undefined && this.appliedIndex > 0) return',
   },
   {
     name: 'repetition-carried-out',
