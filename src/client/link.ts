@@ -125,22 +125,27 @@ export class Link {
     this.#dials++;
     this.#bucket = DEFAULT_BUCKET;
     this.#rejection = null;
-    const connection = new CommandConnection(this.#seams, this.address, dialMs, (error) => {
-      if (error !== null) {
-        this.#connection = null;
-        fail({ ok: false, stage: 'dial', error });
-      } else if (errorCodes === 'required')
-        this.#setUp(connection, ['ERRORS', 'CODES'], fail, () => next(connection));
-      else {
-        if (errorCodes === 'optional') {
-          connection.ask(['ERRORS', 'CODES'], (outcome) => {
-            if (outcome.ok && outcome.value.type === 'error' && isTransient(outcome.value.text))
-              this.#rejection = outcome.value.text;
-          });
+    const connection: CommandConnection = new CommandConnection(
+      this.#seams,
+      this.address,
+      dialMs,
+      (error) => {
+        if (error !== null) {
+          if (this.#connection === connection) this.#connection = null;
+          fail({ ok: false, stage: 'dial', error });
+        } else if (errorCodes === 'required')
+          this.#setUp(connection, ['ERRORS', 'CODES'], fail, () => next(connection));
+        else {
+          if (errorCodes === 'optional') {
+            connection.ask(['ERRORS', 'CODES'], (outcome) => {
+              if (outcome.ok && outcome.value.type === 'error' && isTransient(outcome.value.text))
+                this.#rejection = outcome.value.text;
+            });
+          }
+          next(connection);
         }
-        next(connection);
-      }
-    });
+      },
+    );
     this.#connection = connection;
   }
 

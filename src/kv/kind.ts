@@ -4,12 +4,11 @@
  */
 
 import { assert } from '../base/assert.ts';
-import { CorruptionError } from '../base/errors.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import type { Catalogue, LiveKeys, MachineState } from './live_keys.ts';
 import type { OfKey } from './request.ts';
 import type { Head, StoredValue } from './stored_value.ts';
-import { TAG_MAX } from './stored_value.ts';
+import { KNOWN_TAGS, TAG_MAX, unknownKind } from './stored_value.ts';
 import type { Work } from './work.ts';
 
 export interface ValueKind {
@@ -75,6 +74,7 @@ export function installValueKind(kind: ValueKind): void {
     { tag, name },
   );
   KINDS.push(kind);
+  KNOWN_TAGS.add(tag);
 }
 
 export function valueKinds(): readonly ValueKind[] {
@@ -85,6 +85,6 @@ export function valueKinds(): readonly ValueKind[] {
 /** @throws CorruptionError when no kind has the value's tag. */
 export function kindOfValue({ tag }: Head): ValueKind {
   const kind = valueKinds().find((known) => known.tag === tag);
-  if (kind === undefined) throw new CorruptionError('a stored value', 0, `it has the unknown kind ${tag}`);
+  if (kind === undefined) throw unknownKind(tag);
   return kind;
 }

@@ -16,9 +16,11 @@ import {
   decodeStored,
   encodeStoredRange,
   encodeWithHead,
+  KNOWN_TAGS,
   NEVER,
   PLAIN,
   type StoredValue,
+  unknownKind,
 } from './stored_value.ts';
 
 /** The state machine's in-memory state. All of it can be loaded from the store. */
@@ -90,6 +92,7 @@ export class LiveKeys {
   /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */
   live(bucket: string, bytes: Uint8Array): StoredValue | null {
     const stored = decodeStored(bytes);
+    if (stored.tag !== 0 && !KNOWN_TAGS.has(stored.tag)) throw unknownKind(stored.tag);
     const { drops, nowMs } = this.state;
     if (drops.size > 0 && stored.revision <= (drops.get(bucket) ?? -1)) return null;
     if (stored.expiresAtMs !== NEVER) {

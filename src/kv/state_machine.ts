@@ -133,13 +133,7 @@ export class StateMachine {
    */
   fork(): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
-    const fork = new StateMachine(
-      Draft.fork(this.#store),
-      NO_JOURNAL,
-      'throw',
-      null,
-      state,
-    );
+    const fork = new StateMachine(Draft.fork(this.#store), NO_JOURNAL, 'throw', null, state);
     fork.#indexes = this.#indexes;
     return fork;
   }

@@ -187,3 +187,10 @@ export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): S
   const collection = reader.read();
   return new StoredValue(bytes, Math.min(reader.offset, end), end, revision, expiresAtMs, tag, collection);
 }
+
+/** The tags of the installed kinds. `kind.ts` adds to it. */
+export const KNOWN_TAGS = new Set<number>();
+
+export function unknownKind(tag: number): CorruptionError {
+  return new CorruptionError('a stored value', 0, `it has the unknown kind ${tag}`);
+}
