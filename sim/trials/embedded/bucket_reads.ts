@@ -88,6 +88,14 @@ export class BucketReads {
     expectEqual('an aborted scan', [refusalOf(() => aborted.next()), aborted.next().done], ['REASON', true]);
   }
 
+  /** Reads the first or last few keys. Expired keys must not count towards the limit. */
+  checkPage(subject: Subject): void {
+    const { engine, run } = this.#client;
+    const range = { limit: run.random.between(1, 8), reverse: run.random.chance(500) };
+    const found = subject.modelPairs(subject.bucket(engine).entries(range));
+    expectEqual('a page', found, this.#scan(subject, range));
+  }
+
   holdCursor(subject: Subject): void {
     const { engine, run } = this.#client;
     if (this.#cursors.length === HELD_MAX) this.#cursors.shift()?.cursor.close();

@@ -243,6 +243,7 @@ class EmbeddedTrial {
     if (!client.isUsable) return;
     reads.checkGets(this.#plain);
     if (random.chance(200)) reads.checkScans(this.#plain);
+    reads.checkPage(this.#plain);
     if (random.chance(250)) reads.holdSnapshot(this.#plain);
     if (random.chance(300)) reads.holdCursor(this.#plain);
     if (random.chance(200)) reads.releaseSnapshot();
