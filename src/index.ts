@@ -41,7 +41,7 @@ export {
   type TypeOf,
   type ValueEncoding,
 } from './embedded/encoding.ts';
-export type { Durability, StoreTuning } from './embedded/engine.ts';
+export type { Durability, StoreTuning } from './embedded/engine_options.ts';
 export type { OpenOptions } from './embedded/open_options.ts';
 export type { Bounds, Range } from './embedded/range.ts';
 export type { Scan } from './embedded/scan.ts';

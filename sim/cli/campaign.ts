@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { Trace } from '../env/trace.ts';
-import { explorerMarks } from '../world/explorer/outcomes.ts';
+import { explorerMarks } from '../spec/outcomes.ts';
 import { type Failure, isOfTrial, type RunOptions, type RunResult } from '../world/result.ts';
 import { compiled, THREAD_OPTIONS } from './compile.ts';
 import { FailureStore } from './failure_store.ts';

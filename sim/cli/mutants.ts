@@ -17,7 +17,7 @@ Plants known bugs, one at a time, and runs seeds until one fails. Without names:
   --seeds N        seeds per bug, at most                  (default 500)
   --seconds S      time per bug, at most                   (default 60)
   --storm-ms MS    as in a run                             (default 20000)
-  --no-trials      only whole clusters, without the trials of single parts
+  --no-trials      only the general world, without profiles and trials
   --jobs J         bugs hunted at a time                   (default: cores)
   --shrink S       make the schedule of each run that failed small, for S seconds  (default: do not)
   --json           the scoreboard as JSON

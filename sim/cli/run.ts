@@ -16,7 +16,7 @@ Runs EnvelopeDB's server code in a simulated world, deterministically from a see
   --minutes M      run seeds for so long instead                (also: --seconds)
   --first N        the number of the first seed                 (default 1)
   --storm-ms MS    simulated time in which faults are injected  (default 20000)
-  --no-trials      whole clusters alone, without the trials of single parts
+  --no-trials      only the general world, without profiles and trials
   --jobs J         worker threads                               (default: cores)
   --until-failure  stop at the first failing seed
   --failures FILE  keep failing seeds there, and run them first the next time

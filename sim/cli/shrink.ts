@@ -61,7 +61,7 @@ export function shrinkCommand(args: readonly string[]): number {
   }
   if (isOfTrial(failure)) {
     process.stdout.write(
-      `${subject} fails: ${failure.check}\n${failure.message}\na schedule is the cluster's; a trial has none, and runs again with its seed alone: npm run sim -- --seed ${subject} --storm-ms ${stormMs}${mutant}\n`,
+      `${subject} fails: ${failure.check}\n${failure.message}\nthis failure is outside the seed's own schedule, and runs again with its seed alone: npm run sim -- --seed ${subject} --storm-ms ${stormMs}${mutant}\n`,
     );
     return 1;
   }

@@ -87,7 +87,7 @@ export const EQUIVALENT: readonly Equivalent[] = [
     why: 'it is set before it is looked at',
   },
   {
-    file: 'src/server/peers.ts',
+    file: 'src/server/peers/peers.ts',
     before: 'if (!address.ok || this.#links.has(peer) || isSameStored(text, this.#address)) return;',
     after: 'if (!address.ok || this.#links.has(peer) || isSameStored(this.#address, text)) return;',
     why: 'it does not matter which of the two is named first',

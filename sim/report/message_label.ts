@@ -11,7 +11,7 @@ import type { Message } from '../../src/raft/message.ts';
 import { decodeMessage } from '../../src/replica/message_codec.ts';
 import { decodeSnapshotMessage, isAboutDigests } from '../../src/replica/transfer/codec.ts';
 import { decodeDiskReport } from '../../src/server/disk/disk_report.ts';
-import type { PeerFrame } from '../../src/server/peer_protocol.ts';
+import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
 import type { MessageKind } from './record.ts';
 
 export interface MessageLabel {
@@ -160,11 +160,11 @@ export function labelRaftMessage(message: Message): MessageLabel {
       const text = `term ${term}, fetch the state at ${message.index} of term ${message.snapshotTerm}`;
       return { kind: 'append', isReply: false, term, name: 'snapshot', text };
     }
-    case 'mend-request': {
+    case 'refetch-request': {
       const text = `term ${term}, give ${message.indices.join(' ')}`;
       return { kind: 'append', isReply: false, term, name: 'mend', text };
     }
-    case 'mend-reply': {
+    case 'refetch-reply': {
       const given = message.entries.map(({ index }) => index).join(' ');
       const text = `term ${term}, gives ${given || 'none'}, never had ${message.absent.join(' ') || 'none'}`;
       return { kind: 'append', isReply: true, term, name: type, text };

@@ -8,7 +8,7 @@ import { assert } from '../../src/base/assert.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { FrameReader } from '../../src/codec/frame.ts';
-import { decodePeerFrame, frameBytesMax, PREAMBLE } from '../../src/server/peer_protocol.ts';
+import { decodePeerFrame, frameBytesMax, PREAMBLE } from '../../src/server/peers/peer_protocol.ts';
 import { labelClientBytes, labelPeerFrame, type MessageLabel } from './message_label.ts';
 
 /** `end` is the stream position after the message. `raw` is the full text on a client connection, and empty otherwise. */

@@ -55,5 +55,5 @@ export function recordRun(subject: string | Scenario, options: RecordOptions): R
 /** The record shows only the cluster, so the message must say when the failure came from a trial. */
 function messageOf(failure: Failure): string {
   if (!isOfTrial(failure)) return failure.message;
-  return `${failure.message}\n\nThat was found in a trial of one part alone. The cluster that is shown here held all its checks.`;
+  return `${failure.message}\n\nThat was found in a trial or a profile. The cluster that is shown here held all its checks.`;
 }

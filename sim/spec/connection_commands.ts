@@ -4,7 +4,7 @@
  */
 
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Verb } from '../../src/protocol/commands.ts';
+import type { Verb } from '../../src/kinds/index.ts';
 import { isRefusal, refused } from './answer.ts';
 import { type Behaviour, type Command, commandBuilder } from './command.ts';
 import type { Dialect, Draws } from './draws.ts';

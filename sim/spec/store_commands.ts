@@ -3,7 +3,7 @@
  * parsers. `connection_commands.ts` has the commands that depend on the connection's state.
  */
 import { utf8 } from '../../src/codec/bytes.ts';
-import { COMMANDS, type Verb } from '../../src/protocol/commands.ts';
+import { COMMANDS, type Verb } from '../../src/kinds/index.ts';
 import { type Answer, refused } from './answer.ts';
 import { type Behaviour, commandBuilder } from './command.ts';
 import type { Draws } from './draws.ts';

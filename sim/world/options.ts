@@ -249,5 +249,3 @@ export function completeOptions(options: WorldOptions): WorldOptions {
     tinySizes: options.tinySizes ?? [],
   };
 }
-
-export { drawOptions } from './draw_options.ts'; // FORWARD

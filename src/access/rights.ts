@@ -15,8 +15,6 @@ import { databaseOfBucket } from '../protocol/databases.ts';
 import { allows } from './command_rules.ts';
 import { DEFAULT_USER, rightsRules, type User } from './user.ts';
 
-export type { Denial } from '../kv/result.ts'; // FORWARD
-
 /** No rule can forbid these commands. They only change the login or the form of replies. */
 const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors']);
 

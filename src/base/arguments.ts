@@ -54,5 +54,3 @@ export function describeValue(value: unknown): string {
   if (typeof value === 'object' && value !== null) return 'an object';
   return typeof value === 'function' ? 'a function' : String(value);
 }
-
-export { describeValue as told } from './arguments.ts'; // FORWARD

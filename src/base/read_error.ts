@@ -19,5 +19,3 @@ export function readWithRetries<T>(read: () => T): T {
   }
   return read();
 }
-
-export { readWithRetries as readStubbornly } from './read_error.ts'; // FORWARD

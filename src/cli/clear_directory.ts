@@ -3,7 +3,7 @@
  * Otherwise a node that lost its vote but kept its identity would be admitted again, and could vote twice.
  */
 import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
-import { DIRECTORIES, INCOMPLETE, isOfAStore, isOfTheSystem, LIST } from '../embedded/backup/paths.ts';
+import { DIRECTORIES, INCOMPLETE, isStoreFile, isSystemEntry, LIST } from '../embedded/backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
@@ -36,7 +36,7 @@ export function clearDirectory(directory: string, remove: Remove = removeAll): v
 function empty(directory: string, part: (typeof DIRECTORIES)[number], remove: Remove): void {
   const isLink = lstatSync(directory).isSymbolicLink();
   for (const name of readdirSync(directory))
-    if (isLink ? isOfAStore(part, name) : !isOfTheSystem(name)) remove(`${directory}/${name}`);
+    if (isLink ? isStoreFile(part, name) : !isSystemEntry(name)) remove(`${directory}/${name}`);
   syncDirectoryNow(directory);
   try {
     rmdirSync(directory);

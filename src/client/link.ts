@@ -78,7 +78,7 @@ export class Link {
     return addresses[Math.max(0, this.#dials - 1) % addresses.length];
   }
 
-  /** Sends the pipeline once, and connects first if necessary. */
+  /** Sends the pipeline once, and connects first if necessary. Only one attempt may be in flight. */
   attempt({ commands, bucket }: Pipeline, done: Done): void {
     this.#connect(done, (connection) => {
       const send = (): void => this.#send(connection, 'send', commands, done);

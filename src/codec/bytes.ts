@@ -15,7 +15,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
 }
 
 /** Like `compareBytes`, for byte strings whose first `share` bytes are known to be equal. */
-export function compareBehind(a: Uint8Array, b: Uint8Array, share: number): number {
+export function compareAfterPrefix(a: Uint8Array, b: Uint8Array, share: number): number {
   const length = a.length < b.length ? a.length : b.length;
   for (let at = share; at < length; at++) {
     const difference = a[at] - b[at];

@@ -3,7 +3,7 @@
 import { EnvelopeError, LimitError } from '../base/errors.ts';
 import type { VectorWrite } from '../kinds/vector_set/requests.ts';
 import { BatchWriter } from '../kv/batch.ts';
-import { holds } from '../kv/point_writes.ts';
+import { holds } from '../kv/conditions.ts';
 import { bytesOfFields, COMMAND_OVERHEAD_BYTES, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
 import {
   Bucket,

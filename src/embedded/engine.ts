@@ -35,9 +35,6 @@ import { openFiles, replay } from './recovery.ts';
 import { type Done, WriteAheadLog } from './write_ahead_log.ts';
 import { WritePace } from './write_pace.ts';
 
-export type { Durability, EngineOptions, StoreTuning } from './engine_options.ts'; // FORWARD
-export type { Moment } from './moment.ts'; // FORWARD
-
 /** Limit on the writes that wait for disk space. Further writes are refused. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 

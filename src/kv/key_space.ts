@@ -130,7 +130,6 @@ export const Owner = {
   Time: 0x74,
   Collection: 0x75,
   Members: 0x76,
-  Vectors: 0x76, // FORWARD (Members)
   Catalogue: 0x77,
   Expiry: 0x78,
 } as const;

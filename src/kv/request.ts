@@ -257,18 +257,3 @@ export function sameTerms(a: ReadTerms | undefined, b: ReadTerms | undefined): b
   }
   return (a?.consistency ?? 'linearizable') === (b?.consistency ?? 'linearizable');
 }
-
-export {
-  answersValues,
-  isAdministration,
-  isCollectionScan as isVectorScan,
-  isLongRead,
-  isOnceWrite,
-  isPoint,
-  isPointWrite,
-  isRequestType,
-  isStep,
-  isWrite,
-  keysOf,
-  revisionNeeded,
-} from './operation.ts'; // FORWARD

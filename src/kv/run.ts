@@ -1,5 +1,7 @@
 /** Runs: requests of one client that travel together and take effect in their order. */
-import { bytesOfFields, ITEM_BYTES, isWrite, type Request } from './request.ts';
+
+import { isWrite } from './operation.ts';
+import { bytesOfFields, ITEM_BYTES, type Request } from './request.ts';
 import type { Result } from './result.ts';
 
 /** Consecutive writes, or reads at the same consistency. Any other request forms its own run. Never empty. */

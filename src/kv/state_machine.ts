@@ -7,20 +7,12 @@
  * delete their records later; the leader proposes a tick when `isTickDue`.
  */
 
-import { emptyCatalogue } from './collections.ts';
-import type { Applying } from './operation.ts';
-import { isCollectionScan, operationOf, runPoint, runWrite } from './operation.ts';
-import type { DerivedIndexes } from './reading.ts';
-import { Reading, SteppedReading } from './reading.ts';
-import type { DamageGuard } from './stepped_reads.ts';
-import { scanCollection } from './stepped_reads.ts';
-import { Upkeep } from './upkeep.ts';
-import '../kinds/index.ts'; // FORWARD
 import { assert } from '../base/assert.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
 import { OK } from './answers.ts';
 import { expires } from './batch.ts';
+import { emptyCatalogue } from './collections.ts';
 import { Draft } from './draft.ts';
 import { isWorthPruning } from './expiry_index.ts';
 import { readFeed } from './feed.ts';
@@ -30,6 +22,10 @@ import { configurationKey, lentStoreKey, timeKey } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import type { SteppedRead } from './long_reads.ts';
+import type { Applying } from './operation.ts';
+import { isCollectionScan, operationOf, runPoint, runWrite } from './operation.ts';
+import type { DerivedIndexes } from './reading.ts';
+import { Reading, SteppedReading } from './reading.ts';
 import {
   type LongRead,
   type Point,
@@ -41,10 +37,12 @@ import {
 import { errorResult, type Result } from './result.ts';
 import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
-import { GuardedRead, PinnedRead } from './stepped_reads.ts';
+import type { DamageGuard } from './stepped_reads.ts';
+import { GuardedRead, PinnedRead, scanCollection } from './stepped_reads.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
 import { loadState } from './sweep.ts';
 import { runTransaction } from './transaction.ts';
+import { Upkeep } from './upkeep.ts';
 import { finish, type Work } from './work.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 

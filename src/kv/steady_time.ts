@@ -17,7 +17,7 @@ export interface SteadyTimeOptions {
 }
 
 /** The time as one node reports it to another. */
-export interface ToldTime {
+export interface TimeReport {
   readonly timeMs: number;
   readonly isSettled: boolean;
 }
@@ -70,7 +70,7 @@ export class SteadyTime {
   }
 
   /** Takes another node's report. It is a lower bound, since the message may have been delayed. */
-  hear({ timeMs, isSettled }: ToldTime): void {
+  hear({ timeMs, isSettled }: TimeReport): void {
     const atMs = this.#clock.monotonicMs();
     if (!this.#isSettled) {
       this.#timeMs = timeMs;
@@ -80,7 +80,7 @@ export class SteadyTime {
   }
 
   /** The report for other nodes, or null while the time is unknown. */
-  get told(): ToldTime | null {
+  get told(): TimeReport | null {
     if (this.#timeMs === 0) return null;
     return { timeMs: Math.floor(this.peekMs(0)), isSettled: this.#isSettled };
   }

@@ -69,11 +69,6 @@ export class StoredValue implements Head {
     this.expiresAtMs = expiresAtMs;
   }
 
-  // FORWARD (collection)
-  get vectorSet(): number {
-    return this.collection;
-  }
-
   get length(): number {
     return this.end - this.start;
   }

@@ -9,14 +9,14 @@
  * - `05 time request`: an erasing entry. As `03`, for a drop or a tick, but applied as of revision 6: a drop erases its keys
  *   at once (`erase.ts`), and a tick counts large values against its limit and may prune the expiry index.
  */
-import { isAdministration, isWrite } from './operation.ts';
-import '../kinds/index.ts'; // FORWARD
+
 import { Decoder, Encoder } from '@msgpack/msgpack';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import { checkEdits } from './batch.ts';
 import { CHUNK_BYTES, decodeRequestInSlices, unpackInSlices } from './long_payloads.ts';
+import { isAdministration, isWrite } from './operation.ts';
 import { BUCKET_BYTES_MAX, isEvaluated, type Request, TIME_MS_MAX, type Write } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 import type { Work } from './work.ts';

@@ -99,5 +99,3 @@ export function firstEndingAfter(tables: readonly Pick<KeySpan, 'end'>[], key: U
   }
   return low;
 }
-
-export type { KeySpan as Borders } from './table.ts'; // FORWARD

@@ -6,7 +6,7 @@
  * level is one run, older than all levels above it. A newer run always has the newer version of a key.
  */
 import { assert } from '../base/assert.ts';
-import { compareBehind, compareBytes, sharedBytes } from '../codec/bytes.ts';
+import { compareAfterPrefix, compareBytes, sharedBytes } from '../codec/bytes.ts';
 import { firstEndingAfter, type Table } from './table.ts';
 
 export class Run {
@@ -46,10 +46,10 @@ export class Run {
     let high = tables.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (compareBehind(tables[middle].end, key, share) <= 0) low = middle + 1;
+      if (compareAfterPrefix(tables[middle].end, key, share) <= 0) low = middle + 1;
       else high = middle;
     }
-    return low < tables.length && compareBehind(tables[low].low, key, share) <= 0 ? tables[low] : null;
+    return low < tables.length && compareAfterPrefix(tables[low].low, key, share) <= 0 ? tables[low] : null;
   }
 
   /** The tables that overlap `[low, end)`. A null bound is open. */

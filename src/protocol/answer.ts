@@ -5,7 +5,7 @@ import { utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
-import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_commands.ts';
+import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_cursor.ts';
 
 export type Dialect = 'text' | 'resp';
 

@@ -12,7 +12,6 @@ import type { Dialect } from './answer.ts';
 import type { CommandParser } from './client_codec.ts';
 import { ClientInput } from './client_input.ts';
 import type { ClientCommand, CommandContext, Commands, FoundCommand, ProtocolLimits } from './command.ts';
-import { COMMAND_TABLE } from './commands.ts';
 import { RespParser } from './resp_parser.ts';
 import { TextParser } from './text_parser.ts';
 
@@ -28,7 +27,7 @@ export class ClientParser implements CommandParser {
   /** Set after a fatal error, when the start of the next command is unknown. */
   #isAbandoned = false;
 
-  constructor(limits: ProtocolLimits, commands: Commands = COMMAND_TABLE) {
+  constructor(limits: ProtocolLimits, commands: Commands) {
     this.#context = { commands, bucket: DEFAULT_BUCKET, used: [], ...limits };
     this.#text = new TextParser(this.#input, this.#context);
     this.#resp = new RespParser(this.#input, this.#context);

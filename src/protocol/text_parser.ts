@@ -13,9 +13,8 @@ import type { ClientCommand, CommandContext, TextForm } from './command.ts';
 import { makeCommand, understand } from './command_table.ts';
 import { refuseForeign } from './foreign_text.ts';
 import { joinSmallPieces } from './pieces.ts';
-import { takesArgument } from './point_commands.ts';
 import { once } from './session_commands.ts';
-import { cutPhrases } from './text_phrases.ts';
+import { cutPhrases, takesArgument } from './text_phrases.ts';
 
 const LF = 0x0a;
 const CR = 0x0d;

@@ -66,7 +66,7 @@ export type Message =
     }
   /** Requests copies of entries that are damaged in the sender's log, identified by index and term. */
   | {
-      readonly type: 'mend-request';
+      readonly type: 'refetch-request';
       readonly term: Term;
       /** Sorted in ascending order. */
       readonly indices: readonly Index[];
@@ -74,7 +74,7 @@ export type Message =
     }
   /** Reports on the requested entries. An entry that the reply omits is simply not answered yet. */
   | {
-      readonly type: 'mend-reply';
+      readonly type: 'refetch-reply';
       readonly term: Term;
       /** Sorted by index, possibly with gaps. */
       readonly entries: readonly Entry[];

@@ -311,10 +311,10 @@ export class Raft {
       case 'snapshot-offer':
         this.#followerOf(from).onSnapshotOffer(from, message);
         return;
-      case 'mend-request':
+      case 'refetch-request':
         this.#refetch.onRequest(from, message);
         return;
-      case 'mend-reply': {
+      case 'refetch-reply': {
         const role = this.#role.role === 'leader' ? 'leads' : 'does-not-lead';
         const index = this.#refetch.onReply(from, message, role);
         if (index !== null) this.#discard(index);

@@ -86,12 +86,12 @@ export class Refetch {
     }
     if (indices.length === 0) return;
     const isFirst = this.#asked++ === 0;
-    const message: Message = { type: 'mend-request', term, indices, terms };
+    const message: Message = { type: 'refetch-request', term, indices, terms };
     if (isFirst && leader !== null && leader !== self) this.#core.send(leader, message);
     else for (const { id } of configuration.members) if (id !== self) this.#core.send(id, message);
   }
 
-  onRequest(from: NodeId, { indices, terms }: Message & { type: 'mend-request' }): void {
+  onRequest(from: NodeId, { indices, terms }: Message & { type: 'refetch-request' }): void {
     const { log, flow, term, snapshots } = this.#core;
     const { damage } = log;
     const entries: Entry[] = [];
@@ -120,7 +120,7 @@ export class Refetch {
     }
     const snapshotIndex = isCompacted ? snapshots.index : 0;
     this.#core.send(from, {
-      type: 'mend-reply',
+      type: 'refetch-reply',
       term,
       entries,
       absent,
@@ -133,7 +133,7 @@ export class Refetch {
   /** Restores the received entries. On a leader, returns the index of a damaged entry that can never commit. */
   onReply(
     from: NodeId,
-    message: Message & { type: 'mend-reply' },
+    message: Message & { type: 'refetch-reply' },
     role: 'leads' | 'does-not-lead',
   ): Index | null {
     const { log, output } = this.#core;

@@ -15,7 +15,7 @@ import type { Raft } from '../raft/raft.ts';
 import { configurationOf } from './known_configuration.ts';
 import { LogRetention } from './log_retention.ts';
 import type { Proposals } from './proposals.ts';
-import { BEING_REBUILT, ODD_ONE_OUT } from './refusal.ts';
+import { BEING_REBUILT, DIVERGED } from './refusal.ts';
 import { DivergenceRepair } from './repair/divergence_repair.ts';
 import { DamageReport, dropCovered } from './repair/log_damage.ts';
 import { StateComparison } from './repair/state_comparison.ts';
@@ -102,7 +102,7 @@ export class Maintenance {
   /** The error for requests while the local state must not be read; otherwise null. */
   get refusal(): Result | null {
     if (!this.tableRepair.mustRebuild) return null;
-    return this.repair.isOdd ? ODD_ONE_OUT : BEING_REBUILT;
+    return this.repair.isDiverged ? DIVERGED : BEING_REBUILT;
   }
 
   /** Applying is blocked until damaged or diverged data is replaced. */
@@ -125,7 +125,7 @@ export class Maintenance {
   takeOffer({ snapshot }: Output): void {
     const { raft, replica } = this.#options;
     // A diverged replica ignores offers: the leader may have diverged too, or be down. `TableRepair` picks a source instead.
-    if (snapshot !== null && !this.repair.isOdd) {
+    if (snapshot !== null && !this.repair.isDiverged) {
       this.#offeredIndex = snapshot.index;
       this.snapshots.onOffer(snapshot.from, snapshot.index);
     }

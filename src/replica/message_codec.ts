@@ -8,12 +8,12 @@ import { unreachable } from '../base/assert.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
-import type { ToldTime } from '../kv/steady_time.ts';
+import type { TimeReport } from '../kv/steady_time.ts';
 import { type Entry, EntryKind, type Index } from '../log/entry.ts';
 import type { Message } from '../raft/message.ts';
 
 /** A Raft message with the group's time attached (`group_time.ts`). Raft itself ignores the time. */
-export type TimedMessage = Message & { readonly time?: ToldTime };
+export type TimedMessage = Message & { readonly time?: TimeReport };
 
 const Type = {
   PreVote: 1,
@@ -80,9 +80,9 @@ export class MessageEncoder {
         return [Type.HeartbeatReply, message.term, message.round, message.sentAtMs];
       case 'snapshot-offer':
         return [Type.SnapshotOffer, message.term, message.index, message.snapshotTerm];
-      case 'mend-request':
+      case 'refetch-request':
         return [Type.RefetchRequest, message.term, message.indices, message.terms];
-      case 'mend-reply': {
+      case 'refetch-reply': {
         const { term, entries, absent, cannotSay, snapshotIndex, snapshotTerm } = message;
         const indices = entries.map(({ index }) => index);
         const packed = packEntries(entries);
@@ -169,14 +169,14 @@ export function decodeMessage(fields: readonly unknown[]): TimedMessage {
       const indices = integers(fields, 2);
       const terms = integers(fields, 3);
       if (terms.length !== indices.length) throw new MessageFormatError('not a term for each index');
-      return { type: 'mend-request', term, indices, terms };
+      return { type: 'refetch-request', term, indices, terms };
     }
     case Type.RefetchReply: {
       const indices = integers(fields, 2);
       const entries = unpackEntries(bytes(fields, 3), 0);
       if (entries.length !== indices.length) throw new MessageFormatError('not an index for each entry');
       return {
-        type: 'mend-reply',
+        type: 'refetch-reply',
         term,
         entries: entries.map((entry, at) => ({ ...entry, index: indices[at] ?? 0 })),
         absent: integers(fields, 4),

@@ -14,8 +14,6 @@ import type { RunDone } from '../kv/run.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import { NOT_LEADER } from './refusal.ts';
 
-export { LEADER_REBUILDS, LEADER_REFETCHING as MENDING, NOT_LEADER } from './refusal.ts'; // FORWARD
-
 /** A later proposal reused the entry's index, or a snapshot hides whether the entry committed. */
 export const SUPERSEDED = errorResult('unknown', 'leadership changed: the write may or may not take effect');
 

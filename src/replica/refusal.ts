@@ -15,7 +15,7 @@ export const LEADER_DISK_HUNG = errorResult(
   'the disk of the leader hangs, and no other node can take over: see INFO',
 );
 export const BEING_REBUILT = failure('node-rebuilding');
-export const ODD_ONE_OUT = failure('node-diverged');
+export const DIVERGED = failure('node-diverged');
 
 export function refusalResult(
   why: Refusal,

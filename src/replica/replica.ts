@@ -17,15 +17,8 @@ import { toError } from '../base/errors.ts';
 import { Histogram } from '../base/histogram.ts';
 import { maybe, rarely } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
-import {
-  type Administration,
-  type Evaluated,
-  isAdministration,
-  isEvaluated,
-  isWrite,
-  type Read,
-  type Write,
-} from '../kv/request.ts';
+import { isAdministration, isWrite } from '../kv/operation.ts';
+import { type Administration, type Evaluated, isEvaluated, type Read, type Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { type Caller, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
 import type { Index, Term } from '../log/entry.ts';
@@ -42,10 +35,7 @@ import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
 import { Proposals } from './proposals.ts';
 import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, LEADER_REFETCHING, NOT_LEADER } from './refusal.ts';
-import type { DivergenceRepair } from './repair/divergence_repair.ts';
 import { checkFit } from './repair/log_damage.ts';
-import type { StateComparison } from './repair/state_comparison.ts';
-import type { TableRepair } from './repair/table_repair.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { ReplicaWrites } from './replica_writes.ts';
@@ -69,7 +59,7 @@ export class Replica {
   readonly #reads: ReplicaReads;
   readonly #applier: Applier;
   readonly #administrator: Administrator;
-  readonly #maintenance: Maintenance;
+  readonly maintenance: Maintenance;
   readonly #disks: DiskPolicy;
 
   /** Metrics: writes proposed, time from proposal to apply, and time spent applying per turn. */
@@ -124,7 +114,7 @@ export class Replica {
       abandonReads: () => this.#reads.expire(Number.POSITIVE_INFINITY),
       abandonWrites: () => this.#proposals.expire(Number.POSITIVE_INFINITY),
     });
-    this.#maintenance = new Maintenance({
+    this.maintenance = new Maintenance({
       replica: options,
       raft,
       proposals: this.#proposals,
@@ -132,12 +122,12 @@ export class Replica {
       handOver: (to) => this.transferLeadership(to),
       planTurn,
     });
-    if (stateMachine.isUnreadable || known === UNKNOWN_CONFIGURATION) this.tableRepair.rebuild();
+    if (stateMachine.isUnreadable || known === UNKNOWN_CONFIGURATION) this.maintenance.tableRepair.rebuild();
     this.#time = new GroupTime({
       ...options,
       settlingMs: options.clockSettlingMs,
       leads: () => this.isLeader,
-      isInTheWay: () => this.#maintenance.retention.pinsLog,
+      isInTheWay: () => this.maintenance.retention.pinsLog,
       propose: (write, done) => this.propose(write, done),
       planTurn,
       backfillPauseMs: options.vectors?.backfillPauseMs,
@@ -147,13 +137,13 @@ export class Replica {
       raft,
       time: this.#time,
       staleWaitMs: timing.electionTimeoutMs,
-      refusal: () => this.#maintenance.refusal,
+      refusal: () => this.maintenance.refusal,
       planTurn,
     });
     const parts = {
       raft,
       proposals: this.#proposals,
-      maintenance: this.#maintenance,
+      maintenance: this.maintenance,
       isStopped: () => this.#stopped,
       transferLeadership: (to: NodeId | null) => this.transferLeadership(to),
       planTurn,
@@ -165,8 +155,8 @@ export class Replica {
       raft,
       proposals: this.#proposals,
       outbox: this.#outbox,
-      snapshots: this.#maintenance.snapshots,
-      tableRepair: this.tableRepair,
+      snapshots: this.maintenance.snapshots,
+      tableRepair: this.maintenance.tableRepair,
       isAlone: () => this.isAlone,
       onConfiguration: (entry) => this.#administrator.onConfiguration(entry),
       planTurn,
@@ -175,28 +165,11 @@ export class Replica {
       this.counts.commits.add(this.#turnAtMs + answerTimeoutMs - deadlineMs, last - first + 1);
     log.onDurable = (index) => this.#onDurable(index);
     store.onWritable = planTurn;
-    store.onDamage = () => this.tableRepair.onDamage();
+    store.onDamage = () => this.maintenance.tableRepair.onDamage();
     stateMachine.onDamage = (error) => {
       store.noteDamage(error);
     };
     this.#planTurn();
-  }
-
-  get tableRepair(): TableRepair {
-    return this.#maintenance.tableRepair;
-  }
-
-  /** Null if the state machine keeps no digests. */
-  get comparison(): StateComparison | null {
-    return this.#maintenance.comparison;
-  }
-
-  get repair(): DivergenceRepair {
-    return this.#maintenance.repair;
-  }
-
-  get vectors(): Maintenance['vectors'] {
-    return this.#maintenance.vectors;
   }
 
   get leader(): NodeId | null {
@@ -227,11 +200,7 @@ export class Replica {
 
   /** A snapshot is replacing the store's contents, and Raft may not know of it yet. */
   get isInstalling(): boolean {
-    return this.#maintenance.snapshots.isInstalling;
-  }
-
-  get isFetchingSnapshot(): boolean {
-    return this.#maintenance.snapshots.isBusy;
+    return this.maintenance.snapshots.isInstalling;
   }
 
   /** The number of entries that are known to be committed but are not applied here. */
@@ -241,8 +210,8 @@ export class Replica {
 
   /** Whether this node should serve reads itself instead of forwarding them: it knows the leader and keeps up. */
   get servesReads(): boolean {
-    if (this.#maintenance.canApplyNothing || this.#options.log.damagedCount > 0) return false;
-    if ((this.#maintenance.lacksSpace || this.#disks.isSick) && !this.isLeader) return false;
+    if (this.maintenance.canApplyNothing || this.#options.log.damagedCount > 0) return false;
+    if ((this.maintenance.lacksSpace || this.#disks.isSick) && !this.isLeader) return false;
     return this.#raft.leader !== null && this.#raft.commitIndex - this.appliedIndex <= SERVING_LAG_MAX;
   }
 
@@ -292,7 +261,7 @@ export class Replica {
    */
   read(reads: readonly Read[], done: RunDone): void {
     const { terms } = reads[0];
-    if (terms?.consistency === 'stale' && !this.#stopped && this.#maintenance.refusal === null) {
+    if (terms?.consistency === 'stale' && !this.#stopped && this.maintenance.refusal === null) {
       this.#reads.addStale(reads, terms, done);
       if (!this.#reads.isStaleIdle) this.#setTimer();
       return;
@@ -308,7 +277,7 @@ export class Replica {
   }
 
   #refusalToRead(): Result | null {
-    const { refusal, lacksSpace } = this.#maintenance;
+    const { refusal, lacksSpace } = this.maintenance;
     if (refusal !== null) return refusal;
     if (this.#stopped || this.#raft.leader === null) return NOT_LEADER;
     if (this.#raft.role !== 'leader') return null;
@@ -341,7 +310,7 @@ export class Replica {
   onPeerReset(peer: NodeId): void {
     if (this.#stopped) return;
     this.#raft.onPeerReset(peer);
-    this.#maintenance.onPeerReset(peer);
+    this.maintenance.onPeerReset(peer);
     this.#planTurn();
   }
 
@@ -354,7 +323,7 @@ export class Replica {
 
   /** Handles a snapshot or digest message from a peer. @throws EnvelopeError `FORMAT`; DiskError. */
   stepSnapshot(from: NodeId, message: SnapshotMessage): void {
-    if (!this.#stopped) this.#maintenance.onMessage(from, message);
+    if (!this.#stopped) this.maintenance.onMessage(from, message);
   }
 
   /** Stops the replica, and answers every pending request with `unknown` or `unavailable`. */
@@ -364,7 +333,7 @@ export class Replica {
     this.#timer?.cancel();
     this.#applier.abandon();
     this.#outbox.stop();
-    this.#maintenance.stop();
+    this.maintenance.stop();
     this.#writes.scripts.stop();
     this.#proposals.stop();
     this.#administrator.stop();
@@ -397,17 +366,17 @@ export class Replica {
     this.#reads.expire(nowMs);
     this.#reads.ask(nowMs);
     const output = this.#raft.takeOutput();
-    this.#maintenance.takeOffer(output);
+    this.maintenance.takeOffer(output);
     this.#disks.onOutput(output, nowMs);
     this.#outbox.persistAndSend(output);
     if (output.isUnfinished) this.#planTurn();
     this.#options.flush();
     if (this.appliedIndex < this.#raft.commitIndex) this.#apply();
     this.#writes.scripts.onApplied();
-    this.#maintenance.review(nowMs);
+    this.maintenance.review(nowMs);
     this.#reads.review(output.reads, nowMs);
     this.#time.review(nowMs);
-    this.#maintenance.reportDamage(nowMs);
+    this.maintenance.reportDamage(nowMs);
     this.#noticeLeader();
     this.#noticeMembers();
     this.#setTimer();

@@ -7,15 +7,15 @@ import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
 import type { ScriptStore } from '../kv/evaluation.ts';
-import { operationOf } from '../kv/operation.ts';
-import { isStep, isWrite, type Script } from '../kv/request.ts';
+import { isStep, isWrite, operationOf } from '../kv/operation.ts';
+import type { Script } from '../kv/request.ts';
 import type { Work } from '../kv/work.ts';
 import { answer, pageForScript } from '../protocol/answer.ts';
 import { inRedisWords } from '../protocol/arguments.ts';
 import type { Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
 import { makeCommand } from '../protocol/command_table.ts';
 import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/reply.ts';
-import { unknownCursor } from '../protocol/scan_commands.ts';
+import { unknownCursor } from '../protocol/scan_cursor.ts';
 import { type CursorMemory, ScriptCursors } from './script_cursors.ts';
 
 export interface ScriptSetting {

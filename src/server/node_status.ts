@@ -26,11 +26,12 @@ export type NotReady = (typeof NOT_READY)[number];
 
 /** Lists the reasons why clients should use another node. */
 export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStatus): NotReady[] {
-  const { raft, tableRepair } = replica;
+  const { raft } = replica;
+  const { tableRepair } = replica.maintenance;
   const reasons: Partial<Record<NotReady, boolean>> = {
     'no leader': raft.leader === null,
     'not a member': memberOf(raft.configuration, raft.id) === undefined,
-    'catching up': replica.isFetchingSnapshot || replica.lag > SERVING_LAG_MAX,
+    'catching up': replica.maintenance.snapshots.isBusy || replica.lag > SERVING_LAG_MAX,
     rebuilding: tableRepair.mustRebuild || tableRepair.isBlocked || log.damagedCount > 0,
     'disk full': (log.outOfSpace ?? store.outOfSpace) !== null,
     'disk slow': disk.state === 'slow',
@@ -53,7 +54,8 @@ export function nodeStatus(
   notReady: readonly NotReady[],
 ): Status {
   const { replica, log, store } = node.first;
-  const { raft, tableRepair, comparison, repair } = replica;
+  const { raft } = replica;
+  const { tableRepair, comparison, repair } = replica.maintenance;
   const { tableBytes, scrubbedBytes, scrubs } = store.statistics();
   const { configuration } = raft;
   const leader = raft.leader === null ? undefined : memberOf(configuration, raft.leader);
@@ -82,7 +84,7 @@ export function nodeStatus(
     damaged_tables: store.quarantined.length,
     mending: tableRepair.phase,
     mending_bytes: tableRepair.fetchedBytes,
-    mended_tables: tableRepair.mended,
+    mended_tables: tableRepair.repaired,
     rebuilt: tableRepair.rebuilt,
     scrubbed_bytes: scrubbedBytes,
     scrubs,

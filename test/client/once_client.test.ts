@@ -3,8 +3,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { OnceClient } from '../../src/client/once_client.ts';
 import type { Result } from '../../src/kv/result.ts';
-import { LEADER_REBUILDS, MENDING } from '../../src/replica/proposals.ts';
-import { BEING_REBUILT, ODD_ONE_OUT } from '../../src/replica/refusal.ts';
+import { BEING_REBUILT, DIVERGED, LEADER_REBUILDS, LEADER_REFETCHING } from '../../src/replica/refusal.ts';
 
 const HOST = '127.0.0.1';
 
@@ -47,9 +46,9 @@ describe('the exactly-once client', () => {
 
   it.each([
     ['can apply nothing', LEADER_REBUILDS],
-    ['waits for damaged entries', MENDING],
+    ['waits for damaged entries', LEADER_REFETCHING],
     ['is being rebuilt', BEING_REBUILT],
-    ['differs from what a majority', ODD_ONE_OUT],
+    ['differs from what a majority', DIVERGED],
   ])('retries when a node %s', async (words, refusal) => {
     expect(textOf(refusal)).toContain(words);
     const replies = [':7', textOf(refusal), '+OK', '+OK'];

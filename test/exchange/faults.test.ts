@@ -6,11 +6,12 @@ import { Readable } from 'node:stream';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { NODE_SEAMS } from '../../src/client/seams.ts';
+import { itemsOf } from '../../src/protocol/kind_exchange.ts';
 import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { Importer } from '../../src/tools/exchange/importer.ts';
 import { readBucket } from '../../src/tools/exchange/read_bucket.ts';
 import { readWrites } from '../../src/tools/exchange/read_writes.ts';
-import { bulkOf, itemsOf } from '../../src/tools/exchange/replies.ts';
+import { bulkOf } from '../../src/tools/exchange/record.ts';
 
 const TIMEOUT_MS = 600_000;
 const BATCH = 'TXN THEN 2 INCR a 2 INCR b';

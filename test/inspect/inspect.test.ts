@@ -6,7 +6,7 @@ import { writeFrame } from '../../src/codec/frame.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import { HardStateFile } from '../../src/replica/hard_state_file.ts';
 import { SnapshotFileWriter } from '../../src/replica/transfer/snapshot_file.ts';
-import { IdentityRegistry } from '../../src/server/identity_registry.ts';
+import { IdentityRegistry } from '../../src/server/peers/identity_registry.ts';
 import { inspect } from '../../src/tools/inspect/inspect.ts';
 import type { InspectOptions, Item } from '../../src/tools/inspect/item.ts';
 import type { EngineRig } from '../embedded/rig.ts';

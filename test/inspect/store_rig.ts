@@ -1,6 +1,7 @@
 /** A small store with every kind of record, for the tests of inspect, verify and repair. */
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Engine, EngineOptions } from '../../src/embedded/engine.ts';
+import type { Engine } from '../../src/embedded/engine.ts';
+import type { EngineOptions } from '../../src/embedded/engine_options.ts';
 import { BatchWriter } from '../../src/kv/batch.ts';
 import type { Write } from '../../src/kv/request.ts';
 import { EngineRig } from '../embedded/rig.ts';

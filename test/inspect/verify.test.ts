@@ -3,7 +3,7 @@ import { runLength } from '../../sim/env/run_length.ts';
 import { describeVerification } from '../../src/cli/verify.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { crc32 } from '../../src/codec/crc32.ts';
-import type { EngineOptions } from '../../src/embedded/engine.ts';
+import type { EngineOptions } from '../../src/embedded/engine_options.ts';
 import { writeUint32 } from '../../src/lsm/bytes.ts';
 import { placeSeed } from '../../src/lsm/table_format.ts';
 import { openTable } from '../../src/lsm/table_reader.ts';

@@ -4,8 +4,8 @@
  */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { loadCatalogue } from '../../src/kinds/vector_set/catalogue.ts';
-import { Collection, keysIn } from '../../src/kinds/vector_set/collection.ts';
+import { Collection } from '../../src/kinds/vector_set/collection.ts';
+import { keysIn, loadCatalogue } from '../../src/kv/collections.ts';
 import '../../src/kinds/index.ts';
 import { ERASED_SETS_MAX } from '../../src/kv/erase.ts';
 import { expiryRange, Owner, sessionRange, systemKey, userRange } from '../../src/kv/key_space.ts';
@@ -20,7 +20,7 @@ import { Rig } from '../lsm/rig.ts';
 
 const EMPTY = new Uint8Array(0);
 const DAY_MS = 86_400_000;
-const VECTORS = { gte: systemKey(Owner.Vectors, 0), lt: systemKey(Owner.Vectors + 1, 0) };
+const VECTORS = { gte: systemKey(Owner.Members, 0), lt: systemKey(Owner.Members + 1, 0) };
 const DROPS: Write[] = [{ type: 'drop-bucket', bucket: 'a' }, { type: 'drop-all' }];
 
 class Bench {

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { loadCatalogue } from '../../src/kinds/vector_set/catalogue.ts';
-import { Collection, keysIn } from '../../src/kinds/vector_set/collection.ts';
+import { Collection } from '../../src/kinds/vector_set/collection.ts';
 import { vectorIn } from '../../src/kinds/vector_set/document.ts';
-import { catalogueKey, headerKey, liveRange, nameRange } from '../../src/kinds/vector_set/records.ts';
+import { headerKey, liveRange, nameRange } from '../../src/kinds/vector_set/records.ts';
 import { repairVectorSets } from '../../src/kinds/vector_set/repair.ts';
 import { StoredHistory } from '../../src/kinds/vector_set/stored_history.ts';
+import { catalogueKey, keysIn, loadCatalogue } from '../../src/kv/collections.ts';
 import '../../src/kinds/index.ts';
 import type { Write } from '../../src/kv/request.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';

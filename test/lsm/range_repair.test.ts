@@ -1,7 +1,9 @@
 /** Replaces a key range with another replica's records, while the store keeps taking writes. */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { type Model, ModelCursor, tryRanges } from '../../sim/trials/storage/range_trial.ts';
+import type { Contents } from '../../sim/trials/storage/ordered_model.ts';
+import { ModelCursor } from '../../sim/trials/storage/store_repair.ts';
+import { tryRepairs } from '../../sim/trials/storage/store_trial.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Store, StoreOptions } from '../../src/lsm/store.ts';
 import type { KeySpan } from '../../src/lsm/table.ts';
@@ -11,7 +13,7 @@ const KEYS = Array.from({ length: 24 }, (_none, n) => `key${String(n).padStart(2
 
 /** A store that is written to at random beside a model of what it holds. */
 class Writer {
-  readonly model: Model = new Map();
+  readonly model: Contents = new Map();
   readonly #random: SimRandom;
   #index = 0;
 
@@ -77,7 +79,7 @@ function damageOne(rig: Rig, store: Store, random: SimRandom): KeySpan | null {
 
 describe('a store that repairs a range', () => {
   it('holds the right data after any history, also after a restart or a crash', () => {
-    for (let seed = 0; seed < 40; seed++) expect(tryRanges(new SimRandom(`range ${seed}`))).toBeNull();
+    for (let seed = 0; seed < 40; seed++) expect(tryRepairs(new SimRandom(`range ${seed}`))).toBeNull();
   });
 
   it('is either still damaged or fully repaired after a crash at any time', { timeout: 60_000 }, () => {
@@ -168,7 +170,7 @@ describe('a rolled-back entry', () => {
       const random = new SimRandom(`abandon ${seed}`);
       const rig = new Rig(`abandon ${seed}`);
       const store = rig.open({ memtableBytes: 1 << 20 });
-      const model: Model = new Map();
+      const model: Contents = new Map();
       let index = 0;
       for (let entries = 0; entries < 200; entries++) {
         store.beginEntry(++index);

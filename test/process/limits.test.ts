@@ -1,6 +1,6 @@
 /** No command within the limits makes the leader lose its leadership. The cluster has default settings. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { COMMAND_TABLE } from '../../src/protocol/commands.ts';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import type { ProcessCluster } from './cluster.ts';
 import { extremesOf, LIMIT_CASES, type LimitCase } from './limit_cases.ts';
 import { RawConnection } from './raw_connection.ts';

@@ -2,7 +2,13 @@
 
 import { it } from 'vitest';
 import type { SimRandom } from '../../sim/env/random.ts';
-import { checkDirectory, checkFields, checkLongWork, checkObject, told } from '../../src/base/arguments.ts';
+import {
+  checkDirectory,
+  checkFields,
+  checkLongWork,
+  checkObject,
+  describeValue,
+} from '../../src/base/arguments.ts';
 import {
   AssertionError,
   CorruptionError,
@@ -12,7 +18,7 @@ import {
   toError,
 } from '../../src/base/errors.ts';
 import { Queue } from '../../src/base/queue.ts';
-import { isReadError, readStubbornly } from '../../src/base/read_error.ts';
+import { isReadError, readWithRetries } from '../../src/base/read_error.ts';
 import { isShortage } from '../../src/base/shortage.ts';
 import { forSeeds } from './seeds.ts';
 
@@ -100,7 +106,7 @@ function tryReads(): void {
       return 'read';
     };
     try {
-      return { outcome: readStubbornly(read), tries };
+      return { outcome: readWithRetries(read), tries };
     } catch (error) {
       return { outcome: error instanceof DiskError ? error.errno : String(error), tries };
     }
@@ -121,11 +127,17 @@ function tryArguments(): void {
   const without = (name: keyof typeof parts): object => ({ ...parts, [name]: undefined });
   for (const good of [{}, { signal }, { signal: parts, onProgress: () => {} }]) checkLongWork(good);
   for (const wrong of [null, 5, {}, ...Object.keys(parts).map((name) => without(name as keyof typeof parts))])
-    expectInvalid(() => checkLongWork({ signal: wrong }), `signal is an AbortSignal, not ${told(wrong)}`);
+    expectInvalid(
+      () => checkLongWork({ signal: wrong }),
+      `signal is an AbortSignal, not ${describeValue(wrong)}`,
+    );
   expectInvalid(() => checkLongWork({ onProgress: 5 }), 'onProgress is a function, not 5');
   checkDirectory('/a');
   for (const wrong of ['', 'a\0b', 5])
-    expectInvalid(() => checkDirectory(wrong as string), `a string that is not empty, not ${told(wrong)}`);
+    expectInvalid(
+      () => checkDirectory(wrong as string),
+      `a string that is not empty, not ${describeValue(wrong)}`,
+    );
   checkObject('it is', {});
   for (const wrong of [null, 5])
     expectInvalid(() => checkObject('it is', wrong), `it is an object, not ${wrong}`);
@@ -138,7 +150,7 @@ function tryArguments(): void {
   const values = [short, long, null, {}, () => {}, undefined, 5];
   const expected = [`'${short}'`, `'${short}...'`, 'null', 'an object', 'a function', 'undefined', '5'];
   for (const [at, value] of values.entries())
-    expectSame('what is told of a value', told(value), expected[at]);
+    expectSame('what is describeValue of a value', describeValue(value), expected[at]);
 }
 
 function expectSame(what: string, found: unknown, expected: unknown): void {

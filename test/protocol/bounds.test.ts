@@ -1,6 +1,8 @@
 /** Bounds on what parsing one command may cost: stack depth, objects and keys. */
+
 import { describe, expect, it } from 'vitest';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { PING, readable } from './readable.ts';
@@ -8,13 +10,13 @@ import { PING, readable } from './readable.ts';
 const WORDS_MAX = 131_072;
 
 function line(text: string): unknown[] {
-  return all(new ClientParser(DEFAULT_LIMITS), utf8(`${text}\nPING\n`));
+  return all(new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE), utf8(`${text}\nPING\n`));
 }
 
 function array(words: readonly string[]): unknown[] {
   const parts = words.map((word) => `$${utf8(word).length}\r\n${word}\r\n`);
   return all(
-    new ClientParser(DEFAULT_LIMITS),
+    new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE),
     utf8(`*${words.length}\r\n${parts.join('')}*1\r\n$4\r\nPING\r\n`),
   );
 }
@@ -84,7 +86,7 @@ describe('a command with too many words', () => {
   });
 
   it('is discarded as it arrives, and refused at its end', () => {
-    const parser = new ClientParser(DEFAULT_LIMITS);
+    const parser = new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE);
     const element = utf8('$1\r\na\r\n');
     parser.push(
       concatBytes([utf8(`*${WORDS_MAX + 1}\r\n`), ...Array.from({ length: WORDS_MAX }, () => element)]),

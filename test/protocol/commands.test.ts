@@ -2,10 +2,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
-import { formatCursor } from '../../src/protocol/scan_commands.ts';
+import { formatCursor } from '../../src/protocol/scan_cursor.ts';
 import { runs } from '../long.ts';
 import { CONTEXT, readable } from './readable.ts';
 
@@ -16,7 +17,7 @@ function fromWords(line: string): unknown {
 }
 
 function fromLine(line: string): unknown {
-  const parser = new ClientParser(DEFAULT_LIMITS);
+  const parser = new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE);
   parser.push(utf8(`${line}\n`));
   return readable(parser.next());
 }

@@ -29,9 +29,9 @@ export function messageText(message: Message): string {
       return `${head} of ${message.index}/${message.snapshotTerm}`;
     case 'timeout-now':
       return head;
-    case 'mend-request':
+    case 'refetch-request':
       return `${head} of ${message.indices.map((index, at) => `${index}/${message.terms[at]}`).join(' ')}`;
-    case 'mend-reply': {
+    case 'refetch-reply': {
       const given = message.entries.map(entryText).join(' ') || 'nothing';
       return `${head} ${given} absent ${message.absent.join(' ') || 'none'}`;
     }

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { encodeWrite } from '../../src/kv/write_codec.ts';
 import { EntryKind } from '../../src/log/entry.ts';
 import { Applier, type ApplierOptions } from '../../src/replica/applier.ts';
+import '../../src/kinds/index.ts';
 
 const KIB = 1024;
 

@@ -46,7 +46,7 @@ const plain: fc.Arbitrary<TimedMessage> = fc.oneof(
   fc
     .record({ term: n, identities: fc.array(fc.tuple(n, n), { maxLength: 20 }) })
     .map(({ term, identities }) => ({
-      type: 'mend-request' as const,
+      type: 'refetch-request' as const,
       term,
       indices: identities.map(([index]) => index),
       terms: identities.map(([, entryTerm]) => entryTerm),
@@ -61,7 +61,7 @@ const plain: fc.Arbitrary<TimedMessage> = fc.oneof(
       snapshotTerm: n,
     })
     .map(({ entries, ...fields }) => ({
-      type: 'mend-reply' as const,
+      type: 'refetch-reply' as const,
       ...fields,
       entries: entries.map(([index, fieldsOfEntry]) => ({ index, ...fieldsOfEntry })),
     })),
@@ -113,7 +113,7 @@ describe('raft messages', () => {
 
   it('keep the type numbers of earlier versions', () => {
     const types = `pre-vote pre-vote-reply vote vote-reply append append-accepted append-rejected heartbeat
-      heartbeat-reply timeout-now read-index read-index-reply snapshot-offer mend-request mend-reply`.split(
+      heartbeat-reply timeout-now read-index read-index-reply snapshot-offer refetch-request refetch-reply`.split(
       /\s+/,
     );
     const numbers = fc

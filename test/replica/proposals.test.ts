@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Result } from '../../src/kv/result.ts';
 import { EntryKind } from '../../src/log/entry.ts';
-import { NOT_LEADER, Proposals } from '../../src/replica/proposals.ts';
+import { Proposals } from '../../src/replica/proposals.ts';
+import { NOT_LEADER } from '../../src/replica/refusal.ts';
 
 function leader() {
   const proposals = new Proposals();

@@ -6,6 +6,7 @@ import { finish } from '../../src/kv/work.ts';
 import { OK } from '../../src/protocol/reply.ts';
 import { type Share, WHOLE } from '../../src/script/budget.ts';
 import { runLua, runLuaInSlices } from '../../src/script/lua.ts';
+import '../../src/kinds/index.ts';
 
 describe('a script on the main thread', () => {
   const jobOf = (source: string) =>

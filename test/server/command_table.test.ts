@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { STORE_COMMANDS } from '../../sim/world/explorer/commands.ts';
-import { Draws } from '../../sim/world/explorer/draws.ts';
+import { Draws } from '../../sim/spec/draws.ts';
+import { STORE_COMMANDS } from '../../sim/spec/store_commands.ts';
 import { leavesOf } from '../../src/access/command_rules.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { isPoint, isWrite, keysOf } from '../../src/kv/request.ts';
+import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/kinds/index.ts';
+import { isPoint, isWrite, keysOf } from '../../src/kv/operation.ts';
 import { ask } from '../../src/protocol/command.ts';
 import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
-import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/protocol/commands.ts';
 import { CONTEXT } from '../protocol/readable.ts';
 import { ServerRig } from './rig.ts';
 

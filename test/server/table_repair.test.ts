@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Logger } from '../../src/io/logger.ts';
-import { LEADER_REBUILDS } from '../../src/replica/proposals.ts';
+import { LEADER_REBUILDS } from '../../src/replica/refusal.ts';
 import type { NodeOptions } from '../../src/server/node.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
@@ -375,7 +375,7 @@ describe('a node with damaged tables', () => {
 it('does not serve a state that must be rebuilt to a peer or a backup', () => {
   const { rig, leader, follower } = filled();
   const [one, other] = [follower, 6 - leader - follower].map(
-    (id) => rig.machine(id).node?.replica.tableRepair,
+    (id) => rig.machine(id).node?.replica.maintenance.tableRepair,
   );
   rig.crash(leader);
   for (const tableRepair of [one, other]) tableRepair?.rebuild();

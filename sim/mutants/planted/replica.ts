@@ -199,7 +199,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     what: 'a diverged replica keeps answering from its own state',
     file: 'src/replica/maintenance.ts',
     find: 'if (!this.tableRepair.mustRebuild) return null;',
-    replace: 'if (!this.tableRepair.mustRebuild || this.repair.isOdd) return null;',
+    replace: 'if (!this.tableRepair.mustRebuild || this.repair.isDiverged) return null;',
   },
   {
     name: 'odd-one-forgotten',

@@ -329,11 +329,14 @@ class DivergenceTrial {
 
   /** A node rebuilt from another corrupted node diverges again, and waits before its next rebuild. */
   get #isWaiting(): boolean {
-    return this.#group.machines.some(({ node }) => node?.replica.repair.phase === 'waiting');
+    return this.#group.machines.some(({ node }) => node?.replica.maintenance.repair.phase === 'waiting');
   }
 
   #isSettled(): boolean {
-    if (!this.#isLevel || this.#group.machines.some(({ node }) => node?.replica.repair.isOdd !== false))
+    if (
+      !this.#isLevel ||
+      this.#group.machines.some(({ node }) => node?.replica.maintenance.repair.isDiverged !== false)
+    )
       return false;
     if (compareReplicas(this.#group.machines) !== null) return false;
     for (const { wrong } of this.#sickness.values()) wrong.clear();
@@ -343,7 +346,8 @@ class DivergenceTrial {
   #describe(): string {
     const nodes = this.#group.machines.map(({ id, node }) => {
       if (node === null) return `${id} is down`;
-      const { appliedIndex, tableRepair, raft, repair } = node.replica;
+      const { appliedIndex, raft } = node.replica;
+      const { tableRepair, repair } = node.replica.maintenance;
       return `${id} is ${raft.role}, has applied ${appliedIndex}, ${tableRepair.phase}, odd: ${repair.phase}`;
     });
     return `${nodes.join('; ')}; ${compareReplicas(this.#group.machines) ?? 'all hold the same'}`;

@@ -91,7 +91,7 @@ class DriftTrial {
   get #isOver(): boolean {
     const nodes = this.#group.machines.map(({ node }) => node);
     const applied = nodes.map((node) => node?.replica.appliedIndex);
-    const isWhole = nodes.every((node) => node?.replica.repair.isOdd === false);
+    const isWhole = nodes.every((node) => node?.replica.maintenance.repair.isDiverged === false);
     if (!isWhole || applied.some((index) => index !== applied[0])) return false;
     return compareReplicas(this.#group.machines) === null;
   }
@@ -205,7 +205,7 @@ class DriftTrial {
 
   #describe(): string {
     const nodes = this.#group.machines.map(({ id, node }) => {
-      return `${id} has applied ${node?.replica.appliedIndex}, odd: ${node?.replica.repair.phase}`;
+      return `${id} has applied ${node?.replica.appliedIndex}, odd: ${node?.replica.maintenance.repair.phase}`;
     });
     const what = this.#isFoundOut ? 'was found out' : 'was not found out';
     return `on node ${this.#victim?.id} ${what}; ${nodes.join('; ')}; ${compareReplicas(this.#group.machines) ?? 'all hold the same'}`;

@@ -7,7 +7,8 @@
  */
 import { copyLive, type LiveCopy } from '../../../src/embedded/backup/live_copy.ts';
 import { INCOMPLETE } from '../../../src/embedded/backup/paths.ts';
-import { Engine, type EngineOptions } from '../../../src/embedded/engine.ts';
+import { Engine } from '../../../src/embedded/engine.ts';
+import type { EngineOptions } from '../../../src/embedded/engine_options.ts';
 import type { Write } from '../../../src/kv/request.ts';
 import { copyStore, type StoreCopy } from '../../../src/tools/inspect/store_copy.ts';
 import type { SimRandom } from '../../env/random.ts';

@@ -8,7 +8,8 @@
  */
 import { DiskError } from '../../../src/base/errors.ts';
 import { bucketNames } from '../../../src/embedded/bucket_names.ts';
-import { Engine, type EngineOptions } from '../../../src/embedded/engine.ts';
+import { Engine } from '../../../src/embedded/engine.ts';
+import type { EngineOptions } from '../../../src/embedded/engine_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { expectEqual, WriteHistory } from '../storage/ordered_model.ts';
 import { StoreMachine, SYNC_US } from '../storage/store_machine.ts';

@@ -3,7 +3,8 @@
  * disk fault or a close. It records every write, and every promise of durability, in the history.
  */
 import { DiskError, EnvelopeError, type Outcome } from '../../../src/base/errors.ts';
-import type { Durability, Engine } from '../../../src/embedded/engine.ts';
+import type { Engine } from '../../../src/embedded/engine.ts';
+import type { Durability } from '../../../src/embedded/engine_options.ts';
 import type { Write } from '../../../src/kv/request.ts';
 import type { Result } from '../../../src/kv/result.ts';
 import type { SimRandom } from '../../env/random.ts';

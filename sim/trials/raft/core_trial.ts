@@ -27,6 +27,7 @@ import {
   US_PER_MS,
   type Weather,
 } from './core_weather.ts';
+import '../../../src/kinds/index.ts';
 
 const TRIALS = 8;
 const MAYBES = ['short-append', 'equal-election-timeout', 'low-probe', 'needless-snapshot'];

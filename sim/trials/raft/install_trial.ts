@@ -25,6 +25,7 @@ import type { SimRandom } from '../../env/random.ts';
 import { FeedCopy } from '../storage/feed_copy.ts';
 import { type Seams, StoreMachine } from '../storage/store_machine.ts';
 import { type Mark, runTrial } from '../trial.ts';
+import '../../../src/kinds/index.ts';
 
 /** A trial runs several nodes in turn, because each is cheap and these bugs are rare. */
 const NODES = 3;

@@ -18,6 +18,7 @@ import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { Scheduler } from '../../env/scheduler.ts';
 import { type Mark, runTrial } from '../trial.ts';
+import '../../../src/kinds/index.ts';
 
 const US_PER_MS = 1000;
 const STORM_MS = 300;

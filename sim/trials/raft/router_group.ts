@@ -4,12 +4,14 @@
  * shuts down gracefully first answers everything that it accepted.
  */
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import { isWrite, type Request } from '../../../src/kv/request.ts';
+import { isWrite } from '../../../src/kv/operation.ts';
+import type { Request } from '../../../src/kv/request.ts';
 import { errorResult, type Result } from '../../../src/kv/result.ts';
 import type { Run, RunDone } from '../../../src/kv/run.ts';
-import type { RoutedReplica } from '../../../src/server/router.ts';
+import type { RoutedReplica } from '../../../src/server/routing/router_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Scheduler } from '../../env/scheduler.ts';
+import '../../../src/kinds/index.ts';
 
 const REFUSED = errorResult('unavailable', 'this node does not lead');
 const ROTTEN = errorResult('corruption', 'a table of this node is damaged');

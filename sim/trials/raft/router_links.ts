@@ -7,10 +7,10 @@
  * that has closed, or either node runs an older version, it uses the answering node's own connection.
  */
 
-import { lastReadOf, ReadRequests } from '../../../src/server/last_read.ts';
-import type { Answer } from '../../../src/server/peer_acceptor.ts';
-import type { PeerFrame } from '../../../src/server/peer_protocol.ts';
-import { isQuestion } from '../../../src/server/run_frames.ts';
+import { lastReadOf, ReadRequests } from '../../../src/server/peers/last_read.ts';
+import type { Answer } from '../../../src/server/peers/peer_acceptor.ts';
+import type { PeerFrame } from '../../../src/server/peers/peer_protocol.ts';
+import { isQuestion } from '../../../src/server/routing/run_frames.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Scheduler } from '../../env/scheduler.ts';
 

@@ -8,12 +8,13 @@
  */
 
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import { isWrite, type Request } from '../../../src/kv/request.ts';
+import { isWrite } from '../../../src/kv/operation.ts';
+import type { Request } from '../../../src/kv/request.ts';
 import type { Result } from '../../../src/kv/result.ts';
 import type { Run } from '../../../src/kv/run.ts';
-import { PEER_REVISION } from '../../../src/server/peer_protocol.ts';
-import { Router } from '../../../src/server/router.ts';
-import { isQuestion, isResponse } from '../../../src/server/run_frames.ts';
+import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
+import { Router } from '../../../src/server/routing/router.ts';
+import { isQuestion, isResponse } from '../../../src/server/routing/run_frames.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';

@@ -5,7 +5,7 @@
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { type Cursor, RecordKind } from '../../../src/lsm/record.ts';
 import type { RepairPlace } from '../../../src/lsm/store.ts';
-import type { Borders } from '../../../src/lsm/table.ts';
+import type { KeySpan } from '../../../src/lsm/table.ts';
 import { bytesOf, isInRange, type Pair, textOf } from './ordered_model.ts';
 import { DIRECTORY, type StoreClient } from './store_client.ts';
 
@@ -99,7 +99,7 @@ export class ModelCursor implements Cursor {
   readonly #records: readonly Pair[];
   #at = 0;
 
-  constructor(pairs: Iterable<Pair>, { low, end }: Borders) {
+  constructor(pairs: Iterable<Pair>, { low, end }: KeySpan) {
     const range = { gte: textOf(low), lt: textOf(end) };
     this.#records = [...pairs].filter(([key]) => isInRange(key, range)).sort(([a], [b]) => (a < b ? -1 : 1));
   }

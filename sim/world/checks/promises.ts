@@ -6,7 +6,7 @@ import { FrameReader } from '../../../src/codec/frame.ts';
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../../../src/io/network.ts';
 import type { HardState } from '../../../src/raft/output.ts';
 import { decodeMessage } from '../../../src/replica/message_codec.ts';
-import { decodePeerFrame, PREAMBLE } from '../../../src/server/peer_protocol.ts';
+import { decodePeerFrame, PREAMBLE } from '../../../src/server/peers/peer_protocol.ts';
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 

@@ -18,12 +18,12 @@ const TRANSIENT = /^(LOCK.*|(spare|probe)\.tmp|user-change|INCOMPLETE-COPY|vecto
 const SYSTEM_ENTRY = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;
 
 /** Whether the name is such an entry. A copy ignores it, and the directory still counts as empty. */
-export function isOfTheSystem(name: string): boolean {
+export function isSystemEntry(name: string): boolean {
   return SYSTEM_ENTRY.test(name);
 }
 
 /** Whether a store may create a file of this name in that directory. */
-export function isOfAStore(directory: (typeof DIRECTORIES)[number], name: string): boolean {
+export function isStoreFile(directory: (typeof DIRECTORIES)[number], name: string): boolean {
   return WITHIN[directory].test(name) || TRANSIENT.test(name);
 }
 

@@ -14,7 +14,7 @@ import {
   DIRECTORIES,
   INCOMPLETE,
   isDirectory,
-  isOfTheSystem,
+  isSystemEntry,
   LIST,
   parentOf,
   storeFiles,
@@ -189,7 +189,7 @@ export class Target {
       if (!this.#disk.exists(directory)) return [];
       return this.#disk
         .list(directory)
-        .filter((inner) => !isOfTheSystem(inner))
+        .filter((inner) => !isSystemEntry(inner))
         .map((inner) => `${name}/${inner}`);
     });
     const list = this.#disk.exists(`${this.partial}/${LIST}`) ? [LIST] : [];
@@ -201,5 +201,5 @@ export class Target {
 
 /** @param path Relative to the target. */
 function isInTheWay(path: string): boolean {
-  return !BOOKKEEPING.test(path) && !isOfTheSystem(path.slice(path.lastIndexOf('/') + 1));
+  return !BOOKKEEPING.test(path) && !isSystemEntry(path.slice(path.lastIndexOf('/') + 1));
 }

@@ -19,5 +19,3 @@ declare module '../../kv/live_keys.ts' {
     readonly indexes: readonly IndexDefinition[];
   }
 }
-
-export { loadCatalogue } from '../../kv/collections.ts'; // FORWARD

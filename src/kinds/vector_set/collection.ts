@@ -231,5 +231,3 @@ export class Collection {
     return pack([...settings, ...COUNTERS.map((counter) => this[counter])]);
   }
 }
-
-export { keysIn } from '../../kv/collections.ts'; // FORWARD

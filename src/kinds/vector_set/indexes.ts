@@ -6,13 +6,14 @@ import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Logger } from '../../io/logger.ts';
+import { keysIn } from '../../kv/collections.ts';
 import type { StoreView } from '../../kv/key_value_store.ts';
 import { Arena, sharedMemoryFor } from '../../vector/arena.ts';
 import { removeIfPossible } from '../../vector/checkpoint.ts';
 import { Lane } from '../../vector/lane.ts';
 import { DEFAULT_EFFORT, type VectorSpec } from '../../vector/spec.ts';
 import { SteppedWorkers, type VectorWorkers } from '../../vector/workers.ts';
-import { Collection, keysIn } from './collection.ts';
+import { Collection } from './collection.ts';
 import { Generation, type GenerationHost } from './generation.ts';
 import { headerRange, lastNumberOf } from './records.ts';
 

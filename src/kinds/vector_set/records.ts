@@ -143,5 +143,3 @@ export class StoredChange {
     return this.#bytes.subarray(this.#vectorAt);
   }
 }
-
-export { catalogueKey } from '../../kv/collections.ts'; // FORWARD

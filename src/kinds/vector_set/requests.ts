@@ -138,5 +138,3 @@ export const searchFields = {
   filter: field.nullable(field.text),
   filterEffort: field.number,
 };
-
-export { itemsAsked } from '../../kv/operation.ts'; // FORWARD

@@ -61,7 +61,7 @@ export class DivergenceRepair {
   }
 
   /** This replica's state differs from the majority's. */
-  get isOdd(): boolean {
+  get isDiverged(): boolean {
     return this.#isDiverged;
   }
 
@@ -91,7 +91,7 @@ export class DivergenceRepair {
       this.#removeMarker();
       return;
     }
-    rarely('a node starts that was the odd one out');
+    rarely('a diverged node restarts');
     this.#sources = readSources(disk, this.#path);
     const from = this.#sources?.join(' ') ?? 'any';
     logger.log('warn', 'state-rebuild-resumed', { node: id, from });
@@ -103,8 +103,8 @@ export class DivergenceRepair {
   onDiverged({ index, digest, majorityDigest, agreeing }: DivergenceVerdict): void {
     if (this.#isDiverged) return;
     const { logger, id } = this.#options;
-    sometimes('a replica is the odd one out');
-    if (this.#options.leads()) rarely('the leader is the odd one out');
+    sometimes('a replica has diverged');
+    if (this.#options.leads()) rarely('the leader has diverged');
     this.#sources = agreeing;
     logger.log('error', 'state-odd-one-out', {
       node: id,
@@ -127,7 +127,7 @@ export class DivergenceRepair {
   /** Called when a snapshot at `index` was installed. */
   onInstalled(index: Index): void {
     if (!this.#isDiverged) return;
-    sometimes('a replica that was the odd one out is rebuilt');
+    sometimes('a diverged replica is rebuilt');
     this.#isDiverged = false;
     this.#sources = null;
     this.#options.logger.log('info', 'state-rebuilt', { node: this.#options.id, index });

@@ -107,7 +107,7 @@ export class TableRepair {
   #nextHandOverMs = Number.NEGATIVE_INFINITY;
   #stopped = false;
   /** Tables repaired and whole states fetched since the process started. */
-  mended = 0;
+  repaired = 0;
   rebuilt = 0;
 
   constructor(options: TableRepairOptions) {
@@ -271,7 +271,7 @@ export class TableRepair {
       retryMs: RETRY_MS,
       done: (identity) => this.#onFetched(identity),
       onRefused: () => {
-        rarely('a replica cannot give out what another one lacks');
+        rarely('a peer refuses to serve a range');
         this.#giveUp();
       },
       onFailure: (error) => this.#onError(error),
@@ -348,9 +348,9 @@ export class TableRepair {
         this.#onError(error);
         return;
       }
-      sometimes('a damaged table is mended');
+      sometimes('a damaged table is repaired');
       logger.log('info', 'table-mended', { from: attempt.peer, index: place.index, bytes: attempt.bytes });
-      this.mended++;
+      this.repaired++;
       this.#abandon();
       this.#unblock();
     });

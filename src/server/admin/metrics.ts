@@ -142,7 +142,8 @@ function consensus(out: Families, { replica, groupLog, internals }: Node, { even
 }
 
 function health(out: Families, node: Node, { events }: MetricSources): void {
-  const { tableRepair, comparison, clockAheadMs } = node.replica;
+  const { clockAheadMs } = node.replica;
+  const { tableRepair, comparison } = node.replica.maintenance;
   const reasons = node.whyNotReady();
   out.gauge(
     'not_ready',
@@ -154,7 +155,7 @@ function health(out: Families, node: Node, { events }: MetricSources): void {
   out.counter(
     'repairs_total',
     'Repairs from other nodes',
-    by('kind', { table: tableRepair.mended, state: tableRepair.rebuilt, log: events.get('log-whole') ?? 0 }),
+    by('kind', { table: tableRepair.repaired, state: tableRepair.rebuilt, log: events.get('log-whole') ?? 0 }),
   );
   out.gauge(
     'diverged',
@@ -234,7 +235,7 @@ function memory(
     by('budget', { ...plan, ...(pages && { page_cache: pages.budgetBytes }) }),
   );
   out.gauge('memory_used_bytes', 'Use of the shares whose size varies', by('budget', used));
-  const vectors = door.node.first.replica.vectors.totals;
+  const vectors = door.node.first.replica.maintenance.vectors.totals;
   out.gauge('vector_memory_bytes', 'Vector indexes, which no budget bounds', vectors.memoryBytes);
   out.gauge('vector_pending_changes', 'Changes that vector indexes have yet to build', vectors.pending);
   out.gauge(

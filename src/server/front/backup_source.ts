@@ -149,5 +149,7 @@ export class BackupSource {
 }
 
 function isSound({ replica, store }: HostedGroup): boolean {
-  return !replica.isInstalling && !replica.tableRepair.mustRebuild && store.quarantined.length === 0;
+  return (
+    !replica.isInstalling && !replica.maintenance.tableRepair.mustRebuild && store.quarantined.length === 0
+  );
 }

@@ -8,7 +8,7 @@
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { Connection } from '../../io/network.ts';
-import { isWrite } from '../../kv/request.ts';
+import { isWrite } from '../../kv/operation.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { answerBytes, type Run } from '../../kv/run.ts';
 

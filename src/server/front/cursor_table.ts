@@ -6,7 +6,7 @@
  * random value. Only its own user may use it, since it would reveal the key to others.
  */
 import type { Random } from '../../io/random.ts';
-import { REMEMBERED_CURSORS, SCRIPT_CURSORS } from '../../protocol/scan_commands.ts';
+import { REMEMBERED_CURSORS, SCRIPT_CURSORS } from '../../protocol/scan_cursor.ts';
 import type { CursorMemory } from '../../script/script_cursors.ts';
 
 export const CURSOR_BYTES_MAX = 16 * 1024 * 1024;

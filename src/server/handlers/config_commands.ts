@@ -3,7 +3,7 @@ import { utf8 } from '../../codec/bytes.ts';
 import { LOG_LEVELS } from '../../io/logger.ts';
 import { Glob } from '../../kv/glob.ts';
 import { integerIn, printable } from '../../protocol/arguments.ts';
-import { DATABASES } from '../../protocol/key_commands.ts';
+import { DATABASES } from '../../protocol/databases.ts';
 import { errorReply, OK, replyOf } from '../../protocol/reply.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
 import { SLOW_ENTRIES_MAX } from '../front/slow_log.ts';

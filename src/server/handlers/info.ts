@@ -1,7 +1,7 @@
 /** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
 import { BOUNDS_MS } from '../../base/histogram.ts';
 import { printable } from '../../protocol/arguments.ts';
-import { bucketOfDatabase, DATABASES } from '../../protocol/key_commands.ts';
+import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
 import type { ClientState } from '../front/client_state.ts';
 import { type FrontDoor, type Handler, REDIS_VERSION } from '../front/front_door.ts';
 import { ROLE, replicationFields } from './replication.ts';

@@ -9,7 +9,7 @@
 import { Queue } from '../../base/queue.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
-import { isWrite } from '../../kv/request.ts';
+import { isWrite } from '../../kv/operation.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run } from '../../kv/run.ts';
 import { bytesOfRequest } from '../session/command_class.ts';

@@ -1,5 +1,5 @@
 /** Executes runs on this node's replica, for its own clients and for peers that forward theirs. */
-import { isWrite } from '../../kv/request.ts';
+import { isWrite } from '../../kv/operation.ts';
 import type { Run, RunDone } from '../../kv/run.ts';
 import { PEER_REVISION } from '../peers/peer_protocol.ts';
 import { LargeWrites } from './large_writes.ts';

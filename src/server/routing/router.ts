@@ -17,7 +17,7 @@
 import { assert } from '../../base/assert.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
 import type { Timer } from '../../io/clock.ts';
-import { isWrite } from '../../kv/request.ts';
+import { isWrite } from '../../kv/operation.ts';
 import type { Result } from '../../kv/result.ts';
 import { isDamage, type Run, type RunOutcome } from '../../kv/run.ts';
 import type { NodeId } from '../../raft/message.ts';

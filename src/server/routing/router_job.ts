@@ -1,5 +1,7 @@
 /** The router's record of a run, and the errors that it answers with. */
-import { isWrite, type Request, revisionNeeded } from '../../kv/request.ts';
+
+import { isWrite, revisionNeeded } from '../../kv/operation.ts';
+import type { Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run } from '../../kv/run.ts';
 import type { NodeId } from '../../raft/message.ts';

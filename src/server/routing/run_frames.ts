@@ -5,7 +5,8 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
-import { type Request, revisionNeeded } from '../../kv/request.ts';
+import { revisionNeeded } from '../../kv/operation.ts';
+import type { Request } from '../../kv/request.ts';
 import { decodeRequest, encodeRequest } from '../../kv/request_codec.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { decodeResult, encodeResult } from '../../kv/result_codec.ts';

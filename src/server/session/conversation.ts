@@ -4,7 +4,8 @@
  */
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
-import { DEFAULT_BUCKET, isRequestType, isStep, isWrite, type Request } from '../../kv/request.ts';
+import { isRequestType, isStep, isWrite } from '../../kv/operation.ts';
+import { DEFAULT_BUCKET, type Request } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { answer, type Dialect } from '../../protocol/answer.ts';
 import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
@@ -18,7 +19,7 @@ import {
   type Reply,
   replyOf,
 } from '../../protocol/reply.ts';
-import { unknownCursor } from '../../protocol/scan_commands.ts';
+import { unknownCursor } from '../../protocol/scan_cursor.ts';
 import { takeCursors, withCursors } from '../../script/script_cursors.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';

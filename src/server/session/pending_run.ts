@@ -3,7 +3,8 @@
  * or consecutive reads at the same consistency level. Local commands join any run, to keep their place among the replies.
  */
 import { size } from '../../base/sizes.ts';
-import { bytesOfFields, isLongRead, type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
+import { isLongRead } from '../../kv/operation.ts';
+import { bytesOfFields, type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
 import type { Dialect } from '../../protocol/answer.ts';
 import type { ReplyStyle } from '../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../protocol/command.ts';

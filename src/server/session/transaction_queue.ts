@@ -3,13 +3,12 @@
  * EXEC sends all of it to the group as one request.
  */
 import type { Rights } from '../../access/rights.ts';
+import { isPoint, isStep } from '../../kv/operation.ts';
 import {
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,
   type Evaluated,
   type Guard,
-  isPoint,
-  isStep,
   type OfKeys,
   type Transaction,
 } from '../../kv/request.ts';

@@ -8,10 +8,10 @@
 import { toError } from '../../base/errors.ts';
 import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
+import { integerOf } from '../../protocol/kind_exchange.ts';
 import { TRANSACTION_COMMANDS_MAX } from '../../protocol/transaction_commands.ts';
 import type { BucketLink } from './bucket_link.ts';
 import { RecordError, type Write } from './record.ts';
-import { integerOf } from './replies.ts';
 
 const BATCH_BYTES = 1024 * 1024;
 /** Added for each word, so that a batch of tiny words stays below a command's word limit. */

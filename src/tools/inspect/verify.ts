@@ -7,7 +7,7 @@
  */
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
-import { isOfTheSystem, LIST, storeFiles } from '../../embedded/backup/paths.ts';
+import { isSystemEntry, LIST, storeFiles } from '../../embedded/backup/paths.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
 import { assertJoined, assertNoLog, holdsLog } from '../../log/log_presence.ts';
@@ -231,7 +231,7 @@ class Verifier {
 
   #sizeOf(directory: string): number {
     if (!this.#disk.exists(directory)) return 0;
-    const names = this.#disk.list(directory).filter((name) => !isOfTheSystem(name));
+    const names = this.#disk.list(directory).filter((name) => !isSystemEntry(name));
     return names.reduce((bytes, name) => bytes + sizeOf(this.#disk, `${directory}/${name}`), 0);
   }
 

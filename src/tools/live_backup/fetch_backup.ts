@@ -10,7 +10,7 @@ import { formatAddress } from '../../base/address.ts';
 import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
 import { copyFile } from '../../embedded/backup/file_copy.ts';
 import { listStore } from '../../embedded/backup/file_list.ts';
-import { isOfTheSystem } from '../../embedded/backup/paths.ts';
+import { isSystemEntry } from '../../embedded/backup/paths.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
 import { type Offer, type OfferedTable, PIECE_BYTES_MAX } from '../../embedded/backup/table_transfer.ts';
 import type { Target } from '../../embedded/backup/target.ts';
@@ -116,7 +116,7 @@ class Fetching {
     const directory = `${this.#target.partial}/tables`;
     const wanted = new Set(tables.map(({ number }) => tablePath(directory, number)));
     for (const name of disk.list(directory))
-      if (!wanted.has(`${directory}/${name}`) && !isOfTheSystem(name)) disk.remove(`${directory}/${name}`);
+      if (!wanted.has(`${directory}/${name}`) && !isSystemEntry(name)) disk.remove(`${directory}/${name}`);
   }
 
   /** A table is renamed only after it is synced, so a table found under its final name is durable. */

@@ -2,7 +2,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { writeLog } from '../../embedded/backup/log_writing.ts';
-import { isOfTheSystem } from '../../embedded/backup/paths.ts';
+import { isSystemEntry } from '../../embedded/backup/paths.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
@@ -21,7 +21,7 @@ export function* writeStore(
   const state = { flushedIndex, nextFile: Math.max(0, ...tables.map(({ run }) => run)) + 1, tables };
   yield* writeManifest(disk, directory, state);
   const log = `${directory}/log`;
-  for (const name of disk.list(log)) if (!isOfTheSystem(name)) disk.remove(`${log}/${name}`);
+  for (const name of disk.list(log)) if (!isSystemEntry(name)) disk.remove(`${log}/${name}`);
   const entry = (): Entry => assert(false, 'the log has no entries') as never;
   yield* writeLog({ disk, clock, logger: silentLogger }, log, {
     group: GROUP,

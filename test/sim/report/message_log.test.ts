@@ -5,7 +5,7 @@ import { concatBytes, utf8 } from '../../../src/codec/bytes.ts';
 import { EntryKind } from '../../../src/log/entry.ts';
 import type { Message } from '../../../src/raft/message.ts';
 import { MessageEncoder } from '../../../src/replica/message_codec.ts';
-import { encodePeerFrame, PREAMBLE } from '../../../src/server/peer_protocol.ts';
+import { encodePeerFrame, PREAMBLE } from '../../../src/server/peers/peer_protocol.ts';
 
 const ROUTE = 'node1>node2';
 

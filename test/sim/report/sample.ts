@@ -7,7 +7,7 @@ import {
   RECORD_FORMAT,
   type RunRecord,
 } from '../../../sim/report/record.ts';
-import { drawOptions } from '../../../sim/world/options.ts';
+import { drawOptions } from '../../../sim/world/draw_options.ts';
 
 export const APPEND: MessageRecord = {
   from: 1,

@@ -4,10 +4,10 @@ import { tryDivergence } from '../../../sim/trials/cluster/divergence_trial.ts';
 
 /** The coverage marks that the trial exists to reach. */
 const REACHED = [
-  'a replica is the odd one out',
-  'the leader is the odd one out',
-  'a replica that was the odd one out is rebuilt',
-  'a node starts that was the odd one out',
+  'a replica has diverged',
+  'the leader has diverged',
+  'a diverged replica is rebuilt',
+  'a diverged node restarts',
   'replicas have done the same in a window',
 ];
 

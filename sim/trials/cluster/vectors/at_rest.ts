@@ -3,9 +3,9 @@ import { assert } from '../../../../src/base/assert.ts';
 import { CorruptionError } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
 import { equalBytes } from '../../../../src/codec/bytes.ts';
-import { loadCatalogue } from '../../../../src/kinds/vector_set/catalogue.ts';
-import { Collection, keysIn } from '../../../../src/kinds/vector_set/collection.ts';
+import { Collection } from '../../../../src/kinds/vector_set/collection.ts';
 import { headerRange, lastNumberOf } from '../../../../src/kinds/vector_set/records.ts';
+import { keysIn, loadCatalogue } from '../../../../src/kv/collections.ts';
 import { Owner, systemKey } from '../../../../src/kv/key_space.ts';
 import type { Node } from '../../../../src/server/node.ts';
 import { bytesOf } from '../../../../src/vector/floats.ts';
@@ -32,7 +32,7 @@ export function checkAtRest(cluster: Cluster, state: State): void {
   compareIndexes(group);
   waitForAll(group, (node, machine) => {
     const open = collectionsOf(node).map(
-      (collection) => node.replica.vectors.best(collection)?.structure?.arena,
+      (collection) => node.replica.maintenance.vectors.best(collection)?.structure?.arena,
     );
     const held = [...(cluster.workers.get(machine)?.held ?? [])];
     return held.every((arena) => open.includes(arena)) ? null : 'workers hold the arena of a closed index';
@@ -65,7 +65,8 @@ function waitForAll(group: NodeGroup, problemOf: (node: Node, machine: GroupMach
 
 /** Reports bit rot that no read has hit yet, as the scrubber would. */
 function damageProblem({ store, replica }: Node, { process }: GroupMachine): string | null {
-  if (store.quarantined.length > 0 || replica.tableRepair.phase !== 'idle') return 'tables are not repaired';
+  if (store.quarantined.length > 0 || replica.maintenance.tableRepair.phase !== 'idle')
+    return 'tables are not repaired';
   try {
     keysIn(store, {});
     return null;
@@ -96,7 +97,7 @@ function recordProblem(node: Node, state: State): string | null {
   // An element has two records: its name and its addition. A removed one keeps its addition and its removal.
   const extra = collections.reduce(
     (left, { size, removals }) => left - 2 * (size + removals),
-    count(Owner.Vectors),
+    count(Owner.Members),
   );
   return extra === 0 ? null : `${extra} vector records belong to no current generation`;
 }
@@ -104,9 +105,9 @@ function recordProblem(node: Node, state: State): string | null {
 /** Uses `statusOf` alone, which wakes no index. */
 function indexProblem(node: Node, { disk }: GroupMachine): string | null {
   const needed = new Set<string>();
-  let unusedBytes = node.replica.vectors.totals.memoryBytes;
+  let unusedBytes = node.replica.maintenance.vectors.totals.memoryBytes;
   for (const collection of collectionsOf(node)) {
-    const { pending, isBusy, failure, memoryBytes } = node.replica.vectors.statusOf(collection);
+    const { pending, isBusy, failure, memoryBytes } = node.replica.maintenance.vectors.statusOf(collection);
     if (failure !== null) return `index ${collection.id} has not recovered from: ${failure.message}`;
     if (pending > 0 || isBusy) return `index ${collection.id} is ${pending} changes behind`;
     if (memoryBytes > 0) needed.add(`vectors-${collection.id}`);
@@ -125,7 +126,7 @@ function compareIndexes(group: NodeGroup): void {
     assert(node !== null, 'all nodes are up');
     for (const collection of collectionsOf(node)) {
       const { id, base } = collection;
-      const generation = node.replica.vectors.best(collection);
+      const generation = node.replica.maintenance.vectors.best(collection);
       if (!generation?.structure) continue;
       assert(generation.history.base === base, 'an overtaken generation is closed', { host, id });
       const { arena, builtEnd } = generation.structure;

@@ -155,7 +155,7 @@ export class Cluster {
     process.hasRun = false;
     if (!this.#random.chance(300)) return;
     if (fault === 'crash-building') {
-      const { pending, memoryBytes } = node.replica.vectors.totals;
+      const { pending, memoryBytes } = node.replica.maintenance.vectors.totals;
       if (pending === 0 || memoryBytes === 0) return;
       sometimes('a node crashes while it builds a vector index');
     } else {

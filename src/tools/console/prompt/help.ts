@@ -1,5 +1,5 @@
 /** The prompt's HELP: all commands by group, the commands of a group, or the syntax of one. */
-import { HELP_GROUPS } from '../../../protocol/command_help.ts';
+import { HELP_GROUPS } from '../../../kinds/index.ts';
 import { fill } from '../fill.ts';
 import { labelled } from './format_reply.ts';
 import { ENTRIES, hint, VERBS } from './suggestions.ts';

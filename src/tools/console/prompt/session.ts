@@ -10,7 +10,7 @@ import type { CommandParts } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { parseDatabase } from '../../../protocol/key_commands.ts';
+import { parseDatabase } from '../../../protocol/databases.ts';
 import { escapeText } from '../escape.ts';
 
 export type Words = readonly Uint8Array[];

@@ -1,7 +1,6 @@
 /** Completion and hints, derived from the command table. */
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { HELP, HELP_GROUPS } from '../../../protocol/command_help.ts';
-import { COMMAND_TABLE } from '../../../protocol/commands.ts';
+import { COMMAND_TABLE, HELP, HELP_GROUPS } from '../../../kinds/index.ts';
 import { splitLine } from './split_line.ts';
 
 export const ENTRIES = new Map<string, readonly [syntax: string, summary: string]>([

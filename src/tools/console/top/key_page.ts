@@ -4,7 +4,7 @@
  * A SCAN cursor encodes a key, so the listing seeks past each folder instead of reading it. The cost of a page does
  * not depend on how many keys its folders hold. Keys are Latin-1 strings here, one character for each byte.
  */
-import { formatCursor } from '../../../protocol/scan_commands.ts';
+import { formatCursor } from '../../../protocol/scan_cursor.ts';
 import { fromLatin1, toLatin1 } from '../escape.ts';
 import { bytesOf, itemsOf, textOf } from '../replies.ts';
 import type { Ask } from './link.ts';

@@ -1,1 +1,0 @@
-export { tryTime } from './command_trial.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export { STORE_COMMANDS } from '../../spec/store_commands.ts'; // FORWARD

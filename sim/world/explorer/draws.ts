@@ -1,1 +1,0 @@
-export { Draws } from '../../spec/draws.ts'; // FORWARD

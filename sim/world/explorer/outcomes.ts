@@ -1,1 +1,0 @@
-export { explorerMarks } from '../../spec/outcomes.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export { Reading, SteppedReading } from '../../kv/reading.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export { answerTooLong } from './answers.ts'; // FORWARD

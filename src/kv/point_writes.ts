@@ -1,1 +1,0 @@
-export { holds } from './conditions.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export { HELP, HELP_GROUPS } from '../kinds/index.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export { bucketOfDatabase, DATABASES, databaseOfBucket, parseDatabase } from './databases.ts'; // FORWARD

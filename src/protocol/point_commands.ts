@@ -1,1 +1,0 @@
-export { takesArgument } from './text_phrases.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export { IdentityRegistry } from './peers/identity_registry.ts'; // FORWARD

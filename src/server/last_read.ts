@@ -1,1 +1,0 @@
-export { lastReadOf, ReadRequests } from './peers/last_read.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export type { Answer } from './peers/peer_acceptor.ts'; // FORWARD

@@ -1,1 +1,0 @@
-export { Peers } from './peers/peers.ts'; // FORWARD

@@ -1,2 +1,0 @@
-export { Router } from './routing/router.ts'; // FORWARD
-export type { RoutedReplica } from './routing/router_options.ts'; // FORWARD

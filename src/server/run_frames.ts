@@ -1,1 +1,0 @@
-export { isQuestion, isResponse } from './routing/run_frames.ts'; // FORWARD
