@@ -42,7 +42,10 @@ export function mergeRepeatedly(client: StoreClient): void {
         running--;
         if (error !== null) throw error;
         const { entries } = store.statistics();
-        const later = history.writes.slice(index).flat().length;
+        const changes = history.writes.slice(index).flat();
+        // A range delete has no fixed cost in records.
+        if (changes.some(({ type }) => type === 'delete-range')) return;
+        const later = changes.length;
         if (entries > keys + later)
           machine.fail(`a merge of ${keys} keys and ${later} later writes keeps ${entries} records`);
       });
