@@ -107,17 +107,17 @@ function prepare(
 function describeStates(machine: Machine, states: readonly number[], offender: Call | null): string {
   const named =
     offender === null ? [] : [...keysOf(offender.op), ...keysAnswered(offender.op, offender.result)];
-  const told = named.length === 0 ? machine.keys : machine.keys.filter((key) => named.includes(key));
-  const texts = new Set(states.map((state) => describeState(machine, machine.valuesOf(state), told)));
+  const shownKeys = named.length === 0 ? machine.keys : machine.keys.filter((key) => named.includes(key));
+  const texts = new Set(states.map((state) => describeState(machine, machine.valuesOf(state), shownKeys)));
   return head([...texts], STATES_SHOWN_MAX).join(' or ');
 }
 
-function describeState(machine: Machine, values: KeyValues, told: readonly string[]): string {
+function describeState(machine: Machine, values: KeyValues, shownKeys: readonly string[]): string {
   const held = machine.keys.flatMap((key, at) =>
-    told.includes(key) ? [`${key} = ${describeValue(values[at])}`] : [],
+    shownKeys.includes(key) ? [`${key} = ${describeValue(values[at])}`] : [],
   );
   const shown = head(held, KEYS_SHOWN_MAX).join(', ');
-  return told.length > 1 ? `{ ${shown} }` : shown;
+  return shownKeys.length > 1 ? `{ ${shown} }` : shown;
 }
 
 function head(texts: readonly string[], max: number): string[] {

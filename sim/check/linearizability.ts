@@ -79,8 +79,8 @@ export function toCalls(operation: Operation): Call[] {
 
 export function toCall(operation: Operation): Call {
   const { id, client, invokedAt, returnedAt } = operation;
-  const isTold = returnedAt !== null && operation.isNarrowed !== true;
-  const result: Result = isTold ? resultOf(operation) : { type: 'unknown' };
+  const hasResult = returnedAt !== null && operation.isNarrowed !== true;
+  const result: Result = hasResult ? resultOf(operation) : { type: 'unknown' };
   // Program order does not hold for a request whose connection broke.
   const isInOrder = operation.isNarrowed !== true && operation.isRepeated !== true;
   const process = isInOrder ? client : -1 - id;

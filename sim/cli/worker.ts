@@ -35,10 +35,10 @@ export type WorkerAnswer =
 const NOISES = 6;
 
 parentPort?.on('message', (order: WorkerOrder) => {
-  parentPort?.postMessage(carryOut(order));
+  parentPort?.postMessage(execute(order));
 });
 
-function carryOut({ seed, stormMs, trials, shrinkSeconds, bug = 0 }: WorkerOrder): WorkerAnswer {
+function execute({ seed, stormMs, trials, shrinkSeconds, bug = 0 }: WorkerOrder): WorkerAnswer {
   Object.assign(globalThis, { $bug: bug });
   if (shrinkSeconds === null) return { type: 'run', result: runSeed(seed, { stormMs, trials }) };
   const { result, scenario } = recordSeed(seed, stormMs);

@@ -52,7 +52,7 @@ export const EQUIVALENT: readonly Equivalent[] = [
   },
   {
     file: 'src/io/directory_sync.ts',
-    before: 'this.#told = [];',
+    before: 'this.#served = [];',
     after: ';',
     why: 'the next start replaces the list before anybody reads it',
   },

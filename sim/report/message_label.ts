@@ -162,7 +162,7 @@ export function labelRaftMessage(message: Message): MessageLabel {
     }
     case 'refetch-request': {
       const text = `term ${term}, give ${message.indices.join(' ')}`;
-      return { kind: 'append', isReply: false, term, name: 'mend', text };
+      return { kind: 'append', isReply: false, term, name: 'refetch', text };
     }
     case 'refetch-reply': {
       const given = message.entries.map(({ index }) => index).join(' ');

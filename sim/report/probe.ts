@@ -21,7 +21,7 @@ export interface ObservedNode {
 export interface Probe extends NetworkProbe, TraceProbe {
   /** Called first. `nowUs` returns virtual time. */
   onStart(nowUs: () => number): void;
-  onFault(stroke: FaultAction): void;
+  onFault(fault: FaultAction): void;
   /** A node's code has run. */
   onNode(id: number, node: ObservedNode): void;
   onUp(id: number): void;

@@ -106,12 +106,12 @@ export class Recorder implements Probe {
     }
   }
 
-  onFault(stroke: FaultAction): void {
-    const lane = 'node' in stroke ? stroke.node : WORLD;
-    const text = describeFault(stroke);
-    const isShownOtherwise = ['crash', 'kill', 'boot'].includes(stroke.kind);
+  onFault(fault: FaultAction): void {
+    const lane = 'node' in fault ? fault.node : WORLD;
+    const text = describeFault(fault);
+    const isShownOtherwise = ['crash', 'kill', 'boot'].includes(fault.kind);
     if (!isShownOtherwise) this.#mark(lane, 'fault', text);
-    switch (stroke.kind) {
+    switch (fault.kind) {
       case 'pause':
         if (this.#nodeLog.isUp(lane)) this.#openFault(lane, 'paused', text);
         return;
@@ -126,25 +126,25 @@ export class Recorder implements Probe {
         return;
       case 'slow-cpu':
         this.#closeFault(lane, 'slow-cpu');
-        if (stroke.taskUs > 0) this.#openFault(lane, 'slow-cpu', text);
+        if (fault.taskUs > 0) this.#openFault(lane, 'slow-cpu', text);
         return;
       case 'slow-disk':
         this.#closeFault(lane, 'slow-disk');
-        if (stroke.factor > 1) this.#openFault(lane, 'slow-disk', text);
+        if (fault.factor > 1) this.#openFault(lane, 'slow-disk', text);
         return;
       case 'disk-hangs':
       case 'disk-crawls':
       case 'disk-recovers':
         this.#closeFault(lane, 'slow-disk');
-        if (stroke.kind !== 'disk-recovers') this.#openFault(lane, 'slow-disk', text);
+        if (fault.kind !== 'disk-recovers') this.#openFault(lane, 'slow-disk', text);
         return;
       case 'drift':
         this.#closeFault(lane, 'drift');
-        if (stroke.ppm !== 0) this.#openFault(lane, 'drift', text);
+        if (fault.ppm !== 0) this.#openFault(lane, 'drift', text);
         return;
       case 'slow-network':
         this.#closeFault(WORLD, 'slow-network');
-        if (stroke.longTailPermille > 0) this.#openFault(WORLD, 'slow-network', text);
+        if (fault.longTailPermille > 0) this.#openFault(WORLD, 'slow-network', text);
         return;
       default:
     }

@@ -47,11 +47,11 @@ export function closeSession(keys: LiveKeys, session: number, owner = ''): Resul
   return { type: 'ok' };
 }
 
-/** @param carryOut Executes the write. It is called at most once, before the session's records change. */
+/** @param execute Executes the write. It is called at most once, before the session's records change. */
 export function* writeOnce(
   keys: LiveKeys,
   { session, number, write, owner = '' }: Extract<Write, { type: 'session-write' }>,
-  carryOut: (write: OnceWrite) => Work<Result>,
+  execute: (write: OnceWrite) => Work<Result>,
 ): Work<Result> {
   const record = load(keys, session);
   if (record === null || record.owner !== owner) {
@@ -70,7 +70,7 @@ export function* writeOnce(
       `number ${number} of session ${session} is too old: answers are kept of the last ${WINDOW} (max session window)`,
     );
   }
-  const result = yield* carryOut(write);
+  const result = yield* execute(write);
   const last = Math.max(record.last, number);
   forgetAnswers(keys.cells, session, record.last - WINDOW + 1, Math.min(record.last, last - WINDOW));
   keys.cells.put(answerKey(session, number), encoder.encode(encodeResult(result)));

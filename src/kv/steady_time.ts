@@ -80,7 +80,7 @@ export class SteadyTime {
   }
 
   /** The report for other nodes, or null while the time is unknown. */
-  get told(): TimeReport | null {
+  get report(): TimeReport | null {
     if (this.#timeMs === 0) return null;
     return { timeMs: Math.floor(this.peekMs(0)), isSettled: this.#isSettled };
   }

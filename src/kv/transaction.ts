@@ -35,7 +35,7 @@ export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<
   const draft = new Draft(keys.cells);
   const drafted = new LiveKeys(draft, keys.state);
   drafted.revision = keys.revision;
-  const outcome = yield* carryOut(drafted, transaction[branch]);
+  const outcome = yield* execute(drafted, transaction[branch]);
   // An aborted transaction still counts the bytes that it has read.
   keys.touchedBytes += drafted.touchedBytes;
   if (!Array.isArray(outcome)) return outcome;
@@ -44,7 +44,7 @@ export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<
 }
 
 /** Returns the results, or the error that aborts the transaction. */
-function* carryOut(keys: LiveKeys, points: readonly Point[]): Work<Result[] | Result> {
+function* execute(keys: LiveKeys, points: readonly Point[]): Work<Result[] | Result> {
   const results: Result[] = [];
   let bytes = 0;
   let changedBytes = 0;

@@ -116,7 +116,7 @@ export interface Description {
 /** How a line of text with this command differs from plain words. */
 export type TextForm =
   /** The last argument is the rest of the line. It begins after this many arguments, or after the word VALUE. */
-  | { readonly valueBehind: number | 'VALUE' }
+  | { readonly valueAfter: number | 'VALUE' }
   | { readonly argsMax: number }
   /** See `text_phrases.ts`. */
   | { readonly phrases: readonly (string | number)[] };

@@ -162,9 +162,9 @@ export class TextParser {
 
 function argumentsOf(line: Uint8Array, start: number, text: TextForm | undefined): Uint8Array[] {
   if (text !== undefined && 'phrases' in text) return cutPhrases(line, start, text.phrases);
-  if (text === undefined || !('valueBehind' in text)) return cut(line, start, WORDS_MAX);
-  const { valueBehind } = text;
-  return valueBehind === 'VALUE' ? cutAfterValueWord(line, start) : cut(line, start, valueBehind);
+  if (text === undefined || !('valueAfter' in text)) return cut(line, start, WORDS_MAX);
+  const { valueAfter } = text;
+  return valueAfter === 'VALUE' ? cutAfterValueWord(line, start) : cut(line, start, valueAfter);
 }
 
 /**

@@ -28,7 +28,7 @@ import { Tracker } from './tracker.ts';
 import { Uncommitted } from './uncommitted.ts';
 
 /** Why a proposal is refused. */
-export type Refusal = 'not-leader' | 'handing-over' | 'overloaded' | 'mending';
+export type Refusal = 'not-leader' | 'handing-over' | 'overloaded' | 'refetching';
 
 /** The leader's immediate answer to a membership change. */
 export type ChangeAnswer =
@@ -102,7 +102,7 @@ export class Leader {
     if (this.#transfer !== null || this.#isLeaving) return 'handing-over';
     if (this.#core.log.damage.damagedCount > 0) {
       sometimes('a leader with damaged entries refuses a proposal');
-      return 'mending';
+      return 'refetching';
     }
     const { bytes } = this.#uncommitted;
     if (bytes > 0 && bytes + payload.length > this.#core.flow.uncommittedBytesMax) {
@@ -116,7 +116,7 @@ export class Leader {
   changeMembership(change: MembershipChange): ChangeAnswer {
     const { configuration, configurationIndex, commitIndex } = this.#core;
     if (this.#transfer !== null || this.#isLeaving) return { type: 'refused', why: 'handing-over' };
-    if (this.#core.log.damage.damagedCount > 0) return { type: 'refused', why: 'mending' };
+    if (this.#core.log.damage.damagedCount > 0) return { type: 'refused', why: 'refetching' };
     if (commitIndex < this.#firstIndexOfTerm) return { type: 'refused', why: 'too-early' };
     if (isJoint(configuration) || configurationIndex > commitIndex) {
       rarely('a concurrent membership change is refused');

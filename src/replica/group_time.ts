@@ -86,7 +86,7 @@ export class GroupTime {
     if (!CARRIES_TIME.has(message.type)) return message;
     // Reading the time makes a new leader establish it.
     if (this.#options.leads()) this.nowMs();
-    const time = this.#steady.told;
+    const time = this.#steady.report;
     // `time` comes first because V8 takes a slow path when the spread does.
     return time === null ? message : { time, ...message };
   }

@@ -26,7 +26,7 @@ export function refusalResult(
       return NOT_LEADER;
     case 'handing-over':
       return HANDING_OVER;
-    case 'mending':
+    case 'refetching':
       return LEADER_REFETCHING;
     case 'overloaded': {
       const bytesMax = Math.min(proposalBytesMax, flow.uncommittedBytesMax);

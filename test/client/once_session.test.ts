@@ -54,12 +54,12 @@ class Door {
     return this.rig.connect(1).ask(`GET ${key}\n`);
   }
 
-  #onCommand(socket: Socket, carryOut: () => string): void {
+  #onCommand(socket: Socket, execute: () => string): void {
     const fate = this.fates.shift();
     if (fate === 'refuse') socket.write('-ERR no leader\r\n');
     else if (fate === 'lose the command') socket.destroy();
     else {
-      const answer = carryOut();
+      const answer = execute();
       if (fate === undefined) socket.write(answer);
       else {
         socket.destroy();

@@ -74,7 +74,7 @@ class Player {
 
   async play(operation: Operation): Promise<string> {
     try {
-      return await this.#carryOut(operation);
+      return await this.#execute(operation);
     } catch (error) {
       if (error instanceof DiskError) return this.#describe(error);
       throw error;
@@ -85,7 +85,7 @@ class Player {
     for (const file of this.#handles) file.close();
   }
 
-  async #carryOut(operation: Operation): Promise<string> {
+  async #execute(operation: Operation): Promise<string> {
     const disk = this.#disk;
     switch (operation.type) {
       case 'create':

@@ -115,11 +115,11 @@ describe('steady time', () => {
     const clock = new TestClock(START_MS + YEAR_MS);
     const time = new SteadyTime({ clock, settlingMs: 0 });
     expect(time.peekMs(0)).toBe(clock.wall);
-    expect(time.told).toBeNull();
+    expect(time.report).toBeNull();
     time.hear({ timeMs: START_MS, isSettled: true });
     clock.pass(1000);
     expect(time.peekMs(0)).toBe(START_MS + 1000);
-    expect(time.told).toEqual({ timeMs: START_MS + 1000, isSettled: true });
+    expect(time.report).toEqual({ timeMs: START_MS + 1000, isSettled: true });
     // The message was in flight for half a second.
     time.hear({ timeMs: START_MS + 500, isSettled: true });
     expect(time.peekMs(0)).toBe(START_MS + 990);

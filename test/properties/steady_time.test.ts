@@ -42,7 +42,7 @@ function tryPace(random: SimRandom): string | null {
     const time = new SteadyTime({ clock: { monotonicMs: () => passedMs, wallMs }, settlingMs: SETTLING_MS });
     return { clock, wallMs, time };
   });
-  if (nodes.some(({ time }) => time.told !== null)) return 'a time is told that nobody knows';
+  if (nodes.some(({ time }) => time.report !== null)) return 'a time is told that nobody knows';
   let [leader, follower] = nodes;
   let isSettled = false;
   const [watched] = nodes;
@@ -54,7 +54,7 @@ function tryPace(random: SimRandom): string | null {
   if (lastMs !== Math.max(storedMs, leader.wallMs()))
     return `the time begins at ${lastMs}, not at ${storedMs}`;
   for (let step = 0; step < STEPS; step++) {
-    const { told } = leader.time;
+    const { report: told } = leader.time;
     if (told !== null) follower.time.hear(told);
     if (random.chance(CHANGE_PERMILLE)) [leader, follower] = [follower, leader];
     if (random.chance(JUMP_PERMILLE)) random.pick(nodes).clock.offsetMs += random.pick(JUMPS_MS);

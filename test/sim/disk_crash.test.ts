@@ -56,7 +56,7 @@ describe('a crash of a simulated disk', () => {
         /** Bytes from the start that must survive; a cut that is not synced may or may not. */
         let safe = 0;
         let wasCut = false;
-        /** Syncs under way and the bytes, from the start, that will be safe when they land. */
+        /** Syncs in flight, each with the file length that it will make durable. */
         const flights: { covered: number }[] = [];
         for (const action of steps) {
           if (action.kind === 'append') {
@@ -87,7 +87,7 @@ describe('a crash of a simulated disk', () => {
             const cut = new Uint8Array(size);
             cut.set(content.subarray(0, size));
             content = cut;
-            // A sync under way covers the old size; nothing is promised about bytes beyond the cut.
+            // A sync in flight covers the old size. Nothing is promised about bytes beyond the cut.
             safe = Math.min(safe, size);
             rig.run(2000);
           }
@@ -258,7 +258,7 @@ describe('a crash of a simulated disk', () => {
         disk.syncDirectory('/top', () => {});
         rig.run();
       }
-      // What a crash of another world leaves at worst is what one of this world may leave.
+      // The worst-case crash image must be one that a real crash could leave.
       const worst = machine.survivor({
         scheduler: rig.scheduler,
         trace: rig.trace,

@@ -62,7 +62,7 @@ describe('the counter of the documentation', () => {
   const program = /```js\n(import \{ runLab \}[^`]*(?:`[^`]+`[^`]*)*?)```\n/.exec(text)?.[1] ?? '';
   const printed = /\$ node counter\.mjs\n([^`]*)```/.exec(text)?.[1] ?? '';
 
-  /** What it prints, as a program of its own. */
+  /** Runs the example as a separate program, and returns its output. */
   function run(source: string): string {
     const directory = mkdtempSync(join(tmpdir(), 'envelopedb-lab-'));
     try {

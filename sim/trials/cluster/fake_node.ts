@@ -93,28 +93,28 @@ export class FakeCluster {
     const random = this.#random;
     switch (mood) {
       case 'serves':
-        return this.#carryOut(words);
+        return this.#execute(words);
       case 'refuses':
         return `-${random.pick(REFUSALS)}\r\n`;
       case 'does not know':
-        if (random.chance(500)) this.#carryOut(words);
+        if (random.chance(500)) this.#execute(words);
         return `-${UNKNOWN}\r\n`;
       case 'denies':
-        return words[1] === 'OPEN' ? `-${DENIAL}\r\n` : this.#carryOut(words);
+        return words[1] === 'OPEN' ? `-${DENIAL}\r\n` : this.#execute(words);
       case 'babbles':
         return random.pick(BABBLE);
       case 'ends after':
-        this.#carryOut(words);
+        this.#execute(words);
         return NO_ANSWER;
       case 'says nothing':
-        if (random.chance(500)) this.#carryOut(words);
+        if (random.chance(500)) this.#execute(words);
         return NO_ANSWER;
       default:
         return NO_ANSWER;
     }
   }
 
-  #carryOut(words: readonly string[]): string {
+  #execute(words: readonly string[]): string {
     const [verb, what, id, number] = words;
     if (verb === 'APPEND') return this.#append(words);
     if (verb !== 'SESSION') return '-ERR unknown command\r\n';
@@ -129,7 +129,7 @@ export class FakeCluster {
       return '+OK\r\n';
     }
     if (Number(number) > session.number) {
-      session.answer = this.#carryOut(words.slice(4));
+      session.answer = this.#execute(words.slice(4));
       session.number = Number(number);
       this.sessionOf.set(words[words.length - 1], Number(id));
     }

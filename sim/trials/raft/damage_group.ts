@@ -199,8 +199,8 @@ export class DamageGroup {
   /** Acts as an operator who restores the segment that the error names, and restarts the node. */
   #putBack(node: DamageNode, error: Error): boolean {
     const { lost, process, disk } = node;
-    const isToldSo = lost !== null && error instanceof CorruptionError && error.path === lost.path;
-    if (!isToldSo || !error.message.includes('put the file back')) return false;
+    const namesLostFile = lost !== null && error instanceof CorruptionError && error.path === lost.path;
+    if (!namesLostFile || !error.message.includes('put the file back')) return false;
     node.lost = null;
     process.run(() => {
       const seam = disk.attach(process);

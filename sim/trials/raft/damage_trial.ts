@@ -111,8 +111,8 @@ class DamageTrial {
     if (group.failure !== null) throw new Error(group.failure);
     if (this.#mode === 'any' || this.#isWell()) return;
     const lines = group.nodes.map(({ id, raft, groupLog, applied }) => {
-      const { role, term, commitIndex, refetchStatus: mending } = raft ?? {};
-      return `${id} is ${role} in term ${term}, has committed ${commitIndex}, applied ${applied} of ${groupLog?.lastIndex}, mends ${JSON.stringify(mending)}`;
+      const { role, term, commitIndex, refetchStatus } = raft ?? {};
+      return `${id} is ${role} in term ${term}, has committed ${commitIndex}, applied ${applied} of ${groupLog?.lastIndex}, refetches ${JSON.stringify(refetchStatus)}`;
     });
     throw new Error(`the group is not whole again:\n${lines.join('\n')}`);
   }

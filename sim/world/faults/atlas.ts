@@ -202,7 +202,7 @@ export class Atlas {
 
   #verdictForCorruption(machine: number, error: CorruptionError): Verdict {
     if (fileKindOf(error.path) === 'table' && !this.#isAlone) {
-      return { right: false, why: `${error.path} is a table, which other replicas could have mended` };
+      return { right: false, why: `${error.path} is a table, which other replicas could have repaired` };
     }
     const cause = this.#find(machine, error.path, ({ cost }) => cost !== 'passing');
     if (cause === null) return { right: false, why: `nothing has harmed ${error.path} of node ${machine}` };
@@ -215,7 +215,7 @@ export class Atlas {
 
   #verdictForDisk(machine: number, { errno, path, operation }: DiskError): Verdict {
     if (operation === 'view' && errno === 'EIO' && fileKindOf(path) === 'table' && this.#machines > 1) {
-      return { right: false, why: `${path} is a table, which other replicas could have mended` };
+      return { right: false, why: `${path} is a table, which other replicas could have repaired` };
     }
     const kinds = KINDS_OF_ERRNO.get(errno) ?? [];
     const cause = this.#find(machine, path, ({ kind }) => kinds.includes(kind));

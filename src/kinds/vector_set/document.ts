@@ -9,7 +9,7 @@ import { type Step, scanJson } from '../json/json_scan.ts';
 const REST_LENGTH_MAX = 4096;
 const EMPTY = new Uint8Array(0);
 
-/** Null: it is no path. `$.` may stand in front, as in JSONPath. */
+/** Returns null for an invalid path. A leading `$.` is allowed, as in JSONPath. */
 export function stepsOf(path: string): Step[] | null {
   // After that prefix, `$` is the name of a member.
   return path === `${ROOT}.${ROOT}` ? [ROOT] : finish(parsePath(path.replace(/^\$(\.|(?=\[))/, '')));
@@ -41,7 +41,10 @@ export function* parseFields(bytes: Uint8Array, paths: readonly (readonly string
   return root;
 }
 
-/** Null: there is no array of so many usable numbers at the path. `attributes` is empty if the rest is too long. */
+/**
+ * Returns null unless the path holds an array of valid numbers with the right length. `attributes` is empty if the rest of
+ * the document is too long.
+ */
 export function* vectorIn(
   value: Uint8Array,
   path: string,

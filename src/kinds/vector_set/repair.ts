@@ -37,14 +37,14 @@ import {
 
 const EMPTY = new Uint8Array(0);
 
-export interface Mended {
+export interface RepairSummary {
   readonly sets: number;
   /** The store keys of sets whose header was lost: they have the default settings now. */
   readonly withoutSettings: readonly Uint8Array[];
 }
 
 /** Call it within one entry. Returns null if the store has no vectors. @param revision The revision of restored keys. */
-export function repairVectorSets(store: KeyValueStore, revision: number): Mended | null {
+export function repairVectorSets(store: KeyValueStore, revision: number): RepairSummary | null {
   const owners = findOwners(store, revision);
   if (owners.size === 0 && keysIn(store, { gte: lastIdKey, lt: ownerKey(userRange.lt) }, 1).length === 0)
     return null;

@@ -96,7 +96,7 @@ describe('a failed sync', () => {
       file.append(pattern(512, 512));
       machine.sim.failSync({ seen: 'at-crash' });
       expect(machine.sync(file)).toBe('EIO');
-      // What is in memory is shown as if nothing had happened, also to a process that starts anew.
+      // The page cache still shows the data, even to a restarted process.
       expect(machine.content('/d/f')).toEqual(pattern(1024));
       const again = machine.disk.openAppend('/d/f', 1024);
       again.append(pattern(512, 1024));
@@ -139,7 +139,7 @@ describe('a failed sync', () => {
     const outcomes: string[] = [];
     machine.sim.failSync({ seen: 'at-crash' });
     file.append(pattern(10, 10));
-    // The second is under way when the first fails: it would vouch for pages that the first has lost.
+    // The second sync is in flight when the first fails. Its success would vouch for the lost pages.
     for (let i = 0; i < 2; i++) file.sync((error) => outcomes.push(error?.errno ?? 'ok'));
     machine.rig.run(100_000);
     expect(outcomes).toContain('EIO');
@@ -217,7 +217,7 @@ describe('a full disk', () => {
     file.append(pattern(10, 100));
     expect(outcomeOf(() => file.append(pattern(1)))).toBe('ENOSPC');
     expect(outcomeOf(() => file.truncate(200))).toBe('ENOSPC');
-    // What has its space already can still be written, and made durable.
+    // Space that is already allocated can still be written and synced.
     const spare = machine.disk.openAppend('/d/spare', 0);
     expect(outcomeOf(() => spare.append(pattern(100)))).toBe('ok');
     let done = '';

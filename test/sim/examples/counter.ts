@@ -70,7 +70,7 @@ function startCounter({ disk, network }: MachineEnvironment, acknowledge: Acknow
   });
 }
 
-/** What is found after a crash may be in the system's memory only, name and bytes: it is synced before it is counted. */
+/** After a restart, the file's name and bytes may exist only in the page cache, so they are synced before use. */
 function openFile(disk: Disk, done: (file: AppendFile) => void): void {
   disk.makeDirectory('/counter');
   const path = '/counter/additions';
