@@ -8,7 +8,7 @@ import { DIRECTORIES, LIST, storeFiles } from '../embedded/backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { offlineDisk } from './store_directory.ts';
 
-/** Each piece is inflated at once, and gzip shrinks by a factor of up to 1032. */
+/** Kept small, because each piece is decompressed in one step and can grow by a factor of up to 1032. */
 const PIECE_BYTES = 16 * 1024;
 const { normalize } = posix;
 

@@ -23,7 +23,7 @@ interface Positional {
 interface Rest {
   readonly name: string;
   readonly description: string;
-  /** Whether the word starts the rest although an optional positional is still missing. */
+  /** Whether this word begins the unparsed words, even if an optional positional has not been given yet. */
   readonly startsWith: (word: string) => boolean;
 }
 

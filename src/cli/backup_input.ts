@@ -77,7 +77,7 @@ export async function withInput<T>(
   });
 }
 
-/** The parent of an existing target may be read-only, or on a smaller disk. */
+/** Uses the target itself if it exists, because its parent may be read-only or on a smaller disk. */
 function writablePlaceOf(target: string): string {
   return statOf(target)?.isDirectory() ? target : dirname(withoutSlash(target));
 }

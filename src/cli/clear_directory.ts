@@ -19,12 +19,13 @@ export function clearDirectory(directory: string, remove: Remove = removeAll): v
   syncDirectoryNow(directory);
   for (const part of DIRECTORIES)
     if (existsSync(`${directory}/${part}`)) empty(`${directory}/${part}`, part, remove);
-  // A directory with this name belongs to the user. On case-insensitive file systems that includes `backup`.
+  // Remove the backup's file list only if it is a file. A directory named `BACKUP` (or `backup`, on a case-insensitive file
+  // system) belongs to the user.
   if (lstatSync(`${directory}/${LIST}`, { throwIfNoEntry: false })?.isFile()) remove(`${directory}/${LIST}`);
   for (const part of PARTS) if (existsSync(`${directory}/${part}`)) remove(`${directory}/${part}`);
   for (const name of readdirSync(directory)) if (NUMBERED.test(name)) remove(`${directory}/${name}`);
   if (!existsSync(`${directory}/${INCOMPLETE}`)) return;
-  // Sync first, so that a crash cannot bring back part of the copy without its marker.
+  // Sync before removing the marker of an incomplete copy. Otherwise a crash could leave part of the copy unmarked.
   syncDirectoryNow(directory);
   remove(`${directory}/${INCOMPLETE}`);
 }

@@ -62,7 +62,7 @@ export function configure(
   return { values, sources, warnings };
 }
 
-/** Prefers names that share most words: `max-connections` is `connections-max`. */
+/** Suggests a name for an unknown setting. Shared words count too, so `max-connections` suggests `connections-max`. */
 function nearest(name: string, names: readonly string[]): string {
   const typo = closest(name, names);
   if (distance(name, typo) <= TYPO_EDITS_MAX) return typo;

@@ -13,7 +13,7 @@ import { version } from './version.ts';
 
 const COMMANDS = [...NODE_COMMANDS, ...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...EXCHANGE_COMMANDS];
 
-/** Only for help: the words that follow `config` are parsed as those of the command that they name. */
+/** Used only for help. The arguments of `envelopedb config node ...` are parsed with the spec of `node`, and so on. */
 const CONFIG: CommandSpec = {
   name: 'config',
   summary: 'Check and print the settings that a node would run with, and where each comes from',

@@ -47,9 +47,9 @@ type Start =
 /** File descriptors that clients cannot use. With a low system limit, half of all descriptors are reserved instead. */
 const RESERVED_FILES = 256;
 /**
- * V8 counts buffers towards the next full collection. A node's heap is about 12 MB, and its sockets pass that much in a
- * fraction of a second. By default a busy follower would run five full collections a second. A higher value would take a
- * node with 10,000 busy connections beyond 400 MB.
+ * V8 counts buffers as heap growth when it schedules full collections. A node's heap is about 12 MB, and its sockets
+ * allocate that much in a fraction of a second. With V8's default, a busy follower would run five full collections a second.
+ * With a higher value than this, a node with 10,000 busy connections would use more than 400 MB.
  */
 const HEAP_GROWTH_PERCENT = 200;
 const LISTEN_POLL_MS = 5;

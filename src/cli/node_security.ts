@@ -62,7 +62,8 @@ async function reloadForever(
     try {
       const next = credentialsOf(flags);
       if (JSON.stringify(next) !== JSON.stringify(current)) {
-        // If --tls-ca issued the current certificate, clients probably trust no other authority.
+        // If --tls-ca issued the current certificate, require that of the next one too: clients probably trust no other
+        // authority.
         const usual = requirementsOf(flags, next);
         const needsAuthority = usual.needsAuthority || new Certificates(current).hasAuthority;
         const requirements = { ...usual, needsAuthority };
@@ -93,14 +94,17 @@ function isMutual(flags: SecurityFlags): boolean {
   return peerTlsStage(flags) !== 'accept' && nodeNamesOf(flags).length > 0;
 }
 
-/** A certificate that only clients see may come from a public authority, while --tls-ca holds the clients' authority. */
+/**
+ * Without mutual TLS between nodes, --tls-ca need not have issued the certificate. It may come from a public authority,
+ * while --tls-ca only verifies clients.
+ */
 function requirementsOf(flags: SecurityFlags, credentials: Credentials): Requirements {
   return isMutual(flags)
     ? { purposes: ['serverAuth', 'clientAuth'], needsAuthority: !isPinned(credentials, nodeNamesOf(flags)) }
     : { purposes: ['serverAuth'], needsAuthority: false };
 }
 
-/** Whether each node signs its own certificate and --tls-ca lists those of its peers. It need not list this node's. */
+/** Whether nodes use self-signed certificates, and --tls-ca lists those of the peers. It need not list this node's own. */
 function isPinned({ cert, ca = '' }: Credentials, nodeNames: readonly string[]): boolean {
   const isOfNode = (pem: string): boolean => {
     try {
@@ -122,7 +126,8 @@ function check(flags: SecurityFlags, credentials: Credentials, requirements: Req
     throw new Error(
       `its common name is '${name}', and nodes are named ${nodeNames.join(' or ')}: see --tls-peer-name`,
     );
-  // OpenSSL also ends a chain at an intermediate that is marked as trusted. Then the trial handshake decides.
+  // OpenSSL also accepts a chain that ends at an intermediate marked as trusted. If --tls-ca has such marks, leave the check
+  // of the authority to the trial handshake.
   const hasMarks = credentials.ca?.includes('-----BEGIN TRUSTED CERTIFICATE-') === true;
   const problem = certificates.problem(hasMarks ? { ...requirements, needsAuthority: false } : requirements);
   if (problem !== null) throw new Error(problem);

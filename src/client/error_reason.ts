@@ -1,6 +1,8 @@
 /** Classifies a node's error replies. Clients and tools branch on the reason, not on the text. */
 
-/** How the replies of each reason begin. Those with `ERR` come from connections without `ERRORS CODES`, and from older nodes. */
+/**
+ * The reply prefixes for each reason. Older nodes, and connections without `ERRORS CODES`, send those that start with `ERR`.
+ */
 const PREFIXES = [
   // The command may or may not have been executed.
   ['unknown-outcome', ['UNKNOWN ', 'ERR unknown outcome']],

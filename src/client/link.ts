@@ -1,8 +1,8 @@
 /**
- * A connection that heals: it dials a list of addresses in turn, logs in, selects a bucket, times out and retries.
- * `OnceClient`, import and export, `top` and live backups are policies on top of it.
+ * A self-reconnecting connection: it dials a list of addresses in turn, logs in, selects a bucket, times out and retries.
+ * `OnceClient`, import and export, `top` and live backups each add their own retry policy.
  *
- * It uses callbacks and the seams, so the simulator can run it. Callers make one attempt at a time.
+ * It uses callbacks and an injected network and clock, so the simulator can run it. Callers make one attempt at a time.
  */
 import type { Address } from '../base/address.ts';
 import { ClientError } from './client_error.ts';
@@ -31,7 +31,9 @@ export interface Pipeline {
 
 export interface Failure {
   readonly ok: false;
-  /** Commands can have been executed only if the stage is `send`. `setup` is `ERRORS CODES` and `USE`. */
+  /**
+   * Where the attempt failed. `setup` sends `ERRORS CODES` and `USE`. Only at `send` may the commands have been executed.
+   */
   readonly stage: 'dial' | 'setup' | 'send';
   readonly error: ClientError;
   readonly isTimeout?: true;

@@ -1,6 +1,7 @@
 /**
- * Exactly-once writes, with callbacks over the seams. Each write gets a number in a cluster session. It is retried under
- * that number, on one node after another, until a reply arrives. One write is in flight at a time; the others wait in order.
+ * Exactly-once writes, using callbacks and an injected network and clock. Each write gets a number in a cluster session. It
+ * is retried under that number, on one node after another, until a reply arrives. One write is in flight at a time; the
+ * others wait in order.
  *
  * An idle session expires. The writer then opens a new one, and resends a write only if it was certainly not executed. A
  * write that was sent but never answered is reported as an unknown outcome.
@@ -22,7 +23,7 @@ export interface OnceWriterOptions {
   readonly idleMs: number;
 }
 
-/** A session that was idle for this share of its lifetime is replaced, so that it cannot expire under a write. */
+/** A session is replaced once it has been idle for this share of its lifetime, so that it cannot expire during a write. */
 const IDLE_PART_MAX = 0.5;
 const POLICY = { dialMs: 5000, replyMs: 5000, errorCodes: 'optional' } as const;
 
@@ -170,7 +171,7 @@ export class OnceWriter {
       isFinal: (attempt) => {
         if (isInDoubt(attempt)) doubt = attempt.error.message;
         const error = attempt.ok ? firstError(attempt.replies) : attempt.error.message;
-        // A denial says nothing about an earlier attempt.
+        // A denial is final only if no earlier attempt may have been executed.
         return isDenied(error ?? '') ? doubt === null : attempt.ok;
       },
       done: (attempt) => {

@@ -12,7 +12,7 @@ const BYTES_MAX = 128 * 1024 * 1024;
 export interface Share {
   /** After this many steps the script pauses at its next instruction, unless it is inside a library callback. */
   readonly pauseSteps: number;
-  /** A script that exceeds these without pausing is aborted and rerun on a thread. */
+  /** Hard limits. A script that exceeds `steps` or `bytes` without pausing is aborted and rerun on a thread. */
   readonly steps: number;
   readonly bytes: number;
 }

@@ -187,7 +187,8 @@ function instructionHook(load: Load, budget: Budget): (state: State) => void {
     if (opcode === OP_VARARG) budget.spend(ci.l_base - ci.funcOff);
     else if (opcode === OP_RETURN) budget.spend(top - ci.l_base);
     else if (opcode === OP_SETLIST) {
-      // `pairs` goes by the order of insertion, and fengari fills a table literal from its end.
+      // fengari fills a table literal backwards, and `pairs` iterates in insertion order. So insert the items forwards
+      // first.
       const [table, ...items] = stack.slice(ci.l_base + A, B === 0 ? top : ci.l_base + A + B + 1);
       const first = ((C || ci.l_code[ci.l_savedpc].Ax) - 1) * LFIELDS_PER_FLUSH + 1;
       for (const [at, item] of items.entries()) luaH_setint(table.value, first + at, item);
@@ -195,7 +196,8 @@ function instructionHook(load: Load, budget: Budget): (state: State) => void {
       for (const slot of stack.slice(ci.l_base + B, ci.l_base + C + 1))
         if (slot.ttisstring()) budget.allocate(slot.svalue().length);
     } else if (opcode >= OP_ADD && opcode <= OP_MOD && B < 256) {
-      // The `#` operator still yields integers. Operands from 256 up are constants.
+      // Convert the operand to a float, because `#` still yields integers. Operands from 256 up are constants, not
+      // registers.
       const slot = stack[ci.l_base + B];
       if (slot.ttisinteger()) slot.setfltvalue(Number(slot.value));
     }

@@ -182,7 +182,7 @@ function current(): Running {
 
 function protectedCall(...words: Value[]): Value {
   budget.spend(CALL_STEPS);
-  // Keys, patterns and cursors cost by their length; longer words are values, which are only copied.
+  // Charge each argument by its length, up to a cap. Longer arguments are values, which are only copied.
   for (const word of words)
     budget.spend(ARGUMENT_STEPS + Math.min(String(word).length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
   if (words.length === 0 || words.some((word) => typeof word !== 'string' && typeof word !== 'number'))

@@ -1,6 +1,6 @@
 /**
- * Scan cursors in scripts. Lua prints numbers with 14 digits, so scripts get short cursors: the leader remembers the key
- * under a number, as any node does for a RESP client.
+ * Scan cursors in scripts. Lua prints numbers with 14 digits, so scripts get short cursors. The leader maps each one to the
+ * key at which the scan continues, as any node does for a RESP client.
  *
  * The client may be connected to another node. So a request carries the keys of the cursors that it mentions, and a result
  * carries the keys of the script's latest cursors. Both nodes can then resolve them.

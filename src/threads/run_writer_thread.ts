@@ -32,8 +32,8 @@ let flushes = 0;
 
 class Work {
   /**
-   * A flushed memtable is freed only after this thread collects its view of it, but shared memory does not trigger V8's
-   * collector. This buffer of the same size does. Its pages are never touched, so it uses no memory.
+   * Prompts garbage collection. A flushed memtable is freed only after this thread's view of it is collected, and V8 does
+   * not count shared memory. It does count this buffer of the same size, whose pages are never touched and so use no memory.
    */
   readonly ballast: ArrayBuffer | null;
   readonly #message: BuildMessage;

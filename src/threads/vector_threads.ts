@@ -1,8 +1,9 @@
 /**
- * Runs the tasks of vector indexes on threads, which start with their first task and keep the process alive only while they work.
+ * Runs the tasks of vector indexes on threads, which start with their first task and keep the process alive only while they
+ * work.
  *
- * Shared memory is freed when every thread has collected it as garbage, which a thread that allocates little never does. So a
- * thread that holds many released arenas is replaced.
+ * Shared memory is freed only after every thread has garbage-collected its reference. A thread that allocates little never
+ * collects, so it is replaced once it holds many released arenas.
  */
 
 import { availableParallelism } from 'node:os';

@@ -100,7 +100,7 @@ export const v128 = {
   store: op(SIMD, 0x0b, 0, 0),
   and: simd(0x4e),
 };
-/** `halves` widen the low and the high half, unsigned. */
+/** `halves` holds the two instructions that zero-extend the low and the high half of the lanes. */
 export const i8x16 = {
   swizzle: simd(0x0e),
   splat: simd(0x0f),

@@ -25,7 +25,7 @@ const CHUNK_WORDS = size('vector-checkpoint-chunk-words', 64 * 1024, 1024);
 /** Sync after this many chunks, because one long sync would delay the log's syncs. */
 const CHUNKS_PER_SYNC = 2;
 
-/** Identifies a generation and its last built change. Each has a sequence number and a checksum of the history up to it. */
+/** The sequence number and history checksum at the generation's start, then the same pair for the last built change. */
 export type Stamp = readonly [base: number, baseChain: number, built: number, chain: number];
 
 export interface CheckpointOrder {

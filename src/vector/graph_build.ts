@@ -113,7 +113,8 @@ function keepDiverse(arena: Arena, lane: Lane, node: number, level: number, coun
     if (kernel.anyNearer(candidate, links, count, beam.rankAt(place)) === 0)
       words[links + count++] = candidate;
   }
-  // Fill up to half of M. Otherwise a central node would be its neighbours' only link, and could link back to few of them.
+  // Add rejected candidates until there are M / 2 links. Otherwise many nodes would link only to one central node, which has
+  // room to link back to only a few of them.
   for (let place = 0; place < beam.size && count < arena.spec.links >> 1; place++) {
     const candidate = beam.pointAt(place);
     let at = 0;
@@ -168,7 +169,7 @@ function* remove(arena: Arena, lane: Lane, node: number): Steps<void> {
   for (let level = levelOf(arena, node); level >= 0; level--) {
     const around = neighboursOf(arena, node, level).filter((other) => !has(arena, other, Flag.Unlinked));
     if (arena.words[entry] === node && around.length > 0) arena.words[entry] = around[0];
-    // Keep the link of a lone neighbour, which may have no other.
+    // A sole neighbour keeps its link to the removed node, because it may have no other link.
     if (around.length < 2) continue;
     for (const neighbour of around) {
       bridge(arena, lane, neighbour, node, around, level);

@@ -125,7 +125,7 @@ export class Ivf implements Structure<IvfTask> {
     return { baseSize: this.#history.baseSize, end };
   }
 
-  /** Reads in steps. Only a superseded history has fewer than `count` changes up to `last`. */
+  /** Reads `count` changes up to sequence number `last`, in steps. It finds fewer only if the history is superseded. */
   *#read(count: number, last: number, take: (change: Change) => void): Build<IvfTask> {
     const atOnce = Math.ceil(STEP_WORK / (1000 + 4 * this.arena.spec.dimensions));
     let after = this.built;

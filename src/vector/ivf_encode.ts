@@ -94,7 +94,7 @@ export function toDirection({ floats, spec }: Arena, point: number, centroid: nu
   return Math.sqrt(squares);
 }
 
-/** Squared distances between unit vectors are at most 4. At this scale an integer has 4 bits left for the codeword. */
+/** Scales squared distances between unit vectors (at most 4) to integers that leave 4 bits for the codeword's number. */
 const GAP_SCALE = 1 << 24;
 
 /** Finds the nearest codeword for the dimensions `from` to `to`. It compares four at a time, without branches. */

@@ -35,7 +35,7 @@ export const SLOT_WORDS = 3;
 export const TILE_SLOTS = 16;
 export const CODEWORDS = 16;
 export const TWO_TO_32 = 0x1_0000_0000;
-/** Page k of the directory begins with addition `PAGE_UNIT` k². */
+/** Page k of the directory begins with the vector that was added as number `PAGE_UNIT` * k². */
 export const PAGE_UNIT = 256;
 
 const PAGES = Math.ceil(Math.sqrt(ARENA_WORDS_MAX / (SLOT_WORDS + 1) / PAGE_UNIT));
@@ -90,7 +90,7 @@ export class IvfLayout {
       Math.min(CODE_BYTES_MAX, dimensions / 2, Math.max(FINE_CODE_BYTES, dimensions / 4)),
     );
     this.subspaces = 2 * this.codeBytes;
-    // A block is a quarter of a list: long blocks are scanned faster, but the last one of each list is half empty.
+    // A block holds a quarter of an average list. Longer blocks would scan faster, but waste more space at each list's end.
     const tiles = Math.floor(baseSize / this.listCount / 4 / TILE_SLOTS);
     this.blockSlots = TILE_SLOTS * Math.max(1, Math.min(BLOCK_TILES_MAX, tiles));
     this.blockWords = 1 + this.blockSlots * (SLOT_WORDS + this.codeBytes / 4);

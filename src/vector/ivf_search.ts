@@ -30,14 +30,17 @@ export interface IvfSearch extends IvfOrder {
 }
 
 /**
- * A list is charged as at most this many average lists, so that one full of duplicates or removed vectors cannot end the
- * search.
+ * One list counts towards the scan budget as at most this many average lists. Otherwise a list full of duplicates or removed
+ * vectors could use up the budget.
  */
 const CHARGED_LISTS_MAX = 3;
 /** Greater than any list number. */
 const LIST_SPAN = 65_536;
 
-/** How many vectors to scan. Effort 100 gives a third of 100,000, a fifth of a million and a ninth of 10 million. */
+/**
+ * How many vectors to scan. At effort 100 that is a third of 100,000 vectors, a fifth of a million, or a ninth of 10
+ * million.
+ */
 function budgetOf(additions: number, effort: number): number {
   return (effort * Math.sqrt(additions * Math.sqrt(additions))) / 16;
 }
@@ -117,7 +120,10 @@ class Scan {
   readonly #sumTiles: SumTiles;
   /** -(q - o)·u for each codeword u of each subspace. */
   readonly #table: Float64Array;
-  /** The address of the rounded table. A sum of its entries, times `#step`, plus `#floor` is rarely above the true sum. */
+  /**
+   * The address of the rounded table. `#floor + #step * (sum of rounded entries)` is almost always a lower bound of the true
+   * sum.
+   */
   readonly #rounded: number;
   readonly #step: number;
   readonly #floor: number;
@@ -171,7 +177,7 @@ class Scan {
     this.#lane.work += count * slotWork(layout);
   }
 
-  /** The limit of a beam that is not full reads as NaN. */
+  /** Infinite while the beam is not full, because its limit then decodes to NaN. */
   #limit(): number {
     const limit = distanceOf(this.#lane.beam.limit);
     return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : limit;

@@ -17,7 +17,9 @@ export type Change =
 
 /** The history of a generation (one build of an index): the vectors at its start, then every later change. */
 export interface History {
-  /** The last sequence number and the vector count at the generation's start. Only numbers up to `base` have gaps. */
+  /**
+   * The last sequence number and the vector count at the generation's start. Sequence numbers after `base` are consecutive.
+   */
   readonly base: number;
   readonly baseSize: number;
   /** The latest sequence number. */

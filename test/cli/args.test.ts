@@ -162,7 +162,7 @@ describe('a usage error', () => {
     expect(run('nope')).toMatchObject({ text: expect.stringContaining('See: kv --help\n') });
   });
 
-  it('is the overview when nothing was typed', () => {
+  it('prints the help overview when there are no arguments', () => {
     expect(run()).toEqual({ kind: 'print', text: printed('--help'), exitCode: 2 });
   });
 });

@@ -84,7 +84,7 @@ describe('settings', () => {
     expect(load(describeConfiguration(spec, first)).values).toEqual(first.values);
   });
 
-  it('all reach the node and appear in the manual', () => {
+  it('all affect the options of the node, and all appear in the manual', () => {
     const manual = readFileSync('docs/cli.md', 'utf8');
     const made = (values: Record<string, string | number>) => [tuningOf(values), diskOptionsOf(values)];
     for (const [name, option] of Object.entries(SETTINGS)) {

@@ -89,7 +89,7 @@ describe('the exactly-once client, after its session has expired,', () => {
     await client.close();
   });
 
-  it('resends in the new session a write that was refused or never sent', async () => {
+  it('resends a refused or unsent write in the new session', async () => {
     door = await new Door().open();
     const client = door.client();
     expect(await client.write('INCR', 'n')).toEqual(one);

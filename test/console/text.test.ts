@@ -89,7 +89,7 @@ describe('the prompt', () => {
     expect(help('@JSON')?.map((line) => line.split(' ')[0])).toEqual(['JGET', 'JSET', 'JDEL', 'JINCR']);
   });
 
-  it('completes and hints at the words that may still follow', () => {
+  it('offers completions and hints for the rest of a command', () => {
     expect(complete('acl wh')[0]).toEqual(['whoami ']);
     expect(complete('SET k v KE')[0]).toEqual(['KEEPTTL ']);
     expect(complete('SET KE')[0]).toEqual([]);

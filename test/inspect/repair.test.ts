@@ -199,7 +199,7 @@ describe('a repaired store', () => {
     ['plain', start],
     ['compressed', startCompressed],
   ] as const)
-    it(`needs no filter, no index and no properties of its ${kind} tables`, () => {
+    it(`loses no keys when the filter, index or properties of a ${kind} table are damaged`, () => {
       const { rig, expected } = begin();
       for (const part of ['filterOffset', 'indexOffset', 'propertiesOffset'] as const) {
         for (let which = 0; file(rig, '/table-', which) !== ''; which++) {

@@ -62,7 +62,7 @@ function flip(rig: EngineRig, path: string, offset: number): void {
 }
 
 describe('verification', () => {
-  it('reads all of compressed tables, and detects their damage even without the codec', () => {
+  it('accepts intact compressed tables, and detects their damage even without the codec', () => {
     const compressed = { ...TUNING.store, compression: runLength.name };
     const rig = makeStore({ ...TUNING, store: compressed, compressions: [runLength] });
     const intact = check(rig);

@@ -140,7 +140,7 @@ describe('verification of the files other than the log and the tables', () => {
     expect(check().damage).toMatchObject([{ what: expect.stringContaining('after its end') }]);
   });
 
-  it('finds an identity under the name of another member', () => {
+  it('reports an identity file that is named after the wrong member', () => {
     writeFileSync(`${directory}/identity-3`, writeFrame(new Uint8Array([2, 5])));
     expect(check().damage).toMatchObject([{ path: `${directory}/identity-3` }]);
   });

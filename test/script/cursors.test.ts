@@ -63,7 +63,7 @@ describe.each(['leader', 'follower'] as const)('at the %s', (role) => {
     expect(cursor).toBe('0');
   });
 
-  it('a script takes a cursor of the text dialect as a string, and refuses it as a number', () => {
+  it('a script can pass a long text-dialect cursor as a string, but not as a number', () => {
     const [cursor] = /\d{15,}/.exec(client.ask('SCAN 0 COUNT 2\n')) ?? [''];
     expect(cursor).toBe(BigInt(`0x01${Buffer.from(KEYS[2]).toString('hex')}`).toString());
     expect(pageOf(ask(client, 'EVAL', PAGE.replace('tonumber', ''), '0', cursor))[1]).toBe(KEYS[2]);

@@ -23,7 +23,7 @@ describe('a long script', { timeout: 120_000 }, () => {
   let gate: 'shut' | 'reached' | 'open';
   let runs: number;
 
-  /** The thread takes real time, which must not pass in the simulation. */
+  /** Simulated time must stand still while the real thread works. */
   function* inNoTime<T>(work: Work<T>): Work<T> {
     try {
       for (let next = work.next(); ; next = work.next()) {
@@ -115,7 +115,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect([2, 3]).toContain(runs);
   });
 
-  it('is refused, with the writes that wait, when the node stops', () => {
+  it('is refused when the node stops, and so are the waiting writes', () => {
     stopAtGate(GATED);
     const { replica } = rig.machine(leader).node ?? expect.unreachable();
     const results: unknown[] = [];
@@ -179,7 +179,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(ask(other, 'EXEC').split('\r\n').join(' ')).toBe('*6 :0 :1 *3 $1 1 $-1 $1 2 :2 :3001 :2');
   });
 
-  it('waits for the store to apply an entry that is too large for a fork', () => {
+  it('waits until the store has applied a large earlier entry, and sees its writes', () => {
     const fill = "for i = 1, 1500 do redis.call('set', 'key:' .. i, i) end";
     stopAtGate(`${LONG} ${fill} redis.call('ping', 'gate')`);
     other.ask(format(['EVAL', "return redis.call('dbsize')", '0'], 'resp'), 50);
@@ -203,7 +203,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(ask(client, 'EXEC').match(/key:\d+/g)).toEqual([...entries, ...entries.toReversed()]);
   });
 
-  it('is checked by SCRIPT LOAD on the thread; a transaction checks only short ones', () => {
+  it('is compiled on the thread by SCRIPT LOAD, which in a transaction compiles only short scripts', () => {
     const padding = ` --${'x'.repeat(9000)}`;
     expect(ask(other, 'SCRIPT', 'LOAD', `return (${padding}`)).toContain('Error compiling script');
     const digest = ask(other, 'SCRIPT', 'LOAD', `return 7${padding}`).slice(-40);

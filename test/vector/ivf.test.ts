@@ -135,7 +135,7 @@ describe('an IVF-PQ search', () => {
     expect(recall(ivf, log, draw)).toBeGreaterThan(0.95);
   });
 
-  it.each([0, 1])('finds other vectors after training on equal ones, all of %i', (part) => {
+  it.each([0, 1])('finds new vectors after training on identical vectors filled with %i', (part) => {
     const same = new Float32Array(9).fill(part);
     const log = new Log(512, () => same);
     const ivf = build(indexOf(log, 9, 'cosine'));

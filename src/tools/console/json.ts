@@ -73,7 +73,7 @@ function* partsOf(text: string): Generator<string | string[]> {
   }
 }
 
-/** Appends `[1, 2, 3]` to the last line, or in filled lines of their own if the numbers do not fit there. */
+/** Appends `[1, 2, 3]` to the last line. If the numbers do not fit there, they are wrapped onto new lines. */
 export function appendNumbers(
   lines: string[],
   numbers: readonly string[],

@@ -93,7 +93,7 @@ export class Importer {
         isInDoubt = true;
       });
       const text = reply.type === 'error' ? reply.text : '';
-      // A denial or an expired session says nothing about an earlier attempt.
+      // If an earlier attempt may have been applied, a denial or an expired session leaves the outcome unknown.
       isInDoubt = FAILED.test(text) || (isInDoubt && (DENIED.test(text) || EXPIRED.test(text)));
       if (isInDoubt) throw new ClientError('REPLY', text);
       return reply.type === 'error' ? text : null;

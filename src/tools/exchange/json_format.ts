@@ -29,7 +29,7 @@ export function formatJson(entry: Entry | KindRecord): Buffer {
   return Buffer.from(`{${texts.join()}}\n`);
 }
 
-/** Nine digits identify every 32-bit float, and seven do for most that a person wrote. */
+/** Rounds to seven digits if they give the same 32-bit float, and otherwise to nine, which always do. */
 function shorten(component: number): number {
   const short = Number(component.toPrecision(7));
   return Math.fround(short) === component ? short : Number(component.toPrecision(9));
@@ -44,7 +44,10 @@ function formatField(name: string, value: ExportRecord['fields'][string]): strin
     : `"${name}_base64":"${bytes.toString('base64')}"`;
 }
 
-/** @param keyField Stores the whole object under this field; null: it is an entry. @throws RecordError */
+/**
+ * @param keyField The field that holds the key; the whole object becomes the value. If null, the object has the export
+ * format. @throws RecordError
+ */
 export function entryOf(object: JsonObject, keyField: string | null): Entry {
   const { line, source, fields } = object;
   const keyText = fields.get(keyField ?? 'key');
@@ -68,7 +71,7 @@ export function entryOf(object: JsonObject, keyField: string | null): Entry {
   return entry;
 }
 
-/** The object as a kind reads it. */
+/** Wraps the object for the importer of a value kind, such as vector sets. */
 export function importedObject(object: JsonObject): ImportedObject {
   return {
     fields: object.fields,

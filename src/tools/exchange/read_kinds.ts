@@ -1,4 +1,4 @@
-/** Runs the exports of the kinds (`protocol/kind_exchange.ts`) over a link. */
+/** Exports values other than strings: runs each value kind's exporter (`protocol/kind_exchange.ts`) over a link. */
 
 import { toError } from '../../base/errors.ts';
 import { KINDS } from '../../kinds/index.ts';
@@ -35,7 +35,7 @@ export async function* readKind(link: Link, key: Buffer, warn: Warn): AsyncGener
 
 export async function warnOfOmissions(link: Link, bucket: string, warn: Warn): Promise<void> {
   for (const exchange of exchanges()) {
-    // It makes no records, so one `next` runs it to its end.
+    // This generator yields no records, so one `next` runs it to its end.
     if (exchange.warnOfOmissions !== undefined)
       await drive(exchange.warnOfOmissions(bucket), link, warn).next();
   }

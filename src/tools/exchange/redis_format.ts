@@ -1,6 +1,6 @@
 /**
- * Redis commands, written and read. An export is one command a record in RESP, as `redis-cli --pipe` takes it. An import
- * may mix RESP with inline commands and `#` comments; it accepts only writes of named keys.
+ * Writes and reads Redis commands. An export has one RESP command per record, as `redis-cli --pipe` expects. An import may
+ * mix RESP with inline commands and `#` comments; it accepts only writes of named keys.
  */
 
 import { splitWords } from '../../client/split_words.ts';
@@ -12,7 +12,7 @@ import type { KindRecord } from './record.ts';
 import { type Entry, RecordError, requireUtf8, setCommand, toBuffer, type Write } from './record.ts';
 
 const CRLF = Buffer.from('\r\n');
-/** Bounds memory only: the node has a lower limit, and names it. */
+/** This only bounds memory. The node enforces a lower limit, and states it in its error. */
 const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
 
 export function formatRedis(entry: Entry | KindRecord): Buffer {
@@ -76,7 +76,7 @@ async function readResp(input: Input): Promise<Buffer[]> {
     }
     const bulk = await input.takeBytes(size + lineEnd.length);
     if (bulk.length < size) throw new RecordError(line, 'the input ends inside a command');
-    // The end of the input may cut the last line end short.
+    // Accept a missing or partial line ending at the end of the input.
     if (!lineEnd.startsWith(bulk.toString('latin1', size))) {
       throw new RecordError(
         headerLine,

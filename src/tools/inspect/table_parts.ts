@@ -49,7 +49,7 @@ export interface BlockPart {
 }
 
 const TABLE_BYTES_AT = FOOTER_BYTES - 24;
-/** Without an index, the search after a damaged block finds only compressed blocks up to this size. */
+/** When the index is lost, the search for the next compressed block after damage ignores blocks larger than this. */
 const SEARCHED_BYTES_MAX = 64 * 1024;
 
 export class TableParts {

@@ -2,8 +2,8 @@
  * Turns a backup into a node of a new cluster, or into a standalone server.
  *
  * The backup may contain the old cluster's members. One extra table, at the next index, replaces them with the new ones. The
- * new cluster id is derived from the backup and the addresses. So its nodes refuse nodes of the old cluster, of another
- * backup, or without data, whose logs would appear to match.
+ * new cluster id is derived from the backup and the addresses. So the new nodes refuse a peer that belongs to the old
+ * cluster, was restored from another backup, or has no data. Such a peer's log could otherwise appear to match.
  */
 
 import { type Address, storedAddress } from '../../base/address.ts';
@@ -64,8 +64,8 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
 }
 
 /**
- * Hashes the tables, which hold the data, the index and the new addresses. The CRCs in the backup's list would not work: a
- * block's own CRC cancels its contents out of a CRC over the file.
+ * Hashes the tables, which hold the data, the index and the new addresses. The CRCs in the backup's list would not work:
+ * each block ends with its own CRC, so a CRC over the whole file does not depend on the block's contents.
  */
 function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string): Steps<number> {
   let digest = '';

@@ -163,7 +163,8 @@ export class Session {
       }
     } else if (reply.type === 'simple' && reply.text === 'QUEUED') this.#queued.push(words);
     else if (reply.type !== 'error') this.#apply(words);
-    // The node fails the EXEC that follows a failed WATCH, and a new connection would forget that.
+    // After a failed WATCH the node fails the next EXEC. Track this as a transaction, because a new connection would not
+    // fail it.
     else if (keywordOf(words[0]) === 'WATCH' && this.#transaction === 'none') this.#transaction = 'watch';
   }
 

@@ -87,7 +87,7 @@ export class App implements Ui, DisplayEvents {
   }
 
   async input(text: string, initial = ''): Promise<string | null> {
-    // A late question must not receive the answer that was meant for the open one.
+    // Cancel a second question while one is open, so that it cannot receive the answer meant for the first.
     if (this.#question !== null) return null;
     this.redraw();
     return await new Promise((answer) => {

@@ -83,7 +83,7 @@ export class ClusterMonitor {
     const views = this.nodes.map((node) => `${node.field('voters')}/${node.field('learners')}`).join();
     if (knownId === '' || (views === this.#listedViews && !this.#isListWanted)) return;
     this.#isListWanted = false;
-    // MEMBER LIST needs a leader. Until there is one, the first node's own view shows the others.
+    // MEMBER LIST needs a leader. Until there is one, take the members from the first node's INFO.
     if (this.#listedViews === '' && this.#current.field('leader') === 'none')
       this.#adopt(this.#current.field('addresses').replace(/(\d+)=(\S+) ?/g, '$1 $2 -\n'), cluster);
     if (this.#adopt(textOf(await this.ask('MEMBER', 'LIST')), cluster)) this.#listedViews = views;

@@ -40,7 +40,7 @@ export class FeedScreen implements Screen {
   readonly #ui: Ui;
   readonly #selection = new Selection();
   readonly #poll = new Poll(() => this.#read(this.#feed));
-  /** Replaced when the filter changes, so that a late answer goes to the old one. */
+  /** Replaced when the filter changes, so that a late reply for the old filter cannot add rows to the new feed. */
   #feed: Feed = { bucket: 'default', prefix: '', since: '$', rows: [] };
   #isPaused = false;
 
@@ -90,7 +90,7 @@ export class FeedScreen implements Screen {
       feed.rows = [...changes.map(rowOf).reverse(), ...feed.rows].slice(0, ROWS_MAX);
       if (changes.length < PAGE_CHANGES) return;
     } catch (error) {
-      // These two refusals are final for this revision, and have no code.
+      // After these two errors the feed cannot continue from this revision. They have no error code, so match their text.
       if (!/not kept|max answer bytes/.test(toError(error).message)) throw error;
     }
     feed.since = String(numberOf(itemsOf(await ask('FEED', '$', ...filter))[0]));

@@ -53,7 +53,8 @@ export async function readKeyPage(ask: Ask, { prefix, pattern, from }: KeyQuery)
     }
     if (cursor === '0') return { entries, next: null };
     if (pattern === '' && keys.length > 0) continue;
-    // The pattern hides how far the scan got, and the cursor may be valid only on this node. So fetch the key at the cursor.
+    // Matching keys do not show how far the scan got, and the cursor may be valid only on this node. So fetch the key at the
+    // cursor, and continue from that key.
     const [reached] = (await scan(ask, cursor, everything, 1)).keys;
     if (reached === undefined) return { entries, next: null };
     if (reached > next) next = reached;

@@ -9,7 +9,7 @@ import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';
 
 const SILENCE_MS_MAX = 2000;
 const HISTOGRAM = 'request_latency_ms';
-/** The node adds its own section. Plain INFO would also make it count its keys. */
+/** The node adds its own section to these. INFO without sections would also count the keys. */
 const SECTIONS = ['server', 'memory', 'stats', 'cpu'];
 
 export class NodeMonitor {

@@ -1,7 +1,9 @@
 /** Request rate and latency between two readings of a node's cumulative histogram, `request_latency_ms`. */
 export interface Traffic {
   readonly perSecond: number;
-  /** Upper bounds of histogram buckets, or the highest finite bound; NaN without requests. */
+  /**
+   * Each percentile is the upper bound of its histogram bucket, capped at the highest finite bound. NaN without requests.
+   */
   readonly p50Ms: number;
   readonly p99Ms: number;
 }

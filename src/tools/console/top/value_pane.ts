@@ -21,7 +21,7 @@ export interface Value {
   readonly revision: number | null;
   /** Negative if the key does not expire. */
   readonly ttlMs: number;
-  /** `head` holds the fields of VINFO, and no read returns the revision. */
+  /** For a vector set, `head` holds the fields of VINFO, and the revision is unknown. */
   readonly isVectorSet?: true;
 }
 
