@@ -29,9 +29,9 @@ export type Verdict =
 
 export const CHECK_DEFAULTS: CheckOptions = {
   order: 'real-time',
-  /** Per part: about a gigabyte and ten seconds. */
+  /** Per partition: about a gigabyte and ten seconds. */
   statesMax: 5_000_000,
-  /** Per part: about 300 MB, of the two gigabytes that a worker thread may have. */
+  /** Per partition: about 300 MB, of the two gigabytes that a worker thread may have. */
   cellsMax: 15_000_000,
   isOver: () => false,
 };
@@ -44,14 +44,14 @@ export function checkCalls(history: readonly Call[], options: CheckOptions = CHE
     const searched = searchPart(part, options);
     statesVisited += searched.statesVisited;
     if (searched.outcome === 'none') return { ...refute(part, options), statesVisited };
-    // Another part may still be refuted for certain.
+    // Keep going: another partition may still show a definite violation.
     if (searched.outcome === 'gave up') unfinished ??= part.keys;
   }
   if (unfinished !== null) return { type: 'gave up', keys: unfinished, statesVisited };
   return { type: 'linearizable', statesVisited };
 }
 
-/** False for a refused operation: one that failed although the model never fails it. */
+/** False if the operation was refused. A failure counts as a refusal if the model cannot fail that kind of operation. */
 export function tookEffect({ op, result }: Call): boolean {
   return result.type !== 'fail' || canFail(op);
 }
@@ -92,7 +92,7 @@ function refute(
   return { type: 'not linearizable', keys, calls: beginning(calls, kept), offender: kept[kept.length - 1] };
 }
 
-/** The history at the moment when the last of `returned` returned. Calls in flight then have an unknown outcome. */
+/** Cuts the history off at the return time of the last call in `returned`. Calls still in flight get an unknown outcome. */
 function beginning(calls: readonly Call[], returned: readonly (Call & { return: number })[]): Call[] {
   const kept = new Set(returned.map(({ id }) => id));
   const now = returned[returned.length - 1].return;

@@ -153,8 +153,8 @@ export class History {
   }
 
   /**
-   * Settles operations of unknown outcome. `find` returns the time by which one took effect, `never`, or null if that is
-   * still unknown.
+   * Settles operations of unknown outcome.
+   * @param find Returns the time by which the operation took effect, `never` if it cannot take effect, or null if unknown.
    */
   narrow(find: (operation: Operation) => number | 'never' | null): void {
     for (const operation of [...this.#operations.values()]) {

@@ -246,7 +246,7 @@ export function keysAnswered(op: Op, result: Result): readonly string[] {
   return result.value.map((entry: unknown) => (Array.isArray(entry) ? String(entry[0]) : ''));
 }
 
-/** Calls `visit` for each value that some key was expected to hold, or was seen to hold, exactly. */
+/** Calls `visit` for each exact value that the operation expected or read, with its key. */
 export function eachObserved(op: Op, result: Result, visit: (key: string, value: string) => void): void {
   const value: unknown = result.type === 'ok' ? result.value : undefined;
   switch (op.type) {

@@ -54,7 +54,7 @@ interface Frame {
   readonly call: number;
   /** Classes of the unknown operations that came before it. */
   readonly chain: readonly number[] | null;
-  /** Position of the call to try next; FRESH: nothing tried yet; EXHAUSTED: no step is left to try by itself. */
+  /** The position of the next call to try, or FRESH before the first. EXHAUSTED means that only chains are left to try. */
   cursor: number;
   options: readonly ChainOption[] | null;
   optionAt: number;
@@ -423,7 +423,7 @@ export class Search {
     words[0] = state;
     words[1] = this.#low;
     let length = 3;
-    // Words of untaken steps at the end are left out.
+    // Omit the trailing words of the bit set that are zero.
     for (let at = this.#low, left = this.#takenCount - this.#low * 32; left > 0; at++) {
       words[length++] = this.#taken[at];
       left -= bitCount(this.#taken[at]);

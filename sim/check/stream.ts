@@ -84,7 +84,7 @@ export class HistoryStream {
     return part?.retire(call) ?? true;
   }
 
-  /** Could the key hold this value, for all that is known? */
+  /** Whether the history so far allows the key to hold this value. */
   mayHold(key: string, value: string): boolean {
     return this.#parts.get(key)?.mayHold(key, value) ?? false;
   }

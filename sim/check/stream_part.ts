@@ -16,7 +16,7 @@ interface Place {
   readonly values: ReadonlyMap<string, string>;
   /** How many of each class of unknown operations have taken effect. */
   readonly used: ReadonlyMap<string, number>;
-  /** Settled operations that had already taken effect in this place before they were settled. */
+  /** The ids of settled operations that this place had already used while their outcome was unknown. */
   readonly taken: ReadonlySet<number>;
 }
 
@@ -74,10 +74,10 @@ export class StreamPart {
   }
 
   /**
-   * Checks and discards pieces, cutting at moments with no operation in flight.
+   * Checks and discards prefixes of the history ("pieces"), cutting at moments with no operation in flight.
    *
-   * @param until No operation in flight was called before this time.
-   * @param least The smallest piece to check. Defaults to the current minimum.
+   * @param until Pieces must end before this time: the call time of the oldest operation in flight, or else now.
+   * @param least The fewest operations in a piece. Defaults to the current minimum.
    */
   cut(options: PartOptions, until: number, least?: number): Outcome {
     if (this.held.length < (least ?? this.#pieceMin)) return 'found';
@@ -284,7 +284,7 @@ function merge(one: Place, two: Place): Place {
   };
 }
 
-/** Drops each end that reaches the same state as another but uses more unknown operations. It explains nothing more. */
+/** Of the end positions with the same state, drops those that use more unknown operations than another. */
 function withoutWorse(ends: readonly Position[]): readonly Position[] {
   const byState = new Map<number, Position[]>();
   for (const end of ends) {

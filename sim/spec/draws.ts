@@ -10,7 +10,7 @@ import type { SimRandom } from '../env/random.ts';
 /** The protocol that a command is sent in. */
 export type Dialect = 'text' | 'resp';
 
-/** The last key is too long for a cursor below 2^53. */
+/** The last key is so long that its SCAN cursor would exceed 2^53. */
 const KEYS = { number: ['n1', 'n2'], json: ['j1', 'j2'], text: ['t', 'ta', 'tb', 'text-of-many-bytes'] };
 export const ALL_KEYS = Object.values(KEYS).flat();
 /** The largest and smallest 64-bit integers. */

@@ -155,7 +155,7 @@ function describe(word: string, aspect: 'encoding' | 'bytes'): StoreCommand {
   };
 }
 
-/** Only the keys with the pattern's literal prefix count towards a page. */
+/** Splits off the pattern's literal prefix. Only keys with that prefix count towards the size of a page. */
 export function patternOf(pattern: string): { prefix: Uint8Array; match: Uint8Array } {
   return { prefix: utf8(pattern.split(/[*?[]/)[0]), match: utf8(pattern) };
 }

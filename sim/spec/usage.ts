@@ -32,7 +32,7 @@ const KINDS: Readonly<Record<string, (word: string) => boolean>> = {
   decimal: (word) => word !== '' && Number.isFinite(Number(word)),
 };
 
-/** A placeholder, which is valid wherever it is drawn. */
+/** Matches a placeholder (`draws.ts`), which is always accepted as a valid argument. */
 const PLACEHOLDER = /^<.+>$/;
 
 /** Whether the command is well formed. */

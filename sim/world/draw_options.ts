@@ -172,7 +172,7 @@ function drawChanges(
     : drawn;
 }
 
-/** Declares a drift bound only if the world's clocks keep it. */
+/** Draws the drift bound that nodes may assume. Always null if a fault could make a clock exceed it. */
 function drawDriftBound(random: SimRandom, { clockDriftPpm }: Surroundings, faults: FaultMix): number | null {
   if (faults.driftEveryMs + faults.freezeEveryMs + faults.frozenLeaderEveryMs > 0) return null;
   return random.chance(750) ? clockDriftPpm : null;

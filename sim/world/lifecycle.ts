@@ -107,7 +107,7 @@ export class Lifecycle implements NodeControl {
     );
   }
 
-  /** A running node must wait out a lack of space or descriptors. Only a start may fail over one. */
+  /** Running out of space or file descriptors may fail a start, but must never stop a running node. */
   #onFailure(machine: Machine, error: Error): void {
     if (isShortage(error)) {
       this.#world.fail(

@@ -361,7 +361,10 @@ export class Phases {
   }
 }
 
-/** Raft, section 5.4.1: a node refuses a candidate whose log is older than its own, or than entries it may have lost. */
+/**
+ * A node refuses a candidate whose log is older than its own (Raft, section 5.4.1). A fenced node also refuses one whose log
+ * is no newer than the entries that it may have lost.
+ */
 function mayVote({ node }: Machine, candidate: Pick<GroupLog, 'lastIndex' | 'lastTerm'>): boolean {
   if (node === null) return false;
   const { lastIndex, lastTerm, damage } = node.groupLog;

@@ -346,7 +346,7 @@ export class World implements WorldState {
     }
     this.advance(stormMs);
     nemesis?.stop();
-    // This includes machines that the calm skips, because their nodes must be able to stop.
+    // Heal every disk, even on machines that the calm skips. A node cannot stop while its disk hangs.
     for (const { disk } of this.machines) disk.setSickness(null);
     this.#isStorm = false;
   }

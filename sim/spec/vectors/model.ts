@@ -49,7 +49,7 @@ export interface Row {
   readonly text: Answer | undefined;
 }
 
-/** Components are small multiples of 1/8, so sums are exact. This allows for a root or a division in 32 bits. */
+/** Covers the rounding of a 32-bit square root or division. Sums are exact, because components are multiples of 1/8. */
 const TOLERANCE = 1e-5;
 
 export function emptyState(): State {

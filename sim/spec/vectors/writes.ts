@@ -10,7 +10,7 @@ export interface Command {
 
 export const SET_KEYS = ['s1', 's2', 's3'];
 export const INDEX_NAMES = ['i1', 'i2'];
-/** The attribute `n` is below this. */
+/** The exclusive upper bound of the attribute `n`. */
 export const N_BOUND = 10;
 const METRICS: readonly Metric[] = ['cosine', 'cosine', 'l2', 'ip'];
 
@@ -27,7 +27,7 @@ export class Writes {
   /** The share of commands that go to sets. The others go to documents. */
   readonly setPermille: number;
   readonly #random: SimRandom;
-  /** With few names most writes replace an element, and generations are short. */
+  /** The number of element names. With few, most writes replace an element, and generations are short. */
   readonly #names: number;
   /** Most commands go to this set, so that it grows. */
   #busyKey = SET_KEYS[0];

@@ -113,7 +113,7 @@ class BackupTrial {
     const source = random.pick(this.#old);
     const caller = this.#atLeader();
     if (source.node !== group.leader && random.chance(500)) {
-      // Only its peers are blocked: the request for the backup must reach it while it lags.
+      // Block only the traffic from its peers, so that the source lags but still gets the backup request.
       for (const peer of this.#old) if (peer !== source) group.network.block(peer.host, source.host);
       source.clock.after(random.between(20, 140), () => group.network.healAll());
     }
@@ -167,7 +167,7 @@ class BackupTrial {
     };
   }
 
-  /** Runs a task again after each crash of its machine, until `path` is there. Then cuts the power, and checks `path`. */
+  /** Runs a task that creates `path`, retrying after each crash of its machine. Then cuts the power and checks `path`. */
   #make(
     machine: GroupMachine,
     path: string,

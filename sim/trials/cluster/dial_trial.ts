@@ -292,7 +292,7 @@ class DialTrial {
     for (const _call of [1, 2]) writer.close(() => closed++);
     write(true);
     this.#pass(PATIENCE_MS, () => closed > 0);
-    // Not the one opened last: a request of an abandoned connection may have arrived late.
+    // Check the session of the last write. The newest session may come from a late request on an abandoned connection.
     if (this.#cluster.sessions.has(this.#cluster.sessionOf.get(last.word) ?? 0))
       throw new Error('a client that is closed leaves its session');
     const unfinished = this.#asked.find(({ state }) => state === 'asked');

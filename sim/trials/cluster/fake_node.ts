@@ -46,7 +46,7 @@ export const BABBLE = [
 const NO_ANSWER = null;
 
 interface Session {
-  /** The number of the session's last command, followed by its reply. */
+  /** The number of the session's last command. `answer` holds its reply. */
   number: number;
   answer: string;
 }

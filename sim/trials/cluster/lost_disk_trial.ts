@@ -84,7 +84,7 @@ class LostDiskTrial {
       this.#losesVotesAlone ? 'could vote twice' : 'the group refuses this node',
     );
     if (machine === this.#lost && error.message.includes(HEARD_OF_ENTRIES)) {
-      // The leader's message arrived before the refusal. The node must still be refused after a restart.
+      // The node noticed its lost entries before the cluster refused it. It must still be refused after a restart.
       this.#group.markDown(machine);
     } else if (machine === this.#lost && isRefused) {
       this.#refusal = error.message;

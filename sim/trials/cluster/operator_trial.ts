@@ -46,7 +46,7 @@ class OperatorTrial {
   readonly #group: NodeGroup;
   readonly #network: Network;
   #cluster = 0;
-  /** The machine whose address is taken, until its node fails over that. */
+  /** The machine whose address another process has taken. Reset when its node stops with that error. */
   #squatted: GroupMachine | null = null;
   /** The logged events, each prefixed with its node's id. */
   readonly #events: string[] = [];
@@ -250,7 +250,7 @@ class OperatorTrial {
     const leader = this.#members.find(({ node }) => node === this.#group.leader);
     const victim = this.#random.pick(this.#members.filter((machine) => machine !== leader));
     const { node, process } = victim;
-    // The corrupted value becomes part of the last entry.
+    // Write first, because the corrupted value is stored under the index of the last applied entry.
     this.#write();
     process.run(() => {
       const index = node?.store.appliedIndex ?? 0;

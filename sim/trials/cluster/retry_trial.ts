@@ -52,7 +52,7 @@ class RetryTrial {
     const machine = random.pick(group.machines);
     this.#ask(machine, 'SET n 0');
     group.cutOff(machine);
-    // After the longest delay, the node must first refresh its users from a leader.
+    // After 6000 ms the node's list of users is out of date, so it needs a leader to refresh it first.
     group.advance(random.pick([0, 0, random.between(0, LEADERLESS_MS), 6000]));
     const [first, second] = [this.#drawPipeline(), this.#drawPipeline()];
     const client = this.#connect(machine, lines(first));
@@ -75,7 +75,7 @@ class RetryTrial {
     if (executed > unknown) throw new Error(`${executed} writes took effect, of ${unknown} that may have`);
   }
 
-  /** The connection is reset while its write waits, and a leader is back before the wait ends. */
+  /** A client disconnects while its write waits for a leader. The write must not take effect when a leader returns. */
   tryClientThatLeaves(): void {
     const group = this.#group;
     const machine = this.#random.pick(group.machines);

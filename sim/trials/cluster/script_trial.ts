@@ -20,7 +20,7 @@ const COUNT = [
   '1',
   'n',
 ];
-/** The first pauses between its read and its write. The second cannot: it loops in a callback. */
+/** Two slow scripts. The first pauses between its read and its write. The second cannot pause: it loops in a callback. */
 const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 25000 do end'));
 const LONG_COUNT = COUNT.with(1, `string.gsub('a', '.', function() for i = 1, 31000 do end end) ${COUNT[1]}`);
 const SCAN_PAGE = "return redis.call('SCAN', tostring(tonumber(ARGV[1])), 'MATCH', 'user:*', 'COUNT', 1)";

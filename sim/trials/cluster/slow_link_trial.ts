@@ -77,7 +77,7 @@ class SlowLinkTrial {
     if (wrong !== undefined) throw new Error(`on a slow link a request is answered ${JSON.stringify(wrong)}`);
     group.boot(absent);
     const index = leader.node?.replica.appliedIndex ?? 0;
-    // Each value may be sent twice, and a snapshot that ends before the second is followed by the log.
+    // Allow four transfers: each of the two values may be sent twice, in a snapshot or from the log.
     this.#await('catching up', 4, () => (absent.node?.replica.appliedIndex ?? 0) >= index);
   }
 

@@ -21,7 +21,7 @@ const MAYBES = ['short-append', 'needless-snapshot', 'slow-install'];
 const LEVELS = ['LINEARIZABLE', 'LEASE', 'STALE', 'STALE'] as const;
 /** The most reads during one write. Without a limit, an outage would cost hundreds. */
 const READS_PER_WRITE = 4;
-/** A key that expires together with this many lower keys outlasts the first sweep. */
+/** One sweep removes this many keys. If as many lower keys expire with a key, that key survives the first sweep. */
 const SWEPT_AT_ONCE = 256;
 /** Searches may miss this share of the true neighbours, plus `MISSED_SPARE`. */
 const MISSED_SHARE = 0.25;
@@ -201,7 +201,7 @@ class VectorTrial {
     write(timeline.latest);
     timeline.seen = position;
     const ends = this.#cluster.group.machines.flatMap(({ node }) => node?.groupLog.lastIndex ?? []);
-    // Any majority has the entry.
+    // The entry is committed, so the longer of any two logs contains it.
     if (ends.length > 1) timeline.commits.push({ index: Math.max(...ends), position });
   }
 

@@ -108,7 +108,7 @@ class WorkTrial {
       asked: 0,
       atMs: 0,
     }));
-    // A task's time is charged after it, so the reads go on for a while after the answer.
+    // Keep reading for a while after the answer, because a task's time is charged only when the task ends.
     let untilMs = Number.POSITIVE_INFINITY;
     for (const endMs = group.nowMs + ANSWER_MS; group.nowMs < untilMs; ) {
       if (client.answers.length === lines.length)

@@ -9,11 +9,11 @@ import type { EngineClient } from './engine_client.ts';
 import { stateOf } from './promise_state.ts';
 import { LONG_TTL_MS, type Subject } from './subject.ts';
 
-/** Some values expire at once, others between two lives. */
+/** Some values expire at once, others while the store is down. */
 const TTLS_MS_MAX = [4, 40, 400];
 export const SHORT_TTL_MS = 5;
 
-/** Sends one engine command to a bucket of text. The model follows when the command executes, however long it waits. */
+/** Sends one engine command to a bucket of text. The model is updated when the command executes, which may be later. */
 export function writeCommand(client: EngineClient, subject: Subject, valueBytesMax: number): void {
   const { engine } = client;
   const { random, history } = client.run;

@@ -57,7 +57,7 @@ export function problemOfCopy(original: StoreMachine, expected: ExpectedCopy): s
   return machine.failure === null ? null : `${expected.path} after a power loss: ${machine.failure}`;
 }
 
-/** The start and the length identify a value. The store's checksums cover the rest. */
+/** Identifies a value by its first bytes and its length. The store's checksums cover the rest. */
 export function summaryOf(value: Uint8Array): string {
   return `${textOf(value.subarray(0, 64))} ${value.length}`;
 }

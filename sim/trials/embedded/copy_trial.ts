@@ -166,7 +166,7 @@ class CopyTrial {
     const tables = damaged === null ? this.#random.pick(['link', 'copy'] as const) : 'copy';
     const attempt = new CopyAttempt<LiveCopy>(machine, this.#random, `${this.#parent}/${this.#copied}`);
     attempt.damaged = damaged;
-    // Writes that are still waiting are in no copy, so the store may hold any prefix of the history.
+    // A copy excludes writes that are still waiting, so it may match any prefix of the history.
     const contents = damaged === null ? stateOf(engine) : this.#history.current.entries;
     this.#history.match(contents, 0);
     const copy: Copy = { attempt, contents, hasList: tables === 'copy' };
@@ -205,7 +205,10 @@ class CopyTrial {
     this.#machine.failure ??= problemOfCopy(this.#machine, expected);
   }
 
-  /** A copy is either complete or absent, and a finished one is present. A crash may revive one whose rename was undone. */
+  /**
+   * A copy must be complete or absent, and a finished one must be present. A crash may bring back a failed copy that had
+   * already been renamed.
+   */
   #checkAfterCrash(path: string): void {
     const attempts = this.#copies.filter(({ attempt }) => attempt.path === path);
     const finished = attempts.filter(({ attempt }) => attempt.outcome?.ok === true);
@@ -224,7 +227,10 @@ class CopyTrial {
     return files.find((file) => file.startsWith(`${path}/`) && file !== `${path}/${INCOMPLETE}.new`);
   }
 
-  /** A failed attempt may leave files under its temporary name, which the next attempt removes. A cancelled one may not. */
+  /**
+   * A cancelled attempt must leave no files. A failed one may leave some under its temporary name, for the next attempt to
+   * remove.
+   */
   #checkRemoved({ path, faultAt, fault, hasBegun, isInPlace }: CopyAttempt<unknown>): void {
     const prefix = isInPlace ? `${path}/` : `${path}.partial/`;
     const partial =

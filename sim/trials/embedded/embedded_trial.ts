@@ -30,7 +30,9 @@ import { checkWritePace } from './write_pace.ts';
 import { checkClosed, checkWrongCalls } from './wrong_calls.ts';
 
 const DIRECTORY = '/db';
-/** A buffered write is durable after its delay, a running sync, its own sync, and the sync of a new segment's name. */
+/**
+ * After its delay, a buffered write waits for up to three syncs: one in progress, its own, and one for a new segment's name.
+ */
 const QUIET_US = 4 * SYNC_US.max;
 /** Every short-lived value expires within this time. */
 const EXPIRY_US = 400_000;
@@ -48,7 +50,8 @@ const SCALES = {
     table: [8, 11],
     segment: [9, 12],
   },
-  // Values are copied in different ways from 64 and from 2048 bytes on. The longest fill several turns of the event loop.
+  // The store changes how it copies a value at 64 and at 2048 bytes. The longest values fill several turns of the event
+  // loop.
   'long values': {
     keys: 24,
     writesMax: 4,
@@ -92,10 +95,10 @@ class EmbeddedTrial {
   readonly #scale: (typeof SCALES)[ScaleName];
   /** Written by engine commands. */
   readonly #plain: Subject;
-  /** Written through the `Bucket` API. Their names extend that of `#plain`. */
+  /** Written through the `Bucket` API. Their names start with the name of `#plain`. */
   readonly #typed: readonly Subject[];
   readonly #all: readonly Subject[];
-  /** Promises of this life that must be fulfilled once it is quiet. */
+  /** The promises of the puts since the last restart. They must be fulfilled once the store is idle. */
   #puts: Promise<unknown>[] = [];
 
   constructor(random: SimRandom, scale: ScaleName) {
@@ -263,7 +266,7 @@ class EmbeddedTrial {
       else if (draw < 94) client.compact();
       else client.hold();
     }
-    // This write may arrive during the sync of the buffered ones, which does not cover it.
+    // This write may arrive while the buffered writes are being synced. It then needs a sync of its own.
     const delayMs = random.pick([0, bufferedMs]) + random.below(SYNC_US.max) / 1000;
     if (random.chance(400)) client.after(delayMs, () => client.putUnique('sync', 1));
   }

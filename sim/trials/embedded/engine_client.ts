@@ -34,7 +34,9 @@ export class EngineClient {
   readonly #pending = new Set<{ readonly what: string }>();
   /** The number of the last buffered write that was executed. */
   #executed = 0;
-  /** A flush may succeed after the log has failed. It does not cover the writes after this one, which failed too. */
+  /**
+   * The number of the last write before the log failed. A flush may still succeed, but does not make later writes durable.
+   */
   #lastCertain = Number.POSITIVE_INFINITY;
 
   constructor(run: EmbeddedRun, engine: Engine) {
@@ -104,7 +106,7 @@ export class EngineClient {
       else if (hasRun && behaviour === 'calls the engine') expectEqual(what, codeOf(error), 'INVALID');
       else if (error !== null) this.#checkError(what, error);
       else if (!hasRun) throw new Error(`${what} succeeded without running`);
-      // It may have read the earlier writes.
+      // The decision may have read earlier writes, so they must be durable now.
       else if (durability === 'sync') this.#onDurable(before);
     };
     engine.writeDecided(decide, durability, this.#once(what, done));
@@ -197,7 +199,10 @@ export class EngineClient {
     });
   }
 
-  /** A refused write was not executed. An uncertain one may have been. */
+  /**
+   * Returns the callback that checks a write. `then` gets the result, `refused` (not executed) or `uncertain` (maybe
+   * executed).
+   */
   #onWrite(
     number: number,
     durability: Durability,

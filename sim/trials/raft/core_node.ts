@@ -68,7 +68,7 @@ export class CoreNode {
     return offsetMs + (trueUs * rate) / US_PER_MS;
   }
 
-  /** Whole microseconds of true time, not before the node's clock shows `nowMs`. */
+  /** Converts a time on the node's clock to true time in microseconds, rounding up. */
   usAt(nowMs: number): number {
     const { offsetMs, rate } = this.#options.clock;
     return Math.ceil(((nowMs - offsetMs) * US_PER_MS) / rate);

@@ -483,7 +483,7 @@ class CoreTrial {
     return delayUs;
   }
 
-  /** Installs the leader's then current snapshot some time after it was offered. */
+  /** Installs a snapshot some time after the leader offered one, using the snapshot that the leader has by then. */
   #fetch(node: CoreNode, from: NodeId): void {
     this.#later(node, SNAPSHOT_US_MAX, () => {
       const source = this.#nodes[from - 1];
@@ -502,7 +502,7 @@ class CoreTrial {
     });
   }
 
-  /** Runs a task within `us` and then a turn, unless the node crashes first. */
+  /** Runs a task after a random delay of up to `us`, followed by `#turn`. Does nothing if the node crashes first. */
   #later(node: CoreNode, us: number, task: () => void): void {
     const { life } = node;
     this.#scheduler.after(1 + this.#random.below(us), () => {

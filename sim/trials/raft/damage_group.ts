@@ -318,7 +318,7 @@ export class DamageGroup {
   }
 }
 
-/** The error of a log that cannot tell whether the group has entries, or null. */
+/** Returns the error that the log throws if damage hides whether the group has entries. Otherwise returns null. */
 function refusalOf(log: Log): CorruptionError | null {
   try {
     log.group(GROUP);

@@ -117,7 +117,7 @@ class DamageTrial {
     throw new Error(`the group is not whole again:\n${lines.join('\n')}`);
   }
 
-  /** True when every log is readable, and every node has applied more than any had before the calm. */
+  /** True when every log is undamaged and fully committed, and all nodes have the same applied index. */
   #isWell(): boolean {
     const { nodes, appliedIndex } = this.#group;
     return nodes.every(

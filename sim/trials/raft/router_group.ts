@@ -99,7 +99,7 @@ export class UnansweredGroup {
     seen.push({ id, revision });
   }
 
-  /** @returns The number of requests that its clients will never get an answer to. */
+  /** @returns The number of this node's requests that the crash leaves unanswered. */
   onCrash(id: number): number {
     const node = this.#nodes[id - 1];
     if (this.#leader === id) this.#depose();

@@ -32,7 +32,7 @@ export interface RouterLinksOptions {
 class Line {
   /** The requests that the receiver has read. */
   readonly requests = new ReadRequests();
-  /** Sent frames still arrive. */
+  /** True while frames that were already sent can still arrive. */
   isWhole = true;
   /** Until the line breaks, answers arrive even if the receiver has stopped reading. */
   isBroken = false;

@@ -40,7 +40,9 @@ const FLAPPING_PERMILLE = 350;
 const FLAPPING_EVERY_US = 2 * US_PER_MS;
 /** The share of the other trials in which all leader changes and stops are graceful. */
 const ORDERLY_PERMILLE = 250;
-/** Connections break just before these stops, so the goodbye arrives on a newer connection than the requests used. */
+/**
+ * The share of stops just before which connections break. The goodbye then arrives on a newer connection than the requests.
+ */
 const BREAK_BEFORE_STOP_PERMILLE = 300;
 const DRAIN_LOOK_US = US_PER_MS;
 /** A graceful stop waits at most this long for its forwarded requests, which have all timed out by then. */

@@ -154,7 +154,8 @@ class CommandTrial {
     const failures = live.reads.failures;
     const result = this.#apply(live, index, 'wanted');
     const expected = this.#model.apply(index, this.#wallMs, write);
-    // A tick may return where pruning stopped. A delete whose read failed takes effect, but cannot report its count.
+    // Skip two results that the model cannot predict: where a tick stopped pruning, and the count of a delete whose read
+    // failed.
     if (write.type === 'tick' || (write.type === 'delete' && live.reads.failures > failures)) return;
     this.#compare(write.type, result, expected);
   }

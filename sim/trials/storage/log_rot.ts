@@ -83,7 +83,7 @@ export function loseTail(disk: SimDisk, random: SimRandom): void {
   }
 }
 
-/** A byte of one of the last entries before the last marker changes. */
+/** Corrupts one of the last few entries before the last marker. */
 export function rotLateEntry(disk: SimDisk, random: SimRandom): void {
   const last = durablePlaces(disk).at(-1);
   const entries = recordsIn(disk).filter(

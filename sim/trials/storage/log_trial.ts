@@ -25,7 +25,7 @@ const LIVES = 16;
 const STEPS_MAX = 3;
 /** The most entries between two flushes. */
 const BATCH_MAX = 10;
-/** A log that waited for space has caught up this long after space returns. */
+/** After a full disk has space again, the log catches up within this time. */
 const RETRY_US = 1_100_000;
 const SYNC_US = { min: 100, max: 3000 };
 const GROUP = 1;
@@ -53,15 +53,17 @@ class LogTrial {
   readonly #payloadBytes: number;
   readonly #segmentBytes: number;
   readonly #compactPermille: number;
-  /** The last durable batch attests that entries up to this index were durable before it, and did not replace them. */
+  /**
+   * Entries up to this index were durable before the last durable batch, which proves that. Losing them must be detected.
+   */
   #attested = 0;
-  /** No entry up to these indices was replaced since the last batch, and since the batch before it, became durable. */
+  /** For each of the last two durable batches, newest first: the index up to which no entry has been replaced since. */
   #untouched: [number, number] = [0, 0];
   /** Entries up to this index were compacted, so they are committed and never replaced. */
   #compacted = 0;
   /** By index and term. */
   #known = new Map<string, Known>();
-  /** Some logs only start compacting once they were replaced from their first entry, which leaves stale segments. */
+  /** In some trials, compaction waits until the whole log has been replaced once, which leaves stale segments. */
   #mayCompact: boolean;
   #term = 1;
   #words = 0;

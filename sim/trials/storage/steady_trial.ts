@@ -1,4 +1,4 @@
-/** Once settled, the time by which keys expire must pass within 1 % of real speed, however the wall clock jumps. */
+/** Tests the clock that expires keys. Once settled, it must run within 1 % of real speed, even if the wall clock jumps. */
 import { SteadyTime } from '../../../src/kv/steady_time.ts';
 import type { SimRandom } from '../../env/random.ts';
 

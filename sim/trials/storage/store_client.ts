@@ -116,7 +116,7 @@ export class StoreClient {
     );
   }
 
-  /** An old iterator must not see later writes. The empty ranges that it finds must not hide them from a new one. */
+  /** An old iterator must not see later writes. A new one must see them, even in ranges that the old one found empty. */
   finishIterator(): void {
     const scan = this.#scans.shift();
     if (scan === undefined) return;

@@ -43,7 +43,7 @@ export function mergeRepeatedly(client: StoreClient): void {
         if (error !== null) throw error;
         const { entries } = store.statistics();
         const changes = history.writes.slice(index).flat();
-        // A range delete has no fixed cost in records.
+        // A range delete may add any number of records, so the bound below does not apply.
         if (changes.some(({ type }) => type === 'delete-range')) return;
         const later = changes.length;
         if (entries > keys + later)

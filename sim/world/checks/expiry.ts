@@ -58,7 +58,10 @@ export class ExpiringWrites {
     return this.#writes.size === 0;
   }
 
-  /** Records the operation if it is such a write. It must have taken effect by its `returnedAt`. */
+  /**
+   * Records a write whose latest expiry time is known, and ignores other operations. It must have taken effect by
+   * `returnedAt`.
+   */
   add(operation: Operation): void {
     const { key, argument, expiry, returnedAt } = operation;
     if (expiry === undefined || expiry.latestAfter === null || returnedAt === null) return;

@@ -72,7 +72,7 @@ export class FinalCheck {
   }
 
   #checkWhole({ type, keys }: Refutation): void {
-    // A known violation is worth a long search. A history that was only too hard gets a fixed budget.
+    // If a violation is known to exist, search without a step budget. If the first check only gave up, use a fixed budget.
     const limits = type === 'gave up' ? { isOver: stepBudget(SEARCH_STEPS_MAX) } : {};
     const verdict = checkWithin(this.#world.history.operations(), limits);
     if (verdict.ok === false) {

@@ -158,7 +158,7 @@ export class Invariants {
     return [...(inForce === null ? [] : [inForce]), ...later.map(({ configuration }) => configuration)];
   }
 
-  /** True if the first leader spread its time to a majority. Otherwise a later leader started from its own wall clock. */
+  /** True if only one leader was elected before the first commit, so the cluster's time started from a single wall clock. */
   get hasOneTime(): boolean {
     return this.commitIndex > 0 && this.#foundingLeaders === 1;
   }

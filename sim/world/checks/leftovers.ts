@@ -35,7 +35,7 @@ export function uselessTables(disk: SimDisk, directory: string): string[] {
 }
 
 /**
- * Lists sealed segments before the first one that holds index `needed` or later, and files that are not segments.
+ * Lists the useless files in a log's directory: leading sealed segments that end before index `needed`, and non-segments.
  * @param isOpen An open log may keep a spare file for its next segment.
  */
 export function uselessSegments(

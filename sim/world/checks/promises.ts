@@ -10,7 +10,7 @@ import { decodePeerFrame, PREAMBLE } from '../../../src/server/peers/peer_protoc
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Shows the bytes written on outgoing connections. They are valid only during the callback. */
+/** Passes the bytes written on outgoing connections to `onWrite`. They are valid only during that call. */
 export class WatchedNetwork implements Network {
   readonly #network: Network;
   readonly #onWrite: (to: Address, bytes: Uint8Array) => void;

@@ -20,7 +20,7 @@ const SLOW_SYNC_MS = 500;
 const STEADY_TIMEOUTS = 3;
 /** The share of runs that transfer leadership. */
 const TRANSFER_PERMILLE = 400;
-/** A transfer does not wait for a follower's election timeout. */
+/** The time allowed for a transfer, in election timeouts. It is short, because the chosen follower campaigns at once. */
 const TRANSFER_TIMEOUTS = 1;
 const TRANSFER_ATTEMPTS = 3;
 /** A restarted follower must serve again within this many election timeouts. */
@@ -179,7 +179,7 @@ export class Service {
     return null;
   }
 
-  /** The leader that all members in service follow in its term, or null. */
+  /** Returns the leader if all members in service follow it in the same term, otherwise null. */
   #leader(): Machine | null {
     const members = this.#world.inService();
     const leader = members.find(({ node }) => node?.replica.isLeader === true);

@@ -191,7 +191,7 @@ export class SimClient {
   #watch(): void {
     this.#patience?.cancel();
     const { clock, workload } = this.#options;
-    // A pipeline's requests may be refused one by one until the timeout. Do not pick the same nodes again by chance.
+    // If this node knows no leader, try the next one in order. A random pick could keep hitting the same nodes.
     const onImpatience = (): void => this.#reconnect(this.#isTurnedAway ? this.#nextNode : 0);
     this.#patience = clock.after(workload.patienceMs, onImpatience);
   }

@@ -30,7 +30,7 @@ export interface Workload {
   /** The share of plain sets that expire. Unused together with appends, which would keep the expiry. */
   readonly ttlPermille: number;
   readonly ttlMsMax: number;
-  /** Increments of counters, which have separate keys. A third as many requests read the counters. */
+  /** The share of requests to counters, which have their own keys. A quarter of these are reads, the rest increments. */
   readonly incrementPermille: number;
   /** The share of reads that request one JSON field. If it is above 0, all values are JSON. */
   readonly jsonPermille: number;

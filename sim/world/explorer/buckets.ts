@@ -9,7 +9,7 @@ const DATABASES_EACH = 5;
 
 export interface OwnBuckets {
   readonly main: string;
-  /** A bucket that SELECT can reach, until those run out. */
+  /** The second bucket. It is a numbered database that SELECT can reach, as long as one is free. */
   readonly side: string;
 }
 

@@ -21,7 +21,7 @@ export type Form = (right: Answer, actual: Answer) => Answer;
 
 export const PLAIN: Form = (right) => right;
 
-/** Accepts any of the listed answers, or null if the list is empty. */
+/** Accepts any of the listed answers. If the list is empty, the expected answer is null. */
 export const anyOf: Form = (right, actual) =>
   Array.isArray(right) && !right.includes(actual) ? (right[0] ?? null) : actual;
 
@@ -141,7 +141,7 @@ export class Judge {
     return this.#compare(actual, right, form);
   }
 
-  /** The times that a read can distinguish: `lowMs`, and each later expiry up to the time of entry `index`. */
+  /** The times at which a read's answer can change: `lowMs`, and each later expiry up to the time of entry `index`. */
   #timesFrom(lowMs: number, index: number): number[] {
     const highMs = this.#log.timeAt(index);
     const times = [lowMs];

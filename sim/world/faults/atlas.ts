@@ -170,7 +170,7 @@ export class Atlas {
     return this.#machines + this.#spares === 1;
   }
 
-  /** True if no majority is left, so the cluster is right not to answer. */
+  /** True if too many machines are permanently down to form a majority. The cluster may then stop answering. */
   get isWaitingRight(): boolean {
     return this.#downForGood.size * 2 >= this.#machines;
   }

@@ -47,7 +47,7 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
   'disk-lost': OF_A_NODE,
 };
 
-/** Clocks must run faster than this drift. */
+/** The exclusive lower bound on clock drift: half speed. */
 const DRIFT_PPM_MIN = -500_000;
 
 /** Describes the first invalid field, or returns null. Nodes are numbered from 1 to `machines`. */

@@ -204,7 +204,7 @@ export class Nemesis {
   #startRestartStorm(): void {
     const node = this.#pick();
     const leader = this.#world.leader();
-    // A slow leader answers the requests of one process after the next has started.
+    // Slow the leader down, so that its replies to the node's old process arrive after the node has restarted.
     if (leader !== null && leader !== node && this.#random.chance(500)) {
       const factor = this.#random.pick([10, 100]);
       const normal = { kind: 'slow-disk', node: leader, factor: 1 } as const;

@@ -41,7 +41,7 @@ export class StaleReader {
   readonly #counter: Counter;
   readonly #network: Network;
   readonly #random: SimRandom;
-  /** Clock drift can make the true age this many times the age that a node measures. */
+  /** The largest ratio of a value's true age to the age that a node measures with its drifting clock. */
   readonly #stretch: number;
   #connection: Connection | null = null;
   #received: Uint8Array[] = [];

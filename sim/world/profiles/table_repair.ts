@@ -21,7 +21,7 @@ export const TABLE_REPAIR: Profile = {
         blockBytes: 1 << random.between(6, 9),
         compaction: random.pick(['levelled', 'size-tiered']),
         scrubBytesPerSecond: random.pick([0, 20_000, 1_000_000]),
-        // Damage voids a window, so most windows must be short enough to escape it.
+        // Damage invalidates a digest window. Short windows keep most of them valid.
         digestWindowEntries: 4,
         snapshots: {
           logTailEntries: random.pick([null, 4, 50]),

@@ -94,7 +94,7 @@ function recordProblem(node: Node, state: State): string | null {
     keysIn(store, { gte: systemKey(owner, 1), lt: systemKey(owner + 1, 0) }).length;
   if (catalogue.sets !== sets.length || count(Owner.Catalogue) !== sets.length)
     return 'the catalogue miscounts the sets';
-  // An element has two records: its name and its addition. A removed one keeps its addition and its removal.
+  // A live element has a name record and an addition record. A removed one has an addition record and a removal record.
   const extra = collections.reduce(
     (left, { size, removals }) => left - 2 * (size + removals),
     count(Owner.Members),

@@ -41,7 +41,7 @@ export class Timeline {
     return this.states[this.states.length - 1];
   }
 
-  /** The first position from `from` on whose state explains the answer. */
+  /** The position of the first state that explains the answer, searching from position `from`. */
   place(query: Query, answer: Answer, from: number, reader: string): number {
     for (let at = from; at < this.states.length; at++) if (query.fits(this.states[at], answer)) return at;
     throw new Error(
