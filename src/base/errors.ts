@@ -60,7 +60,7 @@ export class LimitError extends EnvelopeError {
   }
 }
 
-/** A result that its caller must branch on, for completions that carry a value. */
+/** A value or an error. Passed to the callbacks of operations that produce a value. */
 export type Outcome<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: Error };

@@ -18,7 +18,7 @@ interface SyncRequest {
 export class DirectorySync {
   readonly #disk: Disk;
   readonly #directory: string;
-  /** The callers served by the running sync, and by the next one. */
+  /** The callers that wait for the running sync, and those that wait for the next one. */
   #served: SyncRequest[] = [];
   #waiting: SyncRequest[] = [];
   #isSyncing = false;
@@ -31,7 +31,10 @@ export class DirectorySync {
     this.#directory = directory;
   }
 
-  /** How often a shortage may have dropped names. Read it before creating a file, and pass it to `sync`. */
+  /**
+   * Counts the syncs that failed with a shortage and may have lost file names. Read it before creating a file, and pass it
+   * to `sync`.
+   */
   get losses(): number {
     return this.#losses;
   }

@@ -39,7 +39,7 @@ export class PathSync {
     });
   }
 
-  /** Call after creating, renaming or removing a directory, since cached paths may now name other directories. */
+  /** Forgets which paths are durable. Call it after creating, renaming or removing a directory. */
   forget(): void {
     // Replace the set instead of clearing it, so that a running sync adds its paths to the old one.
     this.#durable = new Set();
@@ -83,7 +83,7 @@ export class PathSync {
   }
 }
 
-/** Turns a shortage into a final error. Callers recreate files after a shortage, but never directories. */
+/** Turns a shortage into a permanent error. The sync may have lost a directory, and callers recreate only files. */
 function finalOf(error: DiskError | null): DiskError | null {
   if (!isShortage(error)) return error;
   const why = `${error.errno}: names of directories may be lost`;

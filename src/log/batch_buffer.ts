@@ -144,8 +144,8 @@ export class BatchBuffer {
     this.#capacity += bytes.length;
     while (this.#blocks.length > 1 && this.#capacity - bytes.length > this.#cacheBytes) {
       if (this.#blocks[0] === this.#held) break;
-      // Keep a very long entry until the cache has filled after it. Reading it back from disk would triple the turn that
-      // applies it.
+      // Keep a very long entry until newer data alone fills the cache. Applying it would take three times as long if it had
+      // to be read from disk.
       const { length } = this.#blocks[0].bytes;
       if (length > LONG_BLOCK_BYTES.value && this.#capacity - bytes.length - length < this.#cacheBytes) break;
       const dropped = this.#blocks.shift();

@@ -20,7 +20,7 @@ interface Refetch {
 }
 
 export class BatchBuilder {
-  /** The log ends with an attestation, so the next batch needs none. */
+  /** True if the log ends with a marker or a segment header, so the next batch needs no marker. */
   endsAttested = false;
   /** Entries in all segments, including superseded and unflushed ones. */
   records = 0;
@@ -153,7 +153,10 @@ export class BatchBuilder {
     return this.#buffer.reserve(bytes);
   }
 
-  /** Starts a batch with an attestation. It will be true when it is written, because that waits for the running sync. */
+  /**
+   * Starts a batch with a marker or a segment header, which attests that all earlier bytes are durable. That will be true,
+   * because the batch is written only after the running sync completes.
+   */
   #begin(): void {
     const { segment, end } = this.#tail;
     if (end >= this.#segmentBytes) {

@@ -73,8 +73,8 @@ export class EntryReader {
   }
 
   /**
-   * Returns null, and marks the entry as damaged, if its record is corrupt. Its index and term are still known from memory.
-   * Its kind is not, which does not matter to a caller that has read it before.
+   * If the record is corrupt, marks the entry as damaged and returns null. Its index and term remain in memory. Its kind is
+   * lost, but a caller that read the entry earlier already knows it.
    */
   #readIfIntact(state: GroupState, index: Index, ahead: ReadAhead | null): Entry | null {
     if (this.#options.damage !== 'name') return this.#read(state, index, ahead);
@@ -215,7 +215,7 @@ function makeAhead(segment: number, start: number, view: Uint8Array): ReadAhead 
   return { segment, start, bytes, records: new RecordReader(bytes, segment, start) };
 }
 
-/** Whether the piece contains the entry's original record. */
+/** Whether the read-ahead buffer contains the entry's original record. */
 function holds({ segment, start, bytes }: ReadAhead, state: GroupState, index: Index): boolean {
   const offset = state.offsetAt(index);
   const end = offset + recordBytes(state.payloadBytesAt(index));

@@ -26,7 +26,7 @@ export interface EntryAfterGap {
 
 export class Gaps {
   count = 0;
-  /** For each group, `count` when its log was last known for certain. */
+  /** For each group, the number of gaps seen when its log was last known to be complete. */
   readonly #seen = new Map<GroupState, number>();
 
   onGap(): void {

@@ -105,8 +105,8 @@ export class GroupLog implements LogDamage {
   }
 
   /**
-   * Writes a fence with the next `flush`. `term` must be at least the term of every entry this node has acknowledged, or 0
-   * if there is none.
+   * Records that acknowledged entries may be lost (see `isFenced`). The next `flush` writes the record. `term` must be at
+   * least the term of every entry this node has acknowledged, or 0 if there is none.
    */
   fence(term: Term): void {
     this.#builder.fence(this.#state, term);
@@ -121,7 +121,7 @@ export class GroupLog implements LogDamage {
     return this.#segments.bytes + this.#tail.end;
   }
 
-  /** Compacting up to the returned index leaves this group needing at most `bytes` of the log, or one segment. */
+  /** The index to compact up to, so that this group needs at most `bytes` of the log, or a single segment. */
   indexWithin(bytes: number): Index {
     return this.#state.firstIndexIn(this.#segments.firstWithin(bytes, this.#tail.end));
   }

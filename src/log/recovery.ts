@@ -156,7 +156,10 @@ class Recovery {
     };
   }
 
-  /** An empty first file means that power failed while an opening repeated that segment's removal. */
+  /**
+   * Detects a leftover of `repeatRemoval`, which creates an empty file and removes it. A power cut in between leaves the
+   * file.
+   */
   #isRemovedAgain(number: number): boolean {
     const file = this.#disk.open(this.#path(number));
     file.close();
@@ -353,7 +356,8 @@ class Recovery {
   }
 
   /**
-   * Refuses to give up on data that may come back: a read may succeed next time, and a file may be restored.
+   * Throws if a sector is unreadable or a segment is missing. That data is not treated as lost, because a retry may succeed
+   * or the file may be restored.
    * @throws DiskError, CorruptionError
    */
   #assertAllAvailable(): void {
@@ -374,7 +378,7 @@ class Recovery {
     return new CorruptionError(this.#path(missing), 0, what);
   }
 
-  /** @throws CorruptionError `damage`, unless the mode is `name`. */
+  /** Records the damage if the mode is `name`, and throws it otherwise. */
   #onDamage(damage: CorruptionError): void {
     if (this.#mode === 'refuse') throw damage;
     this.#damage.push(damage);
@@ -389,8 +393,9 @@ class Recovery {
   }
 
   /**
-   * Whether the entry becomes the group's base: it is the first one seen after segments were removed, or it supersedes that
-   * one. Only committed entries are removed, so the log is complete after the last such entry.
+   * Whether the entry becomes the group's base, the entry just before its first index. After segments were removed, the base
+   * is the first entry found, or a later record that overwrites it. Only committed entries are removed, so the log is
+   * complete after the base.
    */
   #isBase(state: GroupState, index: Index): boolean {
     if (this.#firstSegment === 1 || index === 1) return false;

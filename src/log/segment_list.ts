@@ -56,7 +56,7 @@ export class SegmentList {
     this.#bytes += end;
   }
 
-  /** The first segment from which the log takes at most `bytes`. `tail` is the size of the current segment. */
+  /** The oldest segment to keep if the log must fit into `bytes`. `tail` is the size of the current segment. */
   firstWithin(bytes: number, tail: number): number {
     let segment = this.#first;
     let rest = this.#bytes + tail;

@@ -75,7 +75,7 @@ export class SpareSegment {
       return disk.openAppend(path, 0);
     }
     sometimes('a segment is begun before its spare is ready');
-    // Log only this case. Otherwise no spare was requested, or its failure is logged already.
+    // Log only if the spare is late. In the other states, none was requested or its failure was already logged.
     if (this.#state === 'being-made') {
       const why =
         'the log was written faster than the file could be made: its syncs take longer until the next one';

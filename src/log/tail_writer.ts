@@ -46,7 +46,7 @@ export class TailWriter {
   #pieces: Uint8Array[] = [];
   #isSyncWanted = false;
   #syncsAwaited = 0;
-  /** A shortage that one sync reported while the other was still running. */
+  /** A new segment needs a file sync and a directory sync. This holds a shortage from either until both have ended. */
   #syncShortage: DiskError | null = null;
   #outOfSpace: DiskError | null = null;
   #retry: Timer | null = null;

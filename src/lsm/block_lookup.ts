@@ -134,12 +134,11 @@ export class BlockLookup {
   }
 
   /**
-   * Like `find`, but uses the hints. False is inconclusive.
+   * Like `find`, but uses the hints. If it returns false, the key may still be in the block.
    *
-   * Only the unshared part of the record's key is compared. The record's CRC proves the shared part, which is certain as
-   * long as at most four consecutive bytes are unknown. Versions of a key and their hints are ordered newest first, so the
-   * first visible one wins. A record is therefore skipped only if it certainly has another key or is too new. When in doubt,
-   * the search gives up.
+   * Only the record's key suffix is compared. The record's CRC confirms the shared prefix, which is reliable while at most
+   * four consecutive bytes are unknown. Hints list a key's versions newest first, so the first visible match wins. The
+   * search therefore skips a record only if it certainly has another key or is too new. Otherwise it gives up.
    */
   #findByHint(
     bytes: Uint8Array,

@@ -225,7 +225,8 @@ function chooseTiered(all: readonly Run[], options: StoreSettings): Compaction |
 }
 
 /**
- * Picks a table with many expiring values that have all expired. The rewrite drops them all, so no table is picked twice.
+ * Picks a table in which many values have an expiry time, and all those times have passed. The rewrite drops these values,
+ * so no table is picked twice.
  */
 function chooseExpired(runs: readonly Run[], { timeMs, heldSequence }: Expired): Compaction | null {
   if (timeMs === 0) return null;

@@ -42,7 +42,7 @@ export class DeadRun {
     return this.#known(edge) ?? edge;
   }
 
-  /** Counts one more dead key. Returns true when the caller should try `pass`. */
+  /** Counts one more dead key. Returns true when it is time to look for a jump, by calling `pass`. */
   add(): boolean {
     return ++this.#count % this.#keysMin === 0;
   }

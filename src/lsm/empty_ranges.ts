@@ -39,7 +39,7 @@ export class EmptyRanges {
     return range.to;
   }
 
-  /** The start of the range that extends up to `end` or beyond, or null if none does. */
+  /** The start of the empty range that covers the keys just below `end`, or null if there is none. */
   startBelow(end: Uint8Array, moment: number): Uint8Array | null {
     const range = this.#ranges[this.#firstEndingAt(end)];
     if (range === undefined || range.since > moment || compareBytes(range.from, end) >= 0) return null;

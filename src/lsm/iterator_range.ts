@@ -6,10 +6,10 @@ import { keyAfter } from './table_format.ts';
 export type ReadValues = 'all' | 'live';
 
 export interface IteratorRange {
-  /** Inclusive lower bound. If `gt` is also given, the higher bound applies. */
+  /** Inclusive lower bound. If `gt` is also given, the stricter of the two applies. */
   readonly gte?: Uint8Array;
   readonly gt?: Uint8Array;
-  /** Exclusive upper bound. If `lte` is also given, the lower bound applies. */
+  /** Exclusive upper bound. If `lte` is also given, the stricter of the two applies. */
   readonly lt?: Uint8Array;
   readonly lte?: Uint8Array;
   /** The maximum number of keys. Default: no limit. */

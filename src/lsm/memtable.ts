@@ -44,12 +44,15 @@ const HEADROOM = 0.25;
  */
 const LAZY_BYTES = 33 * 1024 * 1024;
 const LAZY_FROM_BYTES = 1024 * 1024;
-/** For an entry of up to this many words, `addRange` scans the entry. The range itself could span the whole memtable. */
+/** `addRange` scans the current log entry's nodes if they take at most this many words. Otherwise it scans the key range. */
 const SHORT_ENTRY_WORDS = size('memtable-short-entry-words', 4096, 16);
 const EMPTY = new Uint8Array(0);
-/** The abbreviation prefix is first fitted at this many nodes, and again each time the memtable has grown by a quarter. */
+/**
+ * The prefix that abbreviated keys skip is first chosen at this many nodes, and again whenever the memtable has grown by a
+ * quarter.
+ */
 const FIRST_FIT_NODES = size('memtable-first-fit-nodes', 64, 4);
-/** Every `SAMPLE_STEP`th node is a candidate, and the fit uses up to `SAMPLES` of them, evenly spread. */
+/** The prefix is chosen from up to `SAMPLES` keys, spread evenly over every `SAMPLE_STEP`th node. */
 const SAMPLES = 32;
 const SAMPLE_STEP = 61;
 /** Up to this many bytes a loop copies faster than a call. */
@@ -76,7 +79,7 @@ export class Memtable implements NodeKeys {
   readonly #abbrevs = new KeyAbbreviator();
   readonly #samples: number[] = [];
   #tailAbbrev = 0;
-  /** The node count at which the abbreviation prefix is fitted next. */
+  /** The node count at which the abbreviation prefix is chosen again. */
   #nextFit = FIRST_FIT_NODES.value;
   #holds = 0;
   /** The arena's initial size. */
@@ -163,7 +166,7 @@ export class Memtable implements NodeKeys {
   }
 
   /**
-   * Whether a value in `[gte, lt)` may have been added since `end` was `since`. Gives up and returns true after `recordsMax`
+   * Whether a node at address `since` or later may hold a value in `[gte, lt)`. Gives up and returns true after `recordsMax`
    * nodes.
    */
   mayHaveNewValue(since: number, gte: Uint8Array, lt: Uint8Array, recordsMax: number): boolean {

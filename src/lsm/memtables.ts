@@ -159,7 +159,7 @@ export class Memtables {
     return of === 'live' ? this.#withoutLive : this.#withoutValues;
   }
 
-  /** Records a range that a reader of this moment found empty, unless a value was written into it since. */
+  /** Records a range that a reader found empty at the given moment, unless a value has been written into it since. */
   noteEmpty({ from, to, keys }: FoundEmpty, { writes, end }: ReadMoment, of: ReadValues): void {
     if (writes < this.#activeSince) return;
     const checkedMax = Math.min(CHECKED_RECORDS_MAX.value, keys);

@@ -93,7 +93,7 @@ export class NodeIndex {
     return this.#at + 1 < this.#leafCount ? this.#nodes[this.#leaves[this.#at + 1] * LEAF_NODES] : 0;
   }
 
-  /** Inserts a node at the position, which is undefined afterwards. */
+  /** Inserts a node at the current position. Call `locate` again before using the position. */
   insert(abbrev: number, node: number): void {
     if (this.#counts[this.#leaves[this.#at]] === LEAF_NODES) this.#makeRoom();
     const leaf = this.#leaves[this.#at];

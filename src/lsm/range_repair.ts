@@ -99,7 +99,8 @@ export class RangeRepair {
         'no snapshot is older than the repair',
         { index },
       );
-      // A damaged table that is newer than the repair holds writes that the records lack. It needs a repair of its own.
+      // Keep damaged tables that are newer than the repair. They hold writes that the replica's records lack, and need their
+      // own repair.
       const removed = this.#tables.version.quarantined.filter(
         (table) => table.number < run && isWithin(table, low, end),
       );

@@ -27,7 +27,10 @@ const IDLE_SHARE = 1 / 1024;
 const BUSY_SHARE = 1 / 4;
 /** Fewer dead bytes than this share of `memtableBytes` are left alone. */
 const DEAD_SHARE_MIN = 1 / 64;
-/** Dead bytes per live byte that start a round. Under light load a round must be much cheaper than the space it frees. */
+/**
+ * A round starts at this ratio of dead to live bytes. It is higher under light load, where a round must free far more than
+ * it rewrites.
+ */
 const DEAD_PER_LIVE = { idle: 1 / 15, light: 3 } as const;
 /** Each round that frees nothing doubles the interval. After this many in a row, only `wake` starts another. */
 const FUTILE_ROUNDS_MAX = 6;

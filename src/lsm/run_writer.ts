@@ -60,7 +60,8 @@ export class RunWriter {
       let { key } = records;
       let recordBytes = key.length;
       const kind = retention.kindKept(records);
-      // A kept record keeps its checksum. Verify the others now, or corruption could silently get a record dropped.
+      // Verify a record before dropping it or turning it into a tombstone, since corruption may have caused that decision.
+      // Kept records carry their checksums along.
       if (kind !== records.kind && !retention.isSuperseded) records.verify?.();
       if (kind !== null) {
         if (output !== null && output.writer.sizeBytes >= tableBytes) {

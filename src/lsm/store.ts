@@ -164,7 +164,7 @@ export class Store implements StoreEvents {
   beginEntry(index: Index): void {
     if (this.#background.flusher.isInstalling)
       assert(false, 'nothing is applied while a snapshot is installed', { index });
-    // Retry now, because this entry may also be suspended within the same turn.
+    // Run the deferred flushes now. This entry may be suspended too, which would delay them again.
     if (this.#deferredFlushes.length > 0) this.#retryFlushes();
     this.#background.reclaimer.wake();
     if (this.#memtables.begin(index)) this.#background.work();
@@ -175,9 +175,10 @@ export class Store implements StoreEvents {
   }
 
   /**
-   * Lets an entry span several turns. Until `resumeEntry` the store looks as it did before the entry, `appliedIndex` included,
-   * and flushes wait.
-   * @param abandon Must resume and abandon the entry. Called before a repair or a raft snapshot changes what the entry has read.
+   * Lets an entry span several turns of the event loop. Until `resumeEntry`, reads and `appliedIndex` show the state before
+   * the entry, and flushes wait.
+   * @param abandon Must call `resumeEntry` and `abandonEntry`. The store calls it before a repair or a raft snapshot changes
+   * data that the entry has read.
    */
   suspendEntry(abandon: () => void): void {
     this.#memtables.suspend();

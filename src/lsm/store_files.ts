@@ -76,7 +76,9 @@ export function renewManifest(
   const state = { ...before, nextFile: number + 1 };
   const newCurrent = `${directory}/${NEW_CURRENT}`;
   let manifest: ManifestWriter | null = null;
-  /** Returns a callback that runs the next step, or reports the error of the previous one. False means failure. */
+  /**
+   * Makes a callback that runs `step`, or reports the previous step's error. The callback returns false if either failed.
+   */
   const then =
     (step: () => void) =>
     (error: Error | null): boolean => {
@@ -111,7 +113,7 @@ export function renewManifest(
     disk.rename(newCurrent, `${directory}/${CURRENT}`);
     disk.syncDirectory(directory, (error) => {
       const isClean = then(() => removeOrphans(disk, directory, state, number))(error);
-      // Not a step: an exception from `done` must reach the caller.
+      // Call `done` outside `then`, which would catch its exceptions.
       if (isClean && manifest !== null) done({ ok: true, value: { state, manifest } });
     });
   };

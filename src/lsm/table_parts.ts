@@ -57,14 +57,14 @@ export function* readParts(file: ReadFile, number: number): Generator<void, Tabl
   return { footer, properties, filter, index, ranges };
 }
 
-/** The blocks that the index lists fill the file up to the filter, and the last one ends with the table's last key. */
+/** Decodes the index. Its blocks must fill the file up to the filter, and its last anchor must be the table's last key. */
 function* decodeIndex(
   bytes: Uint8Array,
   { blocks, minKey, maxKey }: Properties,
   { filterOffset: dataBytes, indexOffset }: Footer,
   path: string,
 ): Generator<void, SparseIndex> {
-  // Each anchor takes two bytes and its key at least.
+  // Each anchor takes at least two bytes.
   if (blocks * 2 > bytes.length) throw new CorruptionError(path, indexOffset, 'the index is malformed');
   const index = new SparseIndex(blocks, minKey, maxKey, { anchorBytes: bytes.length, dataBytes });
   const reader = new VarintReader(bytes);

@@ -107,7 +107,7 @@ export class TableReader {
           counters.filterTruePositives++;
           return this.#lookup;
         }
-        // The key's versions can continue in the next block only if it is this block's last key.
+        // Older versions can be in the next block only if this block ends with the key.
         if (index.compareAnchor(block, key) !== 0) break;
       }
     }

@@ -71,7 +71,7 @@ export interface Placed {
 }
 
 export class Version {
-  /** From new to old. */
+  /** Newest first. */
   readonly runs: readonly Run[];
   #holders = 1;
 

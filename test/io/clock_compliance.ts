@@ -157,7 +157,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
       expect(ran).toEqual(['first', 'second', 'added']);
     });
 
-    it('runs deferred tasks before a timer of noticeable length', async () => {
+    it('runs deferred tasks without waiting for a pending timer', async () => {
       const ran: string[] = [];
       const timer = clock.after(NEVER_MS, () => ran.push('timer'));
       clock.later(() => ran.push('later'));

@@ -99,7 +99,7 @@ describe("a data directory's lock", () => {
     expect(readdirSync(root)).toEqual(['LOCK']);
   });
 
-  it('stays with the new holder after the directory was removed under the old one', () => {
+  it('is not released by a former holder whose directory was removed and recreated', () => {
     const directory = `${root}/store`;
     mkdirSync(directory);
     const first = lockDirectory(directory);

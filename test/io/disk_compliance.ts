@@ -387,7 +387,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('keeps the size at opening when the file grows', () => {
+      it('does not show an open reader the bytes appended after it was opened', () => {
         const growing = disk.create(`${root}/file`);
         growing.append(Uint8Array.of(1, 2));
         const file = disk.open(`${root}/file`, 'random');
@@ -429,7 +429,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         }
       });
 
-      it('exposes the same bytes through mapped as through views, until the file is closed', () => {
+      it('gives the same bytes through `mapped` and `view`, until the file is closed', () => {
         const bytes = Array.from({ length: 1000 }, (_, i) => i % 251);
         write(`${root}/file`, ...bytes);
         const file = disk.open(`${root}/file`, 'random');
@@ -486,7 +486,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
       });
 
       it('does not affect files opened in the meantime', async () => {
-        // A descriptor closed too early, or twice, would be another file's by now.
+        // Descriptor numbers are reused, so closing one too early or twice would affect the next file.
         const calls: Completion[] = [];
         for (let i = 0; i < 20; i++) {
           const file = disk.create(`${root}/file-${i}`);
@@ -515,7 +515,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('answers each of many overlapping syncs with appends in between', async () => {
+      it('calls back for every sync when many overlap with appends', async () => {
         const file = disk.create(`${root}/file`);
         const calls: number[] = [];
         for (let i = 0; i < 20; i++) {

@@ -17,7 +17,7 @@ describe('deferred tasks of Node', () => {
     const ran: string[] = [];
     clock.later(() => {
       ran.push('task');
-      // Runs after the drain of this turn, before that of the next.
+      // Runs after this turn's deferred tasks, and before the next turn's.
       setImmediate(() => ran.push('the turn between'));
       clock.later(() => ran.push('added'));
     });

@@ -318,7 +318,7 @@ describe.skipIf(!canMap())('mapping a file', () => {
   });
 
   it.skipIf(process.platform !== 'linux')(
-    'keeps the mapping until the turn of the close has ended',
+    'keeps the mapping of a closed file until the event loop turn ends',
     async () => {
       const path = `${root}/file`;
       write(path, new Uint8Array(5000).fill(7));

@@ -67,7 +67,7 @@ describe('a TCP connection to a plain socket', () => {
     return { connection, recorder, peer: peer ?? expect.fail('nobody was accepted') };
   }
 
-  it('hands over plain bytes, each piece in memory of its own', async () => {
+  it('delivers each chunk as a plain Uint8Array with its own memory', async () => {
     const { connection, recorder, peer } = await connectToPlain();
     for (let i = 1; i <= 3; i++) {
       peer.write(Buffer.alloc(1000, i));
@@ -251,7 +251,7 @@ describe('host names', () => {
     expect(lines).toEqual(['host-not-found']);
   });
 
-  it('with several addresses are listened on at the first local one', async () => {
+  it('with several addresses make the listener bind the first local one', async () => {
     expect(await listenBy(lookupThat([elsewhere, here]))).toBeGreaterThan(0);
     expect(await listenBy(lookupThat([elsewhere]))).toMatch(
       /^cannot listen on db-1:0: \w+: .*choose one that it has, or listen on 0\.0\.0\.0/,

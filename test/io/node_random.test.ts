@@ -35,7 +35,7 @@ describe('the randomness of Node', () => {
     const random = new NodeRandom();
     const bound = 3 * 2 ** 30;
     let low = 0;
-    // The remainder alone would put half of all draws into the lowest third.
+    // A plain modulo would put half of all draws into the lowest third.
     for (let i = 0; i < 6000; i++) if (random.below(bound) < 2 ** 30) low++;
     expect(low).toBeGreaterThan(1700);
     expect(low).toBeLessThan(2300);

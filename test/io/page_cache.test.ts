@@ -86,7 +86,7 @@ describe('the page cache', () => {
     hot();
     hot();
     await turn();
-    // A scan, with a look at the hot pages now and then.
+    // Scan the file, and reread the hot pages now and then.
     for (let page = 10; page < 90; page++) {
       file.view(page * FRAME_BYTES, 10);
       if (page % 5 === 0) hot();

@@ -50,7 +50,7 @@ async function listen(options: Partial<NodeTlsOptions> = {}, name = 'node') {
 }
 
 describe('a listener with TLS', () => {
-  it('tells plain connections, strangers, clients and nodes apart, and closes each once', async () => {
+  it('distinguishes plain, anonymous, client and node connections, and leaks none', async () => {
     const { authority, tls, ask, open, port } = await listen();
     const { ca } = authority;
     const other = await makeAuthority();

@@ -39,7 +39,7 @@ describe('the batch buffer', () => {
     expect(run(() => false).buffers).toBeLessThanOrEqual(CACHE_BYTES / 1024 + 2);
   });
 
-  it('answers mayHold with true from its first record on, and with false while empty', () => {
+  it('reports through mayHold whether a position is at or after its oldest record', () => {
     const buffer = new BatchBuffer(CACHE_BYTES);
     expect(buffer.mayHold(1, 0)).toBe(false);
     for (let record = 0; record < RECORDS; record++) {

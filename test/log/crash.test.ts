@@ -49,7 +49,7 @@ class Life {
     }
   }
 
-  /** Crashes now, and again during each start that is interrupted. */
+  /** Crashes and reopens. If `openingSteps` is at most 6, crashes once more after that many steps of the opening. */
   #restart(how: 'crash' | 'kill', seed: number, openingSteps: number): void {
     const machine = this.#machine;
     const durable = new Map(GROUPS.map((group) => [group, this.#log.group(group).durableIndex]));

@@ -91,7 +91,7 @@ export class CrashDisk implements Disk {
   readonly counts = new Map<Operation, number>();
   viewedBytes = 0;
   readonly #unreadable: { readonly path: string; readonly from: number; readonly to: number }[] = [];
-  /** An operation of this kind fails when the count to it reaches zero. */
+  /** For each kind of operation, how many more succeed before it starts to fail. */
   readonly #failures = new Map<Operation, { after: number; errno: string }>();
 
   /** Lets `after` more operations of this kind succeed, then fails all further ones. */

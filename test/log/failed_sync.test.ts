@@ -77,7 +77,7 @@ describe('data dropped by a failed sync', () => {
     expect(indexes(machine.open())).toEqual([1, 2]);
   });
 
-  it('may be the marker of a closed log, and the log continues after it', () => {
+  it('loses no later entry if it was the marker written at close', () => {
     const machine = new Machine();
     let log = machine.open();
     append(machine, log, 1);
@@ -90,7 +90,7 @@ describe('data dropped by a failed sync', () => {
     expect(indexes(machine.open())).toEqual([1, 2]);
   });
 
-  it('may be the zeros over a torn tail, which still never reappears after new records', () => {
+  it('does not bring a torn tail back if it was the zeros that erased the tail', () => {
     const machine = new Machine();
     const log = machine.open();
     for (let index = 1; index <= 3; index++)
@@ -104,7 +104,7 @@ describe('data dropped by a failed sync', () => {
     expect(machine.tryOpen().ok).toBe(false);
     restartProcess(machine);
     const again = machine.open();
-    // With the marker before it, it ends where the third record begins.
+    // The marker and this entry together end exactly where the old third record begins.
     const second = entry(2, 1, new Uint8Array(432).fill(9));
     again.group(1).append(second);
     again.flush();
@@ -115,7 +115,7 @@ describe('data dropped by a failed sync', () => {
     expect(dump(last, 1)[1]).toBe(describeEntry(second));
   });
 
-  it('may be the removal of a segment, which leaves no gap when the next one is removed', () => {
+  it('leaves no gap between segments if it was the removal of a segment', () => {
     const machine = new Machine({ segmentBytes: 256 });
     let log = machine.open();
     // Each entry gets its own segment. The last compacted one stays as the log's base.

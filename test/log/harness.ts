@@ -48,7 +48,7 @@ export class Machine implements Logger {
     return outcome.value;
   }
 
-  /** Runs what is ready, without letting time pass; false when nothing is. */
+  /** Runs one pending event without advancing time. Returns false if there is none. */
   step(): boolean {
     return this.clock.runTask() || this.disk.completeNext();
   }
@@ -74,7 +74,7 @@ export class Machine implements Logger {
     return result;
   }
 
-  /** The machine after a crash or kill, with the disk that this left. */
+  /** Restarts the machine on the disk that a crash or kill left behind. */
   restart(disk: CrashDisk): void {
     this.disk = disk;
     this.clock = new ManualClock();

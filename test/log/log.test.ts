@@ -224,7 +224,7 @@ describe('a log', () => {
     expect(machine.disk.count('view') - views).toBeLessThan(20);
   });
 
-  it('keeps a batch whole that is larger than a segment', () => {
+  it('does not split a batch that is larger than a segment', () => {
     const machine = new Machine({ segmentBytes: 1024 });
     const log = machine.open();
     for (let index = 1; index <= 3; index++) {
@@ -422,7 +422,7 @@ describe('a disk failure', () => {
     expect(() => log.flush()).toThrow(DiskError);
   });
 
-  it('makes no call throw before it is reported, and makes nothing durable', () => {
+  it('lets calls succeed until onFailure runs, but nothing becomes durable', () => {
     const machine = new Machine({ preallocate: 'never' });
     const log = machine.open();
     const failures: Error[] = [];
@@ -453,7 +453,7 @@ describe('a disk failure', () => {
 });
 
 describe('closing', () => {
-  it('waits for the sync in flight and makes durable what was not flushed', () => {
+  it('waits for the sync in flight, and makes unflushed entries durable', () => {
     const machine = new Machine();
     const log = machine.open();
     log.group(0).append(entry(1, 1));
@@ -489,7 +489,7 @@ describe('closing', () => {
     expect(machine.close(log)).toBe(null);
   });
 
-  it('and reopening add nothing to an unchanged log', () => {
+  it('an unchanged log and reopening it adds no bytes', () => {
     const machine = new Machine();
     let log = machine.open();
     log.group(0).append(entry(1, 1));

@@ -4,7 +4,7 @@ import { Machine } from './harness.ts';
 import { expectEqual, GROUPS, Model, stepsWithReopens } from './steps.ts';
 
 describe('a log of several groups', () => {
-  it('equals a list of entries per group, whatever is appended, replaced, flushed and opened again', () => {
+  it('matches a model through random appends, overwrites, flushes and reopens', () => {
     const segmentBytes = fc.constantFrom(256, 1024, 8192);
     const cacheBytes = fc.constantFrom(0, 2048, 1_000_000);
     fc.assert(

@@ -82,7 +82,7 @@ describe('a torn tail', () => {
     ).toBe(true);
   });
 
-  it('may be the file cut in the middle of a record', () => {
+  it('may be a file that ends in the middle of a record', () => {
     const machine = threeRecords();
     for (const size of [545, 600, 1055]) {
       machine.disk.overwrite(SEGMENT_1, machine.disk.contents(SEGMENT_1).slice(0, size));
@@ -248,7 +248,7 @@ describe('damage', () => {
   });
 });
 
-describe('a log that a new leader has replaced from early on', () => {
+describe('a log whose earliest entries a new leader has overwritten', () => {
   // The first leader's fourth entry is in the second segment, followed by the entries that replace all four.
   for (const damage of ['refuse', 'name'] as const) {
     for (const from of [1, 2, 3, 4]) {

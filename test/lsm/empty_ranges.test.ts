@@ -45,7 +45,7 @@ describe('ranges known to be empty', () => {
     expect(startBelow(ranges, 'd')).toBe('a\0');
   });
 
-  it('are evicted when there are too many, short ones first unless the long ones are unused', () => {
+  it('are evicted when there are too many: short ones first, but eventually unused long ones too', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('long'), utf8('m'), 1, 1000);
     ranges.add(utf8('other'), utf8('p'), 1, 1000);

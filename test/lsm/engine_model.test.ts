@@ -3,7 +3,7 @@ import { describe, it } from 'vitest';
 import type { StoreOptions } from '../../src/lsm/store.ts';
 import { EngineRun, step } from './engine_run.ts';
 
-/** Minutes instead of seconds. */
+/** Long runs take minutes instead of seconds. */
 const LONG = process.env.ENVELOPEDB_LONG_TESTS === '1' ? 30 : 1;
 
 /** Tiny, so that a few dozen entries fill several levels. */
@@ -29,7 +29,7 @@ const SHAPES: readonly Partial<StoreOptions>[] = [
 
 describe('a store', () => {
   for (const shape of SHAPES) {
-    it(`answers as a sorted map does, snapshots and held iterators too, when ${JSON.stringify(shape)}`, () => {
+    it(`matches a sorted map, including snapshots and open iterators, with options ${JSON.stringify(shape)}`, () => {
       fc.assert(
         fc.property(fc.string(), fc.array(step, { maxLength: 80, size: 'max' }), (seed, steps) => {
           const run = new EngineRun(seed, {

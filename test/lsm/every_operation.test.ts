@@ -69,7 +69,7 @@ function expectRecovery(rig: Rig, flushedAtLeast: number): void {
 
 describe('a store with one failing disk operation', () => {
   for (const then of ['the process ends', 'the machine crashes'] as const) {
-    it(`reports it, whichever it is, and nothing is lost or wrong when ${then}`, () => {
+    it(`reports the failure of any operation, and recovers correctly after ${then}`, () => {
       let nth = 1;
       for (; ; nth++) {
         const rig = new Rig(`${then} ${nth}`);
@@ -100,7 +100,7 @@ describe('a store with one failing disk operation', () => {
 });
 
 describe('a store that crashes', () => {
-  it('while it is opened, at any step, is the same when it is opened again', () => {
+  it('at any step of opening has the same contents after a restart', () => {
     for (let seed = 0; seed < 40; seed++) {
       let isOpen = false;
       for (let steps = 0; !isOpen; steps++) {

@@ -50,7 +50,7 @@ describe('an expired value', () => {
     expect(store.statistics()).toMatchObject({ entries: 3, tombstones: 0 });
   });
 
-  it('stays until a flushed time has passed it, since a crash could undo unflushed entries', () => {
+  it('stays until a time past its expiry is flushed, since a crash could undo an unflushed time', () => {
     const rig = new Rig('expiry');
     const store = rig.open({ ...OPTIONS, mergeAtTables: 2 });
     write(store, { time: '5', a: 'x@10' });

@@ -90,7 +90,7 @@ describe('a store on a failing disk', () => {
       expect(reported).toBe(false);
       rig.steps(1);
     }
-    // At once, not when everything is flushed.
+    // `onWritable` fires as soon as the stall ends, before everything is flushed.
     expect(reported).toBe(true);
     expect(store.flushedIndex).toBeLessThan(index);
     rig.settle();

@@ -67,7 +67,7 @@ describe('a manifest', () => {
       const zeroed = bytes.slice();
       zeroed.fill(0, cut);
       for (const torn of [bytes.subarray(0, cut), zeroed]) {
-        // An edit that ends in zeros is whole before all of it is there, if zeros follow.
+        // If the cut removed only zero bytes of an edit, zero padding restores them and the edit counts as whole.
         const whole = EDITS.filter((_edit, n) => {
           const end = ends[2 * n] ?? 0;
           return Buffer.compare(torn.subarray(0, end), bytes.subarray(0, end)) === 0;

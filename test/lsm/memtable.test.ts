@@ -84,7 +84,7 @@ describe('a memtable', () => {
       const added = new Set<string>();
       let group = random.between(250, 290);
       for (let sequence = 1; sequence <= 300; sequence++) {
-        // After 299 the keys no longer share the abbreviation prefix.
+        // Once `group` passes 299, new keys no longer share the abbreviation prefix.
         if (random.below(5) === 0) group += random.below(3);
         const key = `b${group}/${random.pick(['', 'test/', 'authors/'])}${random.below(40)}`;
         add(memtable, sequence, key, 'v');

@@ -70,7 +70,7 @@ describe('the memtables of a store', () => {
     expect(active(memtables)).toBe(first);
   });
 
-  it('check no more writes for an empty range than the range has dead keys', () => {
+  it('record an empty range only if it has at least as many dead keys as there are new writes to check', () => {
     const memtables = new Memtables(CAPACITY_BYTES, 0);
     const moment = memtables.moment();
     memtables.begin(1);

@@ -55,7 +55,7 @@ class Tables {
     return this.#finished(number);
   }
 
-  /** @param runs A table each, from new to old. */
+  /** @param runs One table for each run, newest first. */
   merge(number: number, runs: readonly TableReader[]): TableReader {
     const tables = runs.map((reader) => [{ reader, end: BEHIND_ALL }]);
     const input = mergeInput(tables, { below: [], snapshots: [], timeMs: 50 }, RULE);

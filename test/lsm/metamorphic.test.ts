@@ -11,7 +11,7 @@ const HUGE = 1 << 20;
 const KNOWN = { compressions: [runLength, ...nodeCompressions] };
 const TINY = { memtableBytes: 512, blockBytes: 96, restartInterval: 3, stepBytes: 128 };
 
-/** Sensible, tiny, and absurd ones. */
+/** Sensible, tiny and absurd sets of options. */
 const OPTION_SETS: readonly Partial<StoreOptions>[] = [
   {},
   TINY,
@@ -73,7 +73,7 @@ describe('a store', () => {
     );
   }, 900_000);
 
-  it('may be opened under other options than it was written with, each time', () => {
+  it('can be reopened with different options each time', () => {
     fc.assert(
       fc.property(
         fc.string(),

@@ -21,7 +21,7 @@ function flushed(rig: Rig, store: Store, index: number): void {
   expect(store.flushedIndex).toBe(index);
 }
 
-/** Two runs that nothing merges but `merge`. */
+/** A store with two runs, which are merged only if the test calls `merge`. */
 function twoRuns(seed: string, logger?: Logger): { readonly rig: Rig; readonly store: Store } {
   const rig = new Rig(seed);
   const store = rig.open({ ...TINY, mergeAtTables: 100, ...(logger === undefined ? {} : { logger }) });
@@ -70,7 +70,7 @@ describe('a store without space', () => {
     const lines: string[] = [];
     const logger: Logger = { log: (_level, event) => lines.push(event) };
     const { rig, store } = twoRuns('both', logger);
-    // Room for the edit of a flush without writes, and for no table.
+    // Leave room for a manifest edit, but not for a table.
     rig.disk.fill(100);
     store.merge(() => {});
     run(rig);

@@ -191,7 +191,7 @@ describe('the scrubber', () => {
       rig.scheduler.runUntil(rig.scheduler.nowUs + 5_000_000);
       expect(damaged).toEqual([path]);
       store.close();
-      // Nothing is left that would run.
+      // This would never return if the scrubber's timer had survived the close.
       rig.settle();
     }
   });

@@ -136,7 +136,7 @@ describe('a store as a queue', () => {
     );
   });
 
-  it('learns from a reader that pauses while values are written elsewhere', () => {
+  it('records the empty range that a slow reader found, despite writes to other keys', () => {
     const run = new QueueRun(1024 * 1024);
     run.fill('a');
     run.write((store) => {
@@ -155,7 +155,7 @@ describe('a store as a queue', () => {
     expect(run.first(rangeOf('a'))).toBe(keyOf('a', KEYS - 1));
   });
 
-  it('skips expired keys only once', () => {
+  it('lets later readers jump over the expired keys that one reader found', () => {
     const run = new QueueRun();
     run.fill('a');
     const last = keyOf('a', KEYS - 1);

@@ -11,7 +11,7 @@ import { contents, put, Rig } from './rig.ts';
 
 const KEYS = Array.from({ length: 24 }, (_none, n) => `key${String(n).padStart(2, '0')}`);
 
-/** A store that is written to at random beside a model of what it holds. */
+/** Makes random writes to a store, and keeps a model of its expected contents. */
 class Writer {
   readonly model: Contents = new Map();
   readonly #random: SimRandom;

@@ -96,7 +96,7 @@ describe.each(['levelled', 'size-tiered'] as const)('an idle %s store', (compact
     expect(contents(bench.store).filter(([, value]) => value[0] === 'b')).toHaveLength(KEYS);
   });
 
-  it('frees a part of its keys and keeps the others', () => {
+  it('frees the space of deleted keys that are interleaved with live ones', () => {
     const bench = new Bench({ compaction }).fill();
     const before = bench.bytes;
     bench.delete(KEYS, (n) => n % 2 === 0);

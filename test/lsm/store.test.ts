@@ -94,7 +94,7 @@ describe('flush', () => {
     expect(contents(again).length).toBe(40);
   });
 
-  it('and merge report an error to waiting callers when the store closes', () => {
+  it('reports an error to waiting callers when the store closes, and so does merge', () => {
     const rig = new Rig('closed');
     const store = rig.open(ROOMY);
     fill(store, 1, 5);

@@ -32,7 +32,7 @@ function suspended() {
   return { rig, store, finish };
 }
 
-it('is hidden from every kind of read until it is resumed', () => {
+it('hides a suspended entry from every kind of read until it is resumed', () => {
   const { store, finish } = suspended();
   const [snapshot, pinned] = [store.takeSnapshot(), store.pin()];
   expect([store.appliedIndex, get(store, 'a'), store.has(utf8('m'))]).toEqual([1, '1', true]);
@@ -47,7 +47,7 @@ it('is hidden from every kind of read until it is resumed', () => {
     ]);
 });
 
-it('holds a flush back until the entry is whole', () => {
+it('delays a flush until the suspended entry is complete', () => {
   const { rig, store, finish } = suspended();
   const outcomes: (Error | null)[] = [];
   store.flush((error) => outcomes.push(error));
@@ -80,7 +80,7 @@ it('answers a waiting flush when the store closes', () => {
   expect(outcomes).toMatchObject([{ code: 'CLOSED' }]);
 });
 
-it('is abandoned when a repair begins', () => {
+it('abandons a suspended entry when a repair begins', () => {
   const { rig, store } = suspended();
   store.beginRepair(() => {});
   rig.settle();

@@ -23,7 +23,10 @@ const OPTIONS: TableWriterOptions = {
 };
 const EMPTY = new Uint8Array(0);
 
-/** Table 7, `key1` = `v` at 3, a tombstone of `key2` at 4, and `a` up to `c` deleted at 5, as older versions wrote it. */
+/**
+ * Table 7 as older versions wrote it. It holds `key1` = `v` (sequence 3), a tombstone for `key2` (4), and a range tombstone
+ * `[a, c)` (5).
+ */
 const OLDER_VERSIONS = {
   2: `0004010103 6d678e7b 6b657931 76 0301000204 9e4c9b9d 32 00000000 01000000 548c4144
     8888a02088080a82 07 0c78a8a7 046b65793224 a6bd75f1 0161016305 4edf9604
@@ -163,7 +166,7 @@ describe('a sorted table', () => {
     );
   });
 
-  it('is refused under another number', () => {
+  it('is refused when opened with the wrong table number', () => {
     const tables = new Tables();
     const path = tables.write(1, [['a', 'x']]);
     expect(() => openTable(tables.disk, path, 2)).toThrow(/holds table 1, not table 2/);

@@ -55,7 +55,10 @@ export class BootClock {
     this.#countSleep();
   }
 
-  /** The process may stall between readings. A stall is never mistaken for suspend, and real suspend time is rounded up. */
+  /**
+   * Updates the time spent suspended, rounding up. Reads `awakeMs` twice, so that a stall between readings is not counted as
+   * a suspend.
+   */
   #countSleep(): void {
     const beforeMs = this.#clocks.awakeMs();
     const upMs = this.#clocks.upMs() - this.#upAheadMs;

@@ -43,7 +43,8 @@ export class Certificates {
     const trusted = best(chains.filter((chain) => isRoot(chain[chain.length - 1], authorities)));
     this.hasAuthority = trusted !== undefined;
     this.#key = key;
-    // Clients that trust another root may bypass the rest of the file, such as an expired cross-signature, but not the issuer.
+    // Without a trusted chain, only the certificate and its direct issuer count. Clients may trust another root, and never
+    // use the rest of the file, such as an expired cross-signature.
     this.#chain = trusted ?? best(chains.filter(({ length }) => length === 2)) ?? [leaf];
     this.#needed = [...this.#chain, ...(best(authorities.map((one) => [one])) ?? [])];
   }

@@ -101,7 +101,8 @@ export class NodeConnection implements Connection {
 
   write(bytes: Uint8Array): boolean {
     if (this.#state !== 'open' || bytes.length === 0) return true;
-    // A short view that waits for a slow reader would keep all of its buffer alive, which `bufferedBytes` does not count.
+    // Copy a small view that has to queue. It would keep its whole buffer alive, and `bufferedBytes` would not count that
+    // memory.
     const wouldPin = this.bufferedBytes > 0 && bytes.buffer.byteLength > 2 * bytes.length;
     return this.#socket.write(wouldPin ? new Uint8Array(bytes) : bytes);
   }

@@ -47,7 +47,7 @@ const UV_FS_O_EXLOCK = 0x10000000;
 const ATTEMPTS_MAX = 5;
 /** How long a holder may write without checking that it still holds the lock. */
 const CHECK_INTERVAL_MS = 100;
-/** Longer than that period plus a write that started within it. */
+/** Longer than `CHECK_INTERVAL_MS` plus the duration of one write, so the old holder has stopped writing by then. */
 const TAKEOVER_WAIT_MS = 500;
 
 /** This thread's locks, which are released when it exits. */
@@ -208,7 +208,8 @@ function removeAbandoned(directory: string, path: string): void {
     // Another process may have replaced the file before this one locked it.
     if (whichFile(path, fd) !== 'own') return;
     moveAside(path, fd);
-    // Do not wait for an earlier version, which records no host and never checks its lock.
+    // Wait until a remote holder has noticed the takeover. Earlier versions record no host and never notice, so skip the
+    // wait for them.
     if (!isGone && holder.place !== null && !isLocalHolder(holder)) waitForOldHolder();
   } finally {
     closeQuietly(fd);

@@ -79,8 +79,8 @@ export function syncDirectoryNow(path: string): void {
 }
 
 /**
- * Also null for a mount point, and for a parent that this process may not read. In both cases this program did not create
- * the name.
+ * The parent directory to sync, or null if there is none. A mount point and a directory with an unreadable parent also give
+ * null, because this program cannot have created them.
  */
 function parentOf(path: string): string | null {
   if (!CAN_SYNC) return null;

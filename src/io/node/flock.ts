@@ -19,7 +19,7 @@ const F_SETSIG = 10;
 const F_SETLEASE = 1024;
 const F_WRLCK = 1;
 const F_UNLCK = 2;
-/** A process that merely inspects the file closes it sooner than this. */
+/** The wait between attempts. A process that only reads the lock file closes it within this time. */
 const GLANCE_MS = 10;
 const GLANCES = 10;
 

@@ -45,8 +45,8 @@ export function describeHolder(holder: Holder | null): string {
 }
 
 /**
- * Whether a process in this PID namespace has the holder's id and start time. If that is this process, it must also have the
- * file open elsewhere, since the holding thread may have ended without releasing the lock.
+ * Whether a process in this PID namespace has the holder's id and start time. If the id is our own, the holder may be a
+ * thread that has ended, so it counts as alive only while another descriptor has the file open.
  * @param fd The caller's descriptor of the lock file.
  */
 export function isAlive(holder: Holder, fd: number): boolean {

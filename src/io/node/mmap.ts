@@ -26,7 +26,10 @@ interface Munmap {
   async(address: bigint, length: number, done: () => void): void;
 }
 
-/** Bytes unmapped per call. Each touched page takes half a microsecond or more, and no other thread can map meanwhile. */
+/**
+ * The most bytes unmapped in one call. Unmapping takes at least half a microsecond per touched page, and blocks other
+ * threads' `mmap`.
+ */
 const UNMAPPED_BYTES_MAX = 1024 * 1024;
 const PROT_READ = 1;
 const MAP_SHARED = 1;

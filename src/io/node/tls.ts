@@ -177,8 +177,8 @@ function contextOptions(credentials: Credentials): SecureContextOptions {
 }
 
 /**
- * Node reports a failed handshake after closing its socket, which then has no address. The wrapped socket remembers the one that
- * `endsOf` read, and only `_parent` leads to it.
+ * The peer's address. Node reports a failed handshake only after closing the TLS socket, which has lost its address by then.
+ * The underlying socket, `_parent`, still has it cached from the call to `endsOf`.
  */
 function addressOf(socket: Socket & { _parent?: Socket | null }): string {
   return socket.remoteAddress ?? socket._parent?.remoteAddress ?? 'unknown';
