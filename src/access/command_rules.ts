@@ -30,8 +30,8 @@ const STORED_CATEGORIES = new Map(
 );
 
 /**
- * Earlier nodes ignore a ban such as `-command|docs`, so `-command` is stored with it, followed by this rule. They ignore
- * this rule too, while current nodes read it as `+command`.
+ * Earlier nodes ignore a ban on a subcommand, such as `-command|docs`. So that ban is stored after `-command` and this rule.
+ * Earlier nodes ignore this rule too, and deny all of COMMAND. Current nodes read it as `+command`.
  */
 const ALL_OF_COMMAND = '+command|*';
 

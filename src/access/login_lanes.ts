@@ -12,7 +12,7 @@ const LANE_MAX = 10_000;
 export interface Login {
   /** A digest of the password. Equal guesses fail together, so a pool with an old password does not block its lane. */
   readonly guess: string;
-  /** Its connection has closed. */
+  /** Whether the login's connection has closed. */
   readonly isAbandoned: () => boolean;
   readonly check: (done: (isRight: boolean) => void) => void;
   readonly done: (isRight: boolean) => void;

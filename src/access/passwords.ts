@@ -17,7 +17,7 @@ const RULE_LIKE = /^([-+@~%&(]|all|bucket|no(comm|pass)|reset)/i;
 
 export class Passwords {
   readonly #secrets: Secrets;
-  /** For each stored hash, the password digest that has matched it, signed with that hash. */
+  /** Passwords that have matched before, by stored hash. The value is the password's digest, signed with the hash as key. */
   readonly #matched = new Map<string, string>();
 
   constructor(secrets: Secrets) {

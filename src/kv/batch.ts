@@ -1,15 +1,15 @@
 /**
- * The edits of a batch, written and applied as bytes, without an object for each. One byte
- * says whether any expires (0: none does); then, for each edit:
+ * The edits of a batch, written and applied as bytes, without an object for each. The first byte
+ * is 0 if no edit has an expiry. Each edit then has these fields:
  *
  * | bytes  | field                                                                     |
- * | 1      | what is done (1: put, 2: delete, 3: put for a time), and 8 if a bucket is named |
- * | varint | only with a bucket: length of its name, in front of the name in UTF-8       |
- * | varint | length of the key, in front of the key                                    |
- * | varint | only with 3: milliseconds until it expires, from 1 on                     |
- * | varint | only when put: length of the value, in front of the value                 |
+ * | 1      | 1: put, 2: delete, 3: put with expiry; plus 8 if the edit names a bucket |
+ * | varint | only with a bucket: the length of its name, then the name in UTF-8          |
+ * | varint | the length of the key, then the key                                       |
+ * | varint | only with 3: milliseconds until it expires, at least 1                     |
+ * | varint | only for a put: the length of the value, then the value                   |
  *
- * An edit that names no bucket is of the bucket named last.
+ * An edit that names no bucket uses the bucket of the previous edit.
  */
 import { EnvelopeError } from '../base/errors.ts';
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';

@@ -19,7 +19,7 @@ export class DraftIterator implements KeyValueIterator {
   #changesPassed = 0;
   /** `key` while the base iterator is on a key that has not been returned yet. */
   #baseState: 'key' | 'end' | 'more' = 'more';
-  /** A copy of that key's value while changes come first. A view would not survive a pause of the reader. */
+  /** A copy of that key's value, kept while earlier draft changes are returned. A view would not survive a pause. */
   #heldValue: Uint8Array | null = null;
   /** The current entry, or null if it comes from the base iterator. */
   #change: Change | null = null;

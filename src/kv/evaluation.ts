@@ -87,8 +87,8 @@ const SCANNED_RECORDS_MAX = 200_000;
 const EFFECT_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
 const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
 /**
- * Guards are a second line of defence: the entry commits only after the very entries that the fork holds (`replica/forecast.ts`).
- * Further keys get none, since the entry is encoded in one turn.
+ * Only this many keys get a guard, because the entry is encoded in one turn. That is safe, since guards are only a second
+ * check: the entry can commit only after exactly the entries that the fork has applied (`replica/forecast.ts`).
  */
 const GUARDS_MAX = 4096;
 /** A scan counts records in lots of this size. It yields every few records, since each may hold a large value. */
@@ -97,7 +97,7 @@ const STEP_RECORDS = 4;
 /** A command on the fork costs `KEY_STEPS` for each key, and one step for each `BYTES_PER_STEP` read or written. */
 const KEY_STEPS = 10;
 const BYTES_PER_STEP = 512;
-/** A record counts once more for this many bytes of pattern. */
+/** Each scanned record counts as one extra record for every this many bytes of the scan's pattern. */
 const PATTERN_BYTES = 64;
 const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
 const CONFLICT = errorResult(
@@ -264,7 +264,7 @@ class Evaluation implements ScriptStore {
     const walk = this.#machine.walk(read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
-      // The limit on records bounds a scan that cannot pause.
+      // A scan that cannot pause is still bounded by the limit on records.
       const mayPause = !operationOf(read).cannotPause;
       const before = this.#records;
       while (this.#records < SCANNED_RECORDS_MAX) {

@@ -19,7 +19,7 @@ const PRUNED_BYTES_MAX = 4 * 1024 * 1024;
 /** With more sessions than this, the index is pruned instead of cleared. */
 const SESSIONS_MAX = 2048;
 const SAMPLES = 64;
-/** Pruning pays if this share of the index is stale, and if those entries are this share of all tables. */
+/** Prune only if at least 1/4 of the index is stale, and the stale entries take more than 1/32 of all table bytes. */
 const STALE_SHARE_MIN = 1 / 4;
 const TABLE_SHARE_MIN = 1 / 32;
 
@@ -56,7 +56,7 @@ export function pruneExpiryIndex(store: KeyValueStore, keys: LiveKeys, from: Uin
 }
 
 /**
- * An estimate from this replica's tables. Only the decision to propose may depend on it.
+ * Estimates this from the local tables, which differ between replicas. Use it to propose a tick, never to apply one.
  * @throws CorruptionError, DiskError
  */
 export function isWorthPruning(store: KeyValueStore): boolean {

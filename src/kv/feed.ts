@@ -45,7 +45,7 @@ export function readFeed(
 ): Result {
   const { bucket, prefix, limit } = read;
   const since = read.since ?? appliedIndex;
-  // A suspended entry may have moved the start past the last applied one.
+  // A partly applied entry may have moved the journal's start past `appliedIndex`.
   if (since < Math.min(journal.start, appliedIndex)) {
     return errorResult(
       'invalid',

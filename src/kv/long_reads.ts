@@ -19,7 +19,7 @@ export interface SteppedRead {
    * @throws CorruptionError, DiskError
    */
   step(records: number): Result | null;
-  /** The records that the last unfinished step did not use, because it met long ones. */
+  /** How much of its record budget the last unfinished step left unused, because it stopped early at long records. */
   readonly unspent?: number;
   /** Call it after an unfinished step. True: the read waits for a worker, and calls `resume` when it can continue. */
   waits?(resume: () => void): boolean;
@@ -38,7 +38,7 @@ export interface Gatherer {
 
 /** A step ends early once it has read this many bytes for each record that it was allowed. */
 const BYTES_PER_RECORD = size('key-scan-bytes-per-record', 4096, 64);
-/** A key byte counts as this many, since it may be matched against the longest pattern. */
+/** Each key byte counts as this many bytes, since the key may be matched against a pattern of maximum length. */
 const KEY_WEIGHT = 64;
 
 export class Walk implements SteppedRead {

@@ -240,7 +240,7 @@ export function isEvaluated(request: Request): request is Evaluated {
 /** The total bytes of the strings and byte strings in a request, or in a part of one. */
 export function bytesOfFields(part: unknown): number {
   if (part instanceof Uint8Array) return part.length;
-  // Short texts are names, for which the overhead of a command has room.
+  // Short strings are names. Skip encoding them: `COMMAND_OVERHEAD_BYTES` covers any undercount.
   if (typeof part === 'string') return part.length <= 16 ? part.length : utf8(part).length;
   if (typeof part !== 'object' || part === null) return 0;
   let bytes = 0;

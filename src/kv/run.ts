@@ -44,7 +44,7 @@ export function answerBytes(result: Result): number {
   if (result.type === 'list' || result.type === 'map')
     return result.items.reduce((sum, item) => sum + answerBytes(item), ITEM_BYTES);
   if (result.type === 'script-error') return ITEM_BYTES + bytesOfFields(result.message);
-  // Earlier versions count a word of TYPE as one item, and all replicas must abort the same transactions.
+  // A reply of TYPE must count as `ITEM_BYTES`, as in earlier versions, so that all replicas abort the same transactions.
   if (result.type === 'word') return Math.max(ITEM_BYTES, bytesOfFields(result.word));
   return ITEM_BYTES + (result.type === 'value' ? (result.value?.length ?? 0) : 0);
 }

@@ -14,7 +14,7 @@ export function recordCost(keyBytes: number, valueBytes: number): number {
   return 2 + keyBytes / 16 + valueBytes / 1024;
 }
 
-/** Short commands return their result at once, and spare the generator. */
+/** Short commands return their result directly, to avoid the cost of a generator. */
 export type ResultOrWork = Result | Work<Result>;
 
 export function isWork<T extends object | null>(started: T): started is Extract<T, Work<unknown>> {

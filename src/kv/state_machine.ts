@@ -214,7 +214,7 @@ export class StateMachine {
     return isWork(started) ? finish(started) : started;
   }
 
-  /** As `applyWrite`, but may return the rest as work. To spread that over turns, call `suspend` and `resume` between them. */
+  /** Like `applyWrite`, but may return unfinished work. Call `suspend` and `resume` around each pause in that work. */
   begin(index: Index, timed: TimedWrite | Work<TimedWrite>, result: Wanted): Started {
     const keys = this.#keys;
     this.#rememberState();

@@ -44,7 +44,7 @@ export class StoredValue implements Head {
   readonly revision: Index;
   /** `NEVER` or a point in time. */
   readonly expiresAtMs: number;
-  /** The value is `[start, end)` of these. */
+  /** The value is `bytes[start, end)`. */
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;

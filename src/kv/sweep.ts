@@ -29,7 +29,7 @@ import { decodeStored, encodeStored, isTagged, NEVER } from './stored_value.ts';
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
 const COLLECTION_KEYS = 64;
-/** In an erasing entry a value counts as one more key for this many bytes, since the sweep reads it. */
+/** In an erasing entry, every this many bytes of a value count as one extra key, since the sweep reads the value. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
 /** Loads the in-memory state from the store. */
@@ -70,7 +70,7 @@ export function storedBuckets(store: KeyValueStore): string[] {
   return buckets;
 }
 
-/** @param bytesPerKey A value counts as one more key for this many bytes. */
+/** @param bytesPerKey Every this many bytes of a value count as one extra key. */
 export function sweep(store: KeyValueStore, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
   const left = sweepExpired(store, keys, SWEPT_KEYS_MAX, bytesPerKey);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
@@ -109,7 +109,7 @@ function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: 
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
   if (expiresAtMs > keys.state.nowMs) {
-    // Every write of a key adds an index entry, but a session adds only its first.
+    // A key got a new index entry when its expiry changed. A session did not, so add one now.
     if (session !== null) keys.remember(key, expiresAtMs);
   } else if (session !== null) forgetSession(store, session);
   else keys.cells.delete(key);

@@ -18,7 +18,7 @@ export class Visibility {
     return this.#globs?.some((glob) => glob.matches(key)) ?? true;
   }
 
-  /** Extends `prefix` as far as all visible keys that start with it agree. */
+  /** Narrows a scan: returns the common prefix of all visible patterns if it extends `prefix`, and otherwise `prefix`. */
   narrow(prefix: Uint8Array): Uint8Array {
     let common = this.#globs?.[0]?.prefix ?? prefix;
     for (const glob of this.#globs ?? []) common = common.subarray(0, sharedBytes(common, glob.prefix));

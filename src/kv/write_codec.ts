@@ -1,13 +1,14 @@
 /**
- * Writes as payloads of log entries. One byte says what it is, then the group's time when it took the write, in
- * milliseconds, as a varint, then varint lengths and bytes:
+ * Encodes writes as payloads of log entries. A payload is a type byte, the leader's time in milliseconds as a varint,
+ * and then the fields. Lengths are varints too.
  *
  * - `01 time bucket key value` (SET; the value runs to the end);
  * - `02 time bucket count key...` (DEL);
- * - `03 time request`: any other, as the MessagePack array that nodes forward;
+ * - `03 time request`: any other write, as the MessagePack array that nodes forward;
  * - `04 time edits` (a batch, see `batch.ts`; the edits run to the end);
- * - `05 time request`: an erasing entry. As `03`, for a drop or a tick, but applied as of revision 6: a drop erases its keys
- *   at once (`erase.ts`), and a tick counts large values against its limit and may prune the expiry index.
+ * - `05 time request`: an erasing entry. This is a drop or a tick, encoded like `03` but applied by the rules of peer
+ *   revision 6. A drop erases its keys at once (`erase.ts`). A tick counts large values against its limit, and may prune
+ *   the expiry index.
  */
 
 import { Decoder, Encoder } from '@msgpack/msgpack';

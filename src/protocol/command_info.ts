@@ -17,7 +17,7 @@ const KEY_POSITIONS = {
   pairs: [1, -1, 2],
   carried: [0, 0, 0],
 } as const;
-/** Bounds the answer: more names than commands are repetitions. */
+/** Bounds the reply. There are fewer commands than this, so a longer list is never needed. */
 const NAMES_MAX = 1024;
 
 /** An unknown subcommand gets an empty list, not an error, because clients send such subcommands when they connect. */
@@ -68,7 +68,7 @@ function docs({ help, categories }: FoundCommand): Plain {
 function getKeys([verb, ...args]: readonly Uint8Array[], context: CommandContext): Reply {
   if (verb === undefined || context.commands.find(verb) === null)
     return errorReply('Invalid command specified');
-  // The command is only parsed, so it needs no rights. It cannot be COMMAND again, however it is carried: that bounds the depth.
+  // The inner command is only parsed, so it needs no rights. Hiding COMMAND from the lookup bounds the recursion.
   const find = (word: Uint8Array): FoundCommand | null =>
     isWord(word, 'COMMAND') ? null : context.commands.find(word);
   const command = makeCommand(verb, args, { ...context, commands: { all: [], find }, used: [] });

@@ -13,7 +13,7 @@ const TO_UPPER = 0xdf;
 
 export class CommandTable implements Commands {
   readonly all: FoundCommand[] = [];
-  /** By length of the verb, so that a lookup compares with few. */
+  /** The commands, grouped by the length of their verb, so that a lookup needs few comparisons. */
   readonly #byLength: FoundCommand[][] = [];
 
   /**

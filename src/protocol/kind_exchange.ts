@@ -22,7 +22,10 @@ export interface ExportRecord {
   readonly fields: Readonly<Record<string, Uint8Array | Float32Array | string | number>>;
 }
 
-/** An error reply to `ask` ends the export; `send` returns it. Both resume the generator with the replies. */
+/**
+ * `ask` and `send` both run commands and resume the generator with the replies. An error reply ends the export after `ask`,
+ * but is passed to the generator after `send`.
+ */
 export type ExportStep =
   | { readonly ask: readonly Words[] }
   | { readonly send: readonly Words[] }

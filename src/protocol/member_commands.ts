@@ -1,8 +1,8 @@
 /**
- * `MEMBER`: who belongs to the group, and changes of that.
+ * `MEMBER`: lists and changes the members of the group.
  *
  * - `MEMBER LIST`
- * - `MEMBER ADD host:port [identity]`: a new node, which first learns; `identity`: of its data directory
+ * - `MEMBER ADD host:port [identity]`: adds a node as a learner; `identity` identifies its data directory
  * - `MEMBER REMOVE id`, `MEMBER PROMOTE id`, `MEMBER TRANSFER id`
  */
 

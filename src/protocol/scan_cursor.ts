@@ -13,9 +13,9 @@ export const RESP_KEY_BYTES = 6;
 export const SCRIPT_KEY_BYTES = 5;
 /** The numbers from this one to twice this one stand for remembered keys. No key encodes to such a number. */
 export const REMEMBERED_CURSORS = 2n ** 52n;
-/** The first number of a remembered key in a script. These numbers have 14 digits. */
+/** The lowest cursor for a key remembered in a script. These cursors have 14 digits. */
 export const SCRIPT_CURSORS = 2n ** 45n;
-/** The first number of a remembered key at nodes of earlier versions. */
+/** The lowest cursor that earlier versions issue for a remembered key. */
 const EARLIER_CURSORS = 2n ** 62n;
 /** Decimal digits that a byte takes, rounded up. */
 const DIGITS_PER_BYTE = 2.5;

@@ -46,7 +46,7 @@ function spaceAfterPhrase(line: Uint8Array, start: number): number {
   return -1;
 }
 
-/** Beyond the line if there is none. */
+/** Returns the offset of the closing quote, or an offset past the line if there is none. */
 function closingQuote(line: Uint8Array, opening: number): number {
   let at = opening + 1;
   while (at < line.length && line[at] !== line[opening]) at += line[at] === BACKSLASH ? 2 : 1;

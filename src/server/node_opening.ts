@@ -113,8 +113,8 @@ function missingLog({ disk, directory }: NodeOptions, hardStates: readonly HardS
 }
 
 /**
- * Checks that a group without term and vote is really new. The first group's are durable before the log exists. A group that
- * is added later finds a log, but no entries of its own.
+ * Checks that a group without term and vote files is really new. The first group writes those files before the log is
+ * created, so no log may exist. A group that is added later may find a log, but no entries of its own.
  * @throws CorruptionError if the group is not new; EnvelopeError or DiskError if the log cannot be read.
  */
 function assertHasNoEntries({ disk, directory }: NodeOptions, group: GroupId): void {

@@ -24,7 +24,7 @@ const LEAVES = leavesOf(COMMAND_TABLE);
 const TODAY: Categories = new Map(LEAVES.map(({ name, categories }) => [name, categories]));
 const EARLIER_LEAVES = LEAVES.filter(({ name }) => FORMER.has(name));
 
-/** Evaluates rules: the last one that names the command decides. Commit 86155f7 has no `argument`. */
+/** Evaluates rules: the last one that names the command decides. Omit `argument` to evaluate them as commit 86155f7 does. */
 function judge(rules: readonly string[], table: Categories, name: string, argument?: string): boolean {
   const categories = ['all', ...(table.get(name) ?? [])].map((category) => `@${category}`);
   const names = [name, name.split('|')[0], `${name}|${argument}`, ...categories];
@@ -89,7 +89,7 @@ describe('a stored user', () => {
     }
   });
 
-  it('has the intended rights, and no more than those on a node that runs commit 86155f7', () => {
+  it('has the intended rights, and gains none on a node that runs commit 86155f7', () => {
     const random = new SimRandom('meant');
     for (let round = 0; round < 500; round++) {
       const steps = [1, 2, 3].map(() => drawRules(random, ['command|docs', 'command|docs', 'command|info']));

@@ -33,7 +33,7 @@ function entriesOf(iterator: KeyValueIterator): number[][] {
   return entries;
 }
 
-it('reads as a sorted map through drafts over drafts, and an iterator keeps its snapshot', () => {
+it('nested drafts behave like a sorted map, and an iterator keeps its snapshot', () => {
   const layers = fc.array(fc.array(edit, { maxLength: 30 }), { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(layers, place, place, place, (edits, gte, lt, sought) => {
@@ -66,7 +66,7 @@ it('reads as a sorted map through drafts over drafts, and an iterator keeps its 
   );
 });
 
-it('leaves its base, after a commit, as direct writes would', () => {
+it('gives its base the same contents by a commit as by direct writes', () => {
   fc.assert(
     fc.property(fc.array(edit), fc.array(edit), (before, edits) => {
       const [base, direct] = [new Draft(EMPTY_STORE), new Draft(EMPTY_STORE)];

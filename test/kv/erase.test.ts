@@ -239,7 +239,7 @@ describe('the expiry pruner', () => {
     return bench;
   }
 
-  it('removes the entries of dropped and rewritten keys once, and the other keys still expire', () => {
+  it('removes the entries of dropped and rewritten keys in one pass, and the other keys still expire', () => {
     const bench = withStaleEntries();
     expect(prune(bench)).toBe(4);
     expect(bench.records(expiryRange)).toBe(201);

@@ -97,7 +97,7 @@ class Copy {
 }
 
 describe('the feed', () => {
-  it('keeps a copy up to date that polls it one page at a time', () => {
+  it('lets a reader keep a copy up to date by polling one page at a time', () => {
     fc.assert(
       fc.property(
         log,

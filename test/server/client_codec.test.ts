@@ -68,7 +68,7 @@ function connect(execute: (request: Request) => Result) {
   };
 }
 
-it('gives another codec runs, ordered replies and statistics', () => {
+it('batches commands, orders replies and keeps statistics for a custom codec', () => {
   const { seen, door, session } = connect((request) =>
     request.type === 'get' ? { type: 'value', value: request.key } : { type: 'count', count: 1 },
   );
@@ -84,7 +84,7 @@ it('gives another codec runs, ordered replies and statistics', () => {
   ]);
 });
 
-it('gives another codec the error code, and says whether a retry is safe', () => {
+it('tells a custom codec the error code, and whether a retry is safe', () => {
   const { seen, session } = connect(() => errorResult('unavailable', 'no leader'));
   session.onData(utf8('DaGa'));
   expect(seen.written).toBe('["unavailable","unsafe"]["unavailable","now"]');

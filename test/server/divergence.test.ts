@@ -118,7 +118,7 @@ function lagging(limits: Partial<SnapshotLimits> = {}): Lagging {
   const client = rig.connect(leader);
   const fill = (): void => {
     for (let n = 0; n < 60; n++) {
-      // A start reads the cluster time.
+      // SETEX stores the cluster time, which a node reads when it starts.
       expect(client.ask(`SETEX key${n} 100000 ${'x'.repeat(100)}${n}\r\n`, 20)).toBe('+OK\r\n');
     }
     rig.run(500);
@@ -178,7 +178,7 @@ describe('replicas that compare their state digests', () => {
     falsify(rig, follower);
     const before = Number(info(rig, follower, 'applied_index'));
     write(rig, WINDOW);
-    // The window of the next entry.
+    // The last index of the window that holds the next entry.
     const index = before - (before % WINDOW) + WINDOW;
     const [one, other] = alarms.all;
     expect(one).toMatchObject({ node: follower, with: leader, index, entries: WINDOW, windows: 1 });
@@ -281,7 +281,7 @@ describe('a diverged node', () => {
     );
     rig.boot(third);
     rig.run(3000);
-    // A leader needs its vote, and a commit needs its copy.
+    // The diverged node's vote is needed to elect a leader, and its copy is needed to commit.
     expect(rig.leader()).toBe(third);
     expect(rig.connect(third).ask('SET other 2\r\n', 2000)).toBe('+OK\r\n');
     expect(Number(info(rig, follower, 'durable_index'))).toBeGreaterThan(Number(applied));
@@ -389,7 +389,7 @@ describe('a diverged node', () => {
     expect(info(rig, id, 'odd_one_out')).toBe('none');
   });
 
-  it('is not identified when no majority agrees', () => {
+  it('is not singled out for a rebuild when no majority agrees on a digest', () => {
     const { rig, alarms, leader, follower, third } = group();
     write(rig, 10);
     falsify(rig, follower, '1000');
@@ -401,7 +401,7 @@ describe('a diverged node', () => {
     for (const id of [leader, follower, third]) expect(info(rig, id, 'rebuilt')).toBe('0');
   });
 
-  it('is not identified in a group of two', () => {
+  it('is not singled out for a rebuild in a group of two', () => {
     const { rig, alarms, leader, follower } = pair();
     write(rig, 10);
     falsify(rig, follower);

@@ -11,7 +11,6 @@ const KEYS = 60;
 const APART_MS = 60;
 const NAMES = Array.from({ length: KEYS }, (_none, n) => `key${n}`);
 
-/** Which of the keys an MGET found. */
 /** A complete reply is an error, or one line per key plus one per value. The network may split it anywhere. */
 function isWhole(answer: string): boolean {
   if (!answer.endsWith('\r\n')) return false;
@@ -66,7 +65,7 @@ describe('a key that expires', () => {
           expect([n, isThere && gone.has(n)]).toEqual([n, false]);
           if (!isThere) gone.add(n);
         }
-        // Immediately: a majority must already know the time that the reply depends on.
+        // Crash the leader right after the reply: a majority must already know the time that expired the key.
         if (gone.size > before && random.below(4) === 0) {
           rig.crash(leader);
           rig.leader();

@@ -120,7 +120,7 @@ describe('users', () => {
     expect(say('ACL USERS')).toBe('*4 $7 default $2 u1 $2 u2 $2 u3');
   });
 
-  it('get no changes from a feed that was waiting while their rules changed', () => {
+  it('get an error from a waiting FEED if their access rules changed meanwhile', () => {
     const { rig, say } = started();
     say('ACL SETUSER ann on nopass ~* +@all');
     const ann = rig.connect(1);

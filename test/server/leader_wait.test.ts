@@ -12,7 +12,7 @@ function withoutLeader(ms: number): { rig: ServerRig; client: TestClient; id: nu
   const id = rig.leader();
   const client = rig.connect(id);
   expect(client.ask('SET x 0\n')).toBe('+OK\r\n');
-  // A stale read needs proof of its age.
+  // This read gives the node the proof of freshness that a later stale read needs.
   client.ask('GET x\n');
   for (const machine of rig.machines) if (machine.id !== id) machine.process.pause();
   rig.run(ms);
@@ -32,7 +32,7 @@ it('does not keep a PING waiting for a command that came after it', () => {
   expect(client.ask('GET x\n', noLeaderMs - 900)).toBe(`${REFUSED}+PONG\r\n${REFUSED}`);
 });
 
-it('counts the wait from before the node could read the input', () => {
+it('counts the time that input spent in the socket buffer towards the wait', () => {
   const { client } = withoutLeader(1000);
   const pair = `SET x ${'v'.repeat(10_000)}\nGET x\n`;
   expect(client.ask(pair.repeat(100), 2000)).toBe(REFUSED.repeat(200));

@@ -218,7 +218,7 @@ describe('a new leader with a damaged entry', () => {
     rig.boot(leader);
     rig.run(50);
     expect(nodeOf(rig, leader).groupLog.lastIndex).toBe(lastIndex + 1);
-    // With one peer it leads but cannot decide the entry. With both it can.
+    // With one peer back, the node leads but cannot tell whether the entry was committed. With both it can.
     rig.boot(a);
     rig.run(3000);
     expect(nodeOf(rig, leader).replica.isLeader).toBe(true);
@@ -304,7 +304,7 @@ describe('log damage that is found while a node runs', () => {
     rotPayload(rig.machine(leader), entryAt(rig, rig.machine(leader), 10));
     rig.boot(a);
     rig.run(3000);
-    // Logged once at its start, and once by the node that it asked.
+    // Logged twice: by the restarted node, and by the node that it asked for the entry.
     expect(seen.filter((event) => event === 'log-damaged')).toHaveLength(2);
     for (const id of [a, leader]) {
       expect(rig.machine(id).failure).toBeNull();
@@ -350,7 +350,7 @@ describe('log damage that is found while a node runs', () => {
     rotPayload(rig.machine(leader), damaged);
     rig.boot(id);
     rig.run(5000);
-    // No later entry is applied, so no newer snapshot exists. None can be applied either, since the node refuses writes.
+    // Only a flush can cover the entry. The leader refuses writes meanwhile, so no newer snapshot can appear.
     expect(nodeOf(rig, leader).status()).toMatchObject({ role: 'leader', damaged_entries: 0 });
     expect(rig.connect(leader).ask('SET more two\r\n')).toBe('+OK\r\n');
     expectAllWritten(rig, id);
@@ -371,7 +371,7 @@ describe('log damage that is found while a node runs', () => {
 });
 
 describe('a record with a damaged header', () => {
-  it('costs a group without later records exactly one election', () => {
+  it('causes exactly one election in a group that has no later records', () => {
     const { rig, followers } = written({ ...LONG_LOG, groups: [1, 2] });
     const [id] = followers;
     const machine = rig.machine(id);
@@ -476,7 +476,7 @@ describe('transient read errors', () => {
     const { disk } = rig.machine(id);
     for (let after = 1; after <= 12; after++) {
       rig.kill(id);
-      // The read of a whole segment, then one of its sectors.
+      // Fail the read of a whole segment, and then the read of one of its sectors.
       disk.failRead({ after, kind: 'log' });
       disk.failRead({ after: after + 1 + (after % 3), kind: 'log' });
       rig.bootWith(id, { logger });
@@ -494,7 +494,7 @@ describe('transient read errors', () => {
       if (failure !== null) expect(failure.message).toMatch(/EIO/);
     }
     expect(seen).not.toContain('log-entries-forgotten');
-    // The faults that no start has hit.
+    // Use up the injected read errors that no start has hit.
     rig.run(1000);
     rig.kill(id);
     rig.boot(id);

@@ -311,7 +311,7 @@ describe('a link whose peer is silent', () => {
     expect(pair.answers).toEqual([1]);
   });
 
-  it('drops a doubted peer sooner, unless the peer answers', () => {
+  it('times out sooner after doubt() is called, unless the peer answers', () => {
     const pair = new Pair();
     pair.run(50);
     pair.link.doubt();
@@ -431,7 +431,7 @@ describe('an acceptor', () => {
     expect(end).toBe('in order');
   });
 
-  it('reports no requests read if it received no hello', () => {
+  it('sends an empty goodbye when it closes before the hello arrives', () => {
     expect(feedAcceptor(PREAMBLE).frames).toEqual([{ kind: 'goodbye', lastRead: new Map() }]);
   });
 

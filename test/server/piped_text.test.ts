@@ -54,7 +54,7 @@ describe('piped text', () => {
     });
   }
 
-  it('may have several blanks before a key, and a value keeps all but one', () => {
+  it('may have extra spaces before a key, while extra spaces before a value become part of it', () => {
     const rig = standalone();
     const lines = 'SET  k  v \nGET   k\nSESSION OPEN\n  SET   l w\nGET l\n';
     expect(pipe(rig, lines)).toMatch(/^\+OK\r\n\$3\r\n v \r\n:\d+\r\n\+OK\r\n\$1\r\nw\r\n$/);

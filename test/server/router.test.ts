@@ -409,7 +409,7 @@ describe('reads', () => {
     expect(bench.answers).toEqual([[1, 'count corruption count']]);
   });
 
-  it('are answered in time wherever they are read', () => {
+  it('fail without a retry when this node refuses them after their deadline', () => {
     const bench = new Bench();
     bench.here = [];
     bench.ask(READ, READ);
@@ -572,7 +572,7 @@ describe('while a member runs an earlier version', () => {
     expect(bench.answers).toEqual([[1, 'count invalid']]);
   });
 
-  it('that member is never sent a pattern, which it would ignore', () => {
+  it('the router never sends it a key pattern, because it would ignore the pattern', () => {
     const bench = new Bench();
     bench.earlier.add(2);
     bench.ask({ type: 'keys', bucket: 'b', prefix: of.key, match: of.key });

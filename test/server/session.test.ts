@@ -46,14 +46,14 @@ const THE_SESSION: readonly (readonly [string, string])[] = [
 ];
 
 describe('a session', () => {
-  it('answers as the table says on each of three nodes', () => {
+  it('gives the expected replies on each of three nodes', () => {
     const rig = new ServerRig(3);
     rig.leader();
     rig.run(200);
     for (const id of [1, 2, 3]) transcript(rig.connect(id), THE_SESSION);
   });
 
-  it('answers as the table says on a standalone node', () => {
+  it('gives the expected replies on a standalone node', () => {
     const rig = new ServerRig(1);
     rig.leader();
     transcript(rig.connect(1), THE_SESSION);
@@ -156,7 +156,7 @@ describe('a session', () => {
 });
 
 describe('damage', () => {
-  it('of a table is answered as corruption with file and offset, not as a value or as absence', () => {
+  it('to a table gives a corruption error with file and offset, never a value or a missing key', () => {
     const rig = new ServerRig(1);
     rig.leader();
     const client = rig.connect(1);

@@ -199,7 +199,7 @@ describe('a pipeline of long answers', () => {
   });
 });
 
-describe('a connection that asks for codes', () => {
+describe('a connection that asks for error codes', () => {
   const NO_LEADER: Result = { type: 'error', code: 'unavailable', message: 'no leader' };
   const LOST: Result = { type: 'error', code: 'unknown', message: 'the leader was lost' };
   const WRONG: Result = { type: 'error', code: 'invalid', message: 'not an integer' };

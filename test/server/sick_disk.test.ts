@@ -65,7 +65,7 @@ class Group {
   }
 }
 
-describe('one sick disk', () => {
+describe('a node with a slow or hung disk', () => {
   it.each([
     ['any', HANGS],
     ['log', HANGS],
@@ -93,7 +93,7 @@ describe('one sick disk', () => {
     ]);
   });
 
-  it('is detected on an idle leader', () => {
+  it('is detected even when it is an idle leader', () => {
     const group = new Group();
     const [leader] = group.settle();
     group.sicken(leader, HANGS);
@@ -113,7 +113,7 @@ describe('one sick disk', () => {
     }
   });
 
-  it('is not chosen as the successor of another sick one', () => {
+  it('is not chosen to succeed a leader whose disk also hangs', () => {
     const group = new Group(5);
     const [leader, first, ...healthy] = group.settle();
     const { term } = group.status(leader);
@@ -123,7 +123,7 @@ describe('one sick disk', () => {
     expect(group.status(healthy[0]).term).toBe(Number(term) + 1);
   });
 
-  it('cannot receive leadership until its node is ready again', () => {
+  it('cannot receive leadership until it is ready again', () => {
     const group = new Group();
     const [leader, sick] = group.settle();
     const client = group.rig.connect(leader);
@@ -136,7 +136,7 @@ describe('one sick disk', () => {
     group.timed(client, `MEMBER TRANSFER ${sick}`, OK);
   });
 
-  it('is not chosen by a leader that stops', () => {
+  it('is not chosen to succeed a leader that shuts down', () => {
     const group = new Group(5);
     const [leader, sick, ...healthy] = group.settle();
     group.sicken(sick, HANGS);
@@ -146,7 +146,7 @@ describe('one sick disk', () => {
     expect(healthy).toContain(group.status(healthy[0]).leader);
   });
 
-  it('does not block a read that was waiting on its node', () => {
+  it('still answers a read that was waiting for its disk', () => {
     const group = new Group();
     const [leader, follower] = group.settle();
     group.sicken(follower, HANGS);
@@ -154,7 +154,7 @@ describe('one sick disk', () => {
     expect(group.timed(group.rig.connect(follower), 'GET a', '$1\r\n1\r\n')).toBeLessThan(1500);
   });
 
-  it('serves through the leader when the term file hangs in its own campaign', () => {
+  it('forwards requests to the leader when its term file hangs while it is a candidate', () => {
     const group = new Group();
     const [leader, follower] = group.settle();
     group.sicken(follower, HANGS, 'vote');

@@ -37,7 +37,7 @@ function isolate(rig: ServerRig, id: number): void {
 }
 
 describe('read consistency levels', () => {
-  it('answers each consistency on each node as the table says', () => {
+  it('give the expected replies on every node', () => {
     const { rig } = settle();
     for (const { id } of rig.machines) {
       const client = rig.connect(id);
@@ -73,7 +73,7 @@ describe('read consistency levels', () => {
     }
   });
 
-  it('returns the revision of a stale read together with the usual reply of each command', () => {
+  it('return the revision of a stale read together with the usual reply of each command', () => {
     const { rig, follower } = settle();
     const client = rig.connect(follower);
     const written = Number(/^:(\d+)/.exec(client.ask('SETX k REV VALUE v\r\n'))?.[1]);

@@ -80,7 +80,7 @@ describe('a node with damaged tables', () => {
     }
   });
 
-  it('finds unread damage by scrubbing', () => {
+  it('finds damage by scrubbing, even if no client reads the damaged data', () => {
     const { rig, follower } = filled({ store: { ...OPTIONS.store, scrubBytesPerSecond: 100_000 } });
     breakTables(rig, follower);
     rig.run(30_000);
@@ -281,7 +281,7 @@ describe('a node with damaged tables', () => {
     expect(client.ask('SET counter 2\r\n')).toBe('+OK\r\n');
   });
 
-  it('treats persistent read errors as damage, but not a single one', () => {
+  it('retries a transient read error, and repairs a table whose reads keep failing', () => {
     const { rig, follower } = filled();
     const { disk } = rig.machine(follower);
     // Transient read errors.

@@ -171,7 +171,7 @@ class Scanner {
       if (!isNamed) return;
     }
     this.#onPath.push(0);
-    // It replaces an earlier member of the same name.
+    // This value replaces an earlier member of the same name.
     scan.part = null;
     if (depth === steps.length) {
       this.#partStart = this.at;
@@ -184,7 +184,7 @@ class Scanner {
     }
   }
 
-  /** A deleted item takes the comma before it, or the one after it while no earlier item is kept. */
+  /** Records what a delete must cut: the item and the comma before it, or the comma after it if no earlier item stays. */
   #noteItem(parent: Parent, start: number, isNamed: boolean): void {
     const { cuts } = parent;
     if (!this.#keepsAny && cuts.length > 0) cuts[1] = start;

@@ -31,7 +31,7 @@ const MS_PER_SECOND = 1000;
 const WRITES = fast(writesKey('expiry', 'keyspace'));
 const EXPIRES = { ...WRITES, args: [2, ANY], parse: parseExpire } as const;
 const EXPIRE_OPTIONS = ['NX', 'XX', 'GT', 'LT'];
-/** By the given options, in the order above. GT implies XX, because no expiry is later than never. */
+/** The condition for each combination of options, in the order above. GT implies XX: nothing is later than never. */
 const WHENS: Readonly<Partial<Record<string, When>>> = {
   '': 'always',
   NX: 'never-expires',

@@ -31,7 +31,7 @@ export function* drawKey({
     answer: 'keys',
     order: 'ascending',
   };
-  // Stays the answer if the chosen half is deleted meanwhile.
+  // The last key drawn. It is the answer if all keys of the chosen half are deleted meanwhile.
   let value: Uint8Array | null = null;
   for (;;) {
     const [next, ...keys] = valuesIn(yield range);

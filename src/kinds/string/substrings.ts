@@ -140,7 +140,7 @@ function setRange(keys: LiveKeys, { bucket, key, offset, value: part }: RequestO
   const value = new Uint8Array(count);
   value.set(before);
   value.set(part, offset);
-  // A short entry may make a long value.
+  // Count the added bytes too: a large offset lets a short log entry create a long value.
   keys.touchedBytes += count - before.length;
   keys.put(bucket, key, value, found?.expiresAtMs ?? NEVER);
   return { type: 'count', count };

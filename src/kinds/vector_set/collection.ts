@@ -172,7 +172,7 @@ export class Collection {
     cells.put(headerKey(this.id), this.#header());
   }
 
-  /** Begins a new generation if one is due, and saves that. */
+  /** Begins a new generation if one is due, and then saves the header. */
   *renew(store: KeyValueStore): Work<void> {
     const isOutgrown =
       this.indexSpec.quantization === 'pq'
@@ -191,7 +191,7 @@ export class Collection {
     this.removals = 0;
   }
 
-  /** Collections with consecutive numbers share a range. */
+  /** Deletes the collections. Those with consecutive ids are erased as one range. */
   static *destroy(store: KeyValueStore, collections: readonly Collection[]): Work<void> {
     const sorted = collections.toSorted((a, b) => a.id - b.id);
     let [first, records] = [0, 0];

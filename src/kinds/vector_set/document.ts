@@ -21,8 +21,8 @@ export function parseJson(bytes: Uint8Array): unknown {
 }
 
 /**
- * As `parseJson`, with only the fields at these paths. Undefined also if one is missing, is an object or holds one: no filter
- * matches then.
+ * Like `parseJson`, but parses only the fields at these paths. Also returns undefined if a field is missing, is an object or
+ * contains one, because no filter can match then.
  */
 export function* parseFields(bytes: Uint8Array, paths: readonly (readonly string[])[]): Work<unknown> {
   const text = textOf(bytes);

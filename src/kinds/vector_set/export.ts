@@ -101,7 +101,7 @@ export function* warnOfIndexes(bucket: string): Exporting {
   }
 }
 
-/** Redis knows only the cosine, and no option for it. */
+/** Omits the cosine metric, because it is Redis' only metric and Redis has no METRIC option. */
 function settingsOf(info: Info): VectorSettings {
   const metric = info.metric === 'cosine' ? null : info.metric;
   return { quantization: info['quant-type'], metric, m: info['hnsw-m'], ef: info['ef-construction'] };

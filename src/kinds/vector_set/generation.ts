@@ -118,7 +118,7 @@ export class Generation {
     this.#releaseArena();
   }
 
-  /** Waits for the last search, since a later task would share the arena with the workers again and never release it. */
+  /** Does nothing while a search runs: its next task would share the arena with the workers again, and leak it. */
   #releaseArena(): void {
     const arena = this.structure?.arena;
     if (arena !== undefined && this.#readers.length === 0) this.#host.workersFor(arena).release(arena);

@@ -61,7 +61,7 @@ function* search(
     reading,
     collection,
     floatsOf(read.query),
-    // Hidden keys count as rejected, so giving up early would reveal how many of them are near.
+    // Never give up early for a restricted user. Hidden keys count as rejected, so that would reveal how many are near.
     read.visible === undefined ? read : { ...read, filterEffort: 0 },
     acceptsOf(reading, bucket, read),
   );
@@ -99,7 +99,7 @@ function acceptsOf(reading: Reading, bucket: string, { filter, visible }: IndexS
   const visibility = new Visibility(visible);
   const matches = filter === null ? () => true : matcherOf(reading, filter);
   return ({ name, attributes }) => {
-    // These attributes are short, so their test ends at once.
+    // Inline attributes are short, so `matches` returns a boolean here, never steps.
     if (!visibility.shows(name) || (attributes.length > 0 && matches(attributes) === false)) return false;
     const found = reading.keys.find(bucket, name);
     reading.spend(LOOKUP_WORK + (found?.length ?? 0));

@@ -76,7 +76,7 @@ export class VectorIndexes {
   readonly #options: VectorIndexesOptions & Required<Pick<VectorTuning, keyof typeof DEFAULTS>>;
   readonly #host: GenerationHost;
   readonly #stepped: VectorWorkers;
-  /** By collection: the current generation, then an older one while that still searches faster. */
+  /** The generations of each collection: the current one first, then an older one as long as it is faster to search. */
   readonly #generations = new Map<number, Generation[]>();
   readonly #failures = new Map<number, { readonly error: Error; readonly retryAtMs: number }>();
   /** Collections that may have work, in round-robin order. */
@@ -88,7 +88,7 @@ export class VectorIndexes {
   /** Collections that may have a checkpoint. */
   readonly #withFile = new Set<number>();
   #searchesInTurn = 0;
-  /** Remembered, since V8 collects all garbage several times before it refuses a memory. */
+  /** Cached, because a failed attempt is slow: V8 runs several full collections before it refuses a WebAssembly memory. */
   #lacksSimd = false;
   #isPlanned = false;
   #stopped = false;
@@ -260,7 +260,7 @@ export class VectorIndexes {
     }
   }
 
-  /** Brings the generations of a collection up to its header. */
+  /** Opens and closes the generations of a collection to match its current header. */
   #refresh(id: number): readonly Generation[] {
     const { store, disk, indexedFrom } = this.#options;
     const collection = Collection.find(store, id);

@@ -109,7 +109,7 @@ function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Ar
   return owners;
 }
 
-/** Null: no element is left. Among records of one name the newest counts. */
+/** Rebuilds a set's header from its live records; null if there are none. If a name repeats, the newest record wins. */
 function recount(store: KeyValueStore, id: number): Collection | null {
   const old = Collection.find(store, id);
   let set: Collection | null = null;

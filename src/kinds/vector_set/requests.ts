@@ -15,7 +15,10 @@ export interface OfElement extends OfSet {
   readonly name: Uint8Array;
 }
 
-/** A new collection takes the default for a missing one. An existing set must agree with those given, except `buildEffort`. */
+/**
+ * A new collection uses defaults for omitted settings. For an existing set, all given settings except `buildEffort` must
+ * match.
+ */
 export interface Settings {
   readonly metric?: Metric | undefined;
   readonly quantization?: Quantization | undefined;
@@ -65,7 +68,7 @@ export type SetScan =
       /** `query` is a vector, or the name of an element. */
       readonly by: 'vector' | 'element';
       readonly query: Uint8Array;
-      /** Results further away than this are left out: 1 minus the score, or for `l2` the score. */
+      /** The maximum distance of a result. The distance is 1 minus the score, or the score itself for `l2`. */
       readonly epsilon: number | null;
       readonly answer: 'names' | 'scores' | 'attributes' | 'both';
     } & OfSet &
@@ -93,7 +96,7 @@ export type IndexWrite =
     } & Settings)
   | { readonly type: 'index-drop'; readonly index: string };
 
-/** With `buckets`, only indexes on buckets that match one of these patterns exist. */
+/** With `buckets`, the read sees only the indexes of buckets that match one of these patterns. */
 export type IndexScan = (
   | ({
       readonly type: 'index-search';

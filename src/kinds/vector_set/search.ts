@@ -35,7 +35,7 @@ export type Accepts = ((candidate: Candidate) => boolean | Steps<boolean>) | nul
 export const LOOKUP_WORK = 2500;
 /** Checking one candidate of the index costs about as much as scanning this many vectors. */
 const SCAN_RATIO = 4;
-/** The error of estimates is trusted only after this many, and this share of all, have been checked. */
+/** A search checks at least this many candidates, and at least this share of them, before it trusts the estimates. */
 const CHECKED_MIN = 8;
 const CHECKED_PART = 1 / 6;
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
@@ -136,7 +136,7 @@ export class Search {
     return hit.distance;
   }
 
-  /** Returns the sequence number up to which no scan is needed. */
+  /** Returns the last sequence number that the index search has covered. The caller scans the later ones. */
   *#searchIndex(indexes: VectorIndexes, generation: Generation): Steps<number> {
     const { sequence, size } = this.#collection;
     const { count, filterEffort } = this.#terms;
@@ -164,7 +164,7 @@ export class Search {
         );
         if (candidates === null) break;
         yield* this.#confirm(candidates);
-        // The far end of a walk has gaps, so results must come from its near half.
+        // The index misses more of the distant candidates, so stop only if at most half of the candidates were dropped.
         if (this.hits.length === count && 2 * (this.#refused + this.#gone) <= effort) return loaded;
         if (filterEffort > 0 && this.#refused >= filterEffort) return loaded;
         const needed = Math.ceil((3 * count * this.#seen.size) / (this.hits.length + 1));
@@ -177,7 +177,7 @@ export class Search {
     }
   }
 
-  /** Takes the hits from a structure that holds exactly the pinned state. False: it cannot give them all. */
+  /** Takes the hits from the index alone, which must match the pinned state. Returns false if it cannot supply them all. */
   *#estimate(indexes: VectorIndexes, structure: Structure<Task>, effort: number): Steps<boolean> {
     const { count } = this.#terms;
     const { metric } = this.#collection.spec;
@@ -211,12 +211,12 @@ export class Search {
       const next = steps.next();
       const mustPause = reading.spend(next.done === true ? indexes.lane.work : STEP_WORK);
       if (next.done === true) return next.value;
-      // All searches share this lane: only a pause that stays within the turn is safe.
+      // All searches share this lane, so pause only in a script or transaction, where no other search runs in between.
       if (mustPause && !reading.mayWait) yield;
     }
   }
 
-  /** Reads candidates until their estimates, less the error seen so far, rule the rest out. */
+  /** Reads candidates, nearest first. Stops when an estimate minus the largest error so far is beyond the last hit. */
   *#confirm(candidates: Numbers): Steps<void> {
     const { hits } = this;
     const { count } = this.#terms;

@@ -1,4 +1,4 @@
-/** The writes and the short reads of vector sets. As all writes, they decide first: one that fails has written nothing. */
+/** The writes and the short reads of vector sets. A write checks everything first, so one that fails has written nothing. */
 
 import { assert } from '../../base/assert.ts';
 import { NO_VALUE } from '../../kv/answers.ts';
@@ -72,7 +72,7 @@ export function vectorBytes(keys: LiveKeys, key: OfKey): number {
   return set === null ? 0 : set.size * set.spec.dimensions * FLOAT_BYTES;
 }
 
-/** As Redis holds a vector: the format, the normalized components, the length, and for `int8` the value of 127. */
+/** The reply to VEMB RAW: the format, the normalized components, the norm, and for `int8` the value that 127 stands for. */
 function rawItems(vector: Float32Array, quantization: Quantization): Result[] {
   const length = Math.fround(lengthOf(vector));
   const unit = vector.map((value) => value / (length || 1));
@@ -142,7 +142,10 @@ function add(keys: LiveKeys, found: Collection | null, write: Add): Result {
   return { type: 'flag', value: set.size > before };
 }
 
-/** The key is written too: WATCH and feeds go by its revision, and `upkeep.ts` destroys a changed set that no written key holds. */
+/**
+ * Also rewrites the key, because WATCH and feeds use its revision. Without that write, `upkeep.ts` would take the changed
+ * set for an orphan and destroy it.
+ */
 function save(keys: LiveKeys, { bucket, key }: OfKey, set: Collection): void {
   set.save(keys.cells);
   if (set.size === 0) keys.delete(bucket, key);

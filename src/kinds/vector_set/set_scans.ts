@@ -149,7 +149,7 @@ function hitsResult(metric: Metric, hits: readonly Hit[], answer: Of<'vector-sea
   return { type: answer === 'names' ? 'list' : 'map', items };
 }
 
-/** An element that is in no graph, yet or at all, shows its nearest neighbours as one level. */
+/** VLINKS. For an element that is not in a graph, it returns the nearest neighbours as a single level. */
 function* links(reading: Reading, set: Collection, { name, answer }: Of<'vector-links'>): Steps<Result> {
   const { view } = reading;
   const { metric } = set.spec;
@@ -202,7 +202,7 @@ function* names(
   return items;
 }
 
-/** Draws evenly: by trying sequence numbers where enough of them are live, else from a list of the live ones. */
+/** Samples uniformly. Tries random sequence numbers if enough of them are live, and otherwise lists the live ones first. */
 function* draw(reading: Reading, set: Collection, count: number, seed: number): Steps<Result[]> {
   const wanted = count < 0 ? -count : Math.min(count, set.size);
   const first = lastNumberOf(keysIn(reading.view, liveRange(set.id, 0), 1)[0]);

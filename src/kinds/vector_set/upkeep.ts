@@ -92,7 +92,7 @@ export class VectorUpkeep implements Follower {
       yield recordCost(0, 0);
     }
     yield* Collection.destroy(this.#store, orphans);
-    // After the last pause: an index that woke earlier would not see the entry yet.
+    // Wake the indexes only after the last yield. Before that, they would not see this entry's writes.
     for (const id of this.#changed) {
       owned.add(id);
       this.#store.onCollectionChanged(id);

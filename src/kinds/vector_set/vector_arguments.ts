@@ -127,7 +127,7 @@ export class VectorArguments {
     return text ?? '';
   }
 
-  /** Takes any integer of 64 bits between the bounds, and returns the nearest safe one. */
+  /** Takes a 64-bit integer between the bounds, and clamps it to JavaScript's safe integers. */
   integer(what: string, min: number, max: number): number {
     const word = this.word();
     const number = Number(parseInteger(word) ?? Number.NaN);

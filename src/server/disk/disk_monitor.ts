@@ -184,7 +184,7 @@ export class DiskMonitor {
     return this.#isQuorum((id) => id !== this.#options.id && SLOWER_FACTOR * this.#peakOf(id) <= ownMs);
   }
 
-  /** The peak that the fastest majority stays within; 0 if no majority is up. */
+  /** The lowest peak wait that a majority of the voters does not exceed; 0 if no majority is up. */
   #majorityMs(): number {
     const peaksMs = [this.#options.id, ...this.#reports.keys()].map((id) => this.#peakOf(id));
     const ascending = [0, ...peaksMs].sort((a, b) => a - b);

@@ -115,7 +115,8 @@ class MeteredFile implements AppendFile {
   }
 
   sync(done: Done): void {
-    // The wait begins after the call, which may throw and never calls back before it returns.
+    // Begin the wait after the call, since the call may throw. The callback never runs synchronously, so it finds `wait`
+    // set.
     this.#file.sync((error) => {
       this.#meter.endSync(wait);
       done(error);

@@ -8,7 +8,7 @@ const CHECK_MS = 1000;
 export class StrangerWatch {
   readonly #clock: Clock;
   readonly #strangers: () => readonly Connection[];
-  /** Consecutive checks that found each stranger. Counting checks instead of time tolerates a pause of this process. */
+  /** For each connection, how many checks in a row found it unauthenticated. Unlike time, a count ignores process pauses. */
   #checks = new Map<Connection, number>();
   #timer: Timer | null = null;
 

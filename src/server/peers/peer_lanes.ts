@@ -74,8 +74,8 @@ export class PeerLanes {
 }
 
 /**
- * A Raft message without a byte string has no entries. A late disk report would make the leader think only its own disk is
- * slow.
+ * Matches Raft messages without entries (they contain no byte string) and disk reports. If a report came late, the leader
+ * would think that only its own disk is slow.
  */
 function isUrgent(frame: PeerFrame): boolean {
   if (frame.kind === 'snapshot') return frame.message[0] === DISK_REPORT_TYPE;

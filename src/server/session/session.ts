@@ -67,7 +67,7 @@ export class Session implements ConnectionHandler, Holder {
   /** The connection has released its buffers. */
   #isDestroyed = false;
   #drainedAtMs = 0;
-  /** When the current run could start. Derived from other times, to save a clock read. */
+  /** The earliest time at which the current run could have started. Derived from other times, to save a clock read. */
   #startedAtMs = 0;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
 
