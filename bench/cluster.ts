@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- cluster`: three nodes with default durability, in turn with etcd and Redis where they are installed, and
- * with the floor: a bare program that only appends, syncs and copies.
+ * `npm run bench -- cluster`: measures three nodes with default durability. They take turns with etcd and Redis, if
+ * installed, and with the "floor": a minimal program that only appends, syncs and replicates.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -124,7 +124,7 @@ function framed(script: Script): Script {
   };
 }
 
-/** Plots the workloads that etcd runs too: pipelined ones would dwarf their bars. */
+/** Plots only the workloads that etcd also runs. The bars of pipelined workloads would dwarf the others. */
 function plot(
   directory: string,
   systems: readonly System[],

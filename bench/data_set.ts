@@ -1,4 +1,7 @@
-/** Keys as `redis-benchmark -r` names them, all with one value, and scripts that write and read them in RESP. */
+/**
+ * A set of keys that share one value, with load scripts that write and read them in RESP. The keys are named as by
+ * `redis-benchmark -r`.
+ */
 import { type Script, withLoad } from './load.ts';
 
 const KEY = 'key:000000000000';

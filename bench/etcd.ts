@@ -12,7 +12,7 @@ export interface EtcdLoad {
   readonly method: 'Put' | 'Range';
   readonly connections: number;
   readonly seconds: number;
-  /** Below 128. */
+  /** Must be below 128. */
   readonly valueBytes: number;
   readonly directory: string;
 }
@@ -52,7 +52,7 @@ export async function startEtcd(directory: string): Promise<Server> {
 export async function loadEtcd({ ports: [port] }: Server, load: EtcdLoad): Promise<LoadResult> {
   const { method, connections, seconds, valueBytes, directory } = load;
   const [body, log] = [join(directory, 'grpc-body'), join(directory, 'h2load-log')];
-  // Protocol buffers: field 1 is the key, field 2 of a Put the value. gRPC puts a flag and the length in front.
+  // In the protobuf message, field 1 is the key and field 2 is a Put's value. gRPC prefixes a flag and the length.
   const message = [0x0a, 16, ...Buffer.alloc(16, 'k')];
   if (method === 'Put') message.push(0x12, valueBytes, ...Buffer.alloc(valueBytes, 'v'));
   writeFileSync(body, Buffer.from([0, 0, 0, 0, message.length, ...message]));

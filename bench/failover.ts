@@ -10,7 +10,7 @@ const KILLS = 50;
 const WRITERS = 30;
 const VALUE_BYTES = 100;
 const KEYS = 10_000;
-/** Between the return of a node and the next kill, so that the load runs evenly. */
+/** The pause between a node's restart and the next kill, which lets the load settle. */
 const REST_MS = 500;
 
 export async function benchFailover(): Promise<void> {

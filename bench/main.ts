@@ -37,7 +37,7 @@ if (bench === undefined) {
   process.stderr.write(`Usage: npm run bench -- NAME\n\n${list.join('')}`);
   process.exitCode = name === '--help' ? 0 : 2;
 } else {
-  // The simulator runs the sources, with their marks.
+  // `rig` needs no build: the simulator runs the sources, which still have their coverage marks.
   if (!args.includes('--help') && name !== 'rig') buildPackage();
   ProcessCluster.program = [BUILT_MAIN];
   await bench.run(args);

@@ -1,4 +1,7 @@
-/** Measures a node's memory when almost 10,000 clients request long values without reading them, or send half of one. */
+/**
+ * Measures a node's memory under almost 10,000 misbehaving clients. They either request a long value and never read it, or
+ * send a long SET and never finish it.
+ */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,6 +1,6 @@
 /**
- * Measures the cost of metrics: a scraped cluster against one without an admin port, possibly of another build. The
- * difference is below the machine's noise, so several pairs of clusters take many short turns.
+ * Measures the cost of metrics. It compares a scraped cluster with one that has no admin port and may be another build. The
+ * difference is smaller than the machine's noise, so several pairs of clusters alternate in many short runs.
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -5,11 +5,11 @@ import { dirname } from 'node:path';
 export interface Plot {
   readonly title: string;
   readonly categories: readonly string[];
-  /** By name, a value for each category; null: not measured. */
+  /** Maps each series name to one value per category. Null means not measured. */
   readonly series: Readonly<Record<string, readonly (number | null)[]>>;
 }
 
-/** Okabe and Ito's, which colour-blind readers tell apart. */
+/** The Okabe-Ito palette, which colour-blind readers can tell apart. */
 const COLOURS = ['#0072b2', '#e69f00', '#009e73', '#999999', '#cc79a7'];
 
 export async function writePlot(path: string, { title, categories, series }: Plot): Promise<void> {

@@ -44,7 +44,7 @@ interface Tenth {
   readonly p50Us: number;
   readonly p99Us: number;
   readonly maxMs: number;
-  /** The most processor time that one step blocked this thread. Null where the system does not report it. */
+  /** The most processor time that a single step used on this thread. Null if the system does not report it. */
   readonly threadMaxMs: number | null;
   /** Processor time of all threads per step. */
   readonly cpuUs: number;

@@ -132,7 +132,7 @@ function fits({ file, find }: Mutant, root: string): boolean {
 /** Hunts as an earlier checkout did, with a new thread and bundle for each bug. */
 async function huntAnew(root: string, mutant: Mutant, seconds: number): Promise<Hunt> {
   const endMs = performance.now() + seconds * 1000;
-  // The worker of hunts has moved over time.
+  // Earlier checkouts keep the worker in other files.
   const earlier = ['sim/mutants/worker.ts', 'sim/worker.ts'].find((file) => existsSync(join(root, file)));
   const entry = earlier ?? 'sim/cli/worker.ts';
   const worker = new Worker(await bundle(entry, planting(mutant, root), root), { eval: true });

@@ -69,7 +69,7 @@ export function serverOf(ports: readonly number[], children: readonly ChildProce
   return { ports, pids: children.map(({ pid }) => pid ?? 0), stop };
 }
 
-/** Prints the program's version to standard error, or that it is skipped. */
+/** Returns whether the program is installed. Prints its version, or a "not installed" note, to standard error. */
 export function isInstalled(program: string): boolean {
   const { status, stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
   process.stderr.write(
@@ -85,7 +85,7 @@ export function processorUs(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) * TICK_US;
 }
 
-/** Resident, without mapped files: those are the system's page cache. */
+/** Resident memory. Mapped files are excluded, because they belong to the system's page cache. */
 export function memoryBytes(pid: number): number {
   return Number(/RssAnon:\s*(\d+)/.exec(proc(pid, 'status'))?.[1]) * 1024;
 }

@@ -1,4 +1,4 @@
-/** The first row is the header; the first column is text, the others are numbers. As Markdown, readable as it is. */
+/** Formats an aligned Markdown table. The first row is the header. The first column is text, and the others are numbers. */
 export function formatTable(rows: readonly (readonly string[])[]): string {
   const [header = []] = rows;
   const widths = header.map((_title, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));

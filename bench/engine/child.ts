@@ -20,7 +20,7 @@ export type Reply =
   | { readonly type: 'seen'; readonly statistics: Statistics | null; readonly memory: Memory }
   | { readonly type: 'failed'; readonly why: string };
 
-/** Resident bytes: of the process itself, and of files that are mapped. */
+/** Resident memory, split into the process's own memory and mapped files. */
 export interface Memory {
   readonly ownBytes: number;
   readonly mappedBytes: number;

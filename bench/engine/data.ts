@@ -4,10 +4,10 @@ export const VALUE_BYTES = 100;
 export const VALUES_BYTES = 1024 * 1024;
 const TEN_THOUSAND = 10_000;
 
-/** Whole numbers from 0 to `below`, excluded. */
+/** Draws a whole number n with 0 <= n < `below`. */
 export type Draw = (below: number) => number;
 
-/** Xorshift of 32 bits (Marsaglia, 2003): even enough for a bench, and the same for every store. */
+/** A 32-bit xorshift generator (Marsaglia, 2003). It is uniform enough for a benchmark. */
 export function drawFrom(seed: number): Draw {
   let state = seed | 1;
   return (below) => {

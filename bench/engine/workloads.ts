@@ -19,7 +19,7 @@ const BATCH_KEYS = 100;
 const BATCHES_IN_FLIGHT = 8;
 const WRITERS = 50;
 const SEEK_ENTRIES = 10;
-/** Reads between two turns of the event loop, where each is timed. */
+/** The number of individually timed reads per turn of the event loop. */
 const READS_PER_TURN = 50;
 /** Reads before the clock starts, to warm up the JIT compiler. */
 const WARM_READS = 50_000;
@@ -42,7 +42,7 @@ export interface Latencies {
   /** The longest stall between the reader's turns, and the 99th percentile. */
   readonly awayMaxMs: number;
   readonly awayP99Ms: number;
-  /** The longest stall minus its wait for a processor. Null where the system does not report that. */
+  /** The longest stall, not counting time spent waiting for a processor. Null if the system does not report that time. */
   readonly awayOwnMaxMs: number | null;
 }
 
@@ -149,7 +149,7 @@ function writeBatch(store: Contender, count: number, keyAt: (n: number) => numbe
   return store.writeBatch(keys, values);
 }
 
-/** Random keys with values of a thousand bytes, so many MiB in all. */
+/** Writes `mib` MiB of large values, with the keys in random order. */
 export async function fillLarge(store: Contender, mib: number): Promise<void> {
   const count = Math.ceil((mib * 1024 * 1024) / (KEY_BYTES + LARGE_VALUE_BYTES));
   const order = permutation(count, drawFrom(7));
@@ -224,7 +224,9 @@ function seekRandomly(store: Contender, keys: number, draw: Draw): Promise<Outco
 
 const runQueue = RunQueue.open();
 
-/** Times every read, a few each turn, for a set time or until `meanwhile` has ended. */
+/**
+ * Times each read, and yields to the event loop regularly. Runs until `meanwhile` ends, or for a fixed time if it is null.
+ */
 async function readTimed(
   store: Contender,
   keys: number,

@@ -1,8 +1,9 @@
 /**
- * The floor: what a replicated write costs without consensus, engine, or parsing beyond a frame. The primary appends what
- * clients send, copies it to two followers, and answers a write when it is durable here and at one of them: two copies,
- * as a majority of three. One write and one sync per batch on each node, one frame per follower and turn, replies of a
- * turn together.
+ * The "floor" is a baseline: the cost of a replicated write without consensus, a storage engine or command parsing.
+ *
+ * The primary appends each client write and copies it to two followers. It replies once the write is durable on itself and
+ * on one follower, which is a majority of three. Each node does one write and one sync per batch. Frames to followers and
+ * replies to clients are batched per turn of the event loop.
  *
  * `main.ts follower PORT FILE` or `main.ts primary PORT FILE FOLLOWER_PORT FOLLOWER_PORT`
  */
@@ -37,7 +38,7 @@ function follower(listenPort: number, path: string): void {
 }
 
 function primary(listenPort: number, path: string, followers: number[]): void {
-  /** Clients that wait for a batch, oldest first, from batch `firstWaiting` on. */
+  /** The waiting clients of each batch, oldest batch first. The first entry is batch number `firstWaiting`. */
   let waiting: Socket[][] = [];
   let firstWaiting = 1;
   let batches = 0;

@@ -9,7 +9,7 @@ import { type Server, serverOf } from '../servers.ts';
 
 const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
 
-/** @param options `directory` takes the three files. */
+/** @param options `directory` is where the three log files are created. */
 export async function startFloor(options: { readonly directory: string }): Promise<Server> {
   const [port, first, second] = await freePorts(3);
   const children: ChildProcess[] = [];

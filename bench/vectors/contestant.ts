@@ -1,4 +1,7 @@
-/** The interface of a contestant whose index is built, and the search for the effort (HNSW's ef) to compare it at. */
+/**
+ * The interface of a benchmarked vector index ("contestant"). Also finds the search effort (HNSW's ef) at which each is
+ * compared.
+ */
 
 import { type Answers, COUNT } from './truth.ts';
 
@@ -12,7 +15,7 @@ export interface Timing {
   readonly processorSeconds: number;
 }
 
-/** Every query asked once. */
+/** The result of running every query once. */
 export interface Pass extends Timing {
   readonly answers: Answers;
 }
@@ -20,7 +23,7 @@ export interface Pass extends Timing {
 export interface Contestant {
   readonly build: Timing;
   search(effort: number): Promise<Pass>;
-  /** The same without exact re-ranking. */
+  /** Like `search`, but without exact re-ranking. */
   readonly estimate?: (effort: number) => Promise<Pass>;
   /** A line of figures that only this contestant has. */
   details?(effort: number): Promise<string>;

@@ -20,7 +20,7 @@ export interface BuildOptions {
 
 export type BuiltSet = Awaited<ReturnType<typeof buildSet>>;
 
-/** Runs `work`, and adds to its timing the longest that a timer was overdue meanwhile. */
+/** Times `work`. Also returns `delayMs`, the longest delay that a timer suffered meanwhile. */
 async function timedWithDelay(work: () => Promise<void>) {
   let lastMs = performance.now();
   let delayMs = 0;
@@ -86,7 +86,7 @@ export async function startEmbedded(data: DataSet, threads: number): Promise<Con
   const queries = readQueries(data);
   const { set, build, remove } = await buildSet(data, { threads });
   async function details(effort: number): Promise<string> {
-    // One search a turn, as requests arrive: a loop of settled promises would itself hold up the timer.
+    // Run one search per turn of the event loop, as a server would. A loop that never yields would itself delay the timer.
     const searching = await timedWithDelay(async () => {
       for (const query of queries) {
         await set.search(query, { count: COUNT, effort });

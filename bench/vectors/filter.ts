@@ -1,6 +1,6 @@
 /**
- * Filtered searches, at the effort that unfiltered ones need. The attribute is independent of the vector. The first
- * search with each filter is timed apart, because later ones may reuse its work.
+ * Measures filtered searches, using the effort that unfiltered searches need. The filtered attribute is independent of the
+ * vector. The first search with each filter is timed separately, because later ones may reuse its work.
  */
 
 import { lowestEffort } from './contestant.ts';

@@ -1,4 +1,4 @@
-/** One node of the built package with its default options, and a connection on which an error reply throws. */
+/** Starts one node of the built package with default options. The request helpers throw on an error reply. */
 
 import { Client } from '../../src/client/client.ts';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
@@ -46,7 +46,7 @@ export async function askField(client: Client, words: Words, field: string): Pro
   return items[items.indexOf(field) + 1];
 }
 
-/** Reads the data set now. The function returned sends one command a vector, pipelined. */
+/** Reads the data set now. Returns a function that sends one pipelined command per vector. */
 export function prepareFill(
   client: Client,
   data: DataSet,

@@ -1,6 +1,6 @@
 /**
- * Builds a set on all processors, closes the store, and searches it in a new process. The system's page cache stays
- * warm. Each effort gets two passes: the second finds in the store's cache what the first has read.
+ * Builds a set on all processors, closes the store, and searches it in a new process. The system's page cache stays warm.
+ * Each effort is measured twice, so the second pass runs with the store's cache warm too.
  */
 
 import { availableParallelism } from 'node:os';

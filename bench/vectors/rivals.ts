@@ -13,7 +13,10 @@ const PACKAGES: Readonly<Record<string, readonly string[] | undefined>> = {
   sentences: ['onnxruntime', 'tokenizers', 'huggingface_hub'],
 };
 
-/** Whether Python has what this contestant or data set needs. Prints the versions, or what to install. */
+/**
+ * Returns whether the Python packages for this contestant or data set are installed. Prints their versions if so, and
+ * installation advice if not.
+ */
 export function isAvailable(name: string, python: string): boolean {
   const packages = PACKAGES[name];
   if (packages === undefined) return true;

@@ -1,6 +1,6 @@
 /**
- * The comparison. The contestants build their indexes one after another. Then they search in turns, each at its lowest
- * effort that reaches the recall, so that a noisy machine disturbs them alike.
+ * Compares the contestants. They build their indexes one after another. Then they search in turns, so that machine noise
+ * affects them alike. Each uses the lowest effort that reaches the target recall.
  */
 
 import { percentile } from '../steady_load.ts';

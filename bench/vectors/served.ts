@@ -1,6 +1,6 @@
 /**
- * A vector set behind the server. Every query is asked once for its answer; the timed load then sends encoded
- * requests and only compares the replies' bytes with those answers. Processor time is the server's alone.
+ * Measures a vector set through the server. Each query is first sent once to record its reply. The timed load then sends
+ * pre-encoded requests and only compares the reply bytes. Processor time covers only the server.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,7 +13,7 @@ import { progress } from './progress.ts';
 import { COUNT } from './truth.ts';
 
 const CONNECTIONS = 50;
-/** One round of the queries is too short for the clock of /proc. */
+/** One pass over the queries is too short to measure with the coarse processor times in /proc. */
 const REPEATS = 5;
 
 function encode(words: Words): Buffer {

@@ -12,7 +12,7 @@ import { Hunter, type HuntLimits } from '../mutants/runner.ts';
 import { ProgressLine } from './progress_line.ts';
 
 export interface GeneratedOptions {
-  /** Either bugs by name, or a number of bugs from a draw. */
+  /** Either the names of the bugs, or a count and the name of the random sample to take them from. */
   readonly choice: readonly string[] | { readonly count: number; readonly draw: string };
   readonly limits: HuntLimits;
   readonly jobs: number;

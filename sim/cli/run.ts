@@ -48,7 +48,10 @@ const OF_A_CAMPAIGN = [
   'json',
 ] as const;
 const OF_A_RECORD = ['trace', 'report', 'transcript', 'history'] as const;
-/** Without trials, a seed that failed in a trial would seem fixed, and the trials' marks would seem unreachable. */
+/**
+ * These options need trials. Without them, a seed that failed in a trial would seem fixed, and the trials' coverage marks
+ * would seem unreachable.
+ */
 const NEEDS_TRIALS = ['failures', 'require-marks'] as const;
 const DEFAULT_SEEDS = 200;
 const DEFAULT_STORM_MS = 20_000;

@@ -31,7 +31,7 @@ export type WorkerAnswer =
   /** `shrunk` is null if replaying the schedule does not fail. */
   | { readonly type: 'shrunk'; readonly shrunk: Shrunk | null };
 
-/** How many draws of latencies each shorter schedule is tried with. */
+/** Each shortened schedule is tried with this many different sets of random latencies. */
 const NOISES = 6;
 
 parentPort?.on('message', (order: WorkerOrder) => {

@@ -109,7 +109,7 @@ export class SimDisk {
     this.#drive.armed.arm({ what: 'append', goes: 'nowhere', seen }, aim);
   }
 
-  /** Loses one append at the next crash, as `loseWrite` does, and writes its bytes over another sector at once. */
+  /** Writes one append over another sector. The intended place loses the bytes at the next crash, as with `loseWrite`. */
   misdirectWrite({ onto, ...aim }: Aim & { readonly onto: 'same-file' | 'other-file' }): void {
     this.#drive.armed.arm({ what: 'append', goes: onto }, aim);
   }

@@ -92,7 +92,7 @@ export class Scheduler {
   /** Runs every event that is due by `us`, including newly scheduled ones, and advances the time to `us`. */
   runUntil(us: number): void {
     while (this.stepUntil(us)) {
-      // Everything happens in the step.
+      // `stepUntil` does all the work.
     }
   }
 
@@ -158,7 +158,7 @@ export class Scheduler {
     while (at > 0) {
       const parentAt = (at - 1) >> 1;
       const parent = heap[parentAt];
-      // The new event is the latest inserted: at equal times it stays below.
+      // The new event was inserted last, so it stays below a parent with the same time.
       if (parent.timeUs <= time) break;
       heap[at] = parent;
       at = parentAt;

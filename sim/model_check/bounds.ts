@@ -15,7 +15,7 @@ export interface Bounds {
   readonly timeouts: number;
   /** Times that a leader's clock reaches its next heartbeat and quorum check. */
   readonly beats: number;
-  /** Times that a follower's stickiness to its leader expires without a campaign. */
+  /** Times that a follower's leader stickiness expires, so that it may vote again, without it starting an election. */
   readonly lapses: number;
   /** Reconnections that a leader observes. */
   readonly resets: number;

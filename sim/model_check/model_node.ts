@@ -17,13 +17,13 @@ import type { RaftClass } from './opened_raft.ts';
 import { pictureOf } from './picture.ts';
 
 /**
- * The smallest times that keep all cases apart. A follower is sticky for 2 after hearing its leader, and campaigns after 3.
- * A leader's heartbeat and quorum check coincide.
+ * The smallest timeouts that still distinguish all cases. After hearing from its leader, a follower refuses to vote for 2
+ * ms, and starts an election after 3 ms. A leader's heartbeat and quorum check coincide.
  */
 export const MODEL_TIMING = { heartbeatMs: 2, electionTimeoutMs: 2 };
 const JITTER_MS = 1;
 const random: Random = { below: (bound) => Math.min(JITTER_MS, bound - 1) };
-/** The core compares silences only with the election timeout, so all longer ones are equivalent. */
+/** The core compares elapsed times only with the election timeout, so all longer times are equivalent. */
 const TIME_MEMORY_MS = MODEL_TIMING.electionTimeoutMs + 1;
 
 /** `at-once`: whatever a turn writes is durable when it ends. `steps`: saves and syncs are steps of their own. */

@@ -8,7 +8,7 @@
  * - **Constants and scratch space.** The fields in `LEFT_OUT` are omitted, as are those whose name ends in `Scratch`.
  */
 
-/** A node's constants, and the seams that the model provides. */
+/** Fields to omit: a node's constants, and the dependencies that the model injects. */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   'log',
   'timing',
@@ -25,7 +25,7 @@ export interface Moment {
   readonly timeMemoryMs: number;
 }
 
-/** @throws Error when the graph holds something that has no picture, such as a function. */
+/** @throws Error if the graph holds a value that cannot be written as text, such as a function. */
 export function pictureOf(root: object, moment: Moment): string {
   const seen = new Map<object, number>();
   return draw(root, moment, seen);

@@ -28,7 +28,7 @@ export interface Memory {
   readonly id: number;
   /** The leader of each term, indexed by term, or 0 for none. */
   readonly leaders: readonly number[];
-  /** Each node's last visible vote: the term at position 2 (id - 1), then the candidate. */
+  /** Each node's last vote seen in a message. The term is at position `2 * (id - 1)`, and the candidate follows it. */
   readonly votes: readonly number[];
   /** The id of each committed entry, starting with index 1. */
   readonly committed: readonly number[];

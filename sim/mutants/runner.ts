@@ -146,7 +146,7 @@ export class Hunter {
   }
 }
 
-/** The check is '' if no seed fails. */
+/** Runs seeds until one fails or a limit is reached. The result's `check` is '' if no seed failed. */
 async function runUntilFailure(thread: HuntThread, bug: number, limits: HuntLimits): Promise<Outcome> {
   const endMs = performance.now() + limits.seconds * 1000;
   for (let seed = 1; ; seed++) {

@@ -14,7 +14,7 @@ import { labelClientBytes, labelPeerFrame, type MessageLabel } from './message_l
 /** `end` is the stream position after the message. `raw` is the full text on a client connection, and empty otherwise. */
 export type LabelledMessage = MessageLabel & { readonly end: number; readonly raw: string };
 
-/** The largest value that a store takes by default is far smaller. */
+/** A generous limit, far above a store's default maximum value size. */
 const FRAME_BYTES_MAX = frameBytesMax(64 * 1024 * 1024);
 const FRAME_HEADER_BYTES = 8;
 

@@ -1,6 +1,6 @@
 /**
- * Runs a seed or a scenario, and records it. Recording does not change a storm of up to a minute. In longer ones, unrecorded
- * clients pause so that history can be discarded, and recorded ones do not.
+ * Runs a seed or a scenario, and records it. Recording does not change a run whose storm lasts up to a minute. Longer runs
+ * differ: their clients normally pause so that old history can be discarded, but not while recording.
  */
 import type { Operation } from '../check/history.ts';
 import { type Failure, isOfTrial, type RunResult } from '../world/result.ts';

@@ -5,9 +5,9 @@ import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** A call of the logger with its level and event; or an ongoing problem, which is always a warning. */
+/** Matches a logger call with its level and event, or the `event` field of an ongoing problem, which is always a warning. */
 const CALL = /\.log\(\s*([^,()]+),\s*([^,()]+)[,)]|\bevent: ('[^']+')/g;
-/** Passes on the event of a problem. */
+/** Matches a call that only forwards a problem's event. */
 const PASSED_ON = /^problem\.(event|endEvent)$/;
 
 function eventsToLookUp(): Set<string> {

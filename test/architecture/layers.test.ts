@@ -159,7 +159,7 @@ describe('the layers', () => {
       for (const specifier of file.imports) {
         if (!specifier.startsWith('.')) continue;
         const target = relative(SRC, resolve(dirname(join(SRC, file.path)), specifier));
-        // The default of a seam that programs may leave out of a node's options.
+        // The one exception: node options import the real secrets implementation as their default.
         if (`${file.path} ${target}` === 'server/node_options.ts io/node/secrets.ts') continue;
         const layer = layerOf(target);
         if (layer !== file.layer && !allowed.includes(layer)) wrong.push(`${file.path} imports ${target}`);
@@ -177,7 +177,7 @@ it('no source file has more than 500 lines', () => {
 describe('the core', () => {
   const core = files.filter((file) => CORE.includes(file.layer));
 
-  it('imports no module of Node, but for one pure function of bytes', () => {
+  it('imports nothing from Node except one pure function on bytes', () => {
     const found = core.flatMap((file) =>
       file.imports.filter((name) => name.startsWith('node:')).map((name) => `${file.path}: ${name}`),
     );

@@ -15,7 +15,7 @@ function anchorsOf(page: string): string[] {
   );
 }
 
-it('has no link in the manual that leads nowhere', () => {
+it('finds no broken link in the manual', () => {
   const broken = PAGES.flatMap((page) =>
     [...readFileSync(page, 'utf8').matchAll(/\]\(([\w./-]*)(?:#([\w-]+))?\)/g)]
       .filter(([, path, anchor]) => {

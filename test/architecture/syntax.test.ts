@@ -1,4 +1,7 @@
-/** Where the package is installed from its repository, types are blanked and nothing is translated. */
+/**
+ * An install from the repository only strips types and does not transpile, so the oldest supported Node must parse the
+ * sources.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,7 +9,7 @@ import { expect, it } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-it('uses nothing in the sources of the package that the oldest Node does not know', () => {
+it('the sources use no syntax that the oldest supported Node lacks', () => {
   const found = ['src', 'sim'].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.ts'))

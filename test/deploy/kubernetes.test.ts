@@ -123,7 +123,7 @@ class Pod {
   }
 }
 
-it('selects the pods in both services and the disruption budget, which keeps a majority', () => {
+it('both services and the disruption budget select the pods, and the budget keeps a majority running', () => {
   const { labels } = set.template.metadata;
   expect(peers).toMatchObject({ clusterIP: 'None', selector: labels });
   expect(resource('Service')).toMatchObject({

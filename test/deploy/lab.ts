@@ -1,7 +1,7 @@
 /**
- * Stands in for a container engine, with namespaces of its own and no way out of them. Each host has an address on a bridge.
- * Each program runs as process 1 and as a user without privileges, on a read-only root with only the mounts that it asks for.
- * Names come from a hosts file that the test changes.
+ * Stands in for a container engine, using isolated Linux namespaces. Each host has an address on a bridge. Each program runs
+ * unprivileged as process 1, on a read-only root with only the mounts that it asks for. Host names come from a hosts file
+ * that the test changes.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -155,7 +155,7 @@ describe('the installed package', () => {
     consumer.check(sources);
   }, 60_000);
 
-  it('runs the examples of docs/vectors.md, with a count of words in place of the model', () => {
+  it('runs the examples of docs/vectors.md, with word counts standing in for the embedding model', () => {
     const [first, typed] = [
       ...readFileSync(join(ROOT, 'docs/vectors.md'), 'utf8').matchAll(/```[jt]s\n(.*?)```/gs),
     ].map(([, text]) => text);

@@ -41,7 +41,7 @@ describe.each(LIMIT_CASES)('$name', { timeout: 180_000 }, (limitCase) => {
     it('cause no election when sent through a follower', async () => await run(limitCase, 'follower'));
 });
 
-it('no command causes an election with its most arguments or its longest argument', {
+it('no command causes an election, even at the maximum argument count or length', {
   timeout: 180_000,
 }, async () => {
   const commands = COMMAND_TABLE.all.flatMap((command) => command.subcommands?.all ?? [command]);

@@ -22,7 +22,10 @@ const KINDS = Object.keys(READS) as Kind[];
 
 interface Asked {
   readonly kind: Kind;
-  /** The highest count acknowledged before the read was sent. For a stale read, before its maximum age. */
+  /**
+   * The lowest correct reply: the highest count acknowledged before the read was sent. For a stale read, that time is moved
+   * back by the allowed staleness.
+   */
   readonly atLeast: number;
   readonly reply: Promise<ClientReply>;
 }

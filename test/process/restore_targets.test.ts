@@ -120,7 +120,7 @@ describe('an existing target directory', () => {
     expect(await valueIn(`${root}/checkpoint`)).toBe('value');
   });
 
-  it('keeps its log on another disk through restore and --clear', async () => {
+  it('still has its log on a separate disk after restore and --clear', async () => {
     const data = made('split');
     made('other_disk/lost+found');
     symlinkSync(`${root}/other_disk`, `${data}/log`);
@@ -220,7 +220,7 @@ describe('an archive', () => {
     expect(readdirSync(`${root}/next`).sort()).toEqual(['BACKUP', 'log', 'tables']);
   });
 
-  it('is restored however well it compresses', async () => {
+  it('is restored even if its compression ratio is very high', async () => {
     const client = await server.connect(server.ports[0]);
     for (const key of ['a', 'b', 'c']) await client.command('SETRANGE', key, '16000000', 'x');
     client.close();

@@ -12,7 +12,7 @@ import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
-/** How long go-redis waits for a pipeline, and an outage that lasts longer. */
+/** The pipeline timeout of go-redis. The outage must last longer. */
 const PATIENCE_MS = 5000;
 const OUTAGE_MS = 5300;
 const TEST_MS = 90_000;

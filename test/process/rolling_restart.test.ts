@@ -107,7 +107,7 @@ describe('a rolling restart', () => {
     for (const client of clients) client.close();
   }, 60_000);
 
-  it('leaves no client hanging that connects while a node stops', async () => {
+  it('does not leave a client hanging if it connects while a node stops', async () => {
     const running = await ProcessCluster.start();
     cluster = running;
     await running.leader();
@@ -170,7 +170,7 @@ describe('a rolling restart', () => {
           const here = Number((await running.info(port))?.get('applied_index'));
           return here > 0 && here + 500 >= there ? true : null;
         });
-        // An earlier version could not apply this.
+        // Nodes of an earlier version cannot apply the VADD below.
         const isMixed = !knowsVectors && port !== running.ports[2];
         const prober = await running.connect(port);
         const reply = await prober.command('VADD', 'recent', 'VALUES', '1', '0.5', 'a');

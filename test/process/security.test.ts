@@ -85,7 +85,7 @@ describe('a node', () => {
     expect(await cluster.info(port)).toBeNull();
   });
 
-  it('does not start with a certificate that only a handshake shows to be unusable', async () => {
+  it('refuses to start with a certificate that loads but fails in a handshake', async () => {
     const extensions = [{ name: 'keyUsage', dataEncipherment: true } as const];
     cluster = await ProcessCluster.prepare((await authority.issue(undefined, { extensions })).flags, 1);
     cluster.start(cluster.ports[0]);
@@ -119,7 +119,7 @@ describe('a node', () => {
     await logged('tls-refused from=127.0.0.1 why="its certificate does not hold: CERT_HAS_EXPIRED"');
   });
 
-  it('lets its own host set a new password, running or stopped, and stores no plaintext password', async () => {
+  it('lets a local command reset a password while the node is running or stopped, and stores no plaintext password', async () => {
     cluster = await ProcessCluster.prepare([], 1);
     const [port] = cluster.ports;
     const directory = `${cluster.directory}/node-${port}`;

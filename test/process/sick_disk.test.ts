@@ -147,10 +147,10 @@ describe.runIf(canPreload)('a hung or slow disk', { timeout: 120_000 }, () => {
     ['syncs take 400 ms', 'sync', '', 400],
     ['flushes hang', 'sync', '/table-', HANGS],
     ['writes block the process for 170 ms', 'write', '', 170],
-  ] as const)('makes a leader hand over whose %s', async (_what, call, part, ms) => {
+  ] as const)('makes the leader transfer leadership when its %s', async (_what, call, part, ms) => {
     await start(3, ['--memtable-bytes', '64KiB']);
     const { leader, followers } = await roles();
-    // The thread that writes tables has started.
+    // Flush once, so that the table-writer thread is running before the fault.
     const own = await connect(leader);
     for (const words of [['SET', 'a', '1'], ['FLUSH']] as [string][])
       expect(await ask(own, ...words)).toBe('OK');

@@ -21,7 +21,7 @@ beforeEach(async () => {
 
 const asModule = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
 
-/** Node's options that make the process signal itself when it loads a module whose URL matches. */
+/** Returns Node options that make the process signal itself when it loads a module whose URL matches. */
 function signalOnLoad(module: RegExp, signal: string): string[] {
   const hooks = `export function load(url, context, next) {
     if (${module}.test(url)) process.kill(process.pid, '${signal}');
@@ -30,7 +30,7 @@ function signalOnLoad(module: RegExp, signal: string): string[] {
   return ['--import', asModule(`(await import('node:module')).register(${JSON.stringify(asModule(hooks))})`)];
 }
 
-/** Node's options that run `code` with `fs` and `dns` before the program. */
+/** Returns Node options that run `code` before the program, with `fs` and `dns` in scope. */
 function patched(code: string): string[] {
   const imports = "import fs from 'node:fs'; import dns from 'node:dns'; import module from 'node:module';";
   return ['--import', asModule(`${imports} ${code}; module.syncBuiltinESMExports();`)];
@@ -159,7 +159,7 @@ describe('a signal causes a clean shutdown', () => {
   });
 });
 
-it('the banner of a cluster names the prompt and the console', async () => {
+it('the startup banner of a cluster shows the cli and top commands', async () => {
   const cluster = start([], ['cluster']);
   await cluster.says('Ctrl-C');
   cluster.child.kill('SIGINT');

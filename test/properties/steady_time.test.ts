@@ -23,7 +23,7 @@ const CHANGE_PERMILLE = 100;
 /** Jumps much shorter and much longer than a step. */
 const JUMPS_MS = [-3_600_000, -20, 20, 5000, 3_600_000];
 const SHARE = 0.01;
-/** The log reports a larger offset. */
+/** A clock that is off by more than this is reported in the log. */
 const OFF_MS = 10_000;
 /** The interval between clock checks. */
 const LOOK_MS = 1000;

@@ -1,4 +1,4 @@
-/** Which damage a run allows, and which failures of nodes it excuses. */
+/** Tests the atlas, which decides what disk damage a run may inject and which node failures that damage explains. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Injury, InjuryKind } from '../../sim/env/disk/injury.ts';
@@ -51,7 +51,7 @@ describe('the atlas', () => {
     expect([1, 2, 3].every((machine) => atlas.allows(machine, 'rot'))).toBe(true);
   });
 
-  it('lets the cluster wait once a majority is lost', () => {
+  it('allows the cluster to stay unavailable once a majority is lost', () => {
     const atlas = make(3, 'unrecoverable');
     const lose = (machine: number): void => {
       atlas.book(machine, injury('rot', '/data/tables/manifest-1', 5, 6));
@@ -176,7 +176,7 @@ describe('a disk error reported by a node', () => {
     }
   });
 
-  it('is never an excuse for other kinds of error', () => {
+  it('does not excuse other kinds of error', () => {
     const atlas = make();
     atlas.book(1, injury('wiped', ''));
     expect(atlas.verdictFor(1, new TypeError('x')).right).toBe(false);
@@ -194,7 +194,7 @@ describe('a machine that may have lost durable data undetectably', () => {
     expect(atlas.isDownForGood(2)).toBe(false);
   });
 
-  it('results from damage to the newest segment, the vote or the whole disk, but not to older segments', () => {
+  it('is one with damage to its newest segment, its vote or its whole disk, not just to older segments', () => {
     for (const [kind, path, cost] of [
       ['rot', '/data/log/000002.log', 'amnesia'],
       ['rot', '/data/log/000001.log', 'damage'],

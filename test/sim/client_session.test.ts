@@ -27,7 +27,7 @@ describe('the session of a simulated client', () => {
     expect(session.isOpen).toBe(true);
   });
 
-  it('may not expire earlier than clock skew explains', () => {
+  it('must not expire early by more than the clock skew', () => {
     for (const [skewMsMax, problem] of [
       [0, 'session 7 is gone 950 ms after it was used, and was to last 1000 ms'],
       [50, null],

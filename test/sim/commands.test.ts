@@ -231,7 +231,7 @@ describe('the store of failing seeds', () => {
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual(left);
   });
 
-  it('has its seeds run first, each once, with the storm length at which it failed', async () => {
+  it('makes a campaign run each stored seed first and only once, with the storm length that failed', async () => {
     const file = join(directory, 'failures.json');
     const store = new FailureStore(file);
     store.failed({ seed: '1', stormMs: 200, check: 'liveness' });

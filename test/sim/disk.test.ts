@@ -1,4 +1,4 @@
-/** The faults of a simulated disk other than crashes of the machine, and what the world can do to it. */
+/** Tests a simulated disk's operations and injected faults. Machine crashes are in `disk_crash.test.ts`. */
 import { describe, expect, it } from 'vitest';
 import type { SimProcess } from '../../sim/env/process.ts';
 import { DiskError } from '../../src/base/errors.ts';
@@ -102,7 +102,7 @@ describe('a simulated disk', () => {
     expect(calls).toBe(2);
   });
 
-  it('overwrites views at the end of the event, if asked, and never the file', () => {
+  it('overwrites returned views at the end of the event when poisoning is on, and leaves the file intact', () => {
     const rig = new Rig('poison');
     const disk = rig.disk({ poisonViews: true }).attach(rig.process('p'));
     const file = disk.create('/f');
@@ -163,7 +163,7 @@ describe('a simulated disk', () => {
     expect(machine.readRaw('/f').length).toBe(3 * 512 + 100);
   });
 
-  it('refuses what does not fit, with the position unmoved, and takes it when space is freed', () => {
+  it('refuses an append that does not fit, keeps the file position, and accepts it once space is freed', () => {
     const rig = new Rig('full');
     const disk = rig.disk({ capacityBytes: 1000 }).attach(rig.process('p'));
     const first = disk.create('/a');
@@ -195,7 +195,7 @@ describe('a simulated disk', () => {
     });
     const failures = { read: 0, write: 0, sync: 0 };
     for (let i = 0; i < 1000; i++) {
-      // A new one each time: after a failed sync a file takes nothing more.
+      // Reopen the file each time, because an open file refuses all writes after a failed sync.
       const file = disk.openAppend('/f', 100);
       if (errnoOf(() => file.view(0, 100)) === 'EIO') failures.read++;
       const before = file.position;

@@ -1,4 +1,4 @@
-/** What a crash may take from a simulated disk, and what it may not. */
+/** Tests which data a simulated disk may lose in a crash, and which it must keep. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { SimDisk } from '../../sim/env/disk.ts';
@@ -13,7 +13,7 @@ function pattern(length: number, start = 0): Uint8Array {
   return Uint8Array.from({ length }, (_none, i) => 1 + ((start + i) % 251));
 }
 
-/** A file whose name is durable, as is what `content` holds. */
+/** Creates a file with a durable name and durable content. */
 function makeDurable(rig: Rig, disk: Disk, path: string, content: Uint8Array, directory = '/d'): AppendFile {
   const file = disk.create(path);
   file.append(content);
@@ -53,7 +53,7 @@ describe('a crash of a simulated disk', () => {
         const { rig, machine, disk } = start(seedText);
         const file = makeDurable(rig, disk, '/d/f', new Uint8Array(0));
         let content = new Uint8Array(0);
-        /** Bytes from the start that must survive; a cut that is not synced may or may not. */
+        /** The length of the prefix that must survive. An unsynced truncation may or may not survive. */
         let safe = 0;
         let wasCut = false;
         /** Syncs in flight, each with the file length that it will make durable. */
@@ -67,7 +67,7 @@ describe('a crash of a simulated disk', () => {
             longer.set(content);
             longer.set(bytes, at);
             content = longer;
-            // Writing over what a cut has added makes it unsynced again.
+            // Bytes that are overwritten after a truncation are unsynced again.
             safe = Math.min(safe, at);
             for (const flight of flights) flight.covered = Math.min(flight.covered, at);
           } else if (action.kind === 'sync') {
@@ -107,7 +107,7 @@ describe('a crash of a simulated disk', () => {
     );
   });
 
-  it('loses, keeps, tears and reorders what was not synced, each of them often', () => {
+  it('loses, keeps, tears or reorders unsynced writes, and each outcome is common', () => {
     const seen = { lost: 0, kept: 0, torn: 0, reordered: 0, shorter: 0 };
     for (let run = 0; run < 400; run++) {
       const { rig, machine, disk } = start(`often${run}`);
@@ -179,7 +179,7 @@ describe('a crash of a simulated disk', () => {
     expect(machine.attach(process).exists('/nothing')).toBe(false);
   });
 
-  it('loses names without a sync of their directory sometimes, and never with one', () => {
+  it('may lose a file name, but only if its directory was not synced', () => {
     let lost = 0;
     for (let run = 0; run < 60; run++) {
       const { rig, machine, disk } = start(`names${run}`);
@@ -196,14 +196,14 @@ describe('a crash of a simulated disk', () => {
     expect(lost).toBeLessThan(50);
   });
 
-  it('loses directories that were made, with all in them, until one in them is synced', () => {
+  it('may lose a new directory and its contents, unless it or a subdirectory was synced', () => {
     const seen = { lost: 0, kept: 0 };
     for (let run = 0; run < 60; run++) {
       const rig = new Rig(`directories${run}`);
       const machine = rig.disk();
       const before = rig.process('before');
       machine.attach(before).makeDirectory('/a/b');
-      // Whoever comes next finds the directories, and does not know that nobody has synced them.
+      // The next process finds the directories, but cannot tell that they were never synced.
       before.crash();
       const disk = machine.attach(rig.process('p'));
       disk.makeDirectory('/a/b');
@@ -240,7 +240,7 @@ describe('a crash of a simulated disk', () => {
     for (const count of seen.values()) expect(count).toBeGreaterThan(5);
   });
 
-  it('leaves a directory under its old name or its new one, with all that is durable in it', () => {
+  it('leaves a renamed directory under its old or new name, with all its durable contents', () => {
     const seen = new Map<string, number>();
     for (let run = 0; run < 100; run++) {
       const { rig, machine, disk } = start(`directory${run}`);
@@ -294,7 +294,9 @@ describe('a crash of a simulated disk', () => {
     fc.assert(
       fc.property(seed, fc.array(operation, { maxLength: 25 }), (seedText, operations) => {
         const { rig, machine, disk } = start(seedText);
-        /** Meanings over time: [time, name, first byte of the file or null]. */
+        /**
+         * Each file that a name has referred to, in order: [name, first byte of the file, or null if the name was removed].
+         */
         const log: [string, number | null][] = [];
         const now = new Map<string, number>();
         let base = 0;
@@ -306,7 +308,7 @@ describe('a crash of a simulated disk', () => {
             const file = disk.create(path);
             file.append(Uint8Array.of(++files));
             file.sync(() => {});
-            // A sync makes content durable even where the name isn't; only names are looked at here.
+            // The sync makes only the content durable, not the name. This test checks names.
             rig.run(2000);
             now.set(action.name, files);
             log.push([action.name, files]);
@@ -343,7 +345,7 @@ describe('a crash of a simulated disk', () => {
     );
   });
 
-  it('makes preallocated space durable with the callback', () => {
+  it('keeps preallocated space once the preallocation has called back', () => {
     for (let run = 0; run < 20; run++) {
       const { rig, machine, disk } = start(`allocate${run}`);
       let done = 0;

@@ -1,4 +1,4 @@
-/** Which configuration may follow another, and what MEMBER LIST may say of one. */
+/** Tests the rules for valid configuration changes, and for how MEMBER LIST reports a configuration. */
 import { describe, expect, it } from 'vitest';
 import { isListOf, wrongConfiguration } from '../../sim/world/checks/member_rules.ts';
 import { type Configuration, configurationOf } from '../../src/raft/configuration.ts';

@@ -144,7 +144,7 @@ describe('a simulated network', () => {
     expect(whole).toBeGreaterThan(10);
   });
 
-  it('blocks one direction and lets the other pass; what was held arrives after healing, in order', () => {
+  it('blocks only one direction, and delivers the held bytes in order after healing', () => {
     const { network, rig, near, far, client, server } = new Pair('one-way', { stallResetPermille: 0 });
     network.block('a', 'b');
     for (let i = 0; i < 10; i++) near.write(Uint8Array.of(i));
@@ -173,7 +173,7 @@ describe('a simulated network', () => {
     expect(network.size).toBe(0);
   });
 
-  it('refuses where nobody listens and times out behind a partition', () => {
+  it('refuses a connection to a port without a listener, and times one out across a partition', () => {
     const { network, rig, atA, b } = new Pair('connect');
     const nobody = new Recorder();
     atA.connect({ host: 'b', port: 2 }, nobody);
@@ -198,7 +198,7 @@ describe('a simulated network', () => {
     expect(dead.events).toEqual(['close ECONNREFUSED']);
   });
 
-  it('tells the peer of a crashed process at once, in order, or not before it writes', () => {
+  it('gives the peer of a crashed process a reset, a normal close, or silence until it writes', () => {
     const seen = new Map<string, number>();
     for (let run = 0; run < 60; run++) {
       const { rig, b, near, client, server } = new Pair(`crash${run}`);
@@ -216,7 +216,7 @@ describe('a simulated network', () => {
     for (const count of seen.values()) expect(count).toBeGreaterThan(5);
   });
 
-  it('closes in order when both sides have ended, and not before', () => {
+  it('completes a graceful close only when both sides have closed', () => {
     const { rig, near, far, client, server, network } = new Pair('close');
     near.write(Uint8Array.of(1));
     near.close();
@@ -224,7 +224,7 @@ describe('a simulated network', () => {
     rig.run(100_000);
     expect(server.events).toEqual(['data', 'end']);
     expect(client.events).toEqual(['open']);
-    // Taken and dropped: whoever has closed hears only that it is over.
+    // The client has closed, so it discards this byte and only gets the close event.
     far.write(Uint8Array.of(3));
     far.close();
     rig.run(100_000);
@@ -261,7 +261,7 @@ describe('a simulated network', () => {
     expect(server.bytes.length).toBe(written + 100);
   });
 
-  it('keeps what arrives for a paused process, and opens connections to it', () => {
+  it('buffers bytes and accepts connections for a paused process', () => {
     const { rig, atA, b, near, server } = new Pair('paused');
     b.pause();
     near.write(Uint8Array.of(1));
@@ -274,7 +274,7 @@ describe('a simulated network', () => {
     expect(server.bytes).toEqual([1]);
   });
 
-  it('cuts and joins pieces at any place', () => {
+  it('splits and merges writes at arbitrary positions', () => {
     const sizes: number[] = [];
     const { rig, near, far } = new Pair('pieces', { fragmentPermille: 500 });
     far.handler = { onData: (bytes) => sizes.push(bytes.length), onClose: () => {} };
@@ -330,7 +330,7 @@ describe('a simulated network', () => {
   });
 });
 
-/** The next `length` bytes of the stream, which `stream` remembers. */
+/** Generates the next `length` bytes of a test stream, and appends them to `stream`. */
 function sequence(stream: number[], length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   for (let i = 0; i < length; i++) {

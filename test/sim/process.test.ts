@@ -21,7 +21,7 @@ describe('a simulated process', () => {
     expect(ran).toEqual(['old', 'new']);
   });
 
-  it('holds back everything while paused and catches up in order, an event each', () => {
+  it('queues tasks while paused, then runs them in order as separate events', () => {
     const rig = new Rig('pause');
     const process = rig.process('p');
     const ran: string[] = [];
@@ -68,7 +68,7 @@ describe('a simulated process', () => {
     ).toThrow('unheard');
   });
 
-  it('is dead from the middle of the task in which it crashes, even if the task swallows the crash', () => {
+  it('dies at once when it crashes inside a task, even if the task catches the exception', () => {
     const rig = new Rig('inside');
     const process = rig.process('p');
     const clock = new SimClock(rig.scheduler, process, { offsetMs: 0, driftPpm: 0 });

@@ -4,7 +4,7 @@ import { Scheduler } from '../../sim/env/scheduler.ts';
 import { runs } from '../long.ts';
 
 describe('the scheduler', () => {
-  it('runs events by time, and those of one time in the order in which they were planned', () => {
+  it('runs events in time order, and simultaneous events in scheduling order', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), fc.boolean()), { maxLength: 300 }), (plan) => {
         const scheduler = new Scheduler();

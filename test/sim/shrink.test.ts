@@ -31,7 +31,7 @@ describe('the shrinker', () => {
     expect(small === null ? 0 : eventCount(small)).toBe(2);
   });
 
-  it('keeps the noise value that reproduces a race', () => {
+  it('keeps the random latencies that reproduce a race', () => {
     const small = shrink(failingWhen(({ noise }) => noise % 2 === 1));
     expect(small?.noise ?? 0).toBe(1);
     expect(small === null ? -1 : eventCount(small)).toBe(0);

@@ -20,8 +20,11 @@ export interface Aim {
 export type Seen = 'at-crash' | 'at-once';
 
 export type ArmedFault =
-  /** EIO; the pages are marked clean and never written (Rebello et al., "Can applications recover from fsync
-   * failures?", USENIX ATC 2020: ext4 in `ordered` mode and XFS keep them in memory, Btrfs brings back the old). */
+  /**
+   * The sync fails with EIO, and its pages are marked clean but never written. ext4 in `ordered` mode and XFS keep the new
+   * pages in memory, while Btrfs reverts to the old data (Rebello et al., "Can applications recover from fsync failures?",
+   * USENIX ATC 2020).
+   */
   | { readonly what: 'sync'; readonly seen: Seen }
   | { readonly what: 'read' }
   /** EIO after writing a prefix, which may be empty. */

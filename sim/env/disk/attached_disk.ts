@@ -1,6 +1,6 @@
 /**
- * The simulated disk as one life of a process sees it. After that life ends, every call on this object or its files throws
- * `SimCrash`, and no callback arrives.
+ * The simulated disk as a process sees it during one life, from its start to its exit or crash. After that, every call on
+ * this object or its files throws `SimCrash`, and no callback arrives.
  *
  * A call changes the disk at once and completes in a later event. The disk finishes its work as long as the machine is up,
  * even if the process is paused or dead. Only the callback depends on the process.

@@ -217,7 +217,7 @@ export class Drive {
     this.onInjury({ kind, path, start, end });
   }
 
-  /** Prepares a view that is returned to a process. */
+  /** Returns the view itself. If views are poisoned, returns a copy that is overwritten at the end of the event. */
   lend(view: Uint8Array): Uint8Array {
     if (!this.faults.poisonViews) return view;
     if (this.#lent.length === 0) this.scheduler.atEndOfEvent(this.#poison);

@@ -53,9 +53,9 @@ export class SimFile {
   #lowSize = 0;
   /** Started and neither landed nor failed, oldest first. */
   #flights: Flight[] = [];
-  /** Flights hold their own copy of every byte that they cover from this offset on. */
+  /** Bytes from this offset on can change safely: any running sync that covers them already has its own copy. */
   #flyingEnd = 0;
-  /** Covered by a failed sync only. */
+  /** Ranges whose sync failed. No later sync covers them. */
   #forgotten: Range[] = [];
   /** Ranges that were reported durable but exist only in memory. Usually null. */
   #ghosts: Range[] | null = null;
@@ -237,7 +237,7 @@ export class SimFile {
     this.#restore();
   }
 
-  /** Inverts a bit, in the durable image too: rot. */
+  /** Simulates bit rot: flips a bit in both the current contents and the durable image. */
   flipBit(offset: number, bit: number): void {
     this.#own();
     if (offset < this.#flyingEnd) this.#keepFlying(offset);
@@ -375,7 +375,10 @@ export class SimFile {
     this.#durableSize = flight.size;
   }
 
-  /** Every range of bytes within one sector that may differ from the durable image, each once, oldest write first. */
+  /**
+   * The byte ranges that may differ from the durable image, split at sector boundaries. Oldest write first, without
+   * duplicates.
+   */
   #unsyncedSectors(): Range[] {
     const ranges: Range[] = [...this.#forgotten];
     for (const flight of this.#flights) {
@@ -400,7 +403,7 @@ export class SimFile {
     return [...bySector.values()];
   }
 
-  /** A truncation since the durable size was fixed is kept or lost as a whole. */
+  /** A crash either keeps or undoes an unsynced truncation, never a part of it. */
   #crashTruncation(shape: CrashShape, random: SimRandom): void {
     let lowSize = this.#lowSize;
     for (const flight of this.#flights) lowSize = Math.min(lowSize, flight.lowSize);

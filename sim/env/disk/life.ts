@@ -1,6 +1,6 @@
 /**
- * The disk's view of one life of a process. It checks that the life continues, injects crashes inside operations, and
- * delivers completions.
+ * Tracks one life of a process, from its start to its exit or crash, for the disk. It rejects calls once that life is over,
+ * injects crashes inside operations, and delivers completions.
  */
 import { DiskError } from '../../../src/base/errors.ts';
 import { type Holdings, SimCrash, type SimProcess } from '../process.ts';

@@ -39,8 +39,9 @@ interface DirectoryRename {
 }
 
 /**
- * A new directory that a crash may still undo. A later sync makes up for a failed one, because directories are journalled: a
- * file system that cannot write its journal accepts no more syncs until it is remounted.
+ * A new directory that a crash may still undo. If its sync fails, a later successful sync still makes it durable. That is
+ * realistic because directories are journalled: a file system that loses a journal write fails all syncs until it is
+ * remounted.
  */
 interface DirectoryMaking {
   readonly order: number;

@@ -28,7 +28,10 @@ export interface NetworkFaults {
   readonly destroyResetPermille: number;
   /** The share of a crashed process's connections that are reset. See `crashEndPermille`. */
   readonly crashResetPermille: number;
-  /** The share that the surviving kernel closes normally. The rest stay silent until the peer writes. */
+  /**
+   * The share of a crashed process's connections that the kernel closes normally. Those neither reset nor closed stay silent
+   * until the peer writes.
+   */
   readonly crashEndPermille: number;
   /** A connection accepts no more from its writer once this many bytes are in flight or unread. */
   readonly windowBytes: number;

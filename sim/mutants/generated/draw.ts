@@ -23,7 +23,7 @@ export interface DrawOptions {
   readonly count: number;
   readonly draw: string;
   readonly isReached: (mutant: GeneratedMutant) => boolean;
-  /** Keeps the mutants that somebody could have committed. */
+  /** Keeps only realistic mutants, see `soundness.ts`. */
   readonly sound: (mutants: readonly GeneratedMutant[]) => readonly GeneratedMutant[];
 }
 

@@ -185,7 +185,10 @@ function offerSwapped(
   }
 }
 
-/** A constant whose name says that it is a time is never exact. */
+/**
+ * The bound below which a number gets off-by-one mutations. It is 0 for constants named `_MS`, since durations are
+ * approximate.
+ */
 function exactMax(around: readonly AnyNode[]): number {
   const declaration = around.find((node) => node.type === 'VariableDeclarator');
   if (declaration?.type !== 'VariableDeclarator' || declaration.id.type !== 'Identifier') return EXACT_MAX;
@@ -194,7 +197,7 @@ function exactMax(around: readonly AnyNode[]): number {
   return /_MS(_|$)/.test(name) ? 0 : NAMED_EXACT_MAX;
 }
 
-/** Only for whole numbers, and never below zero. */
+/** The replacements for an integer literal: 0, and its two neighbours if its exact value matters. None is negative. */
 function neighboursOf(text: string, value: unknown, exact: number): string[] {
   if (typeof value !== 'bigint' && !Number.isInteger(value)) return [];
   const number = BigInt(value as number | bigint);

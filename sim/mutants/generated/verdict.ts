@@ -38,8 +38,8 @@ export async function judgeBySimulator(
 }
 
 /**
- * @param verdict The simulator's verdict, a miss.
- * @param options.seconds The limit on processor time. Nearly every test reaches some regions.
+ * @param verdict The verdict of the simulator, which missed the bug.
+ * @param options.seconds Limits the tests' processor time, because some regions are reached by nearly every test.
  */
 export async function judgeByTests(
   mutant: GeneratedMutant,
@@ -84,7 +84,7 @@ async function hunt(
   try {
     return await hunter.hunt(mutant, limits);
   } catch (error) {
-    // A crash at start is an error in a planted bug, but counts as finding a generated one.
+    // For a hand-written bug, a crash at startup is a mistake in the bug. A generated bug that crashes counts as found.
     if (error instanceof MutantDoesNotRun) return { found: true, seeds: 1, check: 'does not run' };
     throw error;
   }

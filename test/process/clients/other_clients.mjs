@@ -1,4 +1,5 @@
-// The clients in other languages, where this machine has their tools. Each is a program that does its job for each line of input.
+// Redis clients in other languages, used only if their tools are installed. Each is a program that runs its job once per
+// input line.
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createInterface } from 'node:readline';

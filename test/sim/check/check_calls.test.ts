@@ -83,7 +83,7 @@ describe('the check of a history', () => {
   });
 
   for (const [name, permille] of Object.entries(MIXES)) {
-    it(`decides 4,000 operations of 50 processes on 10 keys (${name}) in seconds, true or falsified`, () => {
+    it(`decides 4,000 operations of 50 processes on 10 keys (${name}) within seconds, with or without a wrong answer`, () => {
       const mix = { operations: 4000, processes: 50, keys: 10, permille, unknownPermille: 30 };
       const calls = atomicRun(mix, `4000 ${name}`);
       for (const [history, type] of [

@@ -97,7 +97,7 @@ describe('sim check', () => {
     expect(check(['-'], lines(behind))[0]).toBe(1);
   });
 
-  it('exits with 2 when a line is no operation, and says which', () => {
+  it('exits with 2 and names the line when a line is not a valid operation', () => {
     const [code, output, errors] = check(['f.jsonl'], `${lines(STALE)}\n{"process":0}`);
     expect([code, output]).toEqual([2, '']);
     expect(errors).toBe('f.jsonl: line 7: call is missing\n');

@@ -4,7 +4,7 @@ import type { Operation } from '../../../sim/check/history.ts';
 import { checkLinearizability, formatOperations } from '../../../sim/check/linearizability.ts';
 import { runs } from '../../long.ts';
 
-/** `[client, kind, argument or result, invoked, returned]`; `null` as the time of return: unknown. */
+/** `[client, kind, argument or result, invoked, returned]`. `returned` is null if the outcome is unknown. */
 type Row = readonly [number, Operation['kind'], string | null, number, number | null];
 
 function history(rows: readonly Row[]): Operation[] {
@@ -245,7 +245,7 @@ function atomicRun(draws: readonly number[]): { operations: Operation[]; values:
     if (operation.kind === 'get') operation.result = value;
     else {
       const last = values[values.length - 1];
-      // Only if the two did not overlap; otherwise they could have run in either order.
+      // The previous value is certainly overwritten only if the two writes did not overlap.
       if (last !== undefined && operation.returnedAt !== null && operation.invokedAt > last.settledAt) {
         last.overwrittenBy ??= operation.returnedAt;
       }

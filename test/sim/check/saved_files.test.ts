@@ -1,4 +1,7 @@
-/** Histories as editors, spreadsheets and other programs save them: the same verdict, or a message that names the cause. */
+/**
+ * A history saved by an editor, a spreadsheet or another program must give the same verdict, or an error that names the
+ * cause.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

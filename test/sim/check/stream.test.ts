@@ -79,7 +79,7 @@ describe('the incremental check', () => {
   it('keeps an empty range separate from a range that contains it', () => {
     const append = { type: 'append', key: 'a', value: '1' } as const;
     const mget = { type: 'mget', keys: ['a'] } as const;
-    // The second process pipelines, and its scan returns before the value that its mget reads is written.
+    // Process 2 pipelines an mget and a scan. The scan returns first, before the write that the mget sees.
     const history = [
       at(1, 1, 0, 0, scanOf(''), { type: 'ok', value: [] }),
       at(2, 1, 1, 1, append, { type: 'ok' }),
@@ -173,7 +173,7 @@ describe('the incremental check', () => {
   });
 });
 
-it('lets a retired operation take effect unobserved before it was retired, but not after', () => {
+it('lets an unanswered operation take effect before it is retired from the check, but not afterwards', () => {
   const unknown = { type: 'unknown' } as const;
   const lost: Call = {
     id: 1,

@@ -1,4 +1,4 @@
-/** Faults that strike once: what each takes from a simulated disk, and what it must leave. */
+/** Tests which data each one-shot disk fault destroys, and which it must leave intact. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Injury, SimDisk } from '../../../sim/env/disk.ts';
@@ -165,7 +165,7 @@ describe('a failed sync', () => {
     expect(machine.injuries).toEqual(['failed-sync /d/000001.log 0-10']);
   });
 
-  it('of a directory lets a crash lose its new names, even after a later sync', () => {
+  it('of a directory means that a crash can lose its new file names, even after a later sync', () => {
     let lost = 0;
     inSeeds((machine) => {
       machine.make('/d/old', pattern(10));
@@ -208,7 +208,7 @@ describe('a read or a write that fails', () => {
 });
 
 describe('a full disk', () => {
-  it('takes what fits and refuses the rest until there is space again', () => {
+  it('accepts writes that fit, and refuses others until there is space again', () => {
     const machine = new Machine('full');
     const file = machine.make('/d/f', pattern(100));
     machine.disk.preallocate('/d/spare', 100, () => {});
@@ -246,7 +246,7 @@ describe('a full disk', () => {
 });
 
 describe('a slow disk', () => {
-  it('is slow for its time and as fast as before afterwards', () => {
+  it('returns to normal speed after the given duration', () => {
     const machine = new Machine('slow');
     const file = machine.make('/d/f', pattern(100));
     const { scheduler } = machine.rig;
@@ -281,7 +281,7 @@ describe('a lost write', () => {
       expect(left.length).toBe(1624);
       expect(left.subarray(0, 512)).toEqual(pattern(512));
       expect(left.subarray(512, 1024)).toEqual(new Uint8Array(512));
-      // The sector in which the next write begins was written with it.
+      // The next write rewrote its whole first sector, which also stored the lost bytes in that sector.
       expect(left.subarray(1024)).toEqual(pattern(600, 1024));
       expect(machine.injuries).toEqual(['lost-write /d/f 512-1112']);
     });
@@ -375,7 +375,7 @@ describe('a lost disk', () => {
 });
 
 describe('a lost name', () => {
-  it('stays lost at a crash, and others stay', () => {
+  it('does not come back after a crash, and other files are unaffected', () => {
     const machine = new Machine('name');
     machine.make('/d/f', pattern(10));
     machine.make('/d/g', pattern(10));
@@ -394,7 +394,7 @@ describe('a crash of a given shape', () => {
     ['lose-all', ['old']],
     ['tear-all', ['new', 'old']],
   ] as const) {
-    it(`leaves of a rename, at ${names}: ${left.join(' and ')}`, () => {
+    it(`${names} leaves these names after an unsynced rename: ${left.join(' and ')}`, () => {
       const machine = new Machine('shape');
       machine.make('/d/old', pattern(10));
       machine.disk.rename('/d/old', '/d/new');

@@ -1,8 +1,8 @@
 /**
- * A counter service of one machine, as somebody might write it who wants to try it in a lab: `+` on a connection adds
- * one, `?` asks; both are answered with a line that holds the count. Each addition is a byte in a file.
+ * An example of user code to run in a lab: a counter service on one machine. A client sends `+` to add one, or `?` to read.
+ * The reply to both is a line with the count. Each addition appends one byte to a file.
  *
- * It has a bug, if `acknowledge` is 'when-written': it answers before the byte is durable.
+ * If `acknowledge` is 'when-written', the service has a bug: it replies before the byte is durable.
  */
 import type { AppendFile, Connection, Disk } from '../../../sim/index.ts';
 import {
@@ -78,7 +78,7 @@ function openFile(disk: Disk, done: (file: AppendFile) => void): void {
   file.sync(() => disk.syncDirectory('/counter', () => done(file)));
 }
 
-/** A client that adds, one at a time, and notes what was acknowledged; at the end it asks. */
+/** A client that sends one increment at a time and records what was acknowledged. At the end it reads the count. */
 class Adder {
   readonly #environment: ClientEnvironment;
   acknowledged = 0;
@@ -96,7 +96,7 @@ class Adder {
     const connection = network.connect(ADDRESS, {
       onOpen: ask,
       onData: (bytes) => {
-        // A stream has no borders: a line may come in pieces.
+        // A line may arrive in several pieces.
         line += new TextDecoder().decode(bytes);
         if (!line.endsWith('\n')) return;
         if (isOver()) this.final = Number(line);
@@ -107,7 +107,7 @@ class Adder {
       onEnd: () => connection.destroy(),
       onClose: () => clock.after(50, () => this.start()),
     });
-    // A machine that lost its power does not say goodbye.
+    // Time out, because a machine that loses power does not close its connections.
     clock.after(1000, () => connection.destroy());
   }
 }

@@ -45,7 +45,7 @@ describe('a generated bug', () => {
     ['const RETRY_MS = 5;', ['const RETRY_MS = 0;']],
     ['const READ_BYTES = 64 * 2;', ['const READ_BYTES = 0 * 2;', 'const READ_BYTES = 64 * 3;']],
     ['const HEADER_BYTES = 12;', ['const HEADER_BYTES = 13;', 'const HEADER_BYTES = 11;']],
-  ])('changes a size by one only if it is exact, unlike a duration or a large amount: %s', (text, some) => {
+  ])('makes off-by-one changes to exact sizes, but not to durations or large amounts: %s', (text, some) => {
     const all = changed(text);
     for (const one of some) expect(all).toContain(one);
     expect(all).not.toContain('const RETRY_MS = 6;');

@@ -77,7 +77,7 @@ describe('MessageLog', () => {
     );
   });
 
-  it('marks the last messages sent as lost, and earlier undelivered ones as in flight', () => {
+  it('marks only the newest messages as lost when a connection drops its tail, and leaves earlier ones in flight', () => {
     const log = new MessageLog(laneOf);
     const first = concatBytes([PREAMBLE, heartbeat(1)]);
     const second = heartbeat(2);

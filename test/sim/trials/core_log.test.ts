@@ -11,7 +11,7 @@ function terms(log: CoreLog): number[] {
 }
 
 describe('the in-memory log of the core trial', () => {
-  it('loses the entries appended after the last completed write in a crash', () => {
+  it('keeps only the entries of completed writes after a crash', () => {
     const log = new CoreLog();
     log.append(entry(1, 1));
     const batch = log.begin();
@@ -23,7 +23,7 @@ describe('the in-memory log of the core trial', () => {
     expect(terms(log)).toEqual([1]);
   });
 
-  it('brings a suffix back whose replacement was not durable', () => {
+  it('restores a replaced suffix if its replacement was not durable', () => {
     const log = new CoreLog();
     for (const index of [1, 2, 3]) log.append(entry(index, 1));
     log.end(log.begin());

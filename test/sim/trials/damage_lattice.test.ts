@@ -12,7 +12,7 @@ import { IS_LONG, limitMs } from '../../long.ts';
 
 const NODES = 5;
 const ENTRIES = 3;
-/** The same leader wrote them all, or two or three did. */
+/** The terms of the three entries: written by one, two or three leaders. */
 const TERMS = [
   [1, 1, 1],
   [1, 1, 2],
@@ -20,7 +20,7 @@ const TERMS = [
 ];
 const SAMPLE = 250;
 
-/** Nodes are alike: only how many are in which state matters. */
+/** Nodes are interchangeable, so only the number of nodes in each state matters. */
 function* assignments(states: readonly NodeState[], nodes: number, from = 0): Generator<NodeState[]> {
   if (nodes === 0) {
     yield [];
@@ -39,7 +39,7 @@ describe('the lattice of damaged copies', () => {
   });
 
   it(
-    'is recovered, discarded or waited for as what committed means demands',
+    'recovers, discards or waits for each entry, depending on whether it may be committed',
     () => {
       const random = new SimRandom('lattice');
       const counts: Record<Outcome, number> = { recovered: 0, discarded: 0, waiting: 0 };
@@ -54,7 +54,7 @@ describe('the lattice of damaged copies', () => {
           throw new Error(`${point}, terms ${terms.join(' ')}, expected ${expected}: ${String(error)}`);
         }
       }
-      // The sample, as the whole, has its share of each.
+      // Each outcome must occur often enough, even in a sample.
       expect(counts.recovered).toBeGreaterThan(points.length / 20);
       expect(counts.waiting).toBeGreaterThan(points.length / 20);
       expect(counts.discarded).toBeGreaterThan(points.length / 100);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { trySlowLink } from '../../../sim/trials/cluster/slow_link_trial.ts';
 
-it('large values on a slow link cost no term and no connection', { timeout: 120_000 }, () => {
+it('large values on a slow link cause no election and no lost connection', { timeout: 120_000 }, () => {
   const reached = new Set<string>();
   for (let seed = 0; seed < 4; seed++) {
     expect(trySlowLink(new SimRandom(`slow_link ${seed}`), (name) => reached.add(name))).toBeNull();
