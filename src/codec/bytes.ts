@@ -70,7 +70,7 @@ export function strictUtf8(bytes: Uint8Array): string | null {
   return !text.includes('\ufffd') || equalBytes(utf8(text), bytes) ? text : null;
 }
 
-/** From these lengths on, `set` is faster than a loop: without and with a `subarray` of the source. */
+/** Minimum lengths at which `set` beats a loop. The second applies when the source needs a `subarray`. */
 const CALL_BYTES_MIN = 16;
 const CALL_WITH_VIEW_BYTES_MIN = 48;
 

@@ -13,7 +13,6 @@ export function varintSize(value: number): number {
 /** Writes `value` at `offset` and returns the end offset. */
 export function writeVarint(target: Uint8Array, offset: number, value: number): number {
   let at = offset;
-  // Fast path for the common one-byte value.
   if (value >= 0 && value < 0x80 && Number.isInteger(value)) {
     target[at] = value;
     return at + 1;

@@ -315,7 +315,7 @@ export class Bucket<K, V> {
     };
   }
 
-  /** The count and the extent of the span's first `keysMax` live keys, or null if it has none. */
+  /** Counts up to `keysMax` live keys of the span, and returns the range that they cover. Null if there are none. */
   #extent(
     span: KeySpan,
     reverse: boolean,

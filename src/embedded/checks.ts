@@ -66,7 +66,10 @@ function checkRange(range: Range<unknown>, known: ReadonlySet<string>): void {
   throw new EnvelopeError('INVALID', `reverse is true or false, not ${describeValue(reverse)}`);
 }
 
-/** Also rejects a bound that is `undefined`, which would delete more than intended. @throws EnvelopeError `INVALID` */
+/**
+ * Like `checkRange`, but also rejects an `undefined` bound, which would delete more than intended.
+ * @throws EnvelopeError `INVALID`
+ */
 export function checkDeletedRange(range: Range<unknown>): void {
   checkRange(range, RANGE_FIELDS);
   for (const [name, value] of Object.entries(range)) {

@@ -33,7 +33,7 @@ export type ValueEncoding = EncodingName | Encoding<unknown>;
 /** Keys are sorted by their bytes, which for `utf8` is code point order. */
 export type KeyEncoding = Exclude<EncodingName, 'json'> | Encoding<unknown>;
 
-/** The type that an encoding reads and writes. For anything else, a hint for the compiler's error message. */
+/** The type that encoding `E` reads and writes. If `E` is not an encoding, a hint that shows up in the compiler's error. */
 export type TypeOf<E> = E extends EncodingName
   ? Encoded[E]
   : E extends Encoding<infer T>

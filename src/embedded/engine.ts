@@ -51,7 +51,7 @@ interface Postponed {
 const NOTHING_DONE: Result = { type: 'ok' };
 /** Advances the state machine's time. Unlike a tick, it reads no values. */
 const TIME_ONLY: Write = { type: 'transaction', guards: [], success: [], failure: [] };
-/** A `Decide` that writes nothing counts as this many bytes of its turn. */
+/** Bytes charged against the turn's write limit for a `Decide` that writes nothing. */
 const DECISION_BYTES = 64;
 /** Assumed memory of a queued `Decide`, in addition to the bytes that its caller declares. */
 const WAITING_DECISION_BYTES = 1024;
@@ -193,7 +193,9 @@ export class Engine {
     return { view: this.#store.takeSnapshot(), timeMs: this.timeMs };
   }
 
-  /** Calls `done` once all queued writes have executed, at once if there are none, or with the error that refused them. */
+  /**
+   * Calls `done` when all queued writes have executed, or at once if none is queued. Passes an error if they are refused.
+   */
   afterWrites(done: (error: Error | null) => void): void {
     const onDone: Done = (outcome) => done(outcome.ok ? null : outcome.error);
     if (this.#decidingAtMs !== null) done(this.#refusal());
@@ -239,7 +241,7 @@ export class Engine {
         end(error);
       });
     };
-    // Compaction expires keys by the stored time, so a tick first brings that up to date, if the store uses time at all.
+    // Compaction expires keys by the stored time, so advance it with a tick first. Skip the tick if no time is stored yet.
     if (this.#machine.nowMs === 0 || this.#wal.failure !== null || this.#wal.isClosed)
       this.afterWrites(merge);
     else this.write({ type: 'tick' }, 'buffered', (outcome) => merge(outcome.ok ? null : outcome.error));

@@ -15,8 +15,8 @@ export interface OpenOptions {
   /** A buffered write is synced after at most this many milliseconds. Default 100, maximum about 24 days. */
   readonly bufferedMs?: number;
   /**
-   * Size of a log segment, from 4 KiB to 1 GiB. The first is allocated at open, and the next when it is half full. Default
-   * 16 MiB; lower it to keep a small store small on disk.
+   * Size of a log segment, from 4 KiB to 1 GiB. The first segment is allocated at open, and each further one when the
+   * current one is half full. Default 16 MiB; lower it to keep a small store small on disk.
    */
   readonly segmentBytes?: number;
   /** Sizes and limits of the storage engine, see docs/tuning.md. */

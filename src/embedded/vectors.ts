@@ -60,7 +60,7 @@ export interface VectorMatch<A> {
 export interface VectorSearchOptions<A> {
   /** Default 10. */
   readonly count?: number;
-  /** HNSW's ef: more finds more of the true neighbours, and takes longer. Default 100. */
+  /** HNSW's ef. A higher value finds more of the true neighbours, but takes longer. Default 100. */
   readonly effort?: number;
   /** An expression as for `VSIM`, or a function. */
   readonly filter?: string | ((attributes: A, id: string) => boolean);
@@ -207,7 +207,7 @@ export class Vectors<A = unknown> {
     }));
   }
 
-  /** As `search`, but answers from the index alone where it can: no attributes, and scores and order are estimates. */
+  /** Like `search`, but uses only the index where possible. It returns no attributes, and scores and order are estimates. */
   async searchIds(
     vector: ArrayLike<number>,
     options: Pick<VectorSearchOptions<A>, 'count' | 'effort' | 'signal'> = {},

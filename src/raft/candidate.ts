@@ -17,9 +17,9 @@ export class Candidate {
   readonly phase: 'pre-vote' | 'vote';
   electionDeadlineMs: number;
   /**
-   * Remaining quick retries of the pre-vote, after the connection to the leader was lost. A voter that heard the leader
-   * slightly later still refuses, but will grant a moment later. Without retries the group would wait another election
-   * timeout.
+   * Remaining quick retries of the pre-vote, after the connection to the leader was lost. A voter that heard from the leader
+   * more recently than this node refuses at first, but agrees a moment later. Without retries the group would wait another
+   * election timeout.
    */
   readonly retriesLeft: number;
   readonly #core: Core;
@@ -48,7 +48,10 @@ export class Candidate {
       });
   }
 
-  /** Otherwise a single-node group could lead in a term, forget that term in a crash, and lead in it again. */
+  /**
+   * Counts this node's own vote. If it counted before it was durable, a single-node group could lead in a term, forget that
+   * term in a crash, and lead in it again.
+   */
   onOwnVoteDurable(): Ballot {
     return this.onBallot(this.#core.id, true);
   }

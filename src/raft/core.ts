@@ -24,8 +24,8 @@ export interface RaftTiming {
   /** Interval between a leader's heartbeats. */
   readonly heartbeatMs: number;
   /**
-   * A follower campaigns after a random silence of one to two times this. It must span several heartbeats, or one lost
-   * message causes an election.
+   * A follower campaigns when it has heard no leader for a random time between one and two timeouts. The timeout must span
+   * several heartbeats, or one lost message causes an election.
    */
   readonly electionTimeoutMs: number;
   /** The shortest election timeout on any node, which bounds leases. Default: this node's timeout. */
@@ -72,7 +72,7 @@ export interface CoreOptions {
   readonly snapshots: { readonly index: Index };
 }
 
-/** A step and its jitter are the election timeout divided by these: see `drawStepsMs`. */
+/** Divisors of the election timeout. They give the step between staggered campaigns, and its jitter: see `drawStepsMs`. */
 const STEP_PART = 8;
 const STEP_JITTER_PART = 32;
 /** Payload bytes per read when the log is scanned for configurations. */

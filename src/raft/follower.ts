@@ -84,8 +84,9 @@ export class Follower {
   onSnapshotOffer(from: NodeId, message: Message & { type: 'snapshot-offer' }): void {
     this.#hearLeader(from);
     const { index, snapshotTerm } = message;
-    // If our log has the snapshot's last entry, it matches the leader's up to there and is committed (Raft, section 7).
-    // Skipping the snapshot matters: a leader with damaged tables cannot send one, and may need our state to repair its own.
+    // If our log has the snapshot's last entry, it matches the leader's up to that entry, which is committed (Raft, section
+    // 7). Skipping the snapshot matters: a leader with damaged tables cannot send one, and may need our state to repair its
+    // own.
     if (this.#holds(index, snapshotTerm)) {
       sometimes('an offered snapshot is in the log already');
       this.#core.advanceCommit(index);
@@ -126,8 +127,9 @@ export class Follower {
   }
 
   /**
-   * The leader may have crashed. No node votes within an election timeout anyway, so campaign right after that instead of
-   * after a random longer wait. If the leader is alive, its next message resets the deadline.
+   * The leader may have crashed. Voters refuse candidates for one election timeout after they last heard from it, so
+   * campaign as soon as that ends, without the usual random wait. If the leader is alive, its next message resets the
+   * deadline.
    */
   onLeaderLost(): void {
     const { heardLeaderAtMs, timing, configuration, id } = this.#core;

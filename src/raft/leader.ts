@@ -50,7 +50,7 @@ export class Leader {
   readonly #firstIndexOfTerm: Index;
   /** The leadership transfer in progress. `isAsked`: `timeout-now` was sent to the successor. */
   #transfer: { readonly to: NodeId; readonly deadlineMs: number; isAsked: boolean } | null = null;
-  /** Never reset, because `timeout-now` may be delivered at any later time. */
+  /** Whether this leader has ever sent `timeout-now`. Never reset, because that message may arrive at any later time. */
   #successorWasAsked = false;
   /** When this node was elected. */
   readonly #sinceMs: number;
@@ -205,8 +205,9 @@ export class Leader {
   }
 
   /**
-   * A leader that was too busy to send heartbeats gets no replies even from healthy followers. So it postpones the quorum
-   * check, but only once until it hears a majority again. After two election timeouts the followers have campaigned anyway.
+   * A leader that was too busy to send heartbeats gets no replies even from healthy followers, so it postpones the quorum
+   * check. It may do so again only after it has heard from a majority. A stall of more than two election timeouts postpones
+   * nothing, because the followers have campaigned by then.
    */
   #excuseOwnStall(): void {
     const { nowMs, timing } = this.#core;

@@ -24,8 +24,8 @@ export type Message =
   /** All entries up to `matchIndex` equal the leader's and are durable at the sender. */
   | { readonly type: 'append-accepted'; readonly term: Term; readonly matchIndex: Index }
   /**
-   * The sender's log does not match the leader's at `rejectedIndex`. The hint is the sender's last earlier entry whose term
-   * is not newer than the leader's term at that index. No entry after the hint can match.
+   * The sender's log does not match the leader's at `rejectedIndex`. The hint names the sender's last entry before that
+   * index whose term is at most the append's `prevTerm`. No entry after the hint can match.
    */
   | {
       readonly type: 'append-rejected';

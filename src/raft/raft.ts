@@ -42,8 +42,8 @@ export class Raft {
 
   constructor(options: RaftOptions) {
     const { hardState, log } = options;
-    // After a crash the log's term may exceed the saved term. This node then sent nothing in that term, so no vote of it
-    // counts.
+    // After a crash the log's term may exceed the saved term. This node cannot have sent a vote in the log's term, so it
+    // starts without one.
     const isLogAhead = log.lastTerm > hardState.term;
     const term = isLogAhead ? log.lastTerm : hardState.term;
     this.#core = new Core(options, term, isLogAhead ? null : hardState.vote, options.appliedIndex);
@@ -411,7 +411,10 @@ export class Raft {
     if (this.#role.role === 'leader' && this.#role.hasLeft) this.#becomeFollower(null);
   }
 
-  /** This node is the only member that the group ever had. A removed member might still consider itself the leader. */
+  /**
+   * Whether this node is the only member that the group ever had. Being the last one left is not enough: a removed member
+   * might still consider itself the leader.
+   */
   get #isAlone(): boolean {
     const { configuration, id } = this.#core;
     return id === 1 && configuration.lastId === 1 && configuration.voters.length === 1;
@@ -439,7 +442,7 @@ export class Raft {
   }
 
   #settle(candidate: Candidate, ballot: 'won' | 'lost' | 'open'): void {
-    // A candidate with quick retries left remains a candidate until the next one.
+    // After a lost ballot, stay a candidate if a quick retry is still to come.
     if (ballot === 'lost' && candidate.retriesLeft === 0) this.#becomeFollower(null);
     if (ballot !== 'won') return;
     if (candidate.phase === 'pre-vote') this.#campaign('vote', 'silence');

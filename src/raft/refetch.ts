@@ -17,7 +17,7 @@ import { isQuorum } from './quorum.ts';
 
 /** Entries per request. */
 const REQUEST_ENTRIES = size('raft-refetch-entries', 256, 2);
-/** A request is retried after the election timeout divided by this. */
+/** The retry interval is the election timeout divided by this number. */
 const RETRY_PART = 4;
 
 /** Shown to operators in INFO and in the node's log. */
@@ -174,7 +174,7 @@ export class Refetch {
     this.#cannotSay.clear();
   }
 
-  /** In every configuration that may be active, a majority without this node never had the entry. */
+  /** Whether a majority of every possibly active configuration reports that it lacks the entry. This node does not count. */
   get #wasNeverCommitted(): boolean {
     const { configurations, id: self } = this.#core;
     return configurations.every((configuration) =>

@@ -72,7 +72,7 @@ export class Tracker {
     return best;
   }
 
-  /** The largest value that a majority of the voters has reached; in a joint configuration, of both halves. */
+  /** The largest value that a majority of the voters has reached. A joint configuration needs a majority of each half. */
   quorumOf(reached: Reached, own: number): number {
     const { voters, outgoing } = this.#core.configuration;
     const value = this.#reachedBy(voters, 0, reached, own);

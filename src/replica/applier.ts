@@ -62,7 +62,7 @@ export class Applier {
     const { store, log, raft, tableRepair, outbox, snapshots, planTurn } = this.#options;
     const target = Math.min(raft.commitIndex, log.durableIndex, tableRepair.applyLimit);
     if (snapshots.isInstalling || store.appliedIndex >= target) this.abandon();
-    // In a single-node group no other node backs the term and vote, so apply nothing until they are durable.
+    // Apply nothing until term and vote are durable: in a single-node group no other node remembers them.
     if (outbox.isHoldingBack || snapshots.isInstalling) return;
     this.#bytes = 0;
     this.#cost = 0;

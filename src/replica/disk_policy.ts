@@ -21,12 +21,12 @@ import type { ReplicaOptions } from './replica_options.ts';
 export interface DiskPolicyParts {
   readonly raft: Raft;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
-  /** These refuse all pending reads, and answer all pending writes with an unknown outcome. */
+  /** `abandonReads` refuses all pending reads. `abandonWrites` answers all pending writes with `unknown`. */
   readonly abandonReads: () => void;
   readonly abandonWrites: () => void;
 }
 
-/** A step of an election takes another node two syncs; the rest is margin. */
+/** Sync times allowed per election step. A peer needs two; the rest is margin. */
 const SYNCS_PER_STEP = 4;
 const STEP_MS_MAX = 15_000;
 /** After this many election timeouts without a leader, a slow node campaigns anyway: the others may be unable to win. */
@@ -57,7 +57,7 @@ export class DiskPolicy {
     return this.#options.diskStatus().state !== 'ok';
   }
 
-  /** Whether the request would wait for this leader's hung disk, and no majority can take over. */
+  /** Whether the request would wait for this leader's hung disk while no faster majority can take over. */
   blocks(request: Request): boolean {
     const { diskStatus, store } = this.#options;
     const { raft } = this.#parts;
@@ -101,11 +101,11 @@ export class DiskPolicy {
     if (isSaving || nowMs < this.#votedAtMs + stepWaitMs) raft.postponeElection(nowMs);
     if (state === 'ok') return;
     abandonReads();
-    // Proposals left from its time as leader are answered only once they are durable here.
+    // Writes that this node proposed as leader would wait for its stalled disk, so answer them now.
     if (isStalled) abandonWrites();
   }
 
-  /** After a vote or a granted pre-vote, other nodes are silent while they sync their votes. */
+  /** Records when this node votes or grants a pre-vote. Its peers then fall silent while they sync their own votes. */
   onOutput({ hardState, messages }: Output, nowMs: number): void {
     if (hardState !== null) this.#votedAtMs = nowMs;
     for (const { message } of messages) {

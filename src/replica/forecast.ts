@@ -23,7 +23,9 @@ import type { ReplicaOptions } from './replica_options.ts';
 
 /** Approximate limit on the entries and touched values in a fork. Beyond it, scripts wait for the store. */
 const FORK_BYTES = size('forecast-fork-bytes', 32 * 1024 * 1024, 1024);
-/** A fork applies an entry in one slice. For a larger or slower one, scripts wait until the store has applied it. */
+/**
+ * A fork must apply an entry within one slice. If an entry is too large or too slow, scripts wait for the store to apply it.
+ */
 const ENTRY_BYTES_MAX = 256 * 1024;
 /** Limits of one log read. */
 const READ_ENTRIES = size('forecast-read-entries', 128, 2);
@@ -72,7 +74,7 @@ export class Forecast {
     }
   }
 
-  /** Drops a fork that is of another term, or that the store has overtaken. */
+  /** Drops the fork if the term has changed or the store has overtaken it. */
   dropIfStale(term: Term): void {
     const fork = this.#fork;
     if (fork === null) return;

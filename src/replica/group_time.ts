@@ -30,7 +30,7 @@ export interface GroupTimeOptions {
     'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing' | 'appliedIndex' | 'isWorthPruning'
   >;
   readonly leads: () => boolean;
-  /** The shared log could be compacted if this group appended an entry. */
+  /** Whether this group blocks compaction of the shared log until it appends another entry. */
   readonly isInTheWay: () => boolean;
   readonly propose: (write: Write, done: Done) => void;
   readonly planTurn: () => void;
@@ -84,10 +84,10 @@ export class GroupTime {
   /** Attaches the group's time to the message types that carry it. */
   stamp(message: Message): TimedMessage {
     if (!CARRIES_TIME.has(message.type)) return message;
-    // Reading the time makes a new leader establish it.
+    // A new leader establishes the group's time when it first reads it.
     if (this.#options.leads()) this.nowMs();
     const time = this.#steady.report;
-    // `time` comes first because V8 takes a slow path when the spread does.
+    // Put `time` first: V8 takes a slow path if the literal starts with a spread.
     return time === null ? message : { time, ...message };
   }
 

@@ -13,7 +13,10 @@ export function configurationOf(
   return configuration === null ? founders : decodeConfiguration(configuration);
 }
 
-/** At startup: `UNKNOWN_CONFIGURATION` if the stored one is damaged. @throws CorruptionError on a sole member. */
+/**
+ * Reads the configuration at startup. Returns `UNKNOWN_CONFIGURATION` if the stored one is damaged.
+ * @throws CorruptionError if it is damaged and the group was founded with one member.
+ */
 export function configurationIfReadable(
   stateMachine: Pick<StateMachine, 'configuration'>,
   founders: Configuration,

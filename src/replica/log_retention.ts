@@ -28,7 +28,7 @@ export interface LogRetentionOptions {
 
 /** The log may exceed its byte limit by this factor while a snapshot is fetched. */
 const HELD_FACTOR = 8;
-/** A log that is this many times larger than the tables after space reclamation is cut to their size. */
+/** After the store reclaims space, the log is cut to the size of the tables if it exceeds that size by this factor. */
 const RECLAIMED_FACTOR = 4;
 
 export class LogRetention {
@@ -39,7 +39,7 @@ export class LogRetention {
     this.#options = options;
   }
 
-  /** The shared log could be compacted if this group appended an entry. */
+  /** Whether this group blocks compaction of the shared log until it appends another entry. */
   get pinsLog(): boolean {
     const { log, limits } = this.#options;
     const { logBytesMax, logTailEntries } = limits;

@@ -39,7 +39,7 @@ export interface MaintenanceOptions {
 /** A snapshot held for a peer is released after this long without a request. */
 const RANGE_IDLE_MS = 30_000;
 const REINSTALLED_MAX = 3;
-/** Minimum pause between transfers for lack of space, in case every node's disk is full. */
+/** Minimum pause between leadership transfers caused by a full disk, in case every node's disk is full. */
 const HAND_OVER_EVERY_MS = 2000;
 
 export class Maintenance {
@@ -60,7 +60,7 @@ export class Maintenance {
   /** A flush that covers damaged log entries is running. */
   #isFlushing = false;
   #handOvers = 0;
-  /** Earliest time of the next transfer for lack of space. */
+  /** Earliest time of the next leadership transfer caused by a full disk. */
   #nextHandOverMs = 0;
   #stopped = false;
 
@@ -131,14 +131,14 @@ export class Maintenance {
     }
     const { log, store } = replica;
     if (snapshot !== null && log.firstDamaged <= store.appliedIndex) this.#flushDamaged();
-    // With damaged entries, being committed is not enough: only applied entries make the snapshot unnecessary.
+    // If the log has damaged entries, the snapshot is needed until its index is applied, not just committed.
     const reached = log.damagedCount === 0 ? raft.commitIndex : store.appliedIndex;
     this.snapshots.onCommitted(reached, this.#offeredIndex);
   }
 
   /**
-   * The damaged entries are applied here and compacted on the peers, so no newer snapshot may ever come. None is needed:
-   * after a flush our own tables cover the entries, and they can be dropped.
+   * Flushes the store so that its tables cover the damaged entries, which can then be dropped. This node has already applied
+   * them, but the peers have compacted them and may never offer a newer snapshot.
    */
   #flushDamaged(): void {
     if (this.#isFlushing) return;
@@ -188,7 +188,8 @@ export class Maintenance {
 
   #makeVectors(): VectorIndexes {
     const { store, log, stateMachine, disk, directory, clock, logger, vectors } = this.#options.replica;
-    // Before the log is replayed, a checkpoint may be ahead of the store and would be mistaken for one of another history.
+    // Wait until the log is replayed. Before that, a vector checkpoint may be ahead of the store and seem to belong to
+    // another history.
     let replayedIndex = log.lastIndex;
     const isReady = (): boolean => {
       replayedIndex = Math.min(replayedIndex, log.lastIndex);
@@ -246,7 +247,10 @@ export class Maintenance {
     });
   }
 
-  /** A diverged leader prefers the majority's replicas, in rotation. Another diverged one would transfer again. */
+  /**
+   * Transfers leadership. A diverged leader tries the majority's replicas in rotation, because a diverged successor would
+   * only transfer again.
+   */
   #handOver(): void {
     const { handOver } = this.#options;
     const { sources } = this.repair;

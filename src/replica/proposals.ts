@@ -96,7 +96,7 @@ export class Proposals {
     this.#answer(oldest, NOT_LEADER);
   }
 
-  /** Answers the proposals up to `index` with `unknown`: a snapshot does not show which entries it covers. */
+  /** Answers the proposals up to `index` with `unknown`: a snapshot does not show whether they committed. */
   onSnapshot(index: Index): void {
     const queue = this.#queue;
     while (queue.first !== null && nextOf(queue.first) <= index) this.#decide(queue.first, SUPERSEDED);

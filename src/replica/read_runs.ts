@@ -197,7 +197,8 @@ export class ReadRuns {
 
   /**
    * The read found a key that is due to expire. The expiry must be committed before a client sees it, so wait for a tick and
-   * retry. The tick in flight may be too early; the next is not, unless the group's time was corrected meanwhile.
+   * retry. A tick already in flight may carry too early a time. The next tick suffices, unless the group's time was
+   * corrected meanwhile.
    */
   #waitForTick(run: ReadRun): void {
     const { time } = this.#options;

@@ -248,7 +248,7 @@ export class Replica {
   execute(run: Run, done: RunDone, caller: Caller | null = null): void {
     const [first] = run;
     if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));
-    // Report these as results, because after a refusal the router would wait for another leader.
+    // Return the error as each request's result. A refusal would make the router wait for another leader.
     else if (this.#disks.blocks(first)) done({ results: run.map(() => LEADER_DISK_HUNG), refusal: null });
     else if (isEvaluated(first)) this.#writes.scripts.add(run as readonly Evaluated[], done, caller);
     else if (isWrite(first)) this.#writes.propose(run as readonly Write[], done, caller);

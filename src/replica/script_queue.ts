@@ -186,8 +186,8 @@ export class ScriptQueue {
         for (; job.count < job.run.length; job.count++)
           job.outcomes.set(job.count, { results: [OVERLOADED], refusal: null });
     }
-    // A run continues only within its first slice, so its entries share one term. If one of them is lost, so are the later
-    // ones.
+    // End the run after its first slice, so that all its entries have the same term. Then losing one entry loses all later
+    // ones too.
     if (job.count === job.run.length || job.firstSlice !== this.#slices) {
       this.#endJob(job, null);
       return;
@@ -216,7 +216,7 @@ export class ScriptQueue {
         }),
       );
     }
-    // A request that already has an outcome was refused, which ends the run.
+    // If the request has an outcome this early, it was refused. That ends the run.
     if (job.count === run.length || outcomes.has(at) || job.bytes > RUN_BYTES.value) this.#endJob(job, null);
   }
 

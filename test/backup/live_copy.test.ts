@@ -143,14 +143,14 @@ for (const tables of ['link', 'copy'] as const) {
         const outcome = copied(started, tables, disk);
         if (!disk.hasFailed) break;
         failures++;
-        // A failed link falls back to copying.
+        // Not every fault fails the copy: a failed link falls back to copying.
         if (outcome?.ok === false) {
           expect(outcome.error).toBeInstanceOf(DiskError);
           expect(filesUnder(rig, TARGET)).toEqual([]);
           expect(copied(started, tables)?.ok).toBe(true);
           expect(contentsIn(rig, TARGET)).toEqual(contentsOf(engine));
         } else {
-          // A failure on a spare log segment does not fail the copy either.
+          // The fault hit a link or a spare log segment, so the copy still succeeds.
           expect(outcome?.value.whyCopied ?? 'this one fails').toMatch(/this one fails/);
           expect(contentsIn(rig, TARGET)).toEqual(contentsOf(engine));
         }

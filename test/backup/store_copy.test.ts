@@ -96,7 +96,7 @@ describe('a backup', () => {
   it.each([
     'succeeds',
     'fails',
-  ])('leaves an existing directory empty, marked or whole at any crash of a restore that %s', (ending) => {
+  ])('leaves an existing directory empty, marked incomplete or complete after a crash in a restore that %s', (ending) => {
     const seen = new Set<string>();
     for (let operation = 1; ; operation += IS_LONG ? 1 : 2) {
       const { rig, expected } = start(`in place ${ending} ${operation}`);

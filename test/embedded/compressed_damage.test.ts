@@ -64,7 +64,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe.each(nodeCompressions.map(({ name }) => name))('a table compressed by %s', (name) => {
-  it('has its corrupt record found by verifyStore', async () => {
+  it('fails verifyStore because of its corrupt record', async () => {
     const { damage } = await verifyStore(`${root}/${name}`);
     expect(damage).toMatchObject([{ offset: 0, what: expect.stringContaining(WHAT) as string }]);
   });

@@ -62,7 +62,7 @@ describe('writeDecided', () => {
     expect(Math.min(kept, lost)).toBeGreaterThan(30);
   });
 
-  it('acknowledges an empty write only when the data that it read is durable', () => {
+  it('waits until the data that it read is durable, even if it writes nothing', () => {
     const rig = new EngineRig('nothing');
     const engine = rig.mustOpen();
     const told: string[] = [];

@@ -242,7 +242,7 @@ describe('the embedded engine', () => {
     expect(read(rig.mustOpen(), 'a')).toBe('1');
   });
 
-  it('fails to open with the cause when it cannot flush during replay', () => {
+  it('fails to open and reports the cause when it cannot flush during replay', () => {
     const rig = new EngineRig('recovery', { store: { memtableBytes: 64 * 1024 } });
     const engine = rig.mustOpen();
     for (let i = 0; i < 40; i++) engine.write(set(`k${i}`, 'x'.repeat(100)), 'sync', () => {});
@@ -275,7 +275,7 @@ describe('the embedded engine', () => {
     expect(failed).toBeGreaterThan(3);
   });
 
-  it('refuses writes with the cause after a failed sync, and keeps serving reads', () => {
+  it('refuses writes after a failed sync, reports the cause and keeps serving reads', () => {
     const rig = new EngineRig('poisoned', TUNING);
     const engine = rig.mustOpen();
     rig.disk.failSync({ kind: 'log', after: 1, seen: 'at-crash' });
@@ -443,7 +443,7 @@ describe('the embedded engine', () => {
     expect(read(rig.mustOpen(), 'a')).toBe('1');
   });
 
-  it('slows writes while compaction falls behind, and no longer', () => {
+  it('slows writes only while compaction is behind', () => {
     // Merging is slow, at one record per step. Three runs exceed the soft limit, and nothing reaches the hard one.
     const store = {
       ...TUNING.store,
@@ -478,7 +478,7 @@ describe('the embedded engine', () => {
     expect(burstUs()).toEqual({ us: 100, slow: 0 });
     while (engine.store.pressure !== 'slow') rig.pass(100);
     const slowed = burstUs();
-    // Turns of 8 KiB, a millisecond apart until compaction has caught up.
+    // Each turn writes 8 KiB, and turns are a millisecond apart until compaction has caught up.
     expect(slowed.slow).toBeGreaterThan(0);
     expect(slowed.us).toBeGreaterThanOrEqual(1000);
     while (engine.statistics().backgroundJobs > 0) rig.pass(1000);

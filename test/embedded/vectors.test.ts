@@ -97,7 +97,7 @@ describe('a search', () => {
     ['cosine', 'none', 40],
     ['ip', 'none', 40],
     ['cosine', 'binary', 150],
-  ])('by %s over %s finds 95 of 100 neighbours', async (metric, quantization, effort) => {
+  ])('with metric %s and quantization %s has over 95 per cent recall', async (metric, quantization, effort) => {
     const items = itemsOf(3000);
     const set = await filled(items, { metric, quantization, buildEffort: 80 });
     expect(set.stats().codeBytes).toBeGreaterThan(0);
@@ -108,7 +108,7 @@ describe('a search', () => {
   it.each([
     ['short', 'é'],
     ['long', 'x'.repeat(60)],
-  ])('for %s ids alone agrees with the full one', async (length, prefix) => {
+  ])('with searchIds agrees with a full search when ids are %s', async (length, prefix) => {
     const set = await filled(itemsOf(600).map((item) => ({ ...item, id: prefix + item.id })));
     const query = draw();
     const exact = await set.search(query, { count: 12 });

@@ -135,7 +135,7 @@ describe('a write', () => {
     expect(batch.size).toBe(1);
   });
 
-  it("rejects a batch's bucket that is invalid, of another store or of a snapshot", async () => {
+  it('in a batch rejects a bucket that is invalid or belongs to another store or a snapshot', async () => {
     const batch = db.batch().put(bucket, 'a', 'x');
     const none = /^a bucket is what `Database.bucket` gives, not 'b'$/;
     expect(() => batch.put(any('b'), 'a', 'x')).toThrow(none);

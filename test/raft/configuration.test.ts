@@ -78,7 +78,7 @@ describe('a membership change', () => {
     });
   });
 
-  it("of voters uses a joint configuration that keeps the leaving member's address", () => {
+  it('removes a voter through a joint configuration that keeps its address', () => {
     const change = planChange(three, { type: 'remove', id: 2 });
     if (change.type !== 'change') throw new Error(change.type);
     const joint = firstStepTo(change.target, three);

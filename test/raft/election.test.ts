@@ -109,7 +109,7 @@ describe('election', () => {
     }
   });
 
-  it('retries a pre-vote soon when a voter with a shorter log heard the lost leader later', () => {
+  it('retries a pre-vote quickly if a voter refused it because it heard from the old leader more recently', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.beat();
@@ -212,7 +212,7 @@ describe('election', () => {
     cluster.nowMs += TIMING.electionTimeoutMs;
     cluster.tick(2);
     cluster.settle(cutOff(1));
-    // Node 3 has not heard the leader for as long, so it votes.
+    // Node 3 has not heard from the leader for an election timeout either, so it votes.
     expect(cluster.raft(2).role).toBe('leader');
     expect(cluster.raft(2).term).toBe(2);
     cluster.inbox = [];

@@ -120,7 +120,7 @@ describe('flow control', () => {
     expect(cluster.raft(1).commitIndex).toBe(51);
   });
 
-  it('does not repeat a snapshot offer at once after an acknowledgement without progress', () => {
+  it('waits before repeating a snapshot offer if the follower acknowledges nothing new', () => {
     const progress = new Progress({ flow: SMALL, probeMinMs: 50, probeMaxMs: 200 }, 10, 0);
     progress.onAccepted(4, 0);
     progress.onSnapshotOffered(0);

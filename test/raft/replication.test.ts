@@ -50,7 +50,7 @@ describe('replication', () => {
   it('never commits an entry of an earlier term by counting copies (figure 8 of the paper)', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
-    // Node 1 appends, reaches only itself; node 2 leads and commits nothing; node 1 leads again.
+    // Node 1 appends an entry while it is partitioned. Then node 2 is elected in term 2.
     cluster.propose(1, 'x');
     cluster.settle(cutOff(1));
     cluster.elect(2, cutOff(1));

@@ -162,7 +162,7 @@ describe('term and vote', () => {
     expect(() => machine.open()).toThrow(/it must be replaced/);
   });
 
-  it('of another node are rejected with its id', () => {
+  it('are rejected if they belong to another node, which the error names', () => {
     const machine = new Machine('other');
     machine.open(1);
     machine.crash();

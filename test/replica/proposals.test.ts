@@ -60,7 +60,7 @@ describe('a proposed run', () => {
     expect(proposals.bytes).toBe(0);
   });
 
-  it('has an unknown outcome as far as a snapshot covers it', () => {
+  it('has an unknown outcome for the entries that a snapshot covers', () => {
     const { proposals, answers, propose, apply } = leader();
     propose(1, 3, 1);
     proposals.onSnapshot(2);

@@ -59,7 +59,7 @@ describe('replicas that differ', () => {
     comparison.onMessage(from, { type: 'state-answer', windowEntries: 1, index, digest: digestOf(own) });
   }
 
-  it('are not undecided merely because a poll was replaced by one for a later window', () => {
+  it('do not report `undecided` just because a poll for a later window replaced the first', () => {
     differ();
     ask(5);
     differ();
@@ -69,7 +69,7 @@ describe('replicas that differ', () => {
     expect(events).toEqual(['state-diverged', 'state-diverged']);
   });
 
-  it('are not undecided when the later poll shows that this replica diverged', () => {
+  it('do not report `undecided` when the later poll shows that this replica diverged', () => {
     differ();
     ask(5);
     differ();
@@ -89,7 +89,7 @@ describe('replicas that differ', () => {
     expect(events.filter((event) => event !== 'state-diverged')).toEqual(['odd']);
   });
 
-  it('are undecided when nobody else answers', () => {
+  it('report `undecided` when nobody else answers', () => {
     differ();
     ask(25);
     expect(events).toEqual(['state-diverged']);
@@ -98,14 +98,14 @@ describe('replicas that differ', () => {
     expect(questions).toBe(25);
   });
 
-  it('are undecided at once when all have answered and all differ', () => {
+  it('report `undecided` at once when all have answered and all differ', () => {
     differ();
     ask(1);
     answerOf(3, (own) => own ^ 2);
     expect(events).toEqual(['state-diverged', 'state-undecided']);
   });
 
-  it('are undecided when polls keep being replaced without a verdict', () => {
+  it('report `undecided` when polls keep being replaced without a verdict', () => {
     for (let window = 0; window < 5; window++) {
       differ();
       ask(5);

@@ -38,7 +38,7 @@ export interface LiveCopyOptions {
   readonly logger: Logger;
   /** `link` hard-links the tables where possible. `copy` copies and verifies every byte, and writes a list of all files. */
   readonly tables: 'link' | 'copy';
-  /** The available codecs. In a table with another codec only the blocks are verified, not the records. */
+  /** The available codecs. If a table's codec is missing, its blocks are verified but its records are not. */
   readonly compressions: readonly Compression[];
   readonly onProgress: (progress: CopyProgress) => void;
 }

@@ -71,7 +71,7 @@ export class Target {
     }
   }
 
-  /** Creates the directories. `earlier` decides about an earlier attempt's files. @throws `EXISTS`, DiskError */
+  /** Creates the directories. @param earlier What to do with the files of an earlier attempt. @throws `EXISTS`, DiskError */
   *begin(earlier: Leftovers = 'remove'): Steps<void> {
     this.assertFree();
     const disk = this.#disk;
@@ -80,7 +80,8 @@ export class Target {
       this.#clear(earlier);
     } else if (disk.exists(this.partial)) {
       rarely('the leftovers of an earlier copy are removed');
-      // `discard` may have renamed it back. Sync that first, or a crash could restore the final name with files missing.
+      // `discard` may have renamed the copy back to `NAME.partial`. Sync that rename first, or a crash could restore the
+      // final name with files missing.
       yield (done) => disk.syncDirectory(parentOf(this.path), done);
       this.#clear(earlier);
     }
@@ -118,7 +119,7 @@ export class Target {
     this.#state = 'durable';
   }
 
-  /** Syncs a directory and ignores a stop request meanwhile, since the copy is now complete or being removed. */
+  /** Syncs a directory and ignores stop requests, because the copy is already complete or is being removed. */
   *#syncDespiteStop(directory: string): Steps<void> {
     const sync = { hasSucceeded: false };
     try {
@@ -156,7 +157,7 @@ export class Target {
     if (this.#disk.list(this.partial).length === 0) this.#disk.removeDirectory(this.partial);
   }
 
-  /** Removes the marker last, when no crash can bring a file back. */
+  /** Removes the marker last, after the removal of all other files is durable. */
   *#discardInPlace(): Steps<void> {
     const disk = this.#disk;
     if (this.#state === 'named') yield* this.#mark();
@@ -168,7 +169,7 @@ export class Target {
       try {
         disk.removeDirectory(directory);
       } catch (error) {
-        // A mount point or a link stays.
+        // A mount point or a symbolic link cannot be removed, so leave it.
         if (!(error instanceof DiskError)) throw error;
       }
     }

@@ -146,8 +146,8 @@ export class DivergenceRepair {
   }
 
   /**
-   * After a crash that loses the marker, the divergence is detected again. A write error must not stop the node, which would
-   * then forget it.
+   * Writes the marker, and only logs a disk error: a node that stopped would forget that it diverged. If a crash loses the
+   * marker, the divergence is detected again.
    */
   #writeMarker(sources: readonly NodeId[]): void {
     const { disk, directory } = this.#options;

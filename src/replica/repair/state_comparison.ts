@@ -54,7 +54,7 @@ interface Divergence {
 /** Windows per digest message. */
 const WINDOWS_PER_MESSAGE = 8;
 const ASK_PAUSE_MS = 200;
-/** Requests per poll. A member that has not answered by then has no digest of the window. */
+/** Requests per poll. A member that answers none of them is assumed to have no digest of the window. */
 const ASKS_MAX = 25;
 /** After this many requests, a later mismatch replaces the poll: the peers may have no digest of the earlier window. */
 const REQUESTS_BEFORE_REPLACING = 5;
@@ -69,7 +69,7 @@ export class StateComparison {
   #searchedIndex: Index = 0;
   readonly #divergences = new Map<NodeId, Divergence>();
   #poll: DigestPoll | null = null;
-  /** Requests of polls that were replaced since the last verdict. */
+  /** Requests sent since the last verdict by polls that were then replaced. */
   #undecidedRequests = 0;
   #undecided = 0;
   /** The last entry of the latest window that was compared with the leader's, or 0. */
@@ -191,7 +191,7 @@ export class StateComparison {
   #openPoll(peer: NodeId, index: Index, own: number, other: number): void {
     const poll = this.#poll;
     const isNext = poll === null || (index > poll.index && poll.asked >= REQUESTS_BEFORE_REPLACING);
-    // The peer may refer to our digest of a state that has since been replaced.
+    // Compare with our current digest: the peer may quote one from before our state was replaced.
     if (isNext && this.#ownDigest(index) === own) {
       if (poll !== null) this.#replacePoll(poll);
       this.#poll = new DigestPoll(this.#options.id, index, own);

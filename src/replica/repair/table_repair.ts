@@ -255,7 +255,7 @@ export class TableRepair {
     }
     const range = isWhole ? null : { low: damaged.low, end: damaged.end };
     const request = random.below(2 ** 32);
-    // A suspended entry counts as applied: otherwise each attempt would abandon it.
+    // Count a suspended entry as applied, or every attempt would roll it back.
     const atLeast = store.begunIndex + (this.#isBlocked ? 1 : 0);
     const fetch = new RangeFetcher({
       disk,

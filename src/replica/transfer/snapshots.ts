@@ -25,8 +25,9 @@ export interface SnapshotLimits {
   /** Entries kept for lagging followers although tables cover them. Null keeps all entries. */
   readonly logTailEntries: number | null;
   /**
-   * Log size at which that tail is cut and the memtables are flushed. The log may exceed it by one segment plus unapplied
-   * entries, and eightfold while a peer fetches a snapshot. Default: no limit.
+   * Above this log size, the entries kept for followers are trimmed and the memtables are flushed. The log may exceed it by
+   * one segment plus unapplied entries. While a peer fetches a snapshot, the limit is eight times as high. Default: no
+   * limit.
    */
   readonly logBytesMax?: number;
   readonly chunkBytes: number;
@@ -96,8 +97,8 @@ export class Snapshots {
   }
 
   /**
-   * The log's reset, or its copy of the snapshot's last entry, is not durable yet. After a crash, only the file would say
-   * where the log continues.
+   * True until the log's reset and its copy of the snapshot's last entry are durable. After a crash before then, only the
+   * file would say where the log continues.
    */
   get #isFileNeeded(): boolean {
     const { log, store } = this.#options;
