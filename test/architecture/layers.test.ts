@@ -65,8 +65,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'replica',
     'embedded/backup',
   ],
-  'tools/console': ['base', 'codec', 'protocol', 'client'],
-  'tools/exchange': ['base', 'codec', 'protocol', 'client'],
+  'tools/console': ['kinds', 'base', 'codec', 'protocol', 'client'],
+  'tools/exchange': ['kinds', 'base', 'codec', 'protocol', 'client'],
   'tools/live_backup': [
     'base',
     'io',
