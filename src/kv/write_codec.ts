@@ -7,7 +7,8 @@
  * - `03 time request`: any other write, as the MessagePack array that nodes forward;
  * - `04 time edits` (a batch, see `batch.ts`; the edits run to the end);
  * - `05 time request`: an erasing entry. This is a drop or a tick, encoded like `03` but applied by the rules of peer
- *   revision 6. A drop erases its keys at once (`erase.ts`). A tick counts large values against its limit, and may prune
+ *   revision 6. A drop erases its keys at once (`erase.ts`). A tick (the entry that sweeps
+ *   expired keys) stops early when it has read many bytes of values, and may prune
  *   the expiry index.
  */
 

@@ -34,7 +34,7 @@ describe('progress', () => {
     expect(written).toHaveLength(11);
   });
 
-  it('is an occasional line without a terminal, and silent for quick work', () => {
+  it('prints an occasional line when the output is not a terminal, and nothing for quick work', () => {
     const { written, progress, at } = shown(false);
     for (let ms = 0; ms <= 12_000; ms += 100) {
       at(ms);

@@ -59,7 +59,7 @@ function copy(text) {
       button.textContent = 'copied';
     },
     () => {
-      // Not every browser lets a file's script write there: it is selected instead, to be copied by hand.
+      // Some browsers deny local files the clipboard. The command is then selected for copying by hand.
       getSelection()?.selectAllChildren(byId('replay'));
     },
   );

@@ -89,7 +89,7 @@ class SlowLinkTrial {
     return results;
   }
 
-  /** @param values The time limit, in transfers of one value. */
+  /** @param values Waits at most as long as the link needs to transfer this many values. */
   #await(what: string, values: number, isDone: () => boolean): void {
     const group = this.#group;
     const limitMs = Math.round(values * VALUE_MS + SLACK_MS);

@@ -36,7 +36,7 @@ export interface Job {
   readonly answerDeadlineMs: number;
   /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
   peerDeadlineMs: number;
-  /** The peer that the run was forwarded to. Null while it waits or executes on this node. */
+  /** The peer that the job's requests were forwarded to. Null while they wait or execute on this node. */
   peer: NodeId | null;
   /** Number of requests sent to that peer. */
   sent: number;
