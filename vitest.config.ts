@@ -6,9 +6,20 @@ const TIMED = ['test/process/{large_values,limits,long_scripts,sick_disk}.test.t
 
 /** Tests that take long, or need more than Node. `npm test` leaves them to `npm run test:all`. */
 const SLOW = [
-  'test/{process,package,deploy,bench}/**/*.test.ts',
+  'test/{process,package,deploy,bench,threads}/**/*.test.ts',
   'test/sim/{mutants,trials,model_check}/**/*.test.ts',
   'test/sim/{commands,world,campaign,shrink,scenarios,memory,comparison,compile}.test.ts',
+  'test/sim/{nemesis,profiles,history_watch,faults,disk_crash,lab,members,report/recorder}.test.ts',
+  'test/{embedded/vectors,embedded/database,embedded/idle_space,level/suite,backup/live_copy}.test.ts',
+  'test/{script/long_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
+  'test/server/{table_repair,divergence,sick_disk,log_damage}.test.ts',
+  'test/io/tls.test.ts',
+];
+
+/** Quick tests that change modules or globals. All others share their processes, which saves a second for each file. */
+const ISOLATED = [
+  'test/io/{directory_lock,late_starter,node_clock,node_network,path_sync,platforms}.test.ts',
+  'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors}.test.ts',
 ];
 
 const LONG = /small_draw|test\/package\/|clients\.test|sim\/(commands|world|trials\/trials)\./;
@@ -27,8 +38,14 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        test: { name: 'quick', include: ['test/**/*.test.ts'], exclude: [...SLOW, ...TIMED] },
+        test: {
+          name: 'quick',
+          include: ['test/**/*.test.ts'],
+          exclude: [...SLOW, ...TIMED, ...ISOLATED],
+          isolate: false,
+        },
       },
+      { extends: true, test: { name: 'isolated', include: ISOLATED } },
       { extends: true, test: { name: 'slow', include: SLOW, exclude: TIMED } },
       { extends: true, test: { name: 'timed', include: TIMED } },
     ],

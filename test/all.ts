@@ -47,7 +47,7 @@ const build: Step = {
 const quick: readonly Step[] = [
   { name: 'lint', args: ['node_modules/@biomejs/biome/bin/biome', 'check', '.'], count: one },
   { name: 'types', args: [TSC, '--noEmit'], count: one },
-  vitest('quick tests', ['--project', 'quick']),
+  vitest('quick tests', ['--project', 'quick', '--project', 'isolated']),
   simulation(1, QUICK_SEEDS),
 ];
 const rest: readonly Step[] = [

@@ -3,7 +3,7 @@
  * differ: their clients normally pause so that old history can be discarded, but not while recording.
  */
 import type { Operation } from '../check/history.ts';
-import { type Failure, isOfTrial, type RunResult } from '../world/result.ts';
+import { type Failure, isOfTrial, type RunOptions, type RunResult } from '../world/result.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
@@ -16,6 +16,7 @@ export interface RecordOptions {
   readonly replay: string;
   /** The git commit of the sources, if known. */
   readonly commit: string | null;
+  readonly trials?: RunOptions['trials'];
   readonly onLine?: (line: string) => void;
 }
 
@@ -35,7 +36,7 @@ export function recordRun(subject: string | Scenario, options: RecordOptions): R
     recorder = new Recorder(topology);
     return recorder;
   });
-  const result = world.run(script?.stormMs ?? options.stormMs);
+  const result = world.run(script?.stormMs ?? options.stormMs, options.trials);
   const { events, operations, entries, elections, faults, crashes } = result;
   const record = (recorder as Recorder | null)?.finish({
     seed,

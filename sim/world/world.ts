@@ -469,8 +469,9 @@ export function runScenario(scenario: Scenario, onLine: ((line: string) => void)
 export function recordSeed(
   seed: string,
   stormMs: number,
+  trials: RunOptions['trials'] = 'all',
 ): { readonly result: RunResult; readonly scenario: Scenario } {
   const world = new World(seed, null, null);
-  const result = world.run(stormMs);
+  const result = world.run(stormMs, trials);
   return { result, scenario: world.scenario(stormMs) };
 }

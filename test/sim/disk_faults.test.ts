@@ -7,7 +7,7 @@ import { describeScenario, encodeScenario, parseScenario, type Scenario } from '
 import { recordSeed, runScenario } from '../../sim/world/world.ts';
 
 const STORM_MS = 3000;
-const plain: Scenario = withoutFaults(recordSeed('disks', STORM_MS).scenario);
+const plain: Scenario = withoutFaults(recordSeed('disks', STORM_MS, 'none').scenario);
 
 function withoutFaults(scenario: Scenario): Scenario {
   const { options } = scenario;

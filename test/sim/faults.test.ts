@@ -8,7 +8,7 @@ import type { Scenario } from '../../sim/world/scenario.ts';
 import { recordSeed, World } from '../../sim/world/world.ts';
 
 const STORM_MS = 3000;
-const plain: Scenario = withoutFaults(recordSeed('strokes', STORM_MS).scenario);
+const plain: Scenario = withoutFaults(recordSeed('strokes', STORM_MS, 'none').scenario);
 
 function withoutFaults(scenario: Scenario): Scenario {
   const { options } = scenario;

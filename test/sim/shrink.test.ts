@@ -5,7 +5,7 @@ import { eventCount, type Scenario } from '../../sim/world/scenario.ts';
 import { Shrinker, withoutNode } from '../../sim/world/shrink.ts';
 import { recordSeed } from '../../sim/world/world.ts';
 
-const { scenario, result } = recordSeed('7', 3000);
+const { scenario, result } = recordSeed('7', 3000, 'none');
 
 /** A fake run that fails if the scenario contains the given cause. */
 function failingWhen(isCause: (scenario: Scenario) => boolean): (tried: Scenario) => RunResult {

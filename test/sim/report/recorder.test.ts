@@ -5,7 +5,12 @@ import { recordSeed, runScenario, runSeed } from '../../../sim/world/world.ts';
 
 const STORM_MS = 4000;
 const SEEDS = ['1', '7', '12', 'a talk'];
-const RECORDING = { stormMs: STORM_MS, replay: 'npm run sim -- --seed S', commit: null };
+const RECORDING = {
+  stormMs: STORM_MS,
+  replay: 'npm run sim -- --seed S',
+  commit: null,
+  trials: 'none',
+} as const;
 
 const recorded = new Map<string, RecordedRun>();
 
@@ -22,12 +27,12 @@ function recordOf(seed: string): RunRecord {
 describe('Recorder', () => {
   it('does not change the run: hash and statistics are the same with and without it', () => {
     for (const seed of ['7', 'a talk']) {
-      expect(runOf(seed).result).toEqual(runSeed(seed, { stormMs: STORM_MS }));
+      expect(runOf(seed).result).toEqual(runSeed(seed, { stormMs: STORM_MS, trials: 'none' }));
     }
   }, 60_000);
 
   it('does not change a replayed scenario', () => {
-    const { scenario } = recordSeed('12', 1500);
+    const { scenario } = recordSeed('12', 1500, 'none');
     expect(recordRun(scenario, RECORDING).result).toEqual(runScenario(scenario));
   });
 

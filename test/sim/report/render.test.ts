@@ -20,7 +20,12 @@ describe('renderReport', () => {
   });
 
   it('embeds the record of a real run', () => {
-    const { record } = recordRun('7', { stormMs: 1000, replay: 'npm run sim -- --seed 7', commit: null });
+    const { record } = recordRun('7', {
+      stormMs: 1000,
+      replay: 'npm run sim -- --seed 7',
+      commit: null,
+      trials: 'none',
+    });
     expect(recordIn(renderReport(record))).toEqual(record);
   });
 
