@@ -15,7 +15,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 
 /** A module of the package that another one names. */
-const SPECIFIER = /((?:\bfrom |\bimport\()'\.[^']*)\.ts'/g;
+const SPECIFIER = /((?:\bfrom |\bimport[ (])'\.[^']*)\.ts'/g;
 
 /**
  * Makes `dist/PART` of `PART`, whole or not at all, whoever else does so at the same time.

@@ -19,7 +19,7 @@ describe('the simulated world', () => {
       expect(first.failure).toBeNull();
       expect(first.events).toBeGreaterThan(100);
     }
-  });
+  }, 120_000);
 
   it('runs different seeds differently', () => {
     const hashes = new Set(

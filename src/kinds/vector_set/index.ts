@@ -1,5 +1,6 @@
 /** Vector sets, and vector indexes over JSON values. The key of a set holds only the id of its collection (`collection.ts`). */
 
+import type { Catalogue } from '../../kv/live_keys.ts';
 import type { Kind } from '../../protocol/entry.ts';
 import { importCommand, PART } from './exchange_records.ts';
 import { exportSet, warnOfIndexes } from './export.ts';
@@ -18,7 +19,7 @@ export const VECTOR_SET = {
     size: vectorBytes,
     encoding: () => 'raw',
     copy: 'a vector set cannot be copied',
-    catalogue: { indexes: [] },
+    catalogue: { indexes: [] } as Partial<Catalogue>,
     follow: (host) => new VectorUpkeep(host),
   },
   entries: [...SET_COMMANDS, ...INDEX_COMMANDS],
