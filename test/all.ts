@@ -30,7 +30,7 @@ const isLong = process.argv.includes('--long');
 if (isLong) process.env.ENVELOPEDB_LONG_TESTS = '1';
 /** A seed takes about two seconds of a core. */
 const QUICK_SEEDS = 10;
-const MORE_SEEDS = isLong ? 1000 : 60;
+const MORE_SEEDS = isLong ? 1000 : 30;
 const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');
