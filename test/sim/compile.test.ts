@@ -8,7 +8,7 @@ import { bundle, THREAD_OPTIONS } from '../../sim/cli/compile.ts';
 
 it('the compiled simulator reports source files and lines when it fails in a worker thread', async () => {
   const program = await bundle('sim/env/random.ts', {
-    filter: /sim[\\/]random\.ts$/,
+    filter: /env[\\/]random\.ts$/,
     change: (_file, text) => `${text}\nnew SimRandom('seed').below(0);\n`,
   });
   const file = join(tmpdir(), `envelopedb-compiled-${process.pid}.cjs`);
