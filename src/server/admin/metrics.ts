@@ -155,7 +155,11 @@ function health(out: Families, node: Node, { events }: MetricSources): void {
   out.counter(
     'repairs_total',
     'Repairs from other nodes',
-    by('kind', { table: tableRepair.repaired, state: tableRepair.rebuilt, log: events.get('log-whole') ?? 0 }),
+    by('kind', {
+      table: tableRepair.repaired,
+      state: tableRepair.rebuilt,
+      log: events.get('log-whole') ?? 0,
+    }),
   );
   out.gauge(
     'diverged',
