@@ -284,7 +284,7 @@ function merge(one: Place, two: Place): Place {
   };
 }
 
-/** Of the end positions with the same state, drops those that use more unknown operations than another. */
+/** Keeps only the best end positions of each state: one that has used fewer unknown operations has more options left. */
 function withoutWorse(ends: readonly Position[]): readonly Position[] {
   const byState = new Map<number, Position[]>();
   for (const end of ends) {
