@@ -1,21 +1,39 @@
-/** The trials that a seed runs in addition to its world. Some run with only a share of the seeds. */
+/** The trials that a seed runs in addition to its world. */
 
 import { toError } from '../../src/base/errors.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import type { SimRandom } from '../env/random.ts';
-import { COMMAND_TRIALS } from './cluster/command_trials.ts';
-import { CLUSTER_TRIALS } from './cluster/trials.ts';
-import { EMBEDDED_TRIALS } from './embedded/trials.ts';
-import { RAFT_TRIALS } from './raft/trials.ts';
-import { STORAGE_TRIALS } from './storage/trials.ts';
-import type { Mark } from './trial.ts';
+import { tryDialling } from './cluster/dial_trial.ts';
+import { tryCopy } from './embedded/copy_trial.ts';
+import { tryEmbedded } from './embedded/embedded_trial.ts';
+import { tryCores } from './raft/core_trial.ts';
+import { tryDamage } from './raft/damage_trial.ts';
+import { tryInstalls } from './raft/install_trial.ts';
+import { tryReads } from './raft/reads_trial.ts';
+import { tryRouters } from './raft/router_trial.ts';
+import { tryCommands, tryTime } from './storage/command_trial.ts';
+import { tryLog } from './storage/log_trial.ts';
+import { trySteadyTime } from './storage/steady_trial.ts';
+import { tryRepairs, tryStore } from './storage/store_trial.ts';
+import { tryVotes } from './storage/vote_trial.ts';
+import type { Mark, Trial } from './trial.ts';
 
-export const TRIALS = [
-  ...STORAGE_TRIALS,
-  ...RAFT_TRIALS,
-  ...EMBEDDED_TRIALS,
-  ...COMMAND_TRIALS,
-  ...CLUSTER_TRIALS,
+export const TRIALS: readonly Trial[] = [
+  { name: 'steady time trial', run: trySteadyTime },
+  { name: 'log trial', run: tryLog },
+  { name: 'vote trial', run: tryVotes },
+  { name: 'store trial', run: tryStore },
+  { name: 'repair trial', run: tryRepairs },
+  { name: 'core trial', run: tryCores },
+  { name: 'router trial', run: tryRouters },
+  { name: 'damage trial', run: tryDamage },
+  { name: 'install trial', run: tryInstalls },
+  { name: 'reads trial', run: tryReads },
+  { name: 'copy trial', run: tryCopy },
+  { name: 'embedded trial', run: tryEmbedded },
+  { name: 'time trial', run: tryTime },
+  { name: 'command trial', run: tryCommands },
+  { name: 'dial trial', run: tryDialling },
 ];
 
 /** Runs the trials in order and returns the first failure, or null. */
@@ -23,12 +41,10 @@ export function runTrials(
   random: SimRandom,
   mark: Mark,
 ): { readonly name: string; readonly problem: string } | null {
-  for (const { name, run, permille } of TRIALS) {
-    const draws = random.fork(name);
-    if (permille < 1000 && !draws.chance(permille)) continue;
+  for (const { name, run } of TRIALS) {
     setRareProbe({ sometimes: mark, maybe: () => false });
     try {
-      const problem = run(permille < 1000 ? draws.fork('trial') : draws, mark);
+      const problem = run(random.fork(name), mark);
       if (problem !== null) return { name, problem };
     } catch (error) {
       // An exception fails this seed, not the whole campaign.

@@ -12,8 +12,6 @@ export interface Trial {
   readonly name: string;
   /** Returns the failure, or null if every check held. */
   readonly run: (random: SimRandom, mark: Mark) => string | null;
-  /** The share of seeds that run this trial. Expensive trials have a smaller share. */
-  readonly permille: number;
 }
 
 const TAKEN_PERMILLE = 300;
@@ -23,7 +21,6 @@ const OFTEN_PERMILLE = 500;
 /**
  * Runs one trial. A random subset of the `maybe` branches named in `maybes` (see `src/base/rare.ts`) is taken occasionally.
  * @param often These branches are taken half of the time.
- * @param touches Is called for each record that a store reads or writes.
  */
 export function runTrial(
   random: SimRandom,
@@ -31,7 +28,6 @@ export function runTrial(
   maybes: readonly string[],
   trial: () => void,
   often: readonly string[] = [],
-  touches: (bytes: number) => void = () => {},
 ): string | null {
   const draws = random.fork('maybes');
   const taken = new Set(maybes.filter(() => draws.chance(TAKEN_PERMILLE)));
@@ -39,7 +35,7 @@ export function runTrial(
     if (often.includes(name)) return OFTEN_PERMILLE;
     return taken.has(name) ? EACH_PERMILLE : 0;
   };
-  setRareProbe({ sometimes: mark, maybe: (name) => draws.chance(permilleOf(name)), touches });
+  setRareProbe({ sometimes: mark, maybe: (name) => draws.chance(permilleOf(name)) });
   try {
     trial();
     return null;

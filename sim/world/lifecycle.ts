@@ -6,11 +6,12 @@ import type { Address } from '../../src/io/network.ts';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
 import { Node } from '../../src/server/node.ts';
 import { SimCrash } from '../env/process.ts';
+import { simSecrets } from '../env/secrets.ts';
 import type { Probe } from '../report/probe.ts';
 import type { Settings } from './checks/power_cut.ts';
 import type { PowerCutWatch } from './checks/power_cut_watch.ts';
 import type { Machine } from './machine.ts';
-import type { NodeControl, WorldState } from './state.ts';
+import type { NodeControl, NodeHooks, WorldState } from './state.ts';
 
 export const DATA = '/data';
 /** By default, replicas compare their digests after this many entries. */
@@ -25,6 +26,14 @@ export interface LifecycleParts {
 }
 
 export class Lifecycle implements NodeControl {
+  readonly hooks: NodeHooks = {
+    options: () => ({}),
+    onOpen: () => {},
+    onLog: ({ id }, event, fields) => {
+      // Disk damage must never make replicas diverge.
+      if (event === 'state-diverged') this.#world.fail('divergence', `node ${id}: ${JSON.stringify(fields)}`);
+    },
+  };
   readonly #world: WorldState;
   readonly #parts: LifecycleParts;
   #incarnations = 0;
@@ -86,10 +95,12 @@ export class Lifecycle implements NodeControl {
     Node.open(
       {
         ...this.settings(id),
+        ...this.hooks.options(machine),
         disk: machine.disk.attach(process),
         clock: machine.clock,
         network: this.#parts.powerCuts.watch(machine, this.#world.network.attach(process, machine.host)),
         random: this.#world.random.fork(`node${id}.${++this.#incarnations}`),
+        secrets: simSecrets(machine.clock, this.#world.random.fork(`secrets${this.#incarnations}`)),
         logger: this.#logger(id),
         onFailure: (error) => this.#onFailure(machine, error),
       },
@@ -99,6 +110,7 @@ export class Lifecycle implements NodeControl {
           return;
         }
         machine.node = outcome.value;
+        this.hooks.onOpen(machine, outcome.value);
         this.checkTables(machine);
         this.#parts.probe?.onUp(id);
         this.#parts.powerCuts.consider(machine);
@@ -178,8 +190,10 @@ export class Lifecycle implements NodeControl {
     // Production code may catch the exception that simulates a crash inside an operation.
     if (error instanceof SimCrash) return;
     const { id, process } = machine;
-    const verdict = this.#world.atlas.onStopped(id, error);
-    if (!verdict.right) {
+    const { onStop } = this.hooks;
+    onStop?.(machine, error);
+    const verdict = onStop === undefined ? this.#world.atlas.onStopped(id, error) : null;
+    if (verdict?.right === false) {
       this.#world.fail(check, `node ${id} ${what}, though ${verdict.why}: ${error.stack ?? error.message}`);
       return;
     }
@@ -195,9 +209,7 @@ export class Lifecycle implements NodeControl {
     const probe = this.#parts.probe;
     return {
       log: (level: LogLevel, event: string, fields: LogFields = {}) => {
-        // Disk damage must never make replicas diverge.
-        if (event === 'state-diverged')
-          this.#world.fail('divergence', `node ${id}: ${JSON.stringify(fields)}`);
+        this.hooks.onLog(this.#world.machine(id), event, fields);
         probe?.onLog(id, level, event, fields);
         onLine?.(
           `${(this.#world.scheduler.nowUs / 1000).toFixed(3)} node${id} ${level} ${event} ${JSON.stringify(fields)}`,

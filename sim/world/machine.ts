@@ -16,6 +16,8 @@ export interface Machine {
   readonly clock: SimClock;
   readonly process: SimProcess;
   node: Node | null;
+  /** If false, the world's checks ignore this machine. A profile clears it for a node that is no sound member. */
+  isChecked: boolean;
 }
 
 export interface MachineOptions {
@@ -52,7 +54,7 @@ export function makeMachine(options: MachineOptions): Machine {
   const offsetMs = drift.between(0, 1_000_000);
   const clock = new SimClock(scheduler, process, { offsetMs, driftPpm });
   if (surroundings.wallClocks === 'together') clock.jumpWallMs(-offsetMs);
-  const machine: Machine = { id, host, disk, clock, process, node: null };
+  const machine: Machine = { id, host, disk, clock, process, node: null, isChecked: true };
   process.onPanic = (error) => options.onPanic(machine, error);
   process.onCrashInside = () => options.onCrashInside(machine);
   return machine;

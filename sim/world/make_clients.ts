@@ -95,7 +95,7 @@ export function makeClients(
         onBatch,
         onMark,
         client: options.clients + id,
-        thinkMsMax: EXPLORER_THINK_MS_MAX,
+        thinkMsMax: options.explorerThinkMsMax ?? EXPLORER_THINK_MS_MAX,
         script: scriptOf<Sent>(options.clients + id),
         onWrongAnswer: (what) => world.fail('command', `explorer ${id}: ${what}`),
       }),

@@ -21,6 +21,8 @@ export interface WorldOptions {
   readonly watchers: number;
   /** Clients that send every kind of command, each to its own buckets. */
   readonly explorers: number;
+  /** An explorer's longest pause between two batches. Default: 800. */
+  readonly explorerThinkMsMax?: number;
   readonly timing: RaftTiming;
   readonly tuning: Tuning;
   readonly surroundings: Surroundings;

@@ -267,11 +267,10 @@ export class Phases {
       const held = `${timers} timers, ${files} open files and ${connections} connections`;
       this.#world.fail('leak', `node ${id} has stopped in order and still holds ${held}`);
     }
-    this.#checkFiles();
   }
 
-  /** Checks that gracefully stopped nodes left no useless files. */
-  #checkFiles(): void {
+  /** Checks that gracefully stopped nodes left no useless files. It relies on the blackout: a start removes some files. */
+  checkFiles(): void {
     for (const { id, disk, node } of this.#world.machines) {
       const { atlas } = this.#world;
       if (node === null || atlas.isDamaged(id) || atlas.isDownForGood(id)) continue;

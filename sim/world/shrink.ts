@@ -15,6 +15,7 @@ import {
   type Tuning,
   type WorldOptions,
 } from './options.ts';
+import { isDirected } from './profiles/all.ts';
 import type { RunResult } from './result.ts';
 import { eventCount, type Scenario } from './scenario.ts';
 import { runScenario } from './world.ts';
@@ -59,7 +60,10 @@ export class Shrinker {
   /** Returns null if the original scenario fails with none of the noise values tried. */
   run(): Shrunk | null {
     if (!this.#attempt(this.#best, FIRST_EFFORT * this.#options.noises)) return null;
-    for (let before = Number.POSITIVE_INFINITY; this.#size() < before && !this.#isOver(); ) {
+    for (
+      let before = isDirected(this.#best.options) ? 0 : Number.POSITIVE_INFINITY;
+      this.#size() < before && !this.#isOver();
+    ) {
       before = this.#size();
       this.#shortenStorm();
       this.#dropClients();

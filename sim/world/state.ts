@@ -1,6 +1,9 @@
 /** The view that phases, faults, checks and profiles have of the world. `world.ts` implements it. */
+
 import type { RareProbe } from '../../src/base/rare.ts';
+import type { LogFields } from '../../src/io/logger.ts';
 import type { Address, Network } from '../../src/io/network.ts';
+import type { Node, NodeOptions } from '../../src/server/node.ts';
 import type { History } from '../check/history.ts';
 import type { SimNetwork } from '../env/network.ts';
 import type { SimRandom } from '../env/random.ts';
@@ -13,8 +16,20 @@ import type { FaultAction } from './faults/faults.ts';
 import type { Machine } from './machine.ts';
 import type { Members, MembersWorld } from './members.ts';
 
+/** A directed profile replaces these to configure and observe the nodes. */
+export interface NodeHooks {
+  /** Overrides the world's options, at each start of a node. */
+  options: (machine: Machine) => Partial<NodeOptions>;
+  onOpen: (machine: Machine, node: Node) => void;
+  /** By default, a report of diverged replicas fails the run. */
+  onLog: (machine: Machine, event: string, fields: LogFields) => void;
+  /** A node has stopped with an error, or failed to start. By default, the run fails unless a disk fault explains it. */
+  onStop?: ((machine: Machine, error: Error) => void) | undefined;
+}
+
 /** Starts and ends the nodes' processes; see `lifecycle.ts`. */
 export interface NodeControl {
+  readonly hooks: NodeHooks;
   boot(machine: Machine): void;
   crash(machine: Machine): void;
   kill(machine: Machine): void;

@@ -3,6 +3,7 @@
  * It is drawn from a seed or replays a scenario. A run starts with the storm; `phases.ts` has the later phases.
  */
 
+import { toError } from '../../src/base/errors.ts';
 import { type RareProbe, setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -24,6 +25,7 @@ import { checkRest } from './checks/rest.ts';
 import type { SimClient } from './clients/client.ts';
 import type { Watcher } from './clients/watcher.ts';
 import type { Batch } from './clients/workload.ts';
+import { DirectedRun } from './directed/directed_run.ts';
 import { drawOptions } from './draw_options.ts';
 import type { Explorer } from './explorer/explorer.ts';
 import { Atlas } from './faults/atlas.ts';
@@ -36,7 +38,8 @@ import { makeClients } from './make_clients.ts';
 import { Members, PORT } from './members.ts';
 import type { WorldOptions } from './options.ts';
 import { Phases } from './phases.ts';
-import { drawProfiles, PROFILES, profileOfSeed } from './profiles/all.ts';
+import { drawProfiles, isDirected, PROFILES, profileOfSeed } from './profiles/all.ts';
+import type { Profile } from './profiles/profile.ts';
 import type { Failure, RunOptions, RunResult } from './result.ts';
 import { type ClientRequest, SCENARIO_FORMAT, type Scenario } from './scenario.ts';
 import type { WorldState } from './state.ts';
@@ -264,16 +267,8 @@ export class World implements WorldState {
     setRareProbe(this.rareProbe);
     setTinySizes(this.options.tinySizes);
     try {
-      const actor = profile?.start?.(this);
-      this.#storm(this.#stormMs);
-      actor?.onCalm();
-      if (!this.failed) this.#phases.calm();
-      if (!this.failed) actor?.finish?.();
-      if (!this.failed) this.#phases.blackout();
-      if (!this.failed && profile === undefined) this.#phases.steady();
-      if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
-      if (!this.failed && profile === undefined && this.#phases.mustServe) checkRest(this);
-      if (!this.failed) this.#phases.shutDown();
+      if (profile?.direct === undefined) this.#runPhases(profile);
+      else this.#runDirected(profile);
     } finally {
       setRareProbe(null);
       setTinySizes([]);
@@ -308,9 +303,35 @@ export class World implements WorldState {
       noise: this.#script?.noise ?? 0,
       options: this.options,
       stormMs: this.#stormMs || stormMs,
-      strokes: this.#faults,
+      strokes: isDirected(this.options) ? [] : this.#faults,
       batches: this.#batches,
     };
+  }
+
+  #runPhases(profile: Profile | undefined): void {
+    const actor = profile?.start?.(this);
+    this.#storm(this.#stormMs);
+    actor?.onCalm();
+    if (!this.failed) this.#phases.calm();
+    if (!this.failed) actor?.finish?.();
+    if (!this.failed) this.#phases.blackout();
+    if (!this.failed && profile === undefined) this.#phases.steady();
+    if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
+    if (!this.failed && profile === undefined && this.#phases.mustServe) checkRest(this);
+    if (!this.failed) this.#phases.shutDown();
+    if (!this.failed) this.#phases.checkFiles();
+  }
+
+  #runDirected(profile: Profile): void {
+    const run = new DirectedRun(this);
+    try {
+      profile.direct?.(run);
+      this.#isStorm = false;
+      if (!this.failed) this.#phases.shutDown();
+      if (!this.failed) run.afterShutdown();
+    } catch (error) {
+      this.fail(profile.name, toError(error).stack ?? String(error));
+    }
   }
 
   /** Runs the seed's profiles and trials, until one fails. */
@@ -399,6 +420,7 @@ export class World implements WorldState {
       trace,
       surroundings: options.surroundings,
       onInjury: (machine, injury) => {
+        if (!machine.isChecked) return;
         this.atlas.book(id, injury);
         this.lifecycle.abortUnsafeStart(machine);
         // After a failed sync, the node must not consider the data durable.
@@ -428,6 +450,7 @@ export class World implements WorldState {
         machine.process.hasRun = false;
         if (machine.node === null) continue;
         this.#probe?.onNode(machine.id, machine.node);
+        if (!machine.isChecked) continue;
         machine.disk.setLookedAt(true);
         invariants.check(machine.id, machine.node);
         machine.disk.setLookedAt(false);

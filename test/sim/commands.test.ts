@@ -89,8 +89,8 @@ describe('a run', () => {
 
 describe('one seed on the command line', () => {
   it('runs twice with the same hash', () => {
-    const once = sim('--seed', '7', '--storm-ms', '1000');
-    const twice = sim('--seed', '7', '--storm-ms', '1000', '--twice');
+    const once = sim('--seed', '7/membership');
+    const twice = sim('--seed', '7/membership', '--twice');
     const hash = /^hash [0-9a-f]{16}$/m.exec(once.stdout)?.[0];
     expect(hash).toBeDefined();
     expect(twice.stdout).toContain(`${hash}\nthe second run has the same hash\n`);
@@ -99,7 +99,7 @@ describe('one seed on the command line', () => {
 
   it('writes a history that can be checked separately, even an incorrect history', () => {
     const history = join(directory, 'history.jsonl');
-    const right = sim('--seed', '7', '--storm-ms', '2000', '--history', history);
+    const right = sim('--seed', '7/table-repair', '--history', history);
     expect(right.status).toBe(0);
     const checked = sim('check', history, '--order', 'program');
     expect(checked.stdout).toContain('linearizable');

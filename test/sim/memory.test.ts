@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 500;
-const SEEDS = ['1', '2'];
+const SEEDS = ['1', '2', '3/table-repair', '4/vectors'];
 
 function collector(): () => void {
   setFlagsFromString('--expose-gc');
@@ -14,7 +14,7 @@ function collector(): () => void {
 
 function runAndForget(seed: string): WeakRef<World> {
   const world = new World(seed, null, null);
-  world.run(STORM_MS);
+  world.run(STORM_MS, 'none');
   return new WeakRef(world);
 }
 

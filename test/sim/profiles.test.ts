@@ -23,11 +23,33 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'a stale read is refused because nothing proves how old it is',
     'a stale read is refused because its revision is not here',
   ],
+  divergence: [
+    'a replica has diverged',
+    'the leader has diverged',
+    'a diverged replica is rebuilt',
+    'a diverged node restarts',
+    'replicas have done the same in a window',
+  ],
+  'lost-disk': ['a node without its data directory is refused', 'the identity of a member is written down'],
+  retries: [
+    'a run is dropped since its client has given up',
+    'a proposed write is given up for lack of a leader',
+  ],
+  'long-work': ['an entry is suspended'],
+  'slow-link': ['a message takes the express link', 'a follower is offered a snapshot'],
+  vectors: [
+    'a node crashes while it builds a vector index',
+    'a node crashes while it writes a vector checkpoint',
+    'a vector checkpoint meets a full disk',
+    'a damaged vector checkpoint is ignored',
+    'a raft snapshot brings vectors',
+    'replicas agree on a later generation of a vector index',
+  ],
 };
 const SEEDS_MIN = runs(5);
 const SEEDS_MAX = 80;
 
-describe.each(PROFILES)('the profile $name', ({ name, stormMs }) => {
+describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {
   it('passes all checks and reaches its coverage marks', { timeout: limitMs(180_000) }, () => {
     const missing = new Set(MARKS[name]);
     for (let seed = 1; seed <= SEEDS_MIN || (missing.size > 0 && seed <= SEEDS_MAX); seed++) {
@@ -39,9 +61,11 @@ describe.each(PROFILES)('the profile $name', ({ name, stormMs }) => {
   });
 
   it('is saved as a scenario that names it and replays', () => {
-    const scenario = parseScenario(encodeScenario(recordSeed(`1/${name}`, 20_000).scenario));
+    const recorded = recordSeed(`1/${name}`, 20_000);
+    const scenario = parseScenario(encodeScenario(recorded.scenario));
     expect(scenario).toMatchObject({ stormMs, options: { profile: name } });
-    expect(runScenario(scenario).failure).toBeNull();
+    // Only a directed run replays event by event: a storm's requests are sent from the scenario.
+    expect(runScenario(scenario)).toMatchObject(direct === undefined ? { failure: null } : recorded.result);
   });
 });
 

@@ -110,6 +110,8 @@ export class Invariants {
   /** The highest term that has had a leader. */
   #latestTerm = 0;
   elections = 0;
+  /** If false, clients may write a value twice, so a repeated write proves nothing. */
+  areValuesUnique = true;
   /** A node's monotonic clock, or null if the node is not running. */
   monotonicMsOf: (id: number) => number | null = () => null;
   nowUs: () => number = () => 0;
@@ -313,7 +315,7 @@ export class Invariants {
     const timed = decodeWrite(payload);
     this.onWrite(index, term, payload, timed);
     const problem = this.#writes.onEntry(index, term, timed.write, this.committedTermAt, this.commitIndex);
-    if (problem !== null) fail('each write is proposed once', { id, problem });
+    if (problem !== null && this.areValuesUnique) fail('each write is proposed once', { id, problem });
   }
 
   /** Checks a configuration entry when it first appears in any log. */
@@ -456,7 +458,7 @@ export class Invariants {
     const raft = this.#shadows[id - 1].subject?.replica.raft;
     if (nowMs === null || raft === undefined || raft.term >= this.#latestTerm || !raft.holdsLeaseAt(nowMs))
       return;
-    fail('who holds a lease is the only leader', { id, term: raft.term, laterTerm: this.#latestTerm });
+    fail('the holder of a lease is the only leader', { id, term: raft.term, laterTerm: this.#latestTerm });
   }
 
   #checkLeader(

@@ -32,6 +32,23 @@ export function compareWithEquals(machine: Machine, others: readonly Machine[]):
   return null;
 }
 
+/** True if all nodes are up, at one applied index and equal, and none considers itself diverged. */
+export function haveConverged(machines: readonly Machine[]): boolean {
+  const index = machines[0].node?.replica.appliedIndex;
+  const isLevel = ({ node }: Machine): boolean =>
+    node?.replica.maintenance.repair.isDiverged === false && node.replica.appliedIndex === index;
+  return machines.every(isLevel) && compareReplicas(machines) === null;
+}
+
+export function describeReplicas(machines: readonly Machine[]): string {
+  const nodes = machines.map(({ id, node }) => {
+    if (node === null) return `${id} is down`;
+    const { appliedIndex, raft, maintenance } = node.replica;
+    return `${id} is ${raft.role}, has applied ${appliedIndex}, rebuild: ${maintenance.repair.phase}`;
+  });
+  return `${nodes.join('; ')}; ${compareReplicas(machines) ?? 'all hold the same'}`;
+}
+
 function firstDifference(a: Node, b: Node): string | null {
   const left = a.store.iterator();
   const right = b.store.iterator();

@@ -1,7 +1,11 @@
 /** The list of profiles. */
+
 import type { SimRandom } from '../../env/random.ts';
+import { DIRECTED_PROFILES } from '../directed/all.ts';
+import type { WorldOptions } from '../options.ts';
 import { CATCH_UP } from './catch_up.ts';
 import { CLIENT_LIBRARY } from './client_library.ts';
+import { COMMANDS } from './commands.ts';
 import { MEMBERSHIP } from './membership.ts';
 import { PAUSED_LEADER } from './paused_leader.ts';
 import type { Profile } from './profile.ts';
@@ -15,6 +19,8 @@ export const PROFILES: readonly Profile[] = [
   CLIENT_LIBRARY,
   PAUSED_LEADER,
   CATCH_UP,
+  COMMANDS,
+  ...DIRECTED_PROFILES,
 ];
 
 /** The profiles that a seed runs after its general world. */
@@ -24,4 +30,9 @@ export function drawProfiles(random: SimRandom): Profile[] {
 
 export function profileOfSeed(seed: string): Profile | undefined {
   return PROFILES.find(({ name }) => seed.endsWith(`/${name}`));
+}
+
+/** True if a directed profile runs this world. Its steps and options cannot be changed. */
+export function isDirected({ profile }: WorldOptions): boolean {
+  return DIRECTED_PROFILES.some(({ name }) => name === profile);
 }

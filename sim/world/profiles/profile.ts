@@ -1,5 +1,7 @@
 /** A profile aims the world at one subject, through its options and perhaps an extra client. */
+
 import type { SimRandom } from '../../env/random.ts';
+import type { DirectedRun } from '../directed/directed_run.ts';
 import {
   NO_FAULTS,
   PLAIN_SURROUNDINGS,
@@ -19,6 +21,8 @@ export interface Profile {
   options(general: WorldOptions, random: SimRandom): WorldOptions;
   /** Starts the profile's own clients before the storm. Scenarios do not list their requests, which follow from the seed. */
   start?(world: WorldState): Actor;
+  /** Runs in place of the storm and the calm. Scenarios do not list its faults and requests, which follow from the seed. */
+  direct?(run: DirectedRun): void;
 }
 
 export interface Actor {

@@ -2,9 +2,10 @@
  * A client that sends stale reads of a growing counter and sometimes switches nodes. It knows the true time at which each
  * number was acknowledged, and so the lowest value that each reply may hold.
  */
-import { concatBytes, fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import type { Connection, Network } from '../../../src/io/network.ts';
+import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { answerOfReply, describeAnswer, isRefusal } from '../../spec/answer.ts';
+import { LineClient } from '../clients/line_client.ts';
 
 const PATIENCE_MS = 1000;
 const PAUSE_MS_MAX = 25;
@@ -35,7 +36,6 @@ const NOTHING: Seen = { revision: 0, value: 0 };
 
 export class StaleReader {
   answered = 0;
-  refused = 0;
   /** Describes a wrong reply, if there was one. */
   problem: string | null = null;
   readonly #counter: Counter;
@@ -43,8 +43,7 @@ export class StaleReader {
   readonly #random: SimRandom;
   /** The largest ratio of a value's true age to the age that a node measures with its drifting clock. */
   readonly #stretch: number;
-  #connection: Connection | null = null;
-  #received: Uint8Array[] = [];
+  #client: LineClient | null = null;
   #question: Question | null = null;
   /** The earliest time of the next read. */
   #nextAtMs = 0;
@@ -63,31 +62,26 @@ export class StaleReader {
   step(nowMs: number, hosts: readonly string[]): void {
     const question = this.#question;
     if (nowMs < this.#nextAtMs) return;
-    if (this.#connection === null || this.#random.chance(5)) {
-      this.#turnElsewhere(nowMs, hosts);
+    const [answer] = this.#client?.answers.splice(0).map(answerOfReply) ?? [];
+    if (question !== null && answer !== undefined) {
+      if (Array.isArray(answer)) this.#onAnswer(question, { revision: answer[0], value: Number(answer[1]) });
+      else if (!isRefusal(answer)) this.problem = `'${question.line}' was answered ${describeAnswer(answer)}`;
+      this.#question = null;
+      this.#nextAtMs = nowMs + this.#random.below(PAUSE_MS_MAX);
       return;
     }
-    if (question === null) {
-      this.#ask(nowMs);
-      return;
+    const isLate = question !== null && nowMs - question.askedAtMs > PATIENCE_MS;
+    if (isLate || this.#client?.isClosed !== false || this.#random.chance(5)) {
+      this.end();
+      this.#seenHere = NOTHING;
+      this.#client = new LineClient(this.#network, this.#random.pick(hosts), '');
     }
-    const text = fromUtf8(concatBytes(this.#received));
-    const answer = /^\*2\r\n:(\d+)\r\n\$(?:-1|\d+\r\n(\d+))\r\n$/.exec(text);
-    if (answer !== null)
-      this.#onAnswer(question, { revision: Number(answer[1]), value: Number(answer[2] ?? 0) });
-    else if (/^-ERR .*\r\n$/.test(text)) this.refused++;
-    else if (nowMs - question.askedAtMs > PATIENCE_MS) {
-      this.#turnElsewhere(nowMs, hosts);
-      return;
-    } else return;
-    this.#received = [];
-    this.#question = null;
-    this.#nextAtMs = nowMs + this.#random.below(PAUSE_MS_MAX);
+    if (this.#question === null) this.#ask(nowMs);
   }
 
   end(): void {
-    this.#connection?.destroy();
-    this.#connection = null;
+    this.#client?.leave();
+    this.#client = null;
     this.#question = null;
   }
 
@@ -111,27 +105,6 @@ export class StaleReader {
     const minRevision = takesAlong ? ` MINREV ${atLeast.revision}` : '';
     const line = `READ STALE MAXAGE ${maxAgeMs}${minRevision} REV GET n`;
     this.#question = { line, askedAtMs: nowMs, maxAgeMs, atLeast };
-    this.#connection?.write(utf8(`${line}\r\n`));
-  }
-
-  #turnElsewhere(nowMs: number, hosts: readonly string[]): void {
-    this.end();
-    this.#received = [];
-    this.#seenHere = NOTHING;
-    if (hosts.length === 0) return;
-    const connection = this.#network.connect(
-      { host: this.#random.pick(hosts), port: 9000 },
-      {
-        onData: (bytes) => {
-          if (connection === this.#connection) this.#received.push(bytes.slice());
-        },
-        onEnd: () => connection.destroy(),
-        onClose: () => {
-          if (connection === this.#connection) this.#connection = null;
-        },
-      },
-    );
-    this.#connection = connection;
-    this.#ask(nowMs);
+    this.#client?.send(`${line}\r\n`);
   }
 }

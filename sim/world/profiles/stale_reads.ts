@@ -2,11 +2,10 @@
  * One writer increments a counter while readers send stale reads to every node. Their age bounds are mostly shorter than
  * the partitions. `stale_reader.ts` checks each reply. After the faults, every reader must get replies again.
  */
-import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import type { Connection, Network } from '../../../src/io/network.ts';
+import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { LineClient } from '../clients/line_client.ts';
 import type { FaultAction, Route } from '../faults/faults.ts';
-import { PORT } from '../members.ts';
 import { PLAIN_TUNING } from '../options.ts';
 import type { WorldState } from '../state.ts';
 import { type Actor, type Profile, planFaults, quietWorld, repeat } from './profile.ts';
@@ -121,8 +120,7 @@ class Writer implements Counter {
   readonly #acknowledged: { readonly number: number; readonly atMs: number }[] = [];
   readonly #network: Network;
   readonly #random: SimRandom;
-  #connection: Connection | null = null;
-  #text = '';
+  #client: LineClient | null = null;
   #askedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(network: Network, random: SimRandom) {
@@ -131,50 +129,23 @@ class Writer implements Counter {
   }
 
   acknowledgedAt(ms: number): number {
-    for (let at = this.#acknowledged.length - 1; at >= 0; at--) {
-      const { number, atMs } = this.#acknowledged[at];
-      if (atMs <= ms) return number;
-    }
-    return 0;
+    return this.#acknowledged.findLast(({ atMs }) => atMs <= ms)?.number ?? 0;
   }
 
   step(nowMs: number, hosts: readonly string[]): void {
-    const number = /^:(\d+)\r\n$/.exec(this.#text)?.[1];
-    if (number !== undefined) {
-      this.#acknowledged.push({ number: Number(number), atMs: nowMs });
-      this.#ask(nowMs);
-    } else if (this.#text.endsWith('\n') || nowMs - this.#askedAtMs > PATIENCE_MS) {
-      this.#turnElsewhere(nowMs, hosts);
-    }
+    const reply = this.#client?.answers.shift();
+    if (reply?.type === 'integer') this.#acknowledged.push({ number: reply.value, atMs: nowMs });
+    else if (reply === undefined && nowMs - this.#askedAtMs <= PATIENCE_MS) return;
+    else this.end();
+    this.#client ??= new LineClient(this.#network, this.#random.pick(hosts), '');
+    this.#client.send('INCR n\r\n');
+    this.#askedAtMs = nowMs;
+    this.asked++;
   }
 
   end(): void {
-    this.#connection?.destroy();
-    this.#connection = null;
-    this.#text = '';
+    this.#client?.leave();
+    this.#client = null;
     this.#askedAtMs = Number.NEGATIVE_INFINITY;
-  }
-
-  #ask(nowMs: number): void {
-    this.#text = '';
-    this.#askedAtMs = nowMs;
-    this.asked++;
-    this.#connection?.write(utf8('INCR n\r\n'));
-  }
-
-  #turnElsewhere(nowMs: number, hosts: readonly string[]): void {
-    this.#connection?.destroy();
-    const connection = this.#network.connect(
-      { host: this.#random.pick(hosts), port: PORT },
-      {
-        onData: (bytes) => {
-          if (connection === this.#connection) this.#text += fromUtf8(bytes);
-        },
-        onEnd: () => connection.destroy(),
-        onClose: () => {},
-      },
-    );
-    this.#connection = connection;
-    this.#ask(nowMs);
   }
 }

@@ -14,10 +14,12 @@ it('the simulator finds many generated bugs with a single seed', async () => {
   const hunter = new Hunter(mutants);
   onTestFinished(() => hunter.end());
   const left: string[] = [];
+  let found = 0;
   for (const mutant of mutants) {
-    const { found } = await hunter.hunt(mutant, LIMITS);
-    if (!found) left.push(mutant.name);
+    if ((await hunter.hunt(mutant, LIMITS)).found) found++;
+    else left.push(mutant.name);
+    if (found >= FOUND_MIN) break;
   }
   expect(mutants.length).toBe(BUGS);
-  expect(mutants.length - left.length, `not found: ${left.join(', ')}`).toBeGreaterThanOrEqual(FOUND_MIN);
+  expect(found, `not found: ${left.join(', ')}`).toBeGreaterThanOrEqual(FOUND_MIN);
 }, 3_000_000);

@@ -1,14 +1,10 @@
-/** The trials must raise no false alarm. `storage_bugs.test.ts` and `npm run mutants` show that they find bugs. */
+/** The trials must raise no false alarm. `rare_bugs.test.ts` and `npm run mutants` show that they find bugs. */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { TRIALS } from '../../../sim/trials/all.ts';
 import { limitMs, runs } from '../../long.ts';
 
-/** These slow trials have their own test files, or run with the world's tests. */
-const ELSEWHERE =
-  /^(bulk|catch.up|divergence|explorer|hang|limit|lost disk|member|mend|retry|slow link|stale|vector|work) /;
-
-describe.each(TRIALS.filter(({ name }) => !ELSEWHERE.test(name)))('the $name', ({ run }) => {
+describe.each(TRIALS)('the $name', ({ run }) => {
   it('passes with every seed', { timeout: limitMs(60_000) }, () => {
     for (let seed = 0; seed < runs(25); seed++)
       expect(

@@ -5,23 +5,20 @@
  * A misread entry must always be detected. A wrongly stored result must be detected once a write depends on it, unless it is
  * overwritten first. Writes of all kinds continue until the replicas are equal.
  */
+
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isUserKey } from '../../../src/kv/key_space.ts';
 import type { Write } from '../../../src/kv/request.ts';
 import { decodeStored, encodeStored } from '../../../src/kv/stored_value.ts';
 import { decodeWrite, encodeWrite } from '../../../src/kv/write_codec.ts';
 import { type Entry, EntryKind, type Index } from '../../../src/log/entry.ts';
-import { FIRST_GROUP } from '../../../src/server/node_options.ts';
-import type { SimRandom } from '../../env/random.ts';
-import { compareReplicas } from '../../world/checks/replica_equality.ts';
-import { type Mark, runTrial } from '../trial.ts';
-import { type GroupMachine, NodeGroup } from './node_group.ts';
+import { describeReplicas, haveConverged } from '../checks/replica_equality.ts';
+import type { Machine } from '../machine.ts';
+import type { DirectedRun } from './directed_run.ts';
 
-const NODES = 3;
 const KEYS = 4;
 const BUCKETS = ['b', 'c'] as const;
 const STEP_MS = 20;
-const START_MS = 1200;
 /** The replicas must be equal after this many writes. */
 const ROUNDS_MAX = 600;
 /** A misread entry must be detected within this many unrelated writes. */
@@ -38,68 +35,51 @@ const MISSTORED = [
 ] as const;
 type Drift = (typeof MISREAD | typeof MISSTORED)[number];
 
-export function tryDrifts(random: SimRandom, mark?: Mark): string | null {
-  return runTrial(random, mark, [], () => new DriftTrial(random).run());
+export function testDrift(run: DirectedRun): void {
+  new DriftTest(run).run();
 }
 
-class DriftTrial {
-  readonly #random: SimRandom;
-  readonly #group: NodeGroup;
+class DriftTest {
+  readonly #run: DirectedRun;
   readonly #drift: Drift;
   /** The node that makes the mistake, once it is chosen. */
-  #victim: GroupMachine | null = null;
+  #victim: Machine | null = null;
   #hasDrifted = false;
-  #isFoundOut = false;
+  #isDetected = false;
   #writes = 0;
   /** The last revision returned for each bucket and key. */
   readonly #revisions = new Map<string, number>();
 
-  constructor(random: SimRandom) {
-    this.#random = random;
-    this.#drift = random.pick<Drift>([...MISREAD, ...MISSTORED]);
-    const digestWindowEntries = random.between(1, 5);
-    this.#group = new NodeGroup({
-      random,
-      machines: NODES,
-      nodeOptions: (machine) => ({
-        digestWindowEntries,
-        logger: { log: (_level, event) => this.#onEvent(machine, event) },
-      }),
-    });
+  constructor(run: DirectedRun) {
+    this.#run = run;
+    this.#drift = run.random.pick<Drift>([...MISREAD, ...MISSTORED]);
+    const digestWindowEntries = run.random.between(1, 5);
+    run.hooks.options = () => ({ digestWindowEntries });
+    run.hooks.onLog = (machine, event) => this.#onEvent(machine, event);
   }
 
   run(): void {
-    for (const machine of this.#group.machines) this.#group.boot(machine);
-    this.#group.advance(START_MS);
+    this.#run.start();
     for (let round = 0; round < 40; round++) this.#write();
-    const followers = this.#group.machines.filter(({ node }) => node !== null && !node.replica.isLeader);
-    this.#victim = this.#random.pick(followers);
+    const followers = this.#run.machines.filter(({ node }) => node !== null && !node.replica.isLeader);
+    this.#victim = this.#run.random.pick(followers);
     this.#plant(this.#victim);
     while (!this.#hasDrifted) this.#write();
     const isMisread = MISREAD.some((drift) => drift === this.#drift);
-    for (let round = 0; isMisread && !this.#isFoundOut; round++) {
+    for (let round = 0; isMisread && !this.#isDetected; round++) {
       if (round === QUIET_ROUNDS_MAX) throw new Error(`${this.#drift}: ${this.#describe()}`);
       this.#ask({ type: 'set', bucket: 'd', key: utf8('k'), value: utf8(`${round}`) });
     }
-    for (let round = 0; !this.#isOver; round++) {
+    for (let round = 0; !haveConverged(this.#run.machines); round++) {
       if (round === ROUNDS_MAX) throw new Error(`${this.#drift}: ${this.#describe()}`);
       this.#write();
     }
   }
 
-  /** True if no node is marked as diverged and all replicas are equal. */
-  get #isOver(): boolean {
-    const nodes = this.#group.machines.map(({ node }) => node);
-    const applied = nodes.map((node) => node?.replica.appliedIndex);
-    const isWhole = nodes.every((node) => node?.replica.maintenance.repair.isDiverged === false);
-    if (!isWhole || applied.some((index) => index !== applied[0])) return false;
-    return compareReplicas(this.#group.machines) === null;
-  }
-
-  #onEvent({ id }: GroupMachine, event: string): void {
+  #onEvent({ id }: Machine, event: string): void {
     if (event !== 'state-odd-one-out') return;
-    if (id === this.#victim?.id && this.#hasDrifted) this.#isFoundOut = true;
-    else this.#group.fail(new Error(`${this.#drift}: node ${id} takes itself for the odd one`));
+    if (id === this.#victim?.id && this.#hasDrifted) this.#isDetected = true;
+    else this.#run.world.fail('drift', `${this.#drift}: the healthy node ${id} blames itself`);
   }
 
   #write(): void {
@@ -108,19 +88,16 @@ class DriftTrial {
 
   /** Writes through any node but the victim, whose replies may be wrong. */
   #ask(request: Write): void {
-    const able = this.#group.machines.filter((machine) => machine !== this.#victim);
-    const { node, process } = this.#random.pick(able);
-    process.run(() =>
-      node?.groups.get(FIRST_GROUP)?.router.route([request], ([result]) => {
-        if (result.type === 'count' && request.type === 'set-if')
-          this.#revisions.set(`${request.bucket} ${String(request.key)}`, result.count);
-      }),
-    );
-    this.#group.advance(STEP_MS);
+    const able = this.#run.machines.filter((machine) => machine !== this.#victim);
+    this.#run.route(this.#run.random.pick(able), request, (result) => {
+      if (result.type === 'count' && request.type === 'set-if')
+        this.#revisions.set(`${request.bucket} ${String(request.key)}`, result.count);
+    });
+    this.#run.advance(STEP_MS);
   }
 
   #drawWrite(): Write {
-    const random = this.#random;
+    const random = this.#run.random;
     const bucket = random.pick(BUCKETS);
     const key = utf8(`k${random.below(KEYS)}`);
     const value = utf8(`${++this.#writes}`);
@@ -145,7 +122,7 @@ class DriftTrial {
     ]);
   }
 
-  #plant({ node }: GroupMachine): void {
+  #plant({ node }: Machine): void {
     if (node === null) throw new Error('the follower has gone');
     const { store, groupLog } = node;
     const put = store.put.bind(store);
@@ -204,10 +181,7 @@ class DriftTrial {
   }
 
   #describe(): string {
-    const nodes = this.#group.machines.map(({ id, node }) => {
-      return `${id} has applied ${node?.replica.appliedIndex}, odd: ${node?.replica.maintenance.repair.phase}`;
-    });
-    const what = this.#isFoundOut ? 'was found out' : 'was not found out';
-    return `on node ${this.#victim?.id} ${what}; ${nodes.join('; ')}; ${compareReplicas(this.#group.machines) ?? 'all hold the same'}`;
+    const what = this.#isDetected ? 'was detected' : 'was not detected';
+    return `on node ${this.#victim?.id} it ${what}; ${describeReplicas(this.#run.machines)}`;
   }
 }

@@ -3,11 +3,8 @@
  * and the final contents, are checked against the reference model and the model of permissions.
  */
 
-import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Point } from '../../../src/kv/request.ts';
-import type { SimRandom } from '../../env/random.ts';
-import { drawTinySizes } from '../../env/tiny_sizes.ts';
 import { type Answer, isRefusal, refused } from '../../spec/answer.ts';
 import { drawPoint, meaningOf } from '../../spec/connection_commands.ts';
 import { Draws } from '../../spec/draws.ts';
@@ -16,10 +13,9 @@ import { type ModelStep, ReferenceModel } from '../../spec/model.ts';
 import { isReadVerb, ModelRights } from '../../spec/rights.ts';
 import { CALLS_SCRIPT, scriptForm } from '../../spec/scripts.ts';
 import { patternOf } from '../../spec/store_commands.ts';
-import { anyOf } from '../../world/explorer/judge.ts';
-import { type Mark, runTrial } from '../trial.ts';
-import { Caller, settle } from './caller.ts';
-import { NodeGroup } from './node_group.ts';
+import { anyOf } from '../explorer/judge.ts';
+import type { Caller } from './caller.ts';
+import type { DirectedRun } from './directed_run.ts';
 
 const STEPS = 40;
 const BUCKETS = ['default', 'db1'];
@@ -32,36 +28,30 @@ interface Call {
   readonly point: Point;
 }
 
-export function tryAccess(random: SimRandom, mark: Mark = () => {}): string | null {
-  return runTrial(random, mark, [], () => new AccessTrial(random).run());
+export function testAccess(run: DirectedRun): void {
+  new AccessTest(run).run();
 }
 
-class AccessTrial {
-  readonly #random: SimRandom;
+class AccessTest {
   readonly #draws: Draws;
-  readonly #group: NodeGroup;
+  readonly #run: DirectedRun;
   readonly #model = new ReferenceModel();
   readonly #admin: Caller;
   readonly #user: Caller;
   #rights: ModelRights;
   #bucket = 'default';
 
-  constructor(random: SimRandom) {
-    setTinySizes(drawTinySizes(random.fork('sizes')));
-    const group = new NodeGroup({ random, machines: random.pick([1, 2]), nodeOptions: () => ({}) });
-    for (const machine of group.machines) group.boot(machine);
-    settle(group);
-    const network = group.attachOutside('clients');
-    this.#random = random;
-    this.#draws = new Draws(random, 'resp');
-    this.#group = group;
-    this.#admin = new Caller(group, network, random.pick(group.hosts));
-    this.#user = new Caller(group, network, random.pick(group.hosts));
+  constructor(run: DirectedRun) {
+    run.start();
+    this.#run = run;
+    this.#draws = new Draws(run.random, 'resp');
+    this.#admin = run.call(run.random.pick(run.machines));
+    this.#user = run.call(run.random.pick(run.machines));
     this.#rights = this.#changeRights();
   }
 
   run(): void {
-    this.#user.ask('HELLO', this.#random.pick(['2', '3']), 'AUTH', 'ann', 'secret');
+    this.#user.ask('HELLO', this.#run.random.pick(['2', '3']), 'AUTH', 'ann', 'secret');
     this.#user.expect(['ACL', 'WHOAMI'], 'ann');
     const steps = [
       this.#alone,
@@ -77,9 +67,9 @@ class AccessTrial {
       this.#fill,
     ];
     for (let step = 0; step < STEPS; step++) {
-      if (this.#random.chance(100)) this.#changeRights();
-      if (this.#random.chance(40)) this.#flush();
-      this.#random.pick(steps).call(this);
+      if (this.#run.random.chance(100)) this.#changeRights();
+      if (this.#run.random.chance(40)) this.#flush();
+      this.#run.random.pick(steps).call(this);
     }
     const session = String(this.#admin.ask('SESSION', 'OPEN'));
     this.#admin.expect(['SESSION', 'DO', session, '1', 'DEL', 'none'], 0);
@@ -94,9 +84,9 @@ class AccessTrial {
   }
 
   #changeRights(): ModelRights {
-    this.#rights = new ModelRights(this.#random);
+    this.#rights = new ModelRights(this.#run.random);
     this.#admin.expect(['ACL', 'SETUSER', 'ann', 'on', '>secret', ...this.#rights.rules], 'OK');
-    settle(this.#group);
+    this.#run.settle();
     return this.#rights;
   }
 
@@ -107,7 +97,7 @@ class AccessTrial {
       const meaning = meaningOf(words, 'resp');
       if (words.some((word) => LEFT_OUT.test(word)) || !isPoint(meaning)) continue;
       const call = { words, point: bind(meaning, this.#bucket) as Point };
-      if (this.#may(call) || this.#random.chance(300)) return call;
+      if (this.#may(call) || this.#run.random.chance(300)) return call;
     }
   }
 
@@ -134,7 +124,9 @@ class AccessTrial {
     const call = this.#draw();
     const right = this.#may(call) ? this.#do([call]) : DENIED;
     const words =
-      isReadVerb(call.words[0]) && this.#random.chance(300) ? ['READ', 'LEASE', ...call.words] : call.words;
+      isReadVerb(call.words[0]) && this.#run.random.chance(300)
+        ? ['READ', 'LEASE', ...call.words]
+        : call.words;
     this.#user.expect(words, (actual) =>
       Array.isArray(right)
         ? right[0]
@@ -152,7 +144,7 @@ class AccessTrial {
       this.#user.expect(['EXEC'], refused('Transaction discarded'));
       return;
     }
-    if (this.#random.chance(400)) this.#changeRights();
+    if (this.#run.random.chance(400)) this.#changeRights();
     this.#user.expect(['EXEC'], calls.every(this.#may) ? this.#do(calls) : DENIED);
   }
 
@@ -171,7 +163,7 @@ class AccessTrial {
 
   #script(): void {
     const calls = this.#draws.some(() => this.#draw());
-    const verb = this.#random.pick(['EVAL', 'EVAL', 'EVALSHA', 'EVAL_RO', 'EVALSHA_RO']);
+    const verb = this.#run.random.pick(['EVAL', 'EVAL', 'EVALSHA', 'EVAL_RO', 'EVALSHA_RO']);
     const source = verb.includes('SHA')
       ? String(this.#user.ask('SCRIPT', 'LOAD', CALLS_SCRIPT))
       : CALLS_SCRIPT;
@@ -185,7 +177,7 @@ class AccessTrial {
 
   #scan(): void {
     const [bucket, pattern, user] = [this.#bucket, this.#draws.pattern(), this.#user];
-    const [words, read] = this.#random.pick<[string[], ModelStep]>([
+    const [words, read] = this.#run.random.pick<[string[], ModelStep]>([
       [['DBSIZE'], { type: 'count', bucket }],
       [['KEYS', pattern], { type: 'keys', bucket, ...patternOf(pattern) }],
       [['RANGE', '-', '+', 'LIMIT', '2'], { ...wholeOf(bucket), limit: 2 }],
@@ -197,7 +189,7 @@ class AccessTrial {
       user.expect(words, DENIED);
       return;
     }
-    const way = this.#random.pick(['alone', 'multi', 'script']);
+    const way = this.#run.random.pick(['alone', 'multi', 'script']);
     const before = way === 'alone' ? [] : this.#draws.some(() => this.#draw()).filter(this.#may);
     const right = this.#model.run(1, [
       ...before.map(({ point }) => point),
@@ -230,14 +222,14 @@ class AccessTrial {
   }
 
   #select(): void {
-    const number = this.#random.below(BUCKETS.length);
+    const number = this.#run.random.below(BUCKETS.length);
     const isAllowed = this.#rights.mayRun('SELECT', BUCKETS[number]);
     this.#user.expect(['SELECT', String(number)], isAllowed ? 'OK' : DENIED);
     if (isAllowed) this.#bucket = BUCKETS[number];
   }
 
   #flush(): void {
-    const [verb, bucket] = this.#random.pick([
+    const [verb, bucket] = this.#run.random.pick([
       ['FLUSHDB', this.#bucket],
       ['FLUSHALL', '*'],
     ]);

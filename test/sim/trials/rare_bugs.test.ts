@@ -1,11 +1,11 @@
-/** Each trial must find bugs that need a rare situation. The search covers many seeds, so it survives changes to the draws. */
+/** Each trial or profile must find bugs that need a rare situation. The search covers many seeds, so it survives changes to the draws. */
 import { createRequire } from 'node:module';
 import { compileFunction } from 'node:vm';
 import { beforeAll, expect, it } from 'vitest';
 import { bundle } from '../../../sim/cli/compile.ts';
 import { MUTANTS } from '../../../sim/mutants/index.ts';
 import { switchIn } from '../../../sim/mutants/switches.ts';
-import type * as Program from './storage_program.ts';
+import type * as Program from './program.ts';
 
 const SEEDS_MAX = 200;
 const BUGS = [
@@ -18,13 +18,17 @@ const BUGS = [
   ['embedded trial', 'buffered-never-synced'],
   ['copy trial', 'copy-lets-go-of-the-log'],
   ['core trial', 'round-outlives-its-quorum'],
+  ['vectors', 'vector-failed-index-stays-down'],
+  ['vectors', 'vector-failed-survey-not-repeated'],
+  ['vectors', 'vector-checkpoint-orphaned'],
+  ['vectors', 'vector-arena-never-released'],
 ] as const;
 
 const numbers = new Map<string, number>(BUGS.map(([, bug], at) => [bug, at + 1]));
 const program = { exports: {} as typeof Program & { switchOn(bug: number): void } };
 
 beforeAll(async () => {
-  const text = await bundle('test/sim/trials/storage_program.ts', {
+  const text = await bundle('test/sim/trials/program.ts', {
     filter: /\.ts$/,
     before: 'let $bug = 0;',
     change: (file, source) => {
@@ -36,16 +40,12 @@ beforeAll(async () => {
   compileFunction(body, ['module', 'require'])(program, createRequire(import.meta.url));
 }, 60_000);
 
-it.each(BUGS)(
-  'the %s finds the planted bug %s, and passes without it',
-  { timeout: 120_000 },
-  (trial, bug) => {
-    const { runSeed, switchOn } = program.exports;
-    switchOn(numbers.get(bug) ?? 0);
-    let seed = 1;
-    while (seed <= SEEDS_MAX && runSeed(trial, seed) === null) seed++;
-    expect(seed).toBeLessThanOrEqual(SEEDS_MAX);
-    switchOn(0);
-    expect(runSeed(trial, seed)).toBeNull();
-  },
-);
+it.each(BUGS)('%s finds the planted bug %s, and passes without it', { timeout: 120_000 }, (trial, bug) => {
+  const { runSeed, switchOn } = program.exports;
+  switchOn(numbers.get(bug) ?? 0);
+  let seed = 1;
+  while (seed <= SEEDS_MAX && runSeed(trial, seed) === null) seed++;
+  expect(seed).toBeLessThanOrEqual(SEEDS_MAX);
+  switchOn(0);
+  expect(runSeed(trial, seed)).toBeNull();
+});

@@ -1,18 +1,18 @@
 /**
- * The clients of the vector trial. One writer makes each write take effect exactly once, so the states form one known
+ * The clients of the vectors profile. One writer makes each write take effect exactly once, so the states form one known
  * sequence. Readers run concurrently. A linearizable read must match a state between two bounds: the latest seen by any
  * client when the read was sent, and the latest begun by the writer when it was answered. A stale read may go back to its
  * node's applied state.
  */
-import type { Network } from '../../../../src/io/network.ts';
-import type { SimRandom } from '../../../env/random.ts';
+
 import { type Answer, answerOfReply, describeAnswer, isRefusal } from '../../../spec/answer.ts';
 import { emptyState, type State } from '../../../spec/vectors/model.ts';
 import type { Query } from '../../../spec/vectors/queries.ts';
 import type { Command } from '../../../spec/vectors/writes.ts';
-import { format } from '../../../world/clients/dialect.ts';
-import { LineClient } from '../line_client.ts';
-import type { GroupMachine, NodeGroup } from '../node_group.ts';
+import { format } from '../../clients/dialect.ts';
+import type { LineClient } from '../../clients/line_client.ts';
+import type { Machine } from '../../machine.ts';
+import type { DirectedRun } from '../directed_run.ts';
 
 type Words = readonly string[];
 
@@ -52,26 +52,22 @@ export class Timeline {
 
 /** A connection to one node, with one pipeline in flight. It reconnects after a failure. */
 export class Link {
-  readonly machine: GroupMachine;
-  readonly #group: NodeGroup;
-  readonly #network: Network;
+  readonly machine: Machine;
+  readonly #run: DirectedRun;
   #client: LineClient | null = null;
   #sent = 0;
   #deadlineMs = 0;
 
-  constructor(group: NodeGroup, network: Network, machine: GroupMachine) {
-    this.#group = group;
-    this.#network = network;
+  constructor(run: DirectedRun, machine: Machine) {
+    this.#run = run;
     this.machine = machine;
   }
 
   send(commands: readonly Words[]): void {
-    if (this.#client === null) {
-      this.#client = new LineClient(this.#network, this.machine.host, format(['ERRORS', 'CODES'], 'resp'));
-    }
+    this.#client ??= this.#run.connect(this.machine, format(['ERRORS', 'CODES'], 'resp'));
     this.#client.send(commands.map((words) => format(words, 'resp')).join(''));
     this.#sent = commands.length;
-    this.#deadlineMs = this.#group.nowMs + PATIENCE_MS;
+    this.#deadlineMs = this.#run.nowMs + PATIENCE_MS;
   }
 
   poll(): Answer[] | 'waiting' | 'failed' {
@@ -81,7 +77,7 @@ export class Link {
     if (client.answers.length > this.#sent) {
       const answers = client.answers.splice(1).map(answerOfReply);
       if (!answers.some((answer) => isRefusal(answer) && TRANSIENT.test(answer))) return answers;
-    } else if (!client.isClosed && this.#group.nowMs < this.#deadlineMs) return 'waiting';
+    } else if (!client.isClosed && this.#run.nowMs < this.#deadlineMs) return 'waiting';
     this.close();
     return 'failed';
   }
@@ -130,8 +126,7 @@ export class Reader {
 }
 
 export interface WriterOptions {
-  readonly random: SimRandom;
-  readonly group: NodeGroup;
+  readonly run: DirectedRun;
   /** The connections that are currently worth trying. */
   readonly links: () => readonly Link[];
   /** Lets a little time pass. */
@@ -189,11 +184,11 @@ export class Writer {
   }
 
   #retry<T>(attempt: (link: Link) => T | null): T {
-    const { random, group, links, tick } = this.#options;
-    for (const endMs = group.nowMs + GIVE_UP_MS; group.nowMs < endMs; ) {
-      const outcome = links().length === 0 ? null : attempt(random.pick(links()));
+    const { run, links, tick } = this.#options;
+    for (const endMs = run.nowMs + GIVE_UP_MS; run.nowMs < endMs; ) {
+      const outcome = links().length === 0 ? null : attempt(run.random.pick(links()));
       if (outcome !== null) return outcome;
-      for (const untilMs = group.nowMs + RETRY_MS; group.nowMs < untilMs; ) tick();
+      for (const untilMs = run.nowMs + RETRY_MS; run.nowMs < untilMs; ) tick();
     }
     throw new Error(`the writer was not served within ${GIVE_UP_MS} ms`);
   }

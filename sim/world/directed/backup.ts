@@ -20,10 +20,10 @@ import type { NodeOptions } from '../../../src/server/node.ts';
 import { verify } from '../../../src/tools/inspect/verify.ts';
 import { fetchBackup } from '../../../src/tools/live_backup/fetch_backup.ts';
 import { restoreNode } from '../../../src/tools/live_backup/restore_node.ts';
-import type { SimRandom } from '../../env/random.ts';
-import { type Mark, runTrial } from '../trial.ts';
-import { Caller, settle, waitFor } from './caller.ts';
-import { type GroupMachine, NODE_PORT, NodeGroup } from './node_group.ts';
+import type { Machine } from '../machine.ts';
+import { PORT } from '../members.ts';
+import type { Caller } from './caller.ts';
+import type { DirectedRun } from './directed_run.ts';
 
 const OLD = 3;
 const KEYS = 80;
@@ -32,17 +32,15 @@ const STEPS_MAX = 5000;
 const BYTES_PER_SECOND = 20_000;
 const QUIET = { secrets: nodeSecrets, compressions: [], onProgress: () => {}, onRetry: () => {} };
 
-export function tryBackups(random: SimRandom, mark: Mark = () => {}): string | null {
-  return runTrial(random, mark, [], () => new BackupTrial(random).run());
+export function testBackups(run: DirectedRun): void {
+  new BackupTest(run).run();
 }
 
-class BackupTrial {
-  readonly #random: SimRandom;
-  readonly #group: NodeGroup;
-  readonly #outside: Network;
-  readonly #old: readonly GroupMachine[];
+class BackupTest {
+  readonly #run: DirectedRun;
+  readonly #old: readonly Machine[];
   /** The machines of the restored cluster. The first also takes the backups. */
-  readonly #new: readonly GroupMachine[];
+  readonly #new: readonly Machine[];
   #writer: Caller | null = null;
   #writes = 0;
   /** The number of faults that may still be injected into the current backup. */
@@ -50,75 +48,65 @@ class BackupTrial {
   /** Counts interrupted copies. Each may leave a half-open connection. */
   #interruptions = 0;
 
-  constructor(random: SimRandom) {
-    this.#random = random;
+  constructor(run: DirectedRun) {
+    this.#run = run;
     const store = {
       memtableBytes: 2048,
       tableBytes: 1024,
       blockBytes: 256,
       mergeAtTables: 2,
-      compaction: random.pick(['levelled', 'size-tiered'] as const),
+      compaction: run.random.pick(['levelled', 'size-tiered'] as const),
     };
-    this.#group = new NodeGroup({
-      random,
-      machines: OLD + random.between(1, 2),
-      founders: OLD,
-      nodeOptions: (machine) => ({
-        store,
-        snapshots: { logTailEntries: null },
-        ...(machine.id > OLD && restoredPlace(machine)),
-      }),
+    run.hooks.options = (machine) => ({
+      store,
+      snapshots: { logTailEntries: null },
+      ...(!machine.isChecked && restoredPlace(machine)),
     });
-    this.#outside = this.#group.attachOutside('clients');
-    this.#old = this.#group.machines.slice(0, OLD);
-    this.#new = this.#group.machines.slice(OLD);
+    this.#old = run.machines.slice(0, OLD);
+    // The first spare only joins the old cluster, and never runs.
+    this.#new = run.machines.slice(OLD + 1);
+    for (const machine of this.#new) machine.isChecked = false;
   }
 
   run(): void {
-    const group = this.#group;
-    for (const machine of this.#old) group.boot(machine);
-    const operator = this.#atLeader();
+    const run = this.#run;
+    const leader = run.start();
     // After a membership change, the tables store the configuration.
-    if (this.#random.chance(700)) operator.expect(['MEMBER', 'ADD', 'nowhere:1'], OLD + 1);
-    this.#writer = operator;
-    for (let n = this.#random.below(KEYS); n > 0; n--) this.#write();
+    if (run.random.chance(700))
+      run.world.inject({ kind: 'member', node: leader.id, change: 'add', subject: OLD + 1 });
+    this.#writer = run.call(leader);
+    for (let n = this.#run.random.below(KEYS); n > 0; n--) this.#write();
     this.#backUp('/backups/full', null);
     const { disk } = this.#new[0];
     const tables = disk.files().filter((path) => path.startsWith('/backups/full/tables/table-'));
-    if (this.#random.chance(500)) disk.flipByte(this.#random.pick(tables), 5);
+    if (this.#run.random.chance(500)) disk.flipByte(this.#run.random.pick(tables), 5);
     const index = this.#backUp('/backups/next', '/backups/full');
     this.#writer = null;
-    settle(group);
+    run.settle();
     const state = this.#stateAt(index);
-    for (const machine of this.#old) group.crash(machine);
+    this.#run.crash(...this.#old);
     this.#restore('/backups/next', state);
   }
 
-  #atLeader(): Caller {
-    settle(this.#group);
-    const [{ host }] = this.#group.machines.filter(({ node }) => node === this.#group.leader);
-    return new Caller(this.#group, this.#outside, host);
-  }
-
   #write(): void {
-    const key = `k${this.#random.below(KEYS)}`;
+    const key = `k${this.#run.random.below(KEYS)}`;
     this.#writer?.send(
-      this.#random.chance(200) ? ['DEL', key] : ['SET', key, String(++this.#writes).padEnd(60, '.')],
+      this.#run.random.chance(200) ? ['DEL', key] : ['SET', key, String(++this.#writes).padEnd(60, '.')],
     );
   }
 
   /** Returns the index of the backup. */
   #backUp(path: string, base: string | null): number {
-    const [random, group, target] = [this.#random, this.#group, this.#new[0]];
+    const [random, run, target] = [this.#run.random, this.#run, this.#new[0]];
     const source = random.pick(this.#old);
-    const caller = this.#atLeader();
-    if (source.node !== group.leader && random.chance(500)) {
+    const caller = this.#run.call(this.#run.settle());
+    if (source !== run.leader && random.chance(500)) {
       // Block only the traffic from its peers, so that the source lags but still gets the backup request.
-      for (const peer of this.#old) if (peer !== source) group.network.block(peer.host, source.host);
-      source.clock.after(random.between(20, 140), () => group.network.healAll());
+      run.cutOff(source, 'inbound');
+      source.clock.after(random.between(20, 140), () => run.heal());
     }
     const acknowledged = caller.ask('SET', 'last', path, 'REV');
-    this.#writer = new Caller(group, this.#outside, this.#old[source.id % OLD].host);
+    this.#writer = run.call(this.#old[source.id % OLD]);
     this.#faults = random.below(Math.min(3, 4 - this.#interruptions));
     // A slow disk lets the source apply entries during its flush.
     source.disk.setSlowness(random.pick([1, 8]));
@@ -127,25 +115,23 @@ class BackupTrial {
         ...QUIET,
         disk,
         clock: target.clock,
-        network: this.#damaging(group.network.attach(target.process, target.host)),
-        from: { host: source.host, port: NODE_PORT },
+        network: this.#damaging(run.world.network.attach(target.process, target.host)),
+        from: { host: source.host, port: PORT },
         base,
         bytesPerSecond: BYTES_PER_SECOND,
       });
-    this.#make(target, path, fetch, () => {
+    const index = this.#make(target, path, fetch, () => {
       if (!this.#isFaultDue(40)) return;
-      group.crash(source);
-      group.network.healAll();
-      group.boot(source);
+      run.crash(source);
+      run.heal();
+      run.boot(source);
     });
-    const index = readState(target.disk.attach(target.process), `${path}/tables`).flushedIndex;
     assert(
       typeof acknowledged !== 'number' || index >= acknowledged,
       'a backup has what was acknowledged before it',
       { index, acknowledged: String(acknowledged) },
     );
-    waitFor(
-      group,
+    run.waitFor(
       'a node that lets go of its tables',
       () => source.node !== null && source.node.internals.door.backups.size <= this.#interruptions,
     );
@@ -153,36 +139,39 @@ class BackupTrial {
   }
 
   #isFaultDue(permille: number): boolean {
-    return this.#random.chance(permille) && this.#faults-- > 0;
+    return this.#run.random.chance(permille) && this.#faults-- > 0;
   }
 
   #damaging(network: Network): Pick<Network, 'connect'> {
     let flips = 2;
     // The flipped byte lies past the reply's length fields, because a wrong length only causes a long wait.
     const damaged = (bytes: Uint8Array): Uint8Array =>
-      bytes.length > 200 && this.#random.chance(100) && flips-- > 0 ? bytes.with(150, bytes[150] ^ 1) : bytes;
+      bytes.length > 200 && this.#run.random.chance(100) && flips-- > 0
+        ? bytes.with(150, bytes[150] ^ 1)
+        : bytes;
     return {
       connect: (address, handler) =>
         network.connect(address, { ...handler, onData: (bytes) => handler.onData(damaged(bytes)) }),
     };
   }
 
-  /** Runs a task that creates `path`, retrying after each crash of its machine. Then cuts the power and checks `path`. */
+  /** Runs a task that creates `path`, retrying after each crash of its machine. Then cuts the power and checks `path`.
+   * @returns The last log index that the copy holds. */
   #make(
-    machine: GroupMachine,
+    machine: Machine,
     path: string,
     task: (disk: Disk) => Steps<unknown>,
     onStep = (): void => {},
-  ): void {
+  ): number {
     const { process, disk, clock } = machine;
-    const random = this.#random;
+    const random = this.#run.random;
     const restart = (how: 'power' | 'process'): Disk => {
       process.crash();
       if (how === 'power') disk.crash();
       process.restart();
       return disk.attach(process);
     };
-    for (let files = disk.attach(process), isMade = false; !isMade; ) {
+    for (let files = restart('process'), isMade = false; !isMade; ) {
       const ends: (Outcome<unknown> | 'crashed')[] = [];
       process.onCrashInside = () => ends.push('crashed');
       if (this.#isFaultDue(500)) disk.crashInsideAfter(random.between(1, 70));
@@ -198,7 +187,7 @@ class BackupTrial {
         assert(step < STEPS_MAX, 'a copy ends', { path });
         this.#write();
         onStep();
-        this.#group.advance(STEP_MS);
+        this.#run.advance(STEP_MS);
         const isNamed = disk.files().some((file) => file.startsWith(`${path}/`));
         if (!isNamed && this.#isFaultDue(20)) break;
       }
@@ -212,15 +201,18 @@ class BackupTrial {
       assert(isMade || typeof end !== 'object', 'a copy that has ended is durable', { path });
     }
     const [damage] = verify(disk.attach(process), path).damage;
+    const { flushedIndex } = readState(disk.attach(process), `${path}/tables`);
+    process.crash();
     assert(damage === undefined, 'a copy that has its name is whole', {
       path: damage?.path,
       what: damage?.what,
     });
+    return flushedIndex;
   }
 
   #stateAt(index: number): Map<string, string> {
     const state = new Map<string, string>();
-    for (const { kind, payload } of this.#group.leader?.groupLog.entries(
+    for (const { kind, payload } of this.#run.leader?.node?.groupLog.entries(
       1,
       index + 1,
       Number.MAX_SAFE_INTEGER,
@@ -234,8 +226,8 @@ class BackupTrial {
   }
 
   #restore(backup: string, state: Map<string, string>): void {
-    const peers = this.#new.map(({ host }) => ({ host, port: NODE_PORT }));
-    const isServer = peers.length === 1 && this.#random.chance(500);
+    const peers = this.#new.map(({ host }) => ({ host, port: PORT }));
+    const isServer = peers.length === 1 && this.#run.random.chance(500);
     const [first] = this.#new;
     for (const [at, machine] of this.#new.entries()) {
       const member = isServer ? null : { peers, node: at + 1, identity: machine.id };
@@ -251,30 +243,33 @@ class BackupTrial {
       });
     }
     for (const life of ['first', 'second']) {
-      for (const machine of this.#new) this.#group.boot(machine);
-      const caller = this.#atLeader();
+      this.#run.boot(...this.#new);
+      const caller = this.#run.call(this.#run.settle());
       const entries = [...state].sort(([a], [b]) => (a < b ? -1 : 1)).flat();
-      for (const { host, node } of this.#new) {
-        assert(node?.status().nodes === peers.length, 'a restored cluster has the members that it was given');
-        new Caller(this.#group, this.#outside, host).expect(['RANGE', '-', '+'], [null, entries]);
+      for (const machine of this.#new) {
+        assert(
+          machine.node?.status().nodes === peers.length,
+          'a restored cluster has the members that it was given',
+        );
+        this.#run.call(machine).expect(['RANGE', '-', '+'], [null, entries]);
       }
       caller.expect(['SET', 'last', life], 'OK');
       caller.expect(['MERGE'], 'OK');
       state.set('last', life);
-      for (const machine of this.#new) this.#group.crash(machine);
+      this.#run.crash(...this.#new);
     }
   }
 }
 
 /** The options with which `envelopedb node` or `envelopedb server` starts a restored directory. */
-function restoredPlace({ disk, host }: GroupMachine): Partial<NodeOptions> {
-  const listen = { host, port: NODE_PORT };
-  if (!disk.files().includes('/data/identity.json')) return { id: 1, members: [listen] };
+function restoredPlace({ disk, host }: Machine): Partial<NodeOptions> {
+  const listen = { host, port: PORT };
+  if (!disk.files().includes('/data/identity.json')) return { id: 1, members: [listen], listen, identity: 0 };
   const { node: id, cluster, identity } = JSON.parse(fromUtf8(disk.readRaw('/data/identity.json')));
   return { id, cluster, identity, members: [], listen };
 }
 
-function carry({ disk: from }: GroupMachine, directory: string, to: Disk): void {
+function carry({ disk: from }: Machine, directory: string, to: Disk): void {
   for (const path of from.files().filter((one) => one.startsWith(`${directory}/`))) {
     to.makeDirectory(path.slice(0, path.lastIndexOf('/')));
     const file = to.create(path);

@@ -3,21 +3,20 @@
  * against the model in `sim/spec/vectors`. Afterwards all indexes must catch up on their own, agree byte for byte, and leave
  * nothing behind.
  *
- * `vectors/` has the clients, the cluster with its faults, and the final checks.
+ * `cluster.ts` injects the faults, and `at_rest.ts` makes the final checks.
  */
-import { assert } from '../../../src/base/assert.ts';
-import { rarely } from '../../../src/base/rare.ts';
-import type { SimRandom } from '../../env/random.ts';
-import { copyOf, type State } from '../../spec/vectors/model.ts';
-import { Queries, type Query } from '../../spec/vectors/queries.ts';
-import { type Command, command, INDEX_NAMES, SET_KEYS, Writes } from '../../spec/vectors/writes.ts';
-import { type Mark, runTrial } from '../trial.ts';
-import { settle } from './caller.ts';
-import { checkAtRest, checkNothingPinned } from './vectors/at_rest.ts';
-import { Link, Reader, Timeline, Writer } from './vectors/clients.ts';
-import { Cluster } from './vectors/cluster.ts';
 
-const MAYBES = ['short-append', 'needless-snapshot', 'slow-install'];
+import { assert } from '../../../../src/base/assert.ts';
+import { rarely } from '../../../../src/base/rare.ts';
+import type { SimRandom } from '../../../env/random.ts';
+import { copyOf, type State } from '../../../spec/vectors/model.ts';
+import { Queries, type Query } from '../../../spec/vectors/queries.ts';
+import { type Command, command, INDEX_NAMES, SET_KEYS, Writes } from '../../../spec/vectors/writes.ts';
+import type { DirectedRun } from '../directed_run.ts';
+import { checkAtRest, checkNothingPinned } from './at_rest.ts';
+import { Link, Reader, Timeline, Writer } from './clients.ts';
+import { Cluster } from './cluster.ts';
+
 const LEVELS = ['LINEARIZABLE', 'LEASE', 'STALE', 'STALE'] as const;
 /** The most reads during one write. Without a limit, an outage would cost hundreds. */
 const READS_PER_WRITE = 4;
@@ -27,12 +26,11 @@ const SWEPT_AT_ONCE = 256;
 const MISSED_SHARE = 0.25;
 const MISSED_SPARE = 15;
 
-/** Returns the failure, or null. */
-export function tryVectors(random: SimRandom, mark?: Mark): string | null {
-  return runTrial(random, mark, MAYBES, () => new VectorTrial(random).run());
+export function testVectors(run: DirectedRun): void {
+  new VectorTest(run).run();
 }
 
-class VectorTrial {
+class VectorTest {
   readonly #random: SimRandom;
   readonly #cluster: Cluster;
   readonly #timeline = new Timeline();
@@ -42,19 +40,17 @@ class VectorTrial {
   readonly #readers: readonly Reader[];
   #readsLeft = 0;
 
-  constructor(random: SimRandom) {
+  constructor(run: DirectedRun) {
+    const { random } = run;
     this.#random = random;
-    this.#cluster = new Cluster(random);
+    this.#cluster = new Cluster(run);
     this.#writes = new Writes(random.fork('writes'));
     this.#queries = new Queries(random.fork('queries'), this.#writes);
-    const { group } = this.#cluster;
-    const network = group.attachOutside('clients');
-    const connect = (): Link[] => group.machines.map((machine) => new Link(group, network, machine));
+    const connect = (): Link[] => run.machines.map((machine) => new Link(run, machine));
     const links = connect();
     this.#readers = [...connect(), ...connect()].map((link) => new Reader(link, this.#timeline));
     this.#writer = new Writer({
-      random,
-      group,
+      run,
       links: () => links.filter(({ machine }) => machine.node !== null && machine !== this.#cluster.impaired),
       tick: () => this.#tick(),
     });
@@ -62,7 +58,7 @@ class VectorTrial {
 
   run(): void {
     const [random, cluster] = [this.#random, this.#cluster];
-    settle(cluster.group);
+    cluster.run.settle();
     const steps = random.between(12, 40);
     const indexAt = random.pick([0, random.below(steps)]);
     const churnAt = random.chance(50) ? random.below(steps) : -1;
@@ -78,7 +74,7 @@ class VectorTrial {
     cluster.heal();
     checkAtRest(cluster, this.#timeline.latest);
     this.#searchAll();
-    checkNothingPinned(cluster.group);
+    checkNothingPinned(cluster.run);
     // No write follows this restart, so the node must open its indexes on its own.
     if (random.chance(200)) {
       cluster.restartOne();
@@ -200,7 +196,7 @@ class VectorTrial {
     this.#readsLeft = READS_PER_WRITE;
     write(timeline.latest);
     timeline.seen = position;
-    const ends = this.#cluster.group.machines.flatMap(({ node }) => node?.groupLog.lastIndex ?? []);
+    const ends = this.#cluster.run.machines.flatMap(({ node }) => node?.groupLog.lastIndex ?? []);
     // The entry is committed, so the longer of any two logs contains it.
     if (ends.length > 1) timeline.commits.push({ index: Math.max(...ends), position });
   }

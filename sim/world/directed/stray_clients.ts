@@ -5,7 +5,7 @@
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { LineClient } from './line_client.ts';
+import { LineClient } from '../clients/line_client.ts';
 
 /** Stray clients try to write this key, and must fail. */
 export const STRAY_KEY = 'stray';

@@ -1,9 +1,11 @@
-/** The three nodes of the vector trial, tuned differently at each start, and the faults that strike them. */
+/** The three nodes of the vectors profile, tuned differently at each start, and the faults that strike them. */
+
 import { sometimes } from '../../../../src/base/rare.ts';
 import type { LogFields } from '../../../../src/io/logger.ts';
 import type { NodeOptions } from '../../../../src/server/node.ts';
 import type { SimRandom } from '../../../env/random.ts';
-import { type GroupMachine, NodeGroup } from '../node_group.ts';
+import type { Machine } from '../../machine.ts';
+import type { DirectedRun } from '../directed_run.ts';
 import { SimWorkers, WORKER_FAILURE } from './sim_workers.ts';
 
 const FAULTS = [
@@ -27,61 +29,57 @@ const US_PER_MS = 1000;
 const AMBUSH_MS = 150;
 
 export class Cluster {
-  readonly group: NodeGroup;
+  readonly run: DirectedRun;
   /** The workers of each machine. A restart replaces them. */
-  readonly workers = new Map<GroupMachine, SimWorkers>();
+  readonly workers = new Map<Machine, SimWorkers>();
   /** The machine that is cut off or has a full disk. */
-  impaired: GroupMachine | null = null;
+  impaired: Machine | null = null;
   readonly #random: SimRandom;
   readonly #faults: readonly Fault[];
   /** Only one machine's tables rot, so that the others can repair them. */
-  #rotting: GroupMachine | null = null;
-  readonly #withRottenCheckpoint = new Set<GroupMachine>();
-  readonly #onceFull = new Set<GroupMachine>();
-  #ambush: { readonly machine: GroupMachine; readonly fault: Fault } | null = null;
+  #rotting: Machine | null = null;
+  readonly #withRottenCheckpoint = new Set<Machine>();
+  readonly #onceFull = new Set<Machine>();
+  #ambush: { readonly machine: Machine; readonly fault: Fault } | null = null;
   /** When the current fault ends, or null if there is none. */
   #healAtMs: number | null = null;
-  #onOpen = (): void => {};
 
-  constructor(random: SimRandom) {
-    this.#random = random.fork('faults');
+  constructor(run: DirectedRun) {
+    this.run = run;
+    this.#random = run.random.fork('faults');
     this.#faults = FAULTS.filter((fault) =>
       this.#random.chance(fault === 'worker' || fault === 'table-rot' ? 250 : 600),
     );
-    this.group = new NodeGroup({
-      random,
-      machines: 3,
-      nodeOptions: (machine) => this.#nodeOptions(machine),
-      onOpen: () => this.#onOpen(),
-    });
+    run.hooks.options = (machine) => this.#nodeOptions(machine);
+    run.hooks.onLog = (machine, event, fields) => this.#onEvent(machine, event, fields);
     this.heal();
   }
 
   tick(): void {
-    const { scheduler } = this.group;
+    const { scheduler } = this.run.world;
     const untilUs = scheduler.nowUs + TICK_MS * US_PER_MS;
     while (this.#ambush !== null && scheduler.stepUntil(untilUs))
       this.#crashIfDue(this.#ambush.machine, this.#ambush.fault);
     scheduler.runUntil(untilUs);
-    this.group.advance(0);
-    if (this.#healAtMs !== null && this.group.nowMs >= this.#healAtMs) this.heal();
+    this.run.advance(0);
+    if (this.#healAtMs !== null && this.run.nowMs >= this.#healAtMs) this.heal();
   }
 
   /** Injects a fault, unless one still lasts. */
   strike(): void {
-    const [random, group] = [this.#random, this.group];
-    const machine = random.pick(group.machines);
-    if (this.#healAtMs !== null || this.#faults.length === 0 || group.hosts.length < group.machines.length)
+    const [random, run] = [this.#random, this.run];
+    const machine = random.pick(run.machines);
+    if (this.#healAtMs !== null || this.#faults.length === 0 || run.running.length < run.machines.length)
       return;
     const fault = random.pick(this.#faults);
     switch (fault) {
       case 'crash':
-        for (const victim of random.chance(150) ? group.machines : [machine]) this.#crash(victim);
+        for (const victim of random.chance(150) ? run.machines : [machine]) this.#crash(victim);
         break;
       case 'crash-building':
       case 'crash-saving':
         this.#ambush = { machine, fault };
-        this.#healAtMs = group.nowMs + AMBUSH_MS;
+        this.#healAtMs = run.nowMs + AMBUSH_MS;
         break;
       case 'partition':
       case 'full-disk':
@@ -107,16 +105,16 @@ export class Cluster {
 
   /** Restarts a node so that it finds a corrupt checkpoint, or its first read of a table fails. */
   restartOne(): void {
-    const { group } = this;
-    const machine = this.#rotting ?? this.#random.pick(group.machines);
-    group.crash(machine);
-    group.boot(machine);
+    const { run } = this;
+    const machine = this.#rotting ?? this.#random.pick(run.machines);
+    run.crash(machine);
+    run.boot(machine);
     if (this.#random.chance(600)) {
       if (this.#rot(machine, CHECKPOINT)) this.#withRottenCheckpoint.add(machine);
       return;
     }
     this.#rotting = machine;
-    this.#onOpen = () => {
+    run.hooks.onOpen = () => {
       for (let after = 1; after <= READ_ATTEMPTS; after++) machine.disk.failRead({ kind: 'table', after });
     };
   }
@@ -125,35 +123,31 @@ export class Cluster {
     this.#healAtMs = null;
     this.#ambush = null;
     this.impaired = null;
-    this.group.network.healAll();
+    this.run.heal();
     for (const workers of this.workers.values()) workers.failures = 0;
-    for (const machine of this.group.machines) {
-      machine.disk.heal();
-      if (!machine.isUp) this.group.boot(machine);
-    }
+    for (const { disk } of this.run.machines) disk.heal();
+    this.run.boot(...this.run.machines);
   }
 
-  #impair(machine: GroupMachine, fault: Fault): void {
+  #impair(machine: Machine, fault: Fault): void {
     this.impaired = machine;
-    this.#healAtMs = this.group.nowMs + this.#random.between(50, 400);
-    if (fault === 'partition') this.group.cutOff(machine);
+    this.#healAtMs = this.run.nowMs + this.#random.between(50, 400);
+    if (fault === 'partition') this.run.cutOff(machine);
     else {
       this.#onceFull.add(machine);
       machine.disk.fill(this.#random.below(4000));
     }
   }
 
-  #crash(machine: GroupMachine): void {
+  #crash(machine: Machine): void {
     this.#ambush = null;
-    this.group.crash(machine);
-    this.#healAtMs = this.group.nowMs + this.#random.pick([10, 30, 150]);
+    this.run.crash(machine);
+    this.#healAtMs = this.run.nowMs + this.#random.pick([10, 30, 150]);
   }
 
-  #crashIfDue(machine: GroupMachine, fault: Fault): void {
-    const { process, node, disk } = machine;
-    if (!process.hasRun || node === null) return;
-    process.hasRun = false;
-    if (!this.#random.chance(300)) return;
+  #crashIfDue(machine: Machine, fault: Fault): void {
+    const { node, disk } = machine;
+    if (node === null || !this.#random.chance(150)) return;
     if (fault === 'crash-building') {
       const { pending, memoryBytes } = node.replica.maintenance.vectors.totals;
       if (pending === 0 || memoryBytes === 0) return;
@@ -166,7 +160,7 @@ export class Cluster {
   }
 
   /** Corrupts a matching file. Returns false if there is none. */
-  #rot({ disk }: GroupMachine, pattern: RegExp): boolean {
+  #rot({ disk }: Machine, pattern: RegExp): boolean {
     const paths = disk.files().filter((path) => pattern.test(path) && disk.sizeOf(path) > 0);
     if (paths.length === 0) return false;
     const path = this.#random.pick(paths);
@@ -176,12 +170,11 @@ export class Cluster {
     return true;
   }
 
-  #nodeOptions(machine: GroupMachine): Partial<NodeOptions> {
+  #nodeOptions(machine: Machine): Partial<NodeOptions> {
     const random = this.#random;
     const workers = new SimWorkers(random, machine.clock);
     this.workers.set(machine, workers);
     return {
-      logger: { log: (_level, event, fields) => this.#onEvent(machine, event, fields) },
       store: { memtableBytes: random.pick([1 << 13, 1 << 14, 1 << 15]), blockBytes: 1024 },
       log: { segmentBytes: 1 << 13, cacheBytes: 1 << 14 },
       snapshots: { logTailEntries: random.pick([1, 1, 20]) },
@@ -196,7 +189,7 @@ export class Cluster {
   }
 
   /** Indexes swallow their errors, failed assertions too. So each one that they log needs an injected cause. */
-  #onEvent(machine: GroupMachine, event: string, fields: LogFields = {}): void {
+  #onEvent(machine: Machine, event: string, fields: LogFields): void {
     const why = String(fields.why);
     let isExplained = event !== 'state-diverged';
     if (event === 'vector-index-failed') {
@@ -210,6 +203,7 @@ export class Cluster {
       sometimes('a vector checkpoint meets a full disk');
       isExplained = this.#onceFull.has(machine);
     } else if (event === 'snapshot-installed') sometimes('a raft snapshot brings vectors');
-    if (!isExplained) this.group.fail(new Error(`${machine.host} logged ${event} ${JSON.stringify(fields)}`));
+    if (!isExplained)
+      this.run.world.fail('vectors', `${machine.host} logged ${event} ${JSON.stringify(fields)}`);
   }
 }

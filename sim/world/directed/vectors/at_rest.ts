@@ -1,4 +1,5 @@
-/** The state that the nodes of the vector trial must reach by themselves once faults and clients have stopped. */
+/** The state that the nodes of the vectors profile must reach by themselves once faults and clients have stopped. */
+
 import { assert } from '../../../../src/base/assert.ts';
 import { CorruptionError } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
@@ -10,10 +11,10 @@ import { Owner, systemKey } from '../../../../src/kv/key_space.ts';
 import type { Node } from '../../../../src/server/node.ts';
 import { bytesOf } from '../../../../src/vector/floats.ts';
 import { documentsUnder, type State } from '../../../spec/vectors/model.ts';
-import { uselessTables } from '../../../world/checks/leftovers.ts';
-import { compareReplicas } from '../../../world/checks/replica_equality.ts';
-import { settle } from '../caller.ts';
-import type { GroupMachine, NodeGroup } from '../node_group.ts';
+import { uselessTables } from '../../checks/leftovers.ts';
+import { compareReplicas } from '../../checks/replica_equality.ts';
+import type { Machine } from '../../machine.ts';
+import type { DirectedRun } from '../directed_run.ts';
 import type { Cluster } from './cluster.ts';
 
 /** A failed index is retried after ten seconds. */
@@ -21,16 +22,16 @@ const PATIENCE_MS = 40_000;
 const PAUSE_MS_MAX = 1000;
 
 export function checkAtRest(cluster: Cluster, state: State): void {
-  const { group } = cluster;
-  settle(group);
-  waitForAll(group, damageProblem);
-  waitForAll(group, (node) => recordProblem(node, state));
-  settle(group);
-  waitForAll(group, indexProblem);
-  const difference = compareReplicas(group.machines);
+  const { run } = cluster;
+  run.settle();
+  waitForAll(run, damageProblem);
+  waitForAll(run, (node) => recordProblem(node, state));
+  run.settle();
+  waitForAll(run, indexProblem);
+  const difference = compareReplicas(run.machines);
   if (difference !== null) throw new Error(difference);
-  compareIndexes(group);
-  waitForAll(group, (node, machine) => {
+  compareIndexes(run);
+  waitForAll(run, (node, machine) => {
     const open = collectionsOf(node).map(
       (collection) => node.replica.maintenance.vectors.best(collection)?.structure?.arena,
     );
@@ -40,31 +41,30 @@ export function checkAtRest(cluster: Cluster, state: State): void {
 }
 
 /** A merge replaces all tables, so an old table that stays on disk is pinned by a leaked read. */
-export function checkNothingPinned(group: NodeGroup): void {
+export function checkNothingPinned(run: DirectedRun): void {
   const merged = new Set<Node>();
-  for (const { node, process } of group.machines)
-    process.run(() => node?.store.merge(() => merged.add(node)));
-  waitForAll(group, (node, { disk }) => {
+  for (const { node, process } of run.machines) process.run(() => node?.store.merge(() => merged.add(node)));
+  waitForAll(run, (node, { disk }) => {
     if (!merged.has(node)) return 'a merge does not end';
     const [pinned] = uselessTables(disk, '/data/tables');
     return pinned === undefined ? null : `${pinned} is still pinned`;
   });
 }
 
-function waitForAll(group: NodeGroup, problemOf: (node: Node, machine: GroupMachine) => string | null): void {
-  const endMs = group.nowMs + PATIENCE_MS;
-  for (const machine of group.machines) {
+function waitForAll(run: DirectedRun, problemOf: (node: Node, machine: Machine) => string | null): void {
+  const endMs = run.nowMs + PATIENCE_MS;
+  for (const machine of run.machines) {
     for (let pauseMs = 20; ; pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs)) {
       const problem = machine.node === null ? 'it is down' : problemOf(machine.node, machine);
       if (problem === null) break;
-      if (group.nowMs > endMs) throw new Error(`${machine.host} at rest: ${problem}`);
-      group.advance(pauseMs);
+      if (run.nowMs > endMs) throw new Error(`${machine.host} at rest: ${problem}`);
+      run.advance(pauseMs);
     }
   }
 }
 
 /** Reports bit rot that no read has hit yet, as the scrubber would. */
-function damageProblem({ store, replica }: Node, { process }: GroupMachine): string | null {
+function damageProblem({ store, replica }: Node, { process }: Machine): string | null {
   if (store.quarantined.length > 0 || replica.maintenance.tableRepair.phase !== 'idle')
     return 'tables are not repaired';
   try {
@@ -103,7 +103,7 @@ function recordProblem(node: Node, state: State): string | null {
 }
 
 /** Uses `statusOf` alone, which wakes no index. */
-function indexProblem(node: Node, { disk }: GroupMachine): string | null {
+function indexProblem(node: Node, { disk }: Machine): string | null {
   const needed = new Set<string>();
   let unusedBytes = node.replica.maintenance.vectors.totals.memoryBytes;
   for (const collection of collectionsOf(node)) {
@@ -120,9 +120,9 @@ function indexProblem(node: Node, { disk }: GroupMachine): string | null {
   return orphan === undefined ? null : `${orphan} belongs to no index`;
 }
 
-function compareIndexes(group: NodeGroup): void {
+function compareIndexes(run: DirectedRun): void {
   const firsts = new Map<number, Uint8Array>();
-  for (const { node, host } of group.machines) {
+  for (const { node, host } of run.machines) {
     assert(node !== null, 'all nodes are up');
     for (const collection of collectionsOf(node)) {
       const { id, base } = collection;

@@ -1,10 +1,11 @@
 /** A connection that sends some text at once and collects the replies. */
+
 import { assert } from '../../../src/base/assert.ts';
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Connection, Network } from '../../../src/io/network.ts';
 import { Endpoint } from '../../env/network/endpoint.ts';
-import { NODE_PORT } from './node_group.ts';
+import { PORT } from '../members.ts';
 
 export class LineClient {
   readonly answers: ClientReply[] = [];
@@ -18,7 +19,7 @@ export class LineClient {
       this.isClosed = true;
       this.leave();
     };
-    const address = { host, port: NODE_PORT };
+    const address = { host, port: PORT };
     this.#connection = network.connect(address, {
       onData: (bytes) => {
         reader.push(bytes);

@@ -1,0 +1,45 @@
+/** A blocking client: each request advances simulated time until its reply arrives. */
+import { type Answer, answerOfReply, describeAnswer, sameAnswer } from '../../spec/answer.ts';
+import { format } from '../clients/dialect.ts';
+import type { LineClient } from '../clients/line_client.ts';
+
+type WaitFor = (what: string, isThere: () => boolean) => void;
+
+export const CLOSED = '!closed';
+
+export class Caller {
+  readonly #client: LineClient;
+  readonly #waitFor: WaitFor;
+
+  constructor(client: LineClient, waitFor: WaitFor) {
+    this.#client = client;
+    this.#waitFor = waitFor;
+  }
+
+  send(...commands: readonly (readonly string[])[]): void {
+    this.#client.send(commands.map((words) => format(words, 'resp')).join(''));
+  }
+
+  /** The next answer, or `CLOSED`. */
+  next(): Answer {
+    const { answers } = this.#client;
+    this.#waitFor('an answer', () => answers.length > 0 || this.#client.isClosed);
+    const reply = answers.shift();
+    return reply === undefined ? CLOSED : answerOfReply(reply);
+  }
+
+  ask(...words: readonly string[]): Answer {
+    this.send(words);
+    return this.next();
+  }
+
+  /** @param right The expected answer, or a function that derives it from the actual one. */
+  expect(words: readonly string[], right: Answer | ((reported: Answer) => Answer)): void {
+    const reported = this.ask(...words);
+    const meant = typeof right === 'function' ? right(reported) : right;
+    if (!sameAnswer(reported, meant))
+      throw new Error(
+        `${words.join(' ')} was answered ${describeAnswer(reported)}, and not ${describeAnswer(meant)}`,
+      );
+  }
+}

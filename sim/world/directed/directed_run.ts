@@ -1,0 +1,116 @@
+/**
+ * A directed profile replaces the world's random storm with a sequence of steps: it starts nodes, injects faults, sends
+ * commands and waits for their effects. An exception fails the run. The world checks its invariants throughout, and
+ * shuts the nodes down at the end.
+ */
+import type { Network } from '../../../src/io/network.ts';
+import type { Request } from '../../../src/kv/request.ts';
+import type { Result } from '../../../src/kv/result.ts';
+import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { LineClient } from '../clients/line_client.ts';
+import type { Route } from '../faults/faults.ts';
+import type { Machine } from '../machine.ts';
+import type { NodeHooks, WorldState } from '../state.ts';
+import { Caller } from './caller.ts';
+
+const PATIENCE_MS = 20_000;
+const STEP_MS = 2;
+
+export class DirectedRun {
+  readonly world: WorldState;
+  readonly random: SimRandom;
+  readonly machines: readonly Machine[];
+  readonly hooks: NodeHooks;
+  /** The network as the profile's clients see it. */
+  readonly outside: Network;
+  /** Called after the world has shut its nodes down. */
+  afterShutdown = (): void => {};
+  readonly #blocked: Route[] = [];
+
+  constructor(world: WorldState) {
+    this.world = world;
+    this.random = world.random.fork('directed');
+    this.machines = world.machines;
+    this.hooks = world.lifecycle.hooks;
+    this.outside = world.attachOutside('clients');
+    this.hooks.onStop = ({ id }, error) => world.fail('node failure', `node ${id}: ${error.stack}`);
+    world.invariants.areValuesUnique = false;
+    // Every machine stays off until the profile starts it.
+    for (const { process } of world.machines) process.crash();
+  }
+
+  get nowMs(): number {
+    return this.world.scheduler.nowUs / 1000;
+  }
+
+  /** The machine of the leader with the highest term. */
+  get leader(): Machine | undefined {
+    return this.machines[(this.world.leader() ?? 0) - 1];
+  }
+
+  /** The machines whose nodes are open. */
+  get running(): Machine[] {
+    return this.machines.filter(({ node }) => node !== null);
+  }
+
+  /** @throws Error once a check has failed, which ends the profile. */
+  advance(ms: number): void {
+    this.world.advance(ms);
+    if (this.world.failed) throw new Error('a check has failed');
+  }
+
+  waitFor(what: string, isThere: () => boolean, limitMs = PATIENCE_MS): void {
+    for (const endMs = this.nowMs + limitMs; !isThere(); this.advance(STEP_MS))
+      if (this.nowMs > endMs) throw new Error(`not seen within ${limitMs} ms: ${what}`);
+  }
+
+  /** Waits until all live nodes follow one leader and have applied its whole log. Returns the leader's machine. */
+  settle(): Machine {
+    const follows = ({ process, node }: Machine): boolean =>
+      !process.alive ||
+      (node?.replica.leader === this.leader?.node?.replica.leader &&
+        node?.replica.appliedIndex === this.leader?.node?.groupLog.lastIndex);
+    this.waitFor('nodes that agree', () => this.leader !== undefined && this.machines.every(follows));
+    return this.machines[(this.world.leader() ?? 0) - 1];
+  }
+
+  /** Starts the founders that are down, and waits until they agree. Returns the leader's machine. */
+  start(): Machine {
+    this.boot(...this.machines.slice(0, this.world.options.nodes));
+    return this.settle();
+  }
+
+  boot(...machines: readonly Machine[]): void {
+    for (const { id, process } of machines) if (!process.alive) this.world.inject({ kind: 'boot', node: id });
+  }
+
+  crash(...machines: readonly Machine[]): void {
+    for (const { id, process } of machines) if (process.alive) this.world.inject({ kind: 'crash', node: id });
+  }
+
+  /** Blocks the traffic between this machine and the others, until `heal`. Clients still reach it. */
+  cutOff({ id }: Machine, direction: 'both ways' | 'inbound' = 'both ways'): void {
+    const routes = this.machines.flatMap((other): Route[] => (other.id === id ? [] : [[other.id, id]]));
+    if (direction === 'both ways') routes.push(...routes.map(([from, to]): Route => [to, from]));
+    this.#blocked.push(...routes);
+    this.world.inject({ kind: 'cut', routes });
+  }
+
+  heal(): void {
+    if (this.#blocked.length > 0) this.world.inject({ kind: 'join', routes: this.#blocked.splice(0) });
+  }
+
+  connect({ host }: Machine, text = ''): LineClient {
+    return new LineClient(this.outside, host, text);
+  }
+
+  call(machine: Machine): Caller {
+    return new Caller(this.connect(machine, '\n'), (what, isThere) => this.waitFor(what, isThere));
+  }
+
+  /** Hands a request to a node's router, without a connection. */
+  route({ node, process }: Machine, request: Request, onResult: (result: Result) => void = () => {}): void {
+    process.run(() => node?.groups.get(FIRST_GROUP)?.router.route([request], ([result]) => onResult(result)));
+  }
+}

@@ -1,0 +1,316 @@
+/**
+ * Checks INFO, MEMBER LIST, FLUSH and MERGE over the wire. After a few writes, a machine crashes or is cut off, a replica
+ * diverges, or a non-member starts. The affected nodes must report a problem while it lasts, and no longer.
+ *
+ * Finally all nodes stop gracefully while clients wait on feeds. Every client must get a reply, and nothing may leak.
+ */
+
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { storeKey } from '../../../src/kv/key_space.ts';
+import { encodeStored, NEVER } from '../../../src/kv/stored_value.ts';
+import { SimProcess } from '../../env/process.ts';
+import { type Answer, answerOfReply } from '../../spec/answer.ts';
+import type { Machine } from '../machine.ts';
+import { PORT } from '../members.ts';
+import type { DirectedRun } from './directed_run.ts';
+import { connectStrays, STRAY_KEY, STRAY_LIMITS } from './stray_clients.ts';
+
+const NODES = 3;
+const STRANGER = NODES + 1;
+const WINDOW_ENTRIES = 4;
+const ANSWER_MS = 1000;
+/** Nodes report a peer problem only after it has lasted this long. */
+const GRACE_MS = 5000;
+/** A problem must appear in INFO, or disappear from it, within this time. */
+const REPORT_MS = 20_000;
+const STEP_MS = 500;
+const SQUATTED_PERMILLE = 300;
+/** A closing connection may linger for a second. */
+const STRAY_MS = 1500;
+
+type Info = ReadonlyMap<string, string>;
+
+export function testOperator(run: DirectedRun): void {
+  new OperatorTest(run).run();
+}
+
+class OperatorTest {
+  readonly #run: DirectedRun;
+  /** The logged events, each prefixed with its node's id. */
+  readonly #events: string[] = [];
+  /** The ids of two nodes that found their digests different. */
+  #diverged: readonly number[] = [];
+
+  constructor(run: DirectedRun) {
+    this.#run = run;
+    run.hooks.options = () => ({ limits: STRAY_LIMITS, digestWindowEntries: WINDOW_ENTRIES });
+    run.hooks.onLog = ({ id }, event) => this.#events.push(`${id} ${event}`);
+  }
+
+  run(): void {
+    if (this.#run.random.chance(SQUATTED_PERMILLE)) this.#meetSquatter(this.#run.random.pick(this.#members));
+    this.#run.start();
+    this.#run.advance(ANSWER_MS);
+    this.#write();
+    this.#expectHealthy('at first');
+    this.#maintain();
+    this.#meetStrays();
+    const harm = (): void => this.#harm();
+    this.#run.random.pick([harm, harm, () => this.#diverge(), () => this.#meetStranger()])();
+    this.#waitForShutdown();
+  }
+
+  get #members(): readonly Machine[] {
+    return this.#run.machines.slice(0, NODES);
+  }
+
+  /** Another process listens at the node's address, so the node must stop. */
+  #meetSquatter(machine: Machine): void {
+    const { world, hooks } = this.#run;
+    const squatter = world.network.attach(new SimProcess('squatter', world.scheduler), machine.host);
+    const fail = (error: Error): void => world.fail('operator', error.message);
+    const listener = squatter.listen(world.addresses[machine.id - 1], (peer) => peer.destroy(), fail);
+    const { onStop } = hooks;
+    hooks.onStop = (_machine, error) => error.message.includes('EADDRINUSE') || fail(error);
+    this.#run.boot(machine);
+    this.#run.waitFor('a node that stops for lack of its address', () => !machine.process.alive, ANSWER_MS);
+    listener.close();
+    hooks.onStop = onStop;
+  }
+
+  /** Writes enough entries to complete a digest window. */
+  #write(): void {
+    for (const machine of this.#members) {
+      const lines = Array.from(
+        { length: WINDOW_ENTRIES },
+        (_none, n) => `SET k${n} ${this.#run.random.below(1000)}`,
+      );
+      this.#expectOk(machine, lines);
+    }
+    this.#run.advance(ANSWER_MS);
+  }
+
+  /** Checks each node's INFO in a healthy cluster. */
+  #expectHealthy(when: string): void {
+    const infos = this.#members.map((machine) => this.#infoOf(machine));
+    const leader = infos.find((info) => info.get('role') === 'leader');
+    const lastIndex = leader?.get('last_index');
+    for (const [at, info] of infos.entries()) {
+      const id = at + 1;
+      const others = this.#diverged.includes(id) ? this.#diverged.filter((other) => other !== id) : [];
+      expectFields(`${when} node ${id}`, info, {
+        node: `${id}`,
+        nodes: `${NODES}`,
+        voters: '1 2 3',
+        learners: '',
+        cluster: `${this.#run.machines[0].node?.status().cluster}`,
+        role: info === leader ? 'leader' : 'follower',
+        leader: leader?.get('node'),
+        leader_address: `node${leader?.get('node')}:${PORT}`,
+        term: leader?.get('term'),
+        last_index: lastIndex,
+        durable_index: lastIndex,
+        commit_index: lastIndex,
+        applied_index: lastIndex,
+        out_of_space: 'no',
+        damaged_tables: '0',
+        mending: 'idle',
+        diverged_with: others.join(' ') || 'none',
+        odd_one_out: 'none',
+        unreachable: 'none',
+        problems: '0',
+        problem_1: undefined,
+      });
+      const compared = Number(info.get('compared_index'));
+      const isCompared = compared % WINDOW_ENTRIES === 0 && compared > Number(lastIndex) - 2 * WINDOW_ENTRIES;
+      if (info !== leader && !isCompared)
+        throw new Error(`${when} node ${id} has compared up to ${compared}`);
+      if (Number(info.get('diverged_index')) > 0 !== others.length > 0)
+        throw new Error(`${when} node ${id} has diverged at ${info.get('diverged_index')}`);
+    }
+    this.#expectList(Number(leader?.get('node')));
+  }
+
+  #expectList(leader: number): void {
+    const lines = this.#members.map(
+      ({ id, host }) => `${id} ${host}:${PORT} voter${id === leader ? ' leader' : ''}`,
+    );
+    const [list] = this.#ask(this.#run.random.pick(this.#members), ['MEMBER LIST']);
+    const reported = String(list).trim().replaceAll('\r\n', '\n');
+    if (reported !== lines.join('\n'))
+      throw new Error(`the members are ${lines.join(', ')}; reported: ${reported}`);
+  }
+
+  #maintain(): void {
+    const machine = this.#run.random.pick(this.#members);
+    const { applied_index: applied } = Object.fromEntries(this.#infoOf(machine));
+    this.#expectOk(machine, this.#run.random.pick([['FLUSH'], ['FLUSH', 'MERGE']]));
+    const flushed = this.#infoOf(machine).get('flushed_index');
+    if (flushed !== applied)
+      throw new Error(`node ${machine.id} has flushed up to ${flushed}, and applied ${applied}`);
+  }
+
+  /** Connects the stray clients. HTTP requests may be logged at most once a minute. */
+  #meetStrays(): void {
+    const machine = this.#run.random.pick(this.#members);
+    const { id, host } = machine;
+    const strays = connectStrays(this.#run.outside, host, this.#run.random);
+    this.#run.advance(STRAY_MS);
+    for (const problemOf of strays) {
+      const problem = problemOf();
+      if (problem !== null) throw new Error(problem);
+    }
+    if (this.#ask(machine, [`EXISTS ${STRAY_KEY}`])[0] !== 0) throw new Error('a stray has written');
+    const reported = this.#events.filter((event) => event === `${id} http-refused`).length;
+    if (reported !== 1) throw new Error(`node ${id} logged HTTP requests ${reported} times`);
+  }
+
+  /** Makes a machine unreachable for a while. */
+  #harm(): void {
+    const victim = this.#run.random.pick(this.#members);
+    const { id, host } = victim;
+    const others = this.#members.filter((machine) => machine !== victim);
+    const isCrash = this.#run.random.chance(500);
+    if (isCrash) this.#run.crash(victim);
+    else this.#run.cutOff(victim);
+    this.#run.advance(GRACE_MS - ANSWER_MS);
+    const about = `${id} at ${host}:${PORT}`;
+    for (const other of others) {
+      expectFields(`node ${other.id} soon`, this.#infoOf(other), { unreachable: 'none', problems: '0' });
+    }
+    for (const other of others) {
+      this.#waitFor(other, `that ${about} is not reached`, (info) => {
+        const problem = info.get('problem_1') ?? '';
+        return (
+          info.get('unreachable') === `${id}` &&
+          info.get('problems') === '1' &&
+          problem.includes(`: ${about}: `)
+        );
+      });
+    }
+    if (isCrash) this.#run.boot(victim);
+    else {
+      const names = others.map((other) => other.id).join(' ');
+      this.#waitFor(victim, `that ${names} are not reached`, (info) => info.get('unreachable') === names);
+      this.#run.heal();
+    }
+    for (const machine of this.#members) {
+      this.#waitFor(
+        machine,
+        'that the problem is over',
+        (info) => info.get('problems') === '0' && info.get('leader') !== 'none',
+      );
+    }
+    this.#write();
+    this.#expectHealthy(`after node ${id} was away`);
+  }
+
+  /** Corrupts a value on a follower, then sends a write that depends on it. */
+  #diverge(): void {
+    const leader = this.#run.leader;
+    const victim = this.#run.random.pick(this.#members.filter((machine) => machine !== leader));
+    const { node, process } = victim;
+    // Write first, because the corrupted value is stored under the index of the last applied entry.
+    this.#write();
+    process.run(() => {
+      const index = node?.store.appliedIndex ?? 0;
+      node?.store.put(storeKey('default', utf8('k0')), encodeStored(utf8('5000'), index, NEVER));
+    });
+    this.#expectOk(victim, ['SET k1 1']);
+    this.#ask(victim, ['INCR k0']);
+    this.#diverged = [victim.id, leader?.id ?? 0];
+    this.#write();
+    for (const machine of this.#members) {
+      this.#waitFor(machine, 'that no node has diverged', (info) => info.get('odd_one_out') === 'none');
+    }
+    this.#write();
+    this.#expectHealthy(`after node ${victim.id} has gone wrong`);
+  }
+
+  /** Starts a non-member, then adds and removes it. */
+  #meetStranger(): void {
+    const stranger = this.#run.machines[NODES];
+    const change = {
+      kind: 'member',
+      node: this.#run.random.pick(this.#members).id,
+      subject: STRANGER,
+    } as const;
+    const isExpected =
+      (why: string) =>
+      (info: Info): boolean =>
+        /^node-not-a-member since /.test(info.get('problem_1') ?? '') &&
+        info.get('problem_1')?.includes(why) === true;
+    this.#run.boot(stranger);
+    this.#waitFor(stranger, 'that it is no member', isExpected('no node of the group has come to it yet'));
+    this.#run.world.inject({ ...change, change: 'add' });
+    for (const machine of this.#run.machines) {
+      this.#waitFor(
+        machine,
+        'of four voters',
+        (info) => info.get('voters') === '1 2 3 4' && info.get('problems') === '0',
+      );
+    }
+    this.#run.world.inject({ ...change, change: 'remove' });
+    this.#waitFor(stranger, 'that it has left', isExpected('it has left the group'));
+    this.#write();
+    this.#expectHealthy('after one has come and gone');
+  }
+
+  /** The world shuts the nodes down while some clients wait on feeds and others have just disconnected. */
+  #waitForShutdown(): void {
+    const run = this.#run;
+    const wait = 'FEED $ WAIT 60000\n';
+    const leaving = run.running.map((machine) => run.connect(machine, wait));
+    const staying = run.running.map((machine) => run.connect(machine, `${wait}FLUSH\nMERGE\n`));
+    run.advance(run.random.between(5, 100));
+    for (const client of leaving) client.leave();
+    run.afterShutdown = () => {
+      for (const { answers } of staying) {
+        const replies = answers.slice(1).map(answerOfReply);
+        const isExpected = (reply: Answer) =>
+          /^(OK$|!ERR the node is stopping$|!ERR unknown outcome: )/.test(`${reply}`);
+        if (replies.length !== 2 || !replies.every(isExpected))
+          throw new Error(`a stopping node answered FLUSH and MERGE with ${replies.join(', ')}`);
+      }
+    };
+  }
+
+  /** Returns fewer replies than lines if the node is not listening or does not answer. */
+  #ask(machine: Machine, lines: readonly string[]): Answer[] {
+    const client = this.#run.connect(machine, `${lines.join('\n')}\n`);
+    for (let waitedMs = 0; client.answers.length < lines.length && waitedMs < ANSWER_MS; waitedMs += 10)
+      this.#run.advance(10);
+    client.leave();
+    return client.answers.map(answerOfReply);
+  }
+
+  #expectOk(machine: Machine, lines: readonly string[]): void {
+    const answers = this.#ask(machine, lines);
+    for (const [at, line] of lines.entries())
+      if (answers[at] !== 'OK') throw new Error(`${machine.host} answers ${line} with ${answers[at]}`);
+  }
+
+  #infoOf(machine: Machine): Info {
+    const fields = String(this.#ask(machine, ['INFO'])[0]).matchAll(/^(\w+):(.*)$/gm);
+    return new Map(Array.from(fields, ([, name, value]) => [name, value]));
+  }
+
+  #waitFor(machine: Machine, what: string, isExpected: (info: Info) => boolean): void {
+    let info = this.#infoOf(machine);
+    for (let waitedMs = 0; !isExpected(info); waitedMs += STEP_MS) {
+      if (waitedMs >= REPORT_MS) {
+        const reported = [...info].map(([name, value]) => `${name}:${value}`).join(' ');
+        throw new Error(`node ${machine.id} does not say ${what}: ${reported}`);
+      }
+      this.#run.advance(STEP_MS);
+      info = this.#infoOf(machine);
+    }
+  }
+}
+
+function expectFields(who: string, info: Info, fields: Readonly<Record<string, string | undefined>>): void {
+  for (const [name, value] of Object.entries(fields)) {
+    if (info.get(name) !== value)
+      throw new Error(`${who} says that ${name} is ${info.get(name)}, and not ${value}`);
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Clients on three nodes increment one key with pipelined scripts and INCR. Each count must be returned once and none lost.
+ * No script may be refused or run twice, unless the leader is cut off. A long script that cannot pause must leave the event
+ * loop, and no write may restart it.
+ *
+ * Then the profile checks WATCH with a script, SCAN cursors shared by scripts and plain commands, and Lua's libraries.
+ */
+
+import { fromUtf8 } from '../../../src/codec/bytes.ts';
+import { type LuaRunner, SAME_THREAD } from '../../../src/script/lua_runner.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { describeAnswer } from '../../spec/answer.ts';
+import { drawLuaCalls } from '../../spec/lua.ts';
+import type { Caller } from './caller.ts';
+import type { DirectedRun } from './directed_run.ts';
+
+const COUNT = [
+  'EVAL',
+  "local n = (redis.call('GET', KEYS[1]) or 0) + 1 redis.call('SET', KEYS[1], n) return n",
+  '1',
+  'n',
+];
+/** Two slow scripts. The first pauses between its read and its write. The second cannot pause: it loops in a callback. */
+const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 25000 do end'));
+const LONG_COUNT = COUNT.with(1, `string.gsub('a', '.', function() for i = 1, 31000 do end end) ${COUNT[1]}`);
+const SCAN_PAGE = "return redis.call('SCAN', tostring(tonumber(ARGV[1])), 'MATCH', 'user:*', 'COUNT', 1)";
+const USERS = ['user:1', 'user:18', 'user:19', 'user:190'];
+const ROUNDS = 4;
+const NOT_DONE = /^!(ERR|TRYAGAIN|CLUSTERDOWN) no leader$/;
+
+export function testScripts(run: DirectedRun): void {
+  const { random, machines } = run;
+  let longRuns = 0;
+  const luaRunner: LuaRunner = {
+    run: (job, call) => {
+      if (fromUtf8(job.source) === LONG_COUNT[1]) longRuns++;
+      return SAME_THREAD.run(job, call);
+    },
+  };
+  run.hooks.options = () => ({ luaRunner });
+  run.start();
+  const callers = [...machines, ...machines].map((machine) => run.call(machine));
+  for (const caller of callers) caller.ask('HELLO', random.pick(['2', '3']));
+  const counts = new Set<number>();
+  let unknown = 0;
+  for (let round = 1; round <= ROUNDS; round++) {
+    const before = run.leader?.node?.groupLog.lastIndex ?? 0;
+    longRuns = 0;
+    const sent = callers.map((caller) => {
+      const commands = Array.from({ length: random.between(1, 4) }, () =>
+        random.chance(700)
+          ? random.chance(120)
+            ? random.pick([SLICED_COUNT, LONG_COUNT])
+            : COUNT
+          : ['INCR', 'n'],
+      );
+      caller.send(...commands);
+      run.advance(random.below(2));
+      return commands;
+    });
+    const lost = round === ROUNDS && random.chance(500) ? run.leader : undefined;
+    if (lost !== undefined) {
+      run.cutOff(lost);
+      run.advance(random.between(200, 1200));
+      run.heal();
+    }
+    for (const [at, caller] of callers.entries()) {
+      let last = 0;
+      for (const actual of sent[at].map(() => caller.next())) {
+        if (typeof actual === 'number' && actual > last && !counts.has(actual)) {
+          counts.add(actual);
+          last = actual;
+        } else if (lost !== undefined && String(actual).startsWith('!ERR unknown outcome')) unknown++;
+        else if (lost === undefined || !NOT_DONE.test(String(actual)))
+          throw new Error(`counting after ${last} was answered ${describeAnswer(actual)}`);
+      }
+    }
+    run.settle();
+    const entries = (run.leader?.node?.groupLog.lastIndex ?? 0) - before;
+    if (lost === undefined && entries !== sent.flat().length)
+      throw new Error(`${sent.flat().length} commands have taken ${entries} entries`);
+    const long = sent.flat().filter((command) => command === LONG_COUNT).length;
+    if (lost === undefined && longRuns !== long)
+      throw new Error(`${long} long scripts were run ${longRuns} times off the event loop`);
+  }
+  const [one, other] = [0, 1].map(() => run.call(run.settle()));
+  one.expect(['GET', 'n'], (actual) =>
+    Number(actual) >= Math.max(...counts) && Number(actual) <= counts.size + unknown
+      ? actual
+      : String(counts.size),
+  );
+  one.expect(['WATCH', 'w'], 'OK');
+  other.expect(['SET', 'w', '7'], 'OK');
+  one.expect(['MULTI'], 'OK');
+  one.expect(COUNT.with(-1, 'w'), 'QUEUED');
+  one.expect(['EXEC'], null);
+  other.expect(['GET', 'w'], '7');
+  scanByTurns(random.pick(callers), random);
+  const calls = drawLuaCalls(random);
+  const script = `return { ${calls.map(([expression]) => expression).join(', ')} }`;
+  one.expect(
+    ['EVAL', script, '0'],
+    calls.map(([, answer]) => answer),
+  );
+}
+
+/** Each page is read by a script or by a plain SCAN. */
+function scanByTurns(caller: Caller, random: SimRandom): void {
+  caller.expect(['MSET', ...USERS.flatMap((key) => [key, 'v'])], 'OK');
+  let cursor = '0';
+  for (const key of USERS) {
+    // `tostring` keeps 14 digits, and the cursors of RESP have more.
+    const script = cursor.length > 14 ? SCAN_PAGE.replace('tostring', '') : SCAN_PAGE;
+    const words = random.chance(500)
+      ? ['EVAL', script, '0', cursor]
+      : ['SCAN', cursor, 'MATCH', 'user:*', 'COUNT', '1'];
+    caller.expect(words, (actual) => {
+      cursor = Array.isArray(actual) ? String(actual[0]) : '';
+      return [key === USERS.at(-1) ? '0' : cursor, [key]];
+    });
+  }
+}
