@@ -9,12 +9,22 @@
 import { spawn } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 interface Count {
   passed: number;
   failed: number;
+  /** The name and the first line of the error of each failed test. */
+  failures?: readonly string[];
+}
+
+/** The parts of vitest's JSON report that are used. */
+interface Report {
+  numPassedTests: number;
+  numFailedTests: number;
+  numFailedTestSuites: number;
+  testResults: { name: string; assertionResults: { title: string; failureMessages: string[] }[] }[];
 }
 
 interface Step {
@@ -66,6 +76,8 @@ const steps = [
 const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
 
 const total: Count = { passed: 0, failed: 0 };
+/** Repeated at the end, because a CI service may keep only the end of the output. */
+const failures: string[] = [];
 const startedAt = performance.now();
 for (const step of steps) {
   process.stdout.write(`\n== ${step.name}\n`);
@@ -74,6 +86,7 @@ for (const step of steps) {
   const count = step.count(code, output);
   // A step that exits with an error has failed, even if it names no failure.
   if (code !== 0 && count.failed === 0) count.failed = 1;
+  if (count.failed > 0) failures.push(...(count.failures ?? []), `in the step '${step.name}'`);
   total.passed += count.passed;
   total.failed += count.failed;
   const seconds = ((performance.now() - stepStartedAt) / 1000).toFixed(1);
@@ -89,6 +102,7 @@ if (otherNode !== undefined) {
   else total.failed++;
 }
 rmSync(scratch, { recursive: true, force: true });
+for (const failure of failures) process.stdout.write(`FAILED ${failure}\n`);
 process.stdout.write(`\nall steps took ${((performance.now() - startedAt) / 1000).toFixed(0)} s\n`);
 process.stdout.write(`${total.passed} passed, ${total.failed} failed\n`);
 process.exitCode = total.failed === 0 && total.passed > 0 ? 0 : 1;
@@ -143,16 +157,21 @@ function one(code: number): Count {
 
 function vitestCount(): Count {
   try {
-    const { numPassedTests, numFailedTests, numFailedTestSuites } = JSON.parse(
+    const { numPassedTests, numFailedTests, numFailedTestSuites, testResults }: Report = JSON.parse(
       readFileSync(report, 'utf8'),
-    ) as {
-      numPassedTests: number;
-      numFailedTests: number;
-      numFailedTestSuites: number;
-    };
+    );
     rmSync(report);
+    const failures = testResults.flatMap(({ name, assertionResults }) =>
+      assertionResults.flatMap(({ title, failureMessages }) =>
+        failureMessages.map((message) => `${relative(ROOT, name)}: ${title}: ${message.split('\n')[0]}`),
+      ),
+    );
     // A file that fails to load has no failed tests, but counts as a failure.
-    return { passed: numPassedTests, failed: numFailedTests > 0 ? numFailedTests : numFailedTestSuites };
+    return {
+      passed: numPassedTests,
+      failed: numFailedTests > 0 ? numFailedTests : numFailedTestSuites,
+      failures,
+    };
   } catch {
     return { passed: 0, failed: 1 };
   }

@@ -1,44 +1,49 @@
 /**
- * Support for tests that fail on an election. Three busy nodes and their client may share two cores, so the system can
- * starve a node for much of the election timeout. No node can prevent that, so an attempt that failed during starvation is
- * retried.
+ * Support for tests that no command stalls a node. Three busy nodes and their client may share two slow cores, and then
+ * the system itself keeps a node waiting for longer than the default election timeout. So these clusters have a long
+ * timeout, and the tests also limit the processor time of each turn of the event loop.
+ *
+ * With `ENVELOPEDB_DEFAULT_TIMEOUTS=1` the nodes keep the default timeout. That needs a quiet machine.
  */
 import { expect } from 'vitest';
 import { eventually, ProcessCluster } from './cluster.ts';
 
-const WATCH = new URL('starvation.mjs', import.meta.url).href;
-const ATTEMPTS_MAX = 3;
+const WATCH = new URL('long_turns.mjs', import.meta.url).href;
+const OPTIONS = process.env.ENVELOPEDB_DEFAULT_TIMEOUTS === '1' ? [] : ['--election-timeout-ms', '4000'];
+const TURN_MS_MAX = 1500;
 
-/** Three nodes with default settings. */
 export async function startWatched(): Promise<ProcessCluster> {
-  const cluster = await ProcessCluster.prepare();
+  const cluster = await ProcessCluster.prepare(OPTIONS);
   for (const port of cluster.ports) cluster.start(port, ['--import', WATCH, ...ProcessCluster.program]);
   await cluster.allAnswer();
   return cluster;
 }
 
-/** @param attempt Gets the leader's port. It may call `check` to fail early. */
+/** @param task Gets the leader's port. It may call `check` to fail early. */
 export async function inOneTerm(
   cluster: ProcessCluster,
-  attempt: (leader: number, check: (after: string) => Promise<void>) => Promise<void>,
+  task: (leader: number, check: (after: string) => Promise<void>) => Promise<void>,
 ): Promise<void> {
   const terms = () => Promise.all(cluster.ports.map(async (port) => (await cluster.info(port))?.get('term')));
-  for (let count = 1; ; count++) {
-    const leader = await cluster.leader();
-    const before = await eventually('one term on all nodes', 20_000, async () => {
-      const found = await terms();
-      return new Set(found).size === 1 ? found : null;
-    });
-    const check = async (after: string) =>
-      expect(await terms(), `terms after ${after}\n${cluster.log}`).toEqual(before);
-    cluster.log = '';
-    try {
-      await attempt(leader, check);
-      await check('all');
-      return;
-    } catch (error) {
-      if (count === ATTEMPTS_MAX || !cluster.log.includes('starved')) throw error;
-      console.warn(`attempt ${count} failed on a starved node: ${String(error).slice(0, 200)}`);
-    }
-  }
+  const leader = await cluster.leader();
+  const before = await eventually('one term on all nodes', 20_000, async () => {
+    const found = await terms();
+    return new Set(found).size === 1 ? found : null;
+  });
+  const check = async (after: string) => {
+    expect(await terms(), `terms after ${after}\n${cluster.log}`).toEqual(before);
+    const turnsMs = Array.from(cluster.log.matchAll(/a turn took (\d+) ms/g), ([, ms]) => Number(ms));
+    if (after === 'all')
+      console.log(
+        'TURNS',
+        turnsMs
+          .sort((a, b) => b - a)
+          .slice(0, 6)
+          .join(' '),
+      );
+    expect(Math.max(0, ...turnsMs), `the longest turn, after ${after}`).toBeLessThan(TURN_MS_MAX);
+  };
+  cluster.log = '';
+  await task(leader, check);
+  await check('all');
 }
