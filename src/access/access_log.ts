@@ -15,7 +15,7 @@ export interface Refused {
 export interface AccessEntry extends Refused {
   readonly id: number;
   readonly count: number;
-  /** The line of `CLIENT INFO`. */
+  /** Describes the denied connection, in the format of `CLIENT INFO`. */
   readonly client: string;
   readonly firstMs: number;
   readonly lastMs: number;
@@ -24,7 +24,7 @@ export interface AccessEntry extends Refused {
 export class AccessLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Equal refusals share an entry; the newest is last. */
+  /** The logged denials, oldest first. Repeats of the same denial are counted in one entry. */
   readonly #entries = new Map<string, AccessEntry>();
   #nextId = 0;
   #loggedAtMs = Number.NEGATIVE_INFINITY;

@@ -8,7 +8,7 @@
 import type { Commands, FoundCommand } from '../protocol/command.ts';
 import { CATEGORIES, MODULE_COMMAND, OTHER_REDIS_COMMANDS } from './redis_names.ts';
 
-/** The categories of commands in stored rules, where they differ from the command table. Part of the stored format. */
+/** The ACL categories that commands have in stored rules, where those differ from today's. Part of the stored format. */
 const STORED_CATEGORIES = new Map(
   Object.entries({
     'write string fast': 'set setx setex psetex setrange jset jdel jincr',
@@ -30,8 +30,9 @@ const STORED_CATEGORIES = new Map(
 );
 
 /**
- * Earlier nodes ignore a ban on a subcommand, such as `-command|docs`. So that ban is stored after `-command` and this rule.
- * Earlier nodes ignore this rule too, and deny all of COMMAND. Current nodes read it as `+command`.
+ * A stored rule that makes bans on subcommands, such as `-command|docs`, safe on older nodes, which ignore such bans. A ban
+ * is stored after `-command` and this rule. Older nodes ignore this rule too, so they deny all of COMMAND. Current nodes
+ * read it as `+command`.
  */
 const ALL_OF_COMMAND = '+command|*';
 
@@ -80,12 +81,12 @@ export function isKnown(rule: string, commands: Commands): boolean {
   return verb !== undefined && exists(verb) && !all.some((one) => one.startsWith(`${verb}|`));
 }
 
-/** All commands, with subcommands in the place of their verb. */
+/** Lists all commands. A command that has subcommands is replaced by them. */
 export function leavesOf(commands: Commands): FoundCommand[] {
   return commands.all.flatMap((command) => command.subcommands?.all ?? [command]);
 }
 
-/** The commands that have entered or left a category that the rules name. */
+/** The commands that have joined or left one of the ACL categories in `rules` since the stored format was fixed. */
 function movedCommands(rules: readonly string[], commands: Commands): FoundCommand[] {
   const named = rules.filter((rule) => rule[1] === '@').map((rule) => rule.slice(2));
   return leavesOf(commands).filter(({ name, categories }) => {
@@ -94,7 +95,7 @@ function movedCommands(rules: readonly string[], commands: Commands): FoundComma
   });
 }
 
-/** See `ALL_OF_COMMAND`. */
+/** If the rules ban a subcommand of COMMAND, adds rules that make older nodes deny all of COMMAND. */
 function guarded(rules: readonly string[]): readonly string[] {
   const command = asStored({ name: 'command', categories: [] });
   const banned = argumentsOf(rules, command).filter((word) => !decide(rules, command, word));

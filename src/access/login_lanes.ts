@@ -6,11 +6,11 @@
 import type { Clock, Timer } from '../io/clock.ts';
 
 const FAILURE_MS = 250;
-/** Logins beyond this many in a lane fail without a check. */
+/** The most logins that may queue for one host and user. Further ones fail without a password check. */
 const LANE_MAX = 10_000;
 
 export interface Login {
-  /** A digest of the password. Equal guesses fail together, so a pool with an old password does not block its lane. */
+  /** A digest of the password. Queued logins with the same wrong password fail together, so they cost only one delay. */
   readonly guess: string;
   /** Whether the login's connection has closed. */
   readonly isAbandoned: () => boolean;

@@ -48,7 +48,7 @@ export class Rights {
     this.#mayAll = this.seesAll && this.#writable.isAll && user.commands.join() === '+@all';
   }
 
-  /** Returns null if the user may run the command. @param used See `CommandContext`. */
+  /** Returns null if the user may run the command. @param used Its command-table entry, and those of nested commands. */
   check(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
     if (this.#mayAll || command.verb === 'invalid') return null;
     for (const found of used)
@@ -143,7 +143,7 @@ export class Rights {
   }
 }
 
-/** The first argument, where a rule may name it: `+select|1`, `-command|docs`. */
+/** The command's first argument, if an ACL rule can refer to it, as in `+select|1` or `-command|docs`. */
 function namedArgument(command: ClientCommand): string | undefined {
   if (command.verb === 'use') return databaseOfBucket(command.bucket)?.toString();
   return command.verb === 'say' ? command.subcommand : undefined;

@@ -62,7 +62,7 @@ function changeBy(given: string, user: User): Partial<User> | null {
   if (word.startsWith('bucket:')) return { buckets: adding(user.buckets, rule.slice('bucket:'.length)) };
   if (/^[+-]@all$/.test(word)) return { commands: [word] };
   if (/^[+-]./.test(word)) return { commands: appending(user.commands, word) };
-  // There are no channels, no selectors and no payloads to restore.
+  // Accept and ignore Redis rules about features that this server lacks: channels, selectors and RESTORE payloads.
   return /^(&.*|(all|reset)channels|clearselectors|(skip-)?sanitize-payload)$/.test(word) ? {} : null;
 }
 
@@ -85,7 +85,7 @@ export function problemWith(rule: string, commands: Commands): string | null {
     : 'Unknown command or category name in ACL';
 }
 
-/** The user with the command rules that ACL shows. */
+/** Returns the user with its command rules converted from the stored form to the form that ACL commands display. */
 export function shownUser(user: User, commands: Commands): User {
   return { ...user, commands: toShown(user.commands, commands) };
 }

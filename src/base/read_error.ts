@@ -1,7 +1,7 @@
 /** Retries reads that fail with EIO, since one failure may be transient. A persistent failure is a disk error. */
 import { DiskError } from './errors.ts';
 
-/** Includes the first attempt. */
+/** How many times a read is attempted, including the first attempt. */
 const TRIES_MAX = 4;
 
 export function isReadError(error: unknown): error is DiskError {

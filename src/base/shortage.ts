@@ -14,7 +14,7 @@ export function isShortage(error: unknown): error is DiskError {
   return error instanceof DiskError && ERRNOS.has(error.errno);
 }
 
-/** Without a descriptor the operation never started, so no data was lost. */
+/** Whether the call failed for lack of file descriptors. Such a call never started, so it lost no data. */
 export function lacksDescriptors(error: DiskError): boolean {
   return OF_DESCRIPTORS.has(error.errno);
 }

@@ -13,7 +13,7 @@ export interface Size {
 
 const SIZES = new Map<string, { value: number; readonly normal: number; readonly tiny: number }>();
 
-/** @param name Saved scenarios refer to it. */
+/** Declares a size that the simulator may shrink to `tiny`. Saved scenarios refer to it by `name`. */
 export function size(name: string, normal: number, tiny: number): Size {
   assert(!SIZES.has(name), 'each size has its own name', { name });
   const declared = { value: normal, normal, tiny };

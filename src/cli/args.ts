@@ -33,7 +33,7 @@ export interface CommandSpec {
   readonly usage: string;
   /** Optional positionals come last. */
   readonly positionals: readonly Positional[];
-  /** These words are appended to the positionals. */
+  /** Trailing words that are not parsed as options. They are appended to the positional arguments. */
   readonly rest?: Rest;
   readonly options: Readonly<Record<string, OptionSpec>>;
 }
@@ -95,7 +95,7 @@ const HELP: readonly string[] = ['--help', '-h'];
 /** A mistake on the command line. */
 export class UsageError extends Error {}
 
-/** Splits the arguments into option and positional tokens, and the words of the `rest`. */
+/** Splits the arguments into options, positional arguments, and the trailing words that stay unparsed. */
 function tokenize(argv: readonly string[], spec: CommandSpec) {
   const options: Record<string, { type: 'string' | 'boolean'; short?: string }> = {};
   for (const [name, option] of Object.entries(spec.options)) {

@@ -8,7 +8,7 @@ import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
 const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change', 'probe.tmp'] as const;
-/** Identities of known peers, and checkpoints of vector indexes. */
+/** Matches a node's numbered files: the identities of known peers, and the checkpoints of vector indexes. */
 const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
 
 type Remove = (path: string) => void;

@@ -12,7 +12,7 @@ const NODE = {
   description: `Any node of the cluster (default ${DEFAULT_HOST}:${DEFAULT_PORT})`,
   optional: true,
 } as const;
-/** As in redis-cli. */
+/** The `-h` and `-p` options, named as in redis-cli. */
 const NODE_FLAGS = {
   host: { ...textOption('HOST', 'The host, in place of HOST:PORT'), short: 'h' },
   port: { ...textOption('PORT', 'The port, in place of HOST:PORT'), short: 'p' },

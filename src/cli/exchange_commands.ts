@@ -8,7 +8,7 @@ import { choiceOption, seconds, textOption } from './options.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { accessOf, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
-/** Without a total there is no bar, only a line at this interval. */
+/** How often a progress line is printed when the total size is unknown, so that no progress bar can be drawn. */
 const LINE_MS = 5000;
 const STANDARD_STREAMS = ['-', '/dev/stdin', '/dev/stdout'];
 

@@ -4,7 +4,7 @@ import { DiskError } from '../base/errors.ts';
 const FAILURE = 1;
 /** `EX_IOERR` of sysexits.h. */
 const DISK_FAILED = 74;
-/** A file system that fails to write its metadata remounts read-only. */
+/** The errors of a failed disk. EROFS is one, because a file system remounts read-only after a failed metadata write. */
 const ERRNOS: ReadonlySet<string> = new Set(['EIO', 'EROFS']);
 
 /** A failed write or sync gets its own status, because an immediate restart would not help and could do harm. */

@@ -95,7 +95,7 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
   }
 }
 
-/** A directory to make, and the command that starts it. */
+/** A data directory that a restore creates, and the command that starts a node on it. */
 interface Place extends Pick<RestoreOptions, 'member'> {
   readonly path: string;
   readonly start: string;

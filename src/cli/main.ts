@@ -3,7 +3,7 @@
 import { constants } from 'node:os';
 import { catchStopSignals } from './stop_request.ts';
 
-/** The kernel ignores signals for which the first process of a container has no handler. */
+/** Exits on SIGINT or SIGTERM if nothing else handles them. As PID 1 of a container, the process would ignore them. */
 function exitOnUnhandledSignals(): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.on(signal, () => {

@@ -111,7 +111,7 @@ function isPinned({ cert, ca = '' }: Credentials, nodeNames: readonly string[]):
       const one = new X509Certificate(pem);
       return one.subject === one.issuer && nodeNames.includes(String(one.toLegacyObject().subject?.CN));
     } catch {
-      // Either text between certificates, or damage that `check` reports.
+      // Not a parsable certificate: either plain text between certificates, or damage that `check` will report.
       return false;
     }
   };

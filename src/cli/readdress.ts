@@ -54,7 +54,7 @@ interface Member {
 }
 
 interface Listed {
-  /** Null: the position in the list identifies the member. */
+  /** The member's id, or null if the list gives none and the member is identified by its position. */
   readonly id: number | null;
   readonly address: Address;
 }

@@ -27,7 +27,7 @@ export async function withScratch<T>(parent: string, use: (path: string) => Prom
   const onSignal = (signal: (typeof SIGNALS)[number]): void => {
     remove();
     process.kill(process.pid, signal);
-    // The first process of a container survives its own signal.
+    // PID 1 of a container is not killed by its own signal, so exit explicitly.
     process.exit(128 + constants.signals[signal]);
   };
   for (const signal of SIGNALS) process.on(signal, onSignal);

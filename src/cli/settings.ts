@@ -199,7 +199,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     );
   const [keyBytes, valueBytes] = [number('key-bytes-max'), number('value-bytes-max')];
   const tuning: Partial<NodeOptions> = {
-    // Nodes may differ in their timeouts, but none has less than the default.
+    // Nodes may have different election timeouts, but the default is the minimum for all of them.
     timing: { heartbeatMs, electionTimeoutMs, electionTimeoutMsMin: DEFAULT_TIMING.electionTimeoutMs },
     timeouts: { noLeaderMs: number('no-leader-timeout-ms'), answerMs: number('answer-timeout-ms') },
     clockDriftPpmMax: number('clock-drift-ppm-max') || null,

@@ -41,7 +41,7 @@ export function setStopper(next: Stopper): void {
 
 /** Lets the event loop deliver signals that arrived while the process was busy. */
 export async function receiveSignals(): Promise<void> {
-  // The first turn may be past its poll phase already.
+  // Wait two event-loop turns, because the current one may already have polled for signals.
   for (let turn = 0; turn < 2; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 

@@ -84,7 +84,7 @@ export class Link {
   attempt({ commands, bucket }: Pipeline, done: Done): void {
     this.#connect(done, (connection) => {
       const send = (): void => this.#send(connection, 'send', commands, done);
-      // USE is skipped for the default bucket, whose users may lack the right to it.
+      // Send USE only to change buckets. A user of the default bucket may not be allowed to run USE.
       if (bucket === undefined || bucket === this.#bucket) send();
       else {
         this.#setUp(connection, ['USE', bucket], done, () => {

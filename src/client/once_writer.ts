@@ -184,7 +184,7 @@ export class OnceWriter {
     });
   }
 
-  /** Tries only once, since the session expires anyway. */
+  /** Sends SESSION CLOSE without retrying, since an unclosed session expires anyway. */
   #endSession(done: () => void): void {
     if (this.#session === null || !this.#link.isConnected) done();
     else this.#link.attempt({ commands: [['SESSION', 'CLOSE', String(this.#session)]] }, done);

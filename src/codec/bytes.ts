@@ -38,7 +38,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 /** Up to this length a loop encodes faster than TextEncoder: 0.05 µs instead of 0.6 µs for 16 characters. */
 const LOOP_CHARACTERS_MAX = 32;
-/** The same limit for decoding. V8 would store a longer concatenated string as a rope. */
+/** The most bytes that are decoded in a loop. V8 would store a longer concatenated string as a rope. */
 const LOOP_DECODED_MAX = 12;
 
 export function utf8(text: string): Uint8Array {

@@ -36,7 +36,7 @@ import {
 import { Scan } from './scan.ts';
 
 export const KEY_BYTES_MAX = 64 * 1024;
-/** Keys that `clear` deletes per write. */
+/** How many keys `clear` deletes in one atomic write. */
 const CLEAR_KEYS = 1000;
 
 export interface WriteOptions {
@@ -449,7 +449,7 @@ export function written(engine: Engine, request: Write, durability: Durability):
   });
 }
 
-/** `Engine.writeDecided` as a promise. */
+/** Runs `decide` after all earlier writes, executes the write that it returns, and resolves with the result. */
 export function decided(
   engine: Engine,
   decide: Decide,

@@ -49,11 +49,11 @@ interface Postponed {
 }
 
 const NOTHING_DONE: Result = { type: 'ok' };
-/** Advances the state machine's time. Unlike a tick, it reads no values. */
+/** An empty write that only advances the state machine's time. Unlike a `tick` write, it sweeps no expired keys. */
 const TIME_ONLY: Write = { type: 'transaction', guards: [], success: [], failure: [] };
-/** Bytes charged against the turn's write limit for a `Decide` that writes nothing. */
+/** A `Decide` callback that writes nothing counts as this many bytes against the write limit per event-loop turn. */
 const DECISION_BYTES = 64;
-/** Assumed memory of a queued `Decide`, in addition to the bytes that its caller declares. */
+/** The memory assumed for a queued `Decide` callback, in addition to the bytes that its caller declares. */
 const WAITING_DECISION_BYTES = 1024;
 
 export class Engine {
@@ -70,9 +70,9 @@ export class Engine {
   #queuedBytes = 0;
   readonly #time: SteadyTime;
   #logWrittenBytes = 0;
-  /** The time that the running `Decide` sees; null if none is running. */
+  /** The fixed time that all reads of the running `Decide` callback see. Null if none is running. */
   #decidingAtMs: number | null = null;
-  /** The error that the running `Decide` got for attempting a write of its own. */
+  /** Set if the running `Decide` callback tried to write to the store, which it must not do. */
   #nestedWriteError: EnvelopeError | null = null;
 
   /** Fails with CorruptionError when a file is damaged or missing, and with DiskError when the disk fails. */
@@ -106,7 +106,7 @@ export class Engine {
 
   /** Milliseconds since the Unix epoch; never goes back while the store is open. See `SteadyTime`. */
   get timeMs(): number {
-    // All reads of a `Decide` see the same time.
+    // All reads within one `Decide` callback, such as a transaction, see the same time.
     if (this.#decidingAtMs !== null) return this.#decidingAtMs;
     return Math.floor(this.#time.nowMs(this.#machine.nowMs));
   }
@@ -181,7 +181,7 @@ export class Engine {
     return snapshot === null ? this.#store.iterator(range) : snapshot.view.iterator(range);
   }
 
-  /** See `StateMachine.reading`. */
+  /** Pins the current state for a long read. */
   reading(): Reading {
     this.assertOpen();
     return this.#machine.reading();
@@ -252,7 +252,7 @@ export class Engine {
     };
   }
 
-  /** See `WriteAheadLog.hold`. @throws EnvelopeError */
+  /** Pins the current tables and log entries for a checkpoint or backup. @throws EnvelopeError */
   hold(): HeldState {
     if (this.#wal.failure !== null || this.#wal.isClosed) throw this.#refusal();
     return this.#wal.hold();
@@ -297,7 +297,7 @@ export class Engine {
     return true;
   }
 
-  /** Whether a new write must queue: for room, behind earlier writes, or for the next turn. */
+  /** Whether a new write must queue: earlier ones wait, memory or disk is full, or this turn's byte limit is used up. */
   #mustWait(): boolean {
     if (this.#postponed.size === 0 && this.#pace.mayWrite) return false;
     this.#pace.onWait();

@@ -5,14 +5,14 @@ import { monotonicMs, nextTurn } from '../io/node/timers.ts';
 const TURN_MS = 2;
 const ITEMS_PER_CLOCK_READ = 32;
 
-/** Records that a scan may skip without yielding, which takes about half a millisecond. */
+/** How many deleted or expired records a scan may skip before it yields to the event loop: about 0.5 ms of work. */
 export const RECORDS_PER_TURN = 4096;
 
 export class Turns {
   #items = 0;
   #beganMs = monotonicMs();
 
-  /** Call once per item. If it returns true, await `next`. */
+  /** Whether the loop has run long enough that it should yield by awaiting `next`. Call it once per item. */
   isOver(): boolean {
     return ++this.#items % ITEMS_PER_CLOCK_READ === 0 && monotonicMs() - this.#beganMs >= TURN_MS;
   }

@@ -52,7 +52,7 @@ export type VectorItem<A> = { readonly id: string; readonly vector: ArrayLike<nu
 
 export interface VectorMatch<A> {
   readonly id: string;
-  /** The cosine, the Euclidean distance or the inner product; exact. */
+  /** The exact cosine, Euclidean distance or inner product, depending on the set's metric. */
   readonly score: number;
   readonly attributes: A;
 }
@@ -83,7 +83,7 @@ export interface VectorWorkOptions {
   readonly onProgress?: (progress: VectorStatistics) => void;
 }
 
-/** `addMany` writes entries of about this size. Each element counts `ELEMENT_BYTES` on top of its own bytes. */
+/** The approximate size of one write of `addMany`. Each item counts as its own bytes plus `ELEMENT_BYTES`. */
 const PART_BYTES = 96 * 1024;
 const ELEMENT_BYTES = 1024;
 const POLL_MS = 10;
@@ -117,7 +117,7 @@ export class Vectors<A = unknown> {
     this.#settings = found;
   }
 
-  /** For `Batch`: the write that adds an item, or removes an id. */
+  /** Builds the write that adds an item or removes an id. `Batch` uses it. */
   static writeOf<A>(
     set: Vectors<A>,
     engine: Engine,

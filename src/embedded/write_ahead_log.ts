@@ -50,7 +50,7 @@ export class WriteAheadLog {
   #unsyncedBytes = 0;
   #bufferedTimer: Timer | null = null;
   #compactedIndex: Index = 0;
-  /** Running copies need the entries after these indices. */
+  /** One log index for each running checkpoint or backup. The entries after it must not be dropped. */
   readonly #holds = new Set<{ readonly index: Index }>();
 
   constructor(options: EngineOptions, log: Log, store: Store, hooks: Hooks) {

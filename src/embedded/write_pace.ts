@@ -6,9 +6,9 @@ import type { Clock } from '../io/clock.ts';
 import type { Log } from '../log/log.ts';
 import type { Store } from '../lsm/store.ts';
 
-/** Bytes of writes per turn. Without a limit, a loop of buffered writes would starve the event loop. */
+/** How many bytes may be written per event-loop turn. Without a limit, buffered writes could starve the event loop. */
 const TURN_BYTES = size('embedded-turn-bytes', 8 * 1024, 256);
-/** The delay per turn while the store's pressure is `slow`, like LevelDB's write slowdown. */
+/** The delay between groups of writes while compaction is behind, like LevelDB's write slowdown. */
 const SLOW_TURN_MS = 1;
 
 export class WritePace {
@@ -16,7 +16,7 @@ export class WritePace {
   readonly #store: Store;
   readonly #log: Log;
   readonly #onTurn: () => void;
-  /** Bytes written in this turn. While it is positive, the next turn is scheduled. */
+  /** Bytes written in this event-loop turn. While the count is positive, a task that resets it is scheduled. */
   #turnBytes = 0;
   /** The number of write stalls, their total duration, and the start of the current one. */
   #stalls = 0;

@@ -60,7 +60,7 @@ export class DirectorySync {
       this.#lastShortage = error;
     } else this.#failure ??= error;
     const failure = this.#failure ?? error;
-    // Callers that arrived during a failed sync may have lost their names too.
+    // A failed sync also fails the callers that arrived while it ran, since it may have lost their new files too.
     const served = failure === null ? this.#served : [...this.#served, ...this.#waiting];
     if (failure !== null) this.#waiting = [];
     this.#served = [];

@@ -61,7 +61,7 @@ export interface Disk {
   renameDirectory(from: string, to: string): void;
   /** Throws `ENOTEMPTY` unless the directory is empty. A crash may undo the removal until the parent is synced. */
   removeDirectory(path: string): void;
-  /** Makes durable the names in the directory, and the path to it. */
+  /** Makes the directory's entries durable, and also the entries of its ancestors that lead to it. */
   syncDirectory(path: string, done: (error: DiskError | null) => void): void;
 }
 

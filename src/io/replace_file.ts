@@ -34,7 +34,7 @@ export function replaceFile(
         }),
       );
     } finally {
-      // The running sync still calls back.
+      // Closing now is safe: the sync in flight still calls its callback.
       file.close();
     }
   }, done);

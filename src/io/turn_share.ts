@@ -1,4 +1,4 @@
-/** Limits short steps of work to a share of each turn of the event loop. Steps over the limit wait, in order. */
+/** Limits how long short tasks may run in one event-loop turn. Tasks over the limit wait for a later turn, in order. */
 import { Queue } from '../base/queue.ts';
 import type { Clock } from './clock.ts';
 

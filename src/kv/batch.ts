@@ -55,7 +55,7 @@ export class BatchWriter {
     return this.#end;
   }
 
-  /** A view, valid until the next edit, `clear` or `take`. */
+  /** The encoded edits so far, as a view that is valid until the next edit, `clear` or `take`. */
   get edits(): Uint8Array {
     return this.#bytes === NOTHING ? new Uint8Array(1) : this.#bytes.subarray(0, this.#end);
   }
@@ -164,7 +164,7 @@ export class BatchReader {
     return true;
   }
 
-  /** A view of the edits. */
+  /** The key of the current edit, as a view of the batch's bytes. */
   get key(): Uint8Array {
     return this.#bytes.subarray(this.#keyStart, this.#keyEnd);
   }

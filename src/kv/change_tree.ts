@@ -8,7 +8,7 @@ export interface Change {
   readonly key: Uint8Array;
   /** Null for a delete. */
   readonly value: Uint8Array | null;
-  /** Orders it among the draft's writes. */
+  /** The position of this change among the transaction's uncommitted writes. */
   readonly sequence: number;
 }
 

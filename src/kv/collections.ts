@@ -27,7 +27,7 @@ import type { Work } from './work.ts';
 
 /** Fewer records than this are deleted one by one, because many range tombstones slow every read. */
 export const RANGE_RECORDS = 1024;
-/** Owner records omit this tag: they were first written when only one kind had members. */
+/** The type tag assumed when an owner record has none. The first format had no tag, as only one type had members. */
 const IMPLIED_TAG = 1;
 
 export const lastIdKey = systemKey(Owner.Collection, 0);
@@ -66,7 +66,7 @@ export function encodeOwner({ tag, collection }: Head): Uint8Array {
   return pack(tag === IMPLIED_TAG ? [collection] : [collection, tag]);
 }
 
-/** Without a record, the key holds no collection. */
+/** Decodes the record that says which collection a key holds. A missing record means that it holds none. */
 export function decodeOwner(bytes: Uint8Array | null): Head {
   if (bytes === null) return PLAIN;
   const reader = new VarintReader(bytes, 0);
@@ -138,7 +138,7 @@ export function keyAfter(key: Uint8Array): Uint8Array {
 
 export function numberBytes(number: number): number {
   let bytes = 1;
-  // Bounded, since a damaged checkpoint may name any number.
+  // Stop at eight bytes, since a damaged checkpoint may contain an arbitrarily large number.
   for (let above = 1; number >= above && bytes < 8; above *= 256) bytes++;
   return bytes;
 }

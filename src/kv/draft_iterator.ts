@@ -17,9 +17,9 @@ export class DraftIterator implements KeyValueIterator {
   /** Null when the range holds no more changes. */
   #nextChange: Change | null;
   #changesPassed = 0;
-  /** `key` while the base iterator is on a key that has not been returned yet. */
+  /** The base iterator's state: on a `key` that has not been returned yet, at its `end`, or needing `more` steps. */
   #baseState: 'key' | 'end' | 'more' = 'more';
-  /** A copy of that key's value, kept while earlier draft changes are returned. A view would not survive a pause. */
+  /** A copy of the base iterator's value, kept while earlier uncommitted writes are returned. A view could go stale. */
   #heldValue: Uint8Array | null = null;
   /** The current entry, or null if it comes from the base iterator. */
   #change: Change | null = null;

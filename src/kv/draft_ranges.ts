@@ -6,7 +6,7 @@ import type { Change } from './change_tree.ts';
 export interface DeletedRange {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
-  /** Orders it among the draft's writes. It hides only earlier ones. */
+  /** The position of this deletion among the uncommitted writes. It hides only the earlier ones. */
   readonly sequence: number;
 }
 
@@ -30,7 +30,7 @@ export function rangeOver(ranges: DeletedRanges, key: Uint8Array): DeletedRange 
   return at < ranges.length && compareBytes(ranges[at].gte, key) <= 0 ? ranges[at] : null;
 }
 
-/** Whether a range was deleted over the change after it was made. */
+/** Whether a later range deletion covers the changed key. */
 export function isHidden(change: Change, ranges: DeletedRanges): boolean {
   return (rangeOver(ranges, change.key)?.sequence ?? 0) > change.sequence;
 }

@@ -17,7 +17,7 @@ import { encodeWithHead, NEVER } from './stored_value.ts';
 import { dropBucket, firstExpiry, storedBuckets } from './sweep.ts';
 import type { Upkeep } from './upkeep.ts';
 
-/** One entry handles at most this many collections. The keys after the last of them are left to the sweep. */
+/** The most collections that one drop handles at once. Keys after the last of them are deleted later, by the sweep. */
 export const ERASED_SETS_MAX = 2048;
 /** The system bucket's name begins with a blank, so it sorts before every name that a client can give. */
 const CLIENT_RANGE = { gte: bucketRange(SYSTEM_BUCKET).lt, lt: userRange.lt };

@@ -35,7 +35,7 @@ import type { StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
 import type { Work } from './work.ts';
 
-/** The store as a script reaches it. */
+/** The interface through which a script reads and writes the store. */
 export interface ScriptStore {
   /** The time of the script's entry. */
   readonly nowMs: number;
@@ -47,7 +47,7 @@ export interface ScriptStore {
   spend(steps: number): void;
 }
 
-/** `failed`: nothing that the script has written counts. */
+/** How a script ended. If it `failed`, all its writes are discarded. */
 export interface ScriptEnding {
   readonly end: 'returned' | 'failed';
   readonly result: Result;
@@ -91,13 +91,13 @@ const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
  * check: the entry can commit only after exactly the entries that the fork has applied (`replica/forecast.ts`).
  */
 const GUARDS_MAX = 4096;
-/** A scan counts records in lots of this size. It yields every few records, since each may hold a large value. */
+/** A scan is charged for this many records at a time. It yields more often, since each record may hold a large value. */
 const LOT_RECORDS = 32;
 const STEP_RECORDS = 4;
 /** A command on the fork costs `KEY_STEPS` for each key, and one step for each `BYTES_PER_STEP` read or written. */
 const KEY_STEPS = 10;
 const BYTES_PER_STEP = 512;
-/** Each scanned record counts as one extra record for every this many bytes of the scan's pattern. */
+/** Pattern matching makes a scan dearer: each record is charged once more for every this many bytes of the pattern. */
 const PATTERN_BYTES = 64;
 const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
 const CONFLICT = errorResult(
@@ -106,6 +106,7 @@ const CONFLICT = errorResult(
 );
 
 /**
+ * Runs a script or transaction on a fork of the state machine, and returns its result and the writes to replicate.
  * @param machine Holds all entries before `index`; it is not changed.
  * @throws CorruptionError, DiskError
  */
@@ -132,7 +133,7 @@ export function* evaluate(
   }
 }
 
-/** The client's answer, once the entry of the effects has its result. */
+/** The client's reply once a script's writes have been applied: the script's result, or an error if they failed. */
 export function resultOfEffects(evaluated: Result, applied: Result): Result {
   if (applied.type !== 'transaction') return applied;
   return applied.branch === 'success' ? evaluated : CONFLICT;
@@ -147,7 +148,7 @@ class Evaluation implements ScriptStore {
   readonly #timeMs: number;
   readonly #interpret: Interpreter;
   readonly #place: Place;
-  /** By bucket and key. */
+  /** The keys that the evaluation has used so far, each with its bucket. */
   readonly #named = new Set<string>();
   readonly #guards: Guard[] = [];
   readonly #writes: Point[] = [];
@@ -164,7 +165,7 @@ class Evaluation implements ScriptStore {
     this.#timeMs = timeMs;
     this.#interpret = interpret;
     this.#place = place;
-    // Advances the time, as the entry will.
+    // Advance the fork's time to the log entry's timestamp, as applying the entry will.
     finished(machine.attempt(index, timeMs, NO_EFFECTS));
   }
 

@@ -56,7 +56,8 @@ export function pruneExpiryIndex(store: KeyValueStore, keys: LiveKeys, from: Uin
 }
 
 /**
- * Estimates this from the local tables, which differ between replicas. Use it to propose a tick, never to apply one.
+ * Whether stale entries of the expiry index take enough disk space to prune them. The estimate differs between replicas, so
+ * use it only to decide on a proposal, never while applying an entry.
  * @throws CorruptionError, DiskError
  */
 export function isWorthPruning(store: KeyValueStore): boolean {

@@ -27,7 +27,7 @@ interface Found {
   readonly revision: Index;
   readonly kind: ChangeKind;
   readonly key: Uint8Array;
-  /** The key is known not to have been written again since. */
+  /** True if this is known to be the key's latest change. */
   isLast: boolean;
 }
 
@@ -58,7 +58,7 @@ export function readFeed(
   if (since === appliedIndex) return answer(keys, bucket, [], since);
   const visibility = new Visibility(read.visible);
   const start = bucketPrefix(bucket);
-  /** By key, in the order of their last changes. */
+  /** The latest change of each key, oldest first. */
   const changes = new Map<string, Found>();
   let through = appliedIndex;
   let last = since;

@@ -32,7 +32,7 @@ export const double: Codec<number> = {
   decode: (raw) => (typeof raw === 'number' ? raw : decodeNumber(raw)),
 };
 export const flag: Codec<boolean> = { encode: same, decode: (raw) => raw === true };
-/** As decimal text: MessagePack's integers of 64 bits would come back as floating point. */
+/** Encodes a bigint as decimal text, because MessagePack's 64-bit integers would be decoded as doubles. */
 export const bigInteger: Codec<bigint> = {
   encode: (value) => value.toString(),
   decode: (raw) => {

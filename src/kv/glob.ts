@@ -9,7 +9,7 @@ import { sharedBytes } from '../codec/bytes.ts';
 const [STAR, ANY, OPEN, CLOSE, NOT, TO, ESCAPE] = [...'*?[]^-\\'].map((sign) => sign.charCodeAt(0));
 const BYTES = 256;
 
-/** Longest rest of a pattern after its literal prefix. */
+/** The most bytes that a pattern may have after its literal prefix. */
 export const GLOB_REST_BYTES_MAX = 1024;
 
 /** The bytes that every match begins with, and the rest of the pattern. */
@@ -46,12 +46,12 @@ export class Glob {
   }
 }
 
-/** Bit n of a state means that the pattern's first n places have matched. A place matches one byte; stars are not places. */
+/** Bit n of the state is set if the pattern's first n places match. A place is a literal byte, `?` or `[...]`, not `*`. */
 class Automaton {
   readonly #words: number;
-  /** For each byte, the states that it leads into. */
+  /** For each byte value, a bit mask of the pattern positions that accept it. */
   readonly #entered: Int32Array;
-  /** States followed by a star: every byte keeps them. */
+  /** A bit mask of the pattern positions followed by `*`. They stay matched whatever byte comes next. */
   readonly #kept: Int32Array;
   readonly #state: Int32Array;
   #places = 0;
@@ -90,7 +90,7 @@ class Automaton {
   }
 }
 
-/** Marks the bytes that the place at `start` allows, and returns its last position. As in Redis, a set need not be closed. */
+/** Marks the bytes that the literal, `?` or `[...]` at `start` accepts, and returns its last offset. `]` may be missing. */
 function readPlace(pattern: Uint8Array, start: number, allowed: Uint8Array): number {
   let at = start;
   if (pattern[at] !== OPEN) {

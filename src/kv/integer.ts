@@ -5,7 +5,7 @@ export const INTEGER_MAX = 2n ** 63n - 1n;
 export const INTEGER_MIN = -(2n ** 63n);
 const DIGITS_MAX = 20;
 
-/** As Redis takes them: no spaces, no plus, no leading zeros. Null when it is not one. */
+/** Parses a 64-bit integer as Redis does: no spaces, plus sign or leading zeros. Returns null for anything else. */
 export function parseInteger(bytes: Uint8Array): bigint | null {
   if (bytes.length === 0 || bytes.length > DIGITS_MAX) return null;
   const text = fromUtf8(bytes);

@@ -13,13 +13,13 @@ export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
 
 export interface Change {
   readonly revision: Index;
-  /** `Drop`: the key is the prefix of a bucket that was dropped, or that of all buckets. */
+  /** For a `Drop`, `key` is the key prefix of the dropped bucket, or the prefix common to all buckets. */
   readonly kind: ChangeKind;
   /** A store key, as a view. */
   readonly key: Uint8Array;
 }
 
-/** The limits of each of the two parts. A limit of zero changes disables feeds. */
+/** The capacity of each of the journal's two halves. Setting `changes` to 0 disables change feeds. */
 export interface JournalLimits {
   readonly changes: number;
   readonly keyBytes: number;
@@ -46,7 +46,7 @@ export class Journal {
     return this.#start;
   }
 
-  /** @param revision At least that of any earlier change. */
+  /** Records a change. Revisions must not decrease from one call to the next. */
   add(revision: Index, kind: ChangeKind, key: Uint8Array): void {
     if (this.#limits.changes === 0) {
       this.#start = revision;
@@ -118,7 +118,7 @@ class Part {
     return 'more';
   }
 
-  /** Revisions ascend: a binary search. */
+  /** Binary search for the first change whose revision is above `revision`. */
   #firstAbove(revision: Index): number {
     let low = 0;
     let high = this.#count;

@@ -22,27 +22,27 @@ export interface ValueKind {
   size(keys: LiveKeys, key: OfKey, found: StoredValue): number;
   /** The answer of OBJECT ENCODING. */
   encoding(found: StoredValue): string;
-  /** For COPY: duplicates the members, if any, and returns the head of the copy. A string is the error that COPY answers instead. */
+  /** For COPY: copies the value's members, if any, and returns the new value's header. A string is an error to reply. */
   readonly copy: ((keys: LiveKeys, found: StoredValue) => Head) | string;
   /** The initial values of the fields that the kind adds to `Catalogue`. */
   readonly catalogue?: Partial<Catalogue>;
-  /** Only for a kind that needs more than having its members deleted with their key. Called once for each state machine. */
+  /** Creates hooks, once per state machine, for a type that needs more than deleting its members with their key. */
   readonly follow?: (host: FollowerHost) => Follower;
 }
 
-/** Keeps a kind's own records consistent with the keys, within the entry that changes those. See `upkeep.ts`. */
+/** Hooks that keep a data type's own records consistent with the keys while an entry is applied. Not a Raft follower. */
 export interface Follower {
   /** Whether `settle` must see a write of this user key. Called for every write, so it must be cheap. */
   watches(key: Uint8Array): boolean;
   /** A record outside the user keys was written. */
   onRecordWritten(key: Uint8Array): void;
-  /** A key has stopped holding this collection of the follower's kind. Another key may hold it now. */
+  /** A key no longer refers to this collection. After a RENAME, another key may refer to it. */
   onReleased(collection: number): void;
   /** All keys of the bucket (null: of all buckets) were erased by a range tombstone. */
   onErased(bucket: string | null): void;
   /**
-   * Ends an entry. The follower frees its own collections.
-   * @param held The collections that the written keys hold. The follower adds those that it has dealt with.
+   * Called at the end of a log entry. It frees the collections of this data type that no key refers to any more.
+   * @param held The collections that the written keys refer to. Add those that this call has dealt with.
    */
   settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void>;
   /** Forgets what it has noted during the previous entry. */
@@ -53,7 +53,7 @@ export interface Follower {
   catchUp(): Work<void>;
 }
 
-/** The store as a follower sees it. */
+/** The store as a data type's `Follower` hooks see it. */
 export interface FollowerHost extends KeyValueStore {
   readonly state: MachineState;
   /** Set it to have `settle` called when the entry ends. */

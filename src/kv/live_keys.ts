@@ -42,7 +42,7 @@ export interface Catalogue {
 
 export const WRONG_TYPE = FAILURES['wrong-type'][1];
 
-/** A command has met a value of another kind. It has written nothing. */
+/** Thrown when a command finds a value of the wrong data type, before it has written anything. */
 export class WrongType extends EnvelopeError {
   constructor() {
     super('REFUSED', WRONG_TYPE);
@@ -62,7 +62,7 @@ export class LiveKeys {
   readonly state: MachineState;
   /** The index of the entry being applied. */
   revision: Index = 0;
-  /** The group's time for the current read; 0 if it has none. */
+  /** The leader's time for the current read, used to detect overdue keys. 0 if the read has none. */
   asOfMs = 0;
   /** Bytes of the values that `find` has read since the last reset. They count towards an entry's cost. */
   touchedBytes = 0;

@@ -12,7 +12,7 @@ import type { Work } from './work.ts';
 
 export const CHUNK_BYTES = 64 * 1024;
 const CHUNK_COMMANDS = 1024;
-/** Microseconds for each item of an array. */
+/** The estimated cost of decoding one array item, in microseconds. */
 const ITEM_COST = 1;
 
 const [FIXMAP, FIXARRAY, FIXSTR, NIL, NEGATIVE_FIXINT] = [0x80, 0x90, 0xa0, 0xc0, 0xe0];
@@ -95,7 +95,7 @@ function endOfValue(bytes: Uint8Array, start: number): number {
       const array = arrayAt(bytes, at);
       const width = LENGTH_BYTES[first] ?? 0;
       left += array?.length ?? 0;
-      // Any other first byte gives NaN.
+      // An unsupported type byte makes `at` NaN, which the check after the loop rejects.
       at =
         array?.start ??
         at + 1 + (width > 0 ? width + numberAt(bytes, at + 1, width) : (SCALAR_BYTES[first] ?? Number.NaN));

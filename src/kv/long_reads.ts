@@ -19,7 +19,7 @@ export interface SteppedRead {
    * @throws CorruptionError, DiskError
    */
   step(records: number): Result | null;
-  /** How much of its record budget the last unfinished step left unused, because it stopped early at long records. */
+  /** How many of its allowed records the last step did not read, because large records made it stop early. */
   readonly unspent?: number;
   /** Call it after an unfinished step. True: the read waits for a worker, and calls `resume` when it can continue. */
   waits?(resume: () => void): boolean;
@@ -27,7 +27,7 @@ export interface SteppedRead {
   cancel(): void;
 }
 
-/** Builds the answer from the live keys that a walk passes. */
+/** Builds a scan's result from the live keys that the scan visits. */
 export interface Gatherer {
   /** The bucket of the current store key. */
   bucketAt(key: Uint8Array): string;
@@ -36,7 +36,7 @@ export interface Gatherer {
   result(): Result;
 }
 
-/** A step ends early once it has read this many bytes for each record that it was allowed. */
+/** Limits the bytes that one step of a scan reads: this many times the number of records that the step may read. */
 const BYTES_PER_RECORD = size('key-scan-bytes-per-record', 4096, 64);
 /** Each key byte counts as this many bytes, since the key may be matched against a pattern of maximum length. */
 const KEY_WEIGHT = 64;

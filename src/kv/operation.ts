@@ -42,7 +42,7 @@ export interface Applying {
   readonly keys: LiveKeys;
   readonly store: Upkeep;
   readonly journal: Journal;
-  /** The entry is an erasing one: see `write_codec.ts`. */
+  /** Whether the entry uses the newer rules, by which a drop deletes its keys at once. See `write_codec.ts`. */
   readonly isErasing: boolean;
   /** Makes all feeds start over, after a change whose keys the journal cannot list. */
   restartJournal(): void;
@@ -54,7 +54,7 @@ export interface Scanning {
   readonly state: MachineState;
 }
 
-/** A point request must decide before it writes, so that an error leaves nothing written. It may throw `WrongType`. */
+/** How a request is executed. A point request must do all checks before it writes, so that an error changes nothing. */
 export type Execution<R> = R extends PointRead
   ? { readonly is: 'point-read'; run(keys: LiveKeys, read: R): ResultOrWork }
   : R extends PointWrite
@@ -131,7 +131,7 @@ export type Operation = Readonly<
   typeof DEFAULTS & { type: Request['type']; label: string; fields: FieldList }
 >;
 
-/** Fills in the defaults. All operations get one shape, since each request looks several traits up. */
+/** Builds an operation with defaults for omitted traits. All get the same object shape, which keeps V8's lookups fast. */
 export function operation<Type extends Request['type']>(
   type: Type,
   spec: OperationSpec<RequestOf<Type>>,
@@ -147,7 +147,7 @@ export function installOperation(added: Operation): void {
   OPERATIONS.set(added.type, added);
 }
 
-/** For a type that comes from outside the process. Undefined: there is no such operation. */
+/** Looks up the operation for an untrusted request type. Returns undefined if there is none. */
 export function findOperation(type: unknown): Operation | undefined {
   assert(OPERATIONS.size > 0, 'the program has imported kinds/index.ts');
   return OPERATIONS.get(type);
@@ -197,7 +197,7 @@ export function isOnceWrite(request: Request): request is OnceWrite {
 }
 
 export function isStep(request: Request): request is Step {
-  // A scan without a key reads an index. Indexes are updated when an entry ends, so the scan would miss the earlier steps.
+  // A scan without a key reads an index, which is updated only after the transaction and would miss its writes.
   if (isCollectionScan(request)) return 'key' in request;
   if (isLongRead(request)) return request.type !== 'feed';
   return isPoint(request) || request.type === 'script' || request.type === 'drop-bucket';

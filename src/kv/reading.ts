@@ -82,7 +82,7 @@ export class Reading {
     }
   }
 
-  /** Visits the records of a range. A long visit returns its remaining steps. */
+  /** Visits the records of a range. `visit` may return a generator if it needs to pause. */
   *each(range: KeyRange, visit: (at: KeyValueIterator) => 'more' | 'end' | Steps<unknown>): Steps<void> {
     const iterator = this.view.iterator(range);
     try {
@@ -112,7 +112,7 @@ export class SteppedReading<T> {
 
   step(records: number): T | null {
     const reading = this.#reading;
-    // In a script, overspent work carries over, so that it counts against the limit on scans.
+    // In a script, work beyond one step's budget is deducted from the next, so that it counts against the scan limit.
     reading.allowance = (reading.mayWait ? 0 : reading.allowance) + records * RECORD_WORK;
     if (reading.allowance < 0) return null;
     let next: IteratorResult<void, T | null> | null = null;

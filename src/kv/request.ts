@@ -58,7 +58,7 @@ export interface OfKeys {
   readonly keys: readonly Uint8Array[];
 }
 
-/** Atomic writes of named keys: the fields of each, by request type. */
+/** Maps each type of atomic write on named keys to the fields of its request. */
 export interface PointWrites {
   set: OfKey & { readonly value: Uint8Array };
   /** The result counts the keys that existed. */
@@ -176,7 +176,7 @@ export interface Script extends OfKeys {
   readonly rules?: readonly string[];
   /** The user who owns its scan cursors. Nodes before peer revision 6 leave it out: see `script/script_cursors.ts`. */
   readonly user?: string;
-  /** The remembered cursors that occur among its keys and arguments. */
+  /** The SCAN cursors found among the script's keys and arguments, each with the key at which its scan continues. */
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];
 }
 
@@ -188,7 +188,7 @@ export type Step =
   | Extract<LargeWrite, { type: 'drop-bucket' }>
   | Script;
 
-/** The leader runs these and replicates their effects: see `evaluation.ts`. A `program` answers as a transaction does. */
+/** Requests that only the leader executes, replicating their writes. A `program` is a MULTI block with scripts or scans. */
 export type Evaluated =
   | Script
   | { readonly type: 'program'; readonly guards: readonly Guard[]; readonly steps: readonly Step[] };
@@ -206,7 +206,7 @@ export interface StaleTerms {
   readonly consistency: 'stale';
   /** The read sees every write that was acknowledged at least this long before it. At least 1. */
   readonly maxAgeMs: number;
-  /** The read sees every write up to this revision, however recent. 0 demands nothing. */
+  /** The read sees every write up to this revision, however recent. 0 sets no such bound. */
   readonly minRevision: number;
   /** `with-revision` puts the revision that the read saw before the answer. */
   readonly answer: 'plain' | 'with-revision';

@@ -13,7 +13,7 @@ export type Result =
   | { readonly type: 'map'; readonly items: readonly Result[] }
   | { readonly type: 'double'; readonly value: number }
   | { readonly type: 'flag'; readonly value: boolean }
-  /** A null list. */
+  /** A null array, as opposed to an empty one. */
   | { readonly type: 'nothing' }
   | {
       readonly type: 'transaction';

@@ -1,4 +1,4 @@
-/** Runs: requests of one client that travel together and take effect in their order. */
+/** A run is a batch of one client's pipelined requests, which are forwarded together and take effect in order. */
 
 import { isWrite } from './operation.ts';
 import { bytesOfFields, ITEM_BYTES, type Request } from './request.ts';
@@ -7,7 +7,7 @@ import type { Result } from './result.ts';
 /** Consecutive writes, or reads at the same consistency. Any other request forms its own run. Never empty. */
 export type Run = readonly Request[];
 
-/** The outcome of a run: a prefix of its requests was executed, and the rest certainly was not. */
+/** The outcome of a batch of requests: a prefix of them was executed, and the rest certainly was not. */
 export interface RunOutcome {
   /** The results of the executed prefix, in order. */
   readonly results: readonly Result[];
@@ -17,7 +17,7 @@ export interface RunOutcome {
 
 export type RunDone = (outcome: RunOutcome) => void;
 
-/** The client of a run. Once it has given up, unproposed writes are dropped, since it may have resent them. */
+/** The client that sent a batch. Once it gives up, writes not yet proposed are dropped, since it may have resent them. */
 export interface Caller {
   readonly hasGivenUp: boolean;
 }
@@ -32,7 +32,7 @@ export function isDamage(result: Result): boolean {
   return result.type === 'error' && result.code === 'corruption';
 }
 
-/** The outcome of a run with a single request. */
+/** Wraps the result of a single request as the outcome of a batch of one. */
 export function outcomeOfOne(request: Request, result: Result): RunOutcome {
   const isRefused = isUnavailable(result) || (!isWrite(request) && isDamage(result));
   return isRefused ? { results: [], refusal: result } : { results: [result], refusal: null };

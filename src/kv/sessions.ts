@@ -59,7 +59,7 @@ export function* writeOnce(
   }
   const known = keys.cells.get(answerKey(session, number));
   if (known !== null) {
-    // A retry is short, but its stored answer may be long.
+    // Count the stored reply towards the entry's cost: it may be long even though the retried request is short.
     keys.touchedBytes += known.length;
     store(keys, session, record);
     return decodeResult(decoder.decode(known.slice()) as unknown[]);

@@ -47,7 +47,7 @@ export class Slices<T> {
   }
 }
 
-/** Runs work that fits in one slice. Otherwise cancels it and returns null. */
+/** Returns the work's result if it finishes within one time slice. Otherwise cancels it and returns null. */
 export function firstSlice(work: Work<Result>): Result | null {
   const result = new Slices(work).next();
   if (result !== 'unfinished') return result;
@@ -55,7 +55,7 @@ export function firstSlice(work: Work<Result>): Result | null {
   return null;
 }
 
-/** Visits the names until `visit` returns a result. A view of the store must not outlast its visit. */
+/** Calls `visit` for each key until it returns a result. `visit` must not keep views of the store's memory. */
 export function* eachKey(
   keys: LiveKeys,
   names: readonly Uint8Array[],

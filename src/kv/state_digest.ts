@@ -35,7 +35,7 @@ export interface WindowDigest {
 }
 
 export class StateDigest {
-  /** The same on all replicas that are compared. */
+  /** How many log entries one digest covers. It must be the same on all replicas that are compared. */
   readonly windowEntries: number;
   /** Digests of the latest complete windows, in ascending order. */
   #windows: WindowDigest[] = [];
@@ -130,7 +130,7 @@ export class StateDigest {
   }
 }
 
-/** Different digests stay different. */
+/** Mixes a value into the digest. The step is reversible, so two different digests stay different. */
 function mix(digest: number, value: number): number {
   return Math.imul(digest ^ (value | 0), SPREAD) >>> 0;
 }

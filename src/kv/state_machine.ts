@@ -73,7 +73,7 @@ export class StateMachine {
   #dropsBefore: ReadonlyMap<string, Index> = NO_DROPS;
   /** The state and keys of the suspended entry. Meanwhile `#state` and `#keys` show the state before it. */
   #suspended: LiveKeys | null = null;
-  /** The current entry is an erasing one: see `write_codec.ts`. */
+  /** Whether the current entry uses the newer rules, by which a drop deletes its keys at once. See `write_codec.ts`. */
   #isErasing = false;
   /** A digest of the applied writes; null if no replica compares it. */
   readonly digest: StateDigest | null;
@@ -147,7 +147,7 @@ export class StateMachine {
     return new Reading(this.#base, this.#state, this.#indexes);
   }
 
-  /** Executes one part of the entry `index` on a fork. @throws CorruptionError, DiskError */
+  /** Executes a request on a fork of the state machine, as part of entry `index`. @throws CorruptionError, DiskError */
   attempt(index: Index, timeMs: number, request: Point | Transaction): ResultOrWork {
     const keys = this.#keys;
     keys.revision = index;
@@ -156,12 +156,12 @@ export class StateMachine {
     return request.type === 'transaction' ? runTransaction(keys, request) : runPoint(keys, request);
   }
 
-  /** See `TRANSACTION_VALUE_BYTES_MAX`. @throws CorruptionError, DiskError */
+  /** The size of the value that the request would rewrite or parse as a whole. @throws CorruptionError, DiskError */
   bytesToChange(point: Point): number {
     return operationOf(point).wholeValueBytes(this.#keys, point);
   }
 
-  /** Like `readLong` at the state machine's own time, but it throws damage instead of answering with an error. */
+  /** Starts a scan at the state machine's own time. Unlike `readLong`, it throws on corruption. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
     if (!isCollectionScan(request))
       return operationOf(request).start({ store: this.#store, state: this.#state }, request);
@@ -174,7 +174,7 @@ export class StateMachine {
     return this.#state.nowMs;
   }
 
-  /** Whether a tick at this group time would sweep anything. The leader asks. */
+  /** Whether expired or dropped keys await deletion at this time, so that the leader should propose a `tick` entry. */
   isTickDue(groupMs: number): boolean {
     return this.#state.drops.size > 0 || this.#state.nextDueMs <= groupMs;
   }
@@ -317,7 +317,7 @@ export class StateMachine {
     return this.#readPoint(request, groupMs, finish);
   }
 
-  /** As `read`. A read that needs more than one slice starts again on a pinned state, and goes in steps. */
+  /** Like `read`, but a read that exceeds one time slice restarts on a snapshot and continues in steps. */
   readInSlices(request: PointRead, groupMs: number): SteppedRead | Result | 'due' {
     const result = this.#readPoint(request, groupMs, firstSlice);
     if (result !== null) return result;
@@ -345,7 +345,7 @@ export class StateMachine {
     return this.#state.nowMs < Math.floor(groupMs) && this.#state.nextDueMs <= groupMs;
   }
 
-  /** As `read`. */
+  /** Like `read`, for scans and change feeds. */
   readLong(request: LongRead, groupMs: number): SteppedRead | Result | 'due' {
     if (this.#mayMeetDue(groupMs)) return 'due';
     if (request.type === 'feed') {

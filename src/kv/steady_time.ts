@@ -24,7 +24,7 @@ export interface TimeReport {
 
 /** Machines without a hardware clock set their time only once the network is up. */
 export const SETTLING_MS = 600_000;
-/** A wall clock that shows less has not been set: 2020-01-01T00:00:00Z. */
+/** 2020-01-01T00:00:00Z. A wall clock that shows an earlier time is taken to be unset. */
 const PLAUSIBLE_MS = 1_577_836_800_000;
 /** How much faster or slower than the monotonic clock the time runs, to meet the wall clock. */
 const CORRECTION = 0.01;

@@ -14,7 +14,7 @@ import { answerBytes } from './run.ts';
 import { isWork, Slices } from './slices.ts';
 import type { Work } from './work.ts';
 
-/** Reads named keys from a pinned state, a slice in each step. */
+/** Reads named keys from a snapshot, for one time slice per step. */
 export class PinnedRead implements SteppedRead {
   readonly #reading: Reading;
   readonly #slices: Slices<Result>;

@@ -37,7 +37,7 @@ export interface Head {
   readonly collection: number;
 }
 
-/** The head of a value that is only bytes. */
+/** The header of a plain string value, which has no type tag and no collection. */
 export const PLAIN: Head = { tag: 0, collection: 0 };
 
 export class StoredValue implements Head {
@@ -133,12 +133,12 @@ export function encodeWithHead(
   return bytes;
 }
 
-/** False: the record holds a plain value. */
+/** Whether the record has a type tag, that is, holds something other than a plain string. */
 export function isTagged(bytes: Uint8Array): boolean {
   return bytes[0] > FORM_MASK;
 }
 
-/** False: the record never expires. */
+/** Whether the record has an expiry time. */
 export function mayExpire(bytes: Uint8Array): boolean {
   return bytes[0] === Form.Expiring;
 }

@@ -29,7 +29,7 @@ import { decodeStored, encodeStored, isTagged, NEVER } from './stored_value.ts';
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
 const COLLECTION_KEYS = 64;
-/** In an erasing entry, every this many bytes of a value count as one extra key, since the sweep reads the value. */
+/** The sweep reads each value, so under the newer rules it charges one extra key per this many bytes of a value. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
 /** Loads the in-memory state from the store. */
@@ -70,7 +70,7 @@ export function storedBuckets(store: KeyValueStore): string[] {
   return buckets;
 }
 
-/** @param bytesPerKey Every this many bytes of a value count as one extra key. */
+/** Deletes a bounded number of expired and dropped keys. Each `bytesPerKey` bytes of a value count as one more key. */
 export function sweep(store: KeyValueStore, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
   const left = sweepExpired(store, keys, SWEPT_KEYS_MAX, bytesPerKey);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
@@ -115,7 +115,7 @@ function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: 
   else keys.cells.delete(key);
 }
 
-/** The marker of a drop holds the key at which its sweep continues. */
+/** Deletes some keys of a dropped bucket. The bucket's drop marker stores the key at which to continue. */
 function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, bytesPerKey: number): void {
   const { drops } = keys.state;
   // Sorted, because the order of the map can differ between replicas.

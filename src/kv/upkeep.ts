@@ -30,7 +30,7 @@ import { decodeStored, isTagged, PLAIN } from './stored_value.ts';
 import type { Work } from './work.ts';
 
 export class Upkeep implements FollowerHost {
-  /** Called while an entry is applied. */
+  /** Called when the entry being applied changes or frees a collection. */
   onCollectionChanged: (collection: number) => void = () => {};
   state: MachineState;
   needsSettling = false;
@@ -94,7 +94,7 @@ export class Upkeep implements FollowerHost {
     return this.unwatched.iterator(range);
   }
 
-  /** The first keys of a range that hold a collection. */
+  /** Lists up to `countMax` keys of the range whose value is a collection. */
   ownersIn({ gte, lt }: Required<KeyRange>, countMax?: number): Uint8Array[] {
     if (this.state.catalogue.sets === 0) return [];
     return keysIn(this, { gte: ownerKey(gte), lt: ownerKey(lt) }, countMax).map((owner) => owner.subarray(2));

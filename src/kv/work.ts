@@ -5,7 +5,7 @@
  */
 export type Work<T> = Generator<number | 'wait', T, void>;
 
-/** Runs work that never waits to its end. `onCost` may throw to end it early. */
+/** Runs the work to completion without pausing. The work must not need to wait. `onCost` may throw to stop it. */
 export function finish<T>(work: Work<T>, onCost: (steps: number) => void = () => {}): T {
   try {
     for (;;) {

@@ -27,7 +27,7 @@ const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5 } as const;
 /** Nodes before this peer revision cannot apply an erasing entry. */
 export const ERASING_REVISION = 6;
 
-/** The revision that all replicas understand. */
+/** Returns the highest peer protocol revision that all replicas understand. */
 type CommonRevision = () => number;
 const EARLIEST: CommonRevision = () => 0;
 

@@ -15,7 +15,7 @@ const REFUSED = {
   'SESSION DO': ['READ', 'SESSION'],
 } as const;
 
-/** Parses the command that `carrier` carries. `words` begins with its verb. */
+/** Parses the command nested in a READ, TXN or SESSION DO. `words` begins with the nested command's name. */
 export function parseCarried(
   carrier: Carrier,
   words: readonly Uint8Array[],
@@ -24,7 +24,7 @@ export function parseCarried(
   return refuseCarried(carrier, words[0]) ?? makeCommand(words[0], words.slice(1), context);
 }
 
-/** Null: the verb does not rule the command out. */
+/** Returns an error if this command may not be nested in `carrier`, judging by its name alone. Otherwise null. */
 export function refuseCarried(carrier: Carrier, verb: Uint8Array): Invalid | null {
   if (!REFUSED[carrier].some((word) => isWord(verb, word))) return null;
   const name = printable(verb).toLowerCase();

@@ -44,5 +44,5 @@ export interface ReplyStyle {
   readonly usesCodes: boolean;
 }
 
-/** Whether the client may safely repeat everything that it has sent and that is unanswered, and when. */
+/** Whether and when the client may safely resend all its unanswered commands. */
 export type RetryAdvice = 'unsafe' | 'now' | 'after-election';

@@ -37,9 +37,9 @@ export type ClientCommand =
   | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'revisions' }> }
   /** After `evalsha` the source of the request is the digest of the script. */
   | { readonly verb: 'eval' | 'evalsha'; readonly request: Script }
-  /** The node answers it at once. */
+  /** A command that the node answers immediately from its local state. */
   | { readonly verb: 'node'; readonly name: NodeCommandName; readonly args: readonly Uint8Array[] }
-  /** The node answers it later; the connection waits for that. */
+  /** A command that the node answers asynchronously. The connection waits for the reply. */
   | { readonly verb: 'task'; readonly name: TaskName; readonly args: readonly Uint8Array[] }
   | { readonly verb: 'reset' | 'quit' }
   /** A command whose reply the parser already knows. `subcommand` is in lower case, for access rules. */
@@ -109,7 +109,7 @@ export interface Description {
    * Changing them alters the rights of stored users, unless `access/command_rules.ts` keeps the earlier ones.
    */
   readonly categories?: readonly string[];
-  /** Chosen by the first argument. If none matches, `parse` gets the command. */
+  /** The first argument selects a subcommand. If none matches, the command's own `parse` is used. */
   readonly subcommands?: Readonly<Record<string, Description>>;
 }
 
@@ -118,7 +118,7 @@ export type TextForm =
   /** The last argument is the rest of the line. It begins after this many arguments, or after the word VALUE. */
   | { readonly valueAfter: number | 'VALUE' }
   | { readonly argsMax: number }
-  /** See `text_phrases.ts`. */
+  /** Where arguments with spaces, such as filters and JSON, may appear: after these options, or at these positions. */
   | { readonly phrases: readonly (string | number)[] };
 
 export interface FoundCommand extends Omit<Description, 'subcommands' | 'group'> {

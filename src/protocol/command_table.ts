@@ -39,7 +39,7 @@ export class CommandTable implements Commands {
     const bytes = utf8(word).map((byte) => byte & TO_UPPER);
     assert(this.find(bytes) === null, 'each verb has one entry', { verb });
     const hasSpeed = categories.includes('fast') || categories.includes('slow');
-    // All entries get one shape, since every command reads one.
+    // Give all entries the same object shape, which keeps V8's property lookups fast for every command.
     const command: FoundCommand = {
       verb,
       name: verb.toLowerCase().replace(' ', '|'),

@@ -10,7 +10,7 @@ export function bucketOfDatabase(number: number): string {
   return number === 0 ? DEFAULT_BUCKET : `db${number}`;
 }
 
-/** Null: SELECT cannot choose this bucket. */
+/** The Redis database number of a bucket, or null if SELECT cannot choose it. */
 export function databaseOfBucket(bucket: string): number | null {
   for (let number = 0; number < DATABASES; number++) if (bucketOfDatabase(number) === bucket) return number;
   return null;

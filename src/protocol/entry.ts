@@ -17,17 +17,17 @@ import type { KindExchange } from './kind_exchange.ts';
 export type Documented = Description & Required<Pick<Description, 'group' | 'help'>>;
 
 export interface Entry<Verb extends string = string> {
-  /** Null: the commands use the operations of other entries, or none. */
+  /** How the commands are encoded and executed. Null if they use another entry's operation, or need none. */
   readonly operation: Operation | null;
   readonly commands: readonly (readonly [Verb, Documented])[];
 }
 
 /** All that one folder of `src/kinds` adds to the database. */
 export interface Kind<Verb extends string = string> {
-  /** Left out if the commands work on the values of other kinds. */
+  /** Describes the data type's stored values. Omitted if its commands work on values of other types. */
   readonly value?: ValueKind;
   readonly entries: readonly Entry<Verb>[];
-  /** Needed if the kind has a tag other than 0. */
+  /** How to export and import the values. Required for every stored type except strings. */
   readonly exchange?: KindExchange;
 }
 
@@ -48,7 +48,7 @@ export function commandsOnly<Verb extends string>(commands: Record<Verb, Documen
   return { operation: null, commands: Object.entries(commands) as [Verb, Documented][] };
 }
 
-/** As the upper bound of `args`: no limit. */
+/** As a command's maximum number of arguments, this means no limit. */
 export const ANY = Number.POSITIVE_INFINITY;
 
 /** The common fields of commands that read their first argument as a key. */

@@ -11,10 +11,10 @@ import { fatal, type Invalid, invalid, isWord, printable } from './arguments.ts'
 const SPACE = 0x20;
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'CONNECT', 'OPTIONS', 'TRACE', 'PATCH'] as const;
 const VERSION_BYTES_MAX = 16;
-/** Includes the blank after the verb. */
+/** How many bytes of a line are examined for its first word, including the space after it. */
 const VERB_BYTES_MAX = 16;
 
-/** Explains why an invalid line is foreign, or returns null if it is not. */
+/** Returns an error if the line is HTTP or UTF-16, or has a tab or no-break space after its verb. Otherwise null. */
 export function refuseForeign(line: Uint8Array): Invalid | null {
   if (isHttp(line)) return { ...fatal('this port does not speak HTTP'), isHttp: true };
   const encoding = utf16Of(line);

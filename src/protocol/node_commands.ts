@@ -14,7 +14,7 @@ type Access = Pick<Description, 'access' | 'categories'>;
 const OWN: Access = { access: 'connection' };
 const ADMIN: Access = { access: 'admin', categories: ['admin', 'dangerous'] };
 const OTHER_CLIENTS: Access = { access: 'admin', categories: ['admin', 'dangerous', 'connection'] };
-/** Redis puts these commands only into `fast` or `slow`. */
+/** For commands that have no ACL category in Redis other than `fast` or `slow`. */
 const PLAIN: Access = { access: 'connection', categories: [] };
 const SCRIPTING: Access = { access: 'connection', categories: ['scripting'] };
 

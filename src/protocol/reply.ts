@@ -9,15 +9,15 @@ export type Reply =
   | { readonly type: 'integer'; readonly value: number | bigint }
   | { readonly type: 'bulk'; readonly value: Uint8Array | null }
   | { readonly type: 'array'; readonly items: readonly Reply[] }
-  /** Arrays in RESP2. The items of a map are names and values, alternating. */
+  /** RESP2 sends both as arrays. The items of a map are names and values, alternating. */
   | { readonly type: 'map' | 'set'; readonly items: readonly Reply[] }
-  /** A map. In RESP2 a value that is an array is replaced by its items. */
+  /** A map that RESP2 sends as one flat array, with the items of any array value inlined. */
   | { readonly type: 'flat-map'; readonly items: readonly Reply[] }
-  /** 1 or 0 in RESP2. */
+  /** RESP2 has no booleans, so there it is sent as 1 or 0. */
   | { readonly type: 'boolean'; readonly value: boolean }
-  /** Lines for people; a bulk string in RESP2. */
+  /** Text for people to read. RESP2 sends it as a bulk string. */
   | { readonly type: 'verbatim'; readonly text: string }
-  /** A bulk string in RESP2. */
+  /** RESP2 has no doubles, so there it is sent as a bulk string. */
   | { readonly type: 'double'; readonly value: number }
   /** A null array. */
   | { readonly type: 'no-array' };

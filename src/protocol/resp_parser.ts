@@ -18,7 +18,7 @@ const ZERO = 0x30;
 
 const ELEMENTS_MAX = 1024 * 1024;
 const BULK_BYTES_MAX = 512 * 1024 * 1024;
-/** Digits of a count or length, with its marker and CRLF. */
+/** The longest header of an array or bulk string: `*` or `$`, the digits, and CRLF. */
 const HEADER_BYTES_MAX = 32;
 /** Room for a verb, options and a few more keys beside the largest key and value. */
 const SPARE_BYTES = 1024 * 1024;
@@ -27,7 +27,7 @@ const SPARE_BYTES = 1024 * 1024;
 const VIEW_BYTES = 100;
 const POINTER_BYTES = 8;
 
-/** Results of reading a header, other than its number. */
+/** What `#readHeader` returns in place of a number when the header is incomplete or malformed. */
 const INCOMPLETE = -2;
 const MALFORMED = -3;
 

@@ -11,7 +11,7 @@ const CURSOR_MARK = '01';
 export const RESP_KEY_BYTES = 6;
 /** Keys up to this length make cursors of at most 14 digits, which is as many as Lua prints. */
 export const SCRIPT_KEY_BYTES = 5;
-/** The numbers from this one to twice this one stand for remembered keys. No key encodes to such a number. */
+/** Cursors from 2^52 to 2^53 are handles for long keys that a node remembers. No directly encoded key is in that range. */
 export const REMEMBERED_CURSORS = 2n ** 52n;
 /** The lowest cursor for a key remembered in a script. These cursors have 14 digits. */
 export const SCRIPT_CURSORS = 2n ** 45n;
@@ -26,8 +26,8 @@ export function unknownCursor(cursor: bigint): string {
 }
 
 /**
- * `0` stands for the beginning and the end.
- * @param remember Gives a number to a key of more than `keyBytesMax`; null: any length will do.
+ * Formats the SCAN cursor for the next key. As in Redis, `0` means both the start and the end of a scan.
+ * @param remember Stores a key longer than `keyBytesMax` and returns a short cursor. If null, cursors may have any length.
  */
 export function formatCursor(
   next: Uint8Array | null,

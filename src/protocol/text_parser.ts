@@ -19,7 +19,7 @@ import { cutPhrases, takesArgument } from './text_phrases.ts';
 const LF = 0x0a;
 const CR = 0x0d;
 const SPACE = 0x20;
-/** `STALE MAXAGE ms MINREV revision REV` and a verb. */
+/** The most words after READ up to the nested command's name: `STALE MAXAGE ms MINREV revision REV name`. */
 const READ_WORDS_MAX = 7;
 const NO_ARGUMENTS: readonly Uint8Array[] = [];
 
@@ -142,7 +142,7 @@ export class TextParser {
     return understand(found, args, this.#context);
   }
 
-  /** Finds the text form of the command inside READ, if that command has phrases. */
+  /** Finds the command nested in READ, and returns its syntax if it takes arguments that may contain spaces. */
   #phrasesOfRead(line: Uint8Array, start: number): TextForm | undefined {
     for (const word of cut(line, start, READ_WORDS_MAX)) {
       const found = this.#context.commands.find(word);

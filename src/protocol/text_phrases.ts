@@ -11,7 +11,7 @@ const OPENING = [0x28, 0x5b, 0x7b];
 const CLOSING = [0x29, 0x5d, 0x7d];
 const OPTIONS_WITH_ARGUMENT = ['EX', 'PX', 'EXAT', 'PXAT', 'IFEQ', 'IFREV'];
 
-/** @param phrases The options that a phrase follows, or its positions among the arguments. */
+/** Splits a line into arguments. Spaces may occur in those that `phrases` names, by position or by preceding option. */
 export function cutPhrases(
   line: Uint8Array,
   start: number,

@@ -63,7 +63,7 @@ export class Budget {
     this.spendShare(steps);
   }
 
-  /** Charges work to the current share, but not to the script's step limit. */
+  /** Counts steps against the limit between two pauses, but not against the script's total limit. */
   spendShare(steps: number): void {
     this.#shareSteps += steps;
     if (this.#shareSteps > this.#share.steps) this.#end ??= new TooLongInPlace();

@@ -166,7 +166,7 @@ function chargeLibraries(load: Load, budget: Budget): void {
 function compiler(load: Load, budget: Budget): Fengari['compile'] {
   const [lua, auxiliary, opcodes] = ['lua', 'lauxlib', 'lopcodes'].map(load);
   let jumps = 0;
-  // The compiler walks the list of pending jumps for each new one.
+  // Charge more for each further jump, because the compiler walks all pending jumps whenever it adds one.
   before(opcodes, 'CREATE_ABx', (opcode: number) =>
     budget.spend(opcode === opcodes.OpCodesI.OP_JMP ? ++jumps / 16 : 0),
   );

@@ -19,13 +19,11 @@ export interface InterpreterOptions extends ScriptSetting {
   readonly drawSeed: () => number;
 }
 
-/** Compiling this much takes a few milliseconds. */
+/** The longest script that is compiled on the main thread. Compiling this much takes a few milliseconds. */
 export const IN_PLACE_SOURCE_BYTES = 8 * 1024;
 /** A script pauses after about 25 calls of `redis.call`. */
 const IN_PLACE: Share = { pauseSteps: 2000, steps: 30_000, bytes: 8 * 1024 * 1024 };
-/**
- * A command with more slices than this is also timed, because steps do not reflect the size of the values that a scan reads.
- */
+/** A command that yields more often than this is also timed, because step counts ignore the size of scanned values. */
 const UNTIMED_PARTS = 3;
 const COMMAND_MS = 25;
 /** The overhead, in bytes, charged for copying each element of KEYS or ARGV. */

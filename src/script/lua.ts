@@ -44,7 +44,7 @@ type Call = (words: readonly Uint8Array[]) => Reply;
 
 interface Running {
   readonly call: Call;
-  /** `math.randomseed` replaces it. */
+  /** The generator behind `math.random`. `math.randomseed` replaces it. */
   random: () => number;
   /** An error thrown by `call`, such as corruption. It is not the script's fault. */
   callError: unknown;
@@ -83,8 +83,8 @@ export function runLua(job: LuaJob, call: Call): LuaEnding {
 }
 
 /**
- * Runs a script that pauses whenever it has used its share. `call` reports each command's cost to `onCost`; its errors
- * propagate.
+ * Runs a script, pausing each time it has used the steps that `share` allows. `call` reports each command's cost to
+ * `onCost`; its errors propagate.
  * @throws TooLongInPlace if the script cannot pause in time.
  */
 export function* runLuaInSlices(

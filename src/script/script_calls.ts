@@ -28,7 +28,7 @@ const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
 
 export class ScriptCalls {
   readonly cursors: ScriptCursors;
-  /** For commands such as RANDOMKEY. */
+  /** The source of randomness for commands such as RANDOMKEY. */
   readonly #random: () => number;
   readonly #setting: ScriptSetting;
   readonly #store: ScriptStore;

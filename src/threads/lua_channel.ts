@@ -25,7 +25,7 @@ export type ThreadMessage =
 
 export interface ChannelEnd {
   readonly port: MessagePort;
-  /** Shared counters of the pieces sent to this end and to the other end. */
+  /** Counters in shared memory: how many messages were sent to this end, and how many to the other end. */
   readonly sentHere: Int32Array;
   readonly sentThere: Int32Array;
 }

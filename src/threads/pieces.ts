@@ -14,7 +14,7 @@ export interface Tree {
 type Flat = Omit<Tree, 'items'> & { readonly itemCount?: number; readonly latin1?: string };
 
 export interface Piece {
-  /** In preorder. */
+  /** Some of the tree's nodes, in preorder. */
   readonly nodes: Flat[];
   /** The transfer list for `postMessage`. */
   readonly buffers: ArrayBuffer[];

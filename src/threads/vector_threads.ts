@@ -18,7 +18,7 @@ import { startThread } from './thread_entry.ts';
 
 export interface TaskMessage {
   readonly id: number;
-  /** The arena's number on this thread. `opening` accompanies the first task for each arena. */
+  /** Identifies an index's shared memory on this thread. The first task that uses it also carries it, in `opening`. */
   readonly arena: number;
   readonly opening: Pick<Arena, 'spec' | 'memory'> | null;
   readonly task: Task;
@@ -65,7 +65,7 @@ class Thread {
   #releasedBytes = 0;
   #tasks = 0;
   readonly #running = new Map<number, Done>();
-  /** Tasks that wait for the replacement thread, which uses the same lanes. */
+  /** Tasks held back until the old thread has been replaced, because the new one uses the same working memory. */
   readonly #held: [Arena, Task, Done][] = [];
 
   constructor(number: number) {

@@ -1,7 +1,7 @@
 /**
- * Runs long I/O tasks that are written as generators. A task yields null to give up the turn, or an operation to wait for.
- * An operation's error is thrown at that `yield`. The same task runs on the real disk and in the simulator, which can crash
- * it between any two steps.
+ * Runs long I/O tasks that are written as generators. A task yields null to let the event loop run, or yields an operation
+ * to wait for it. An operation's error is thrown at that `yield`. The same task runs on the real disk and in the simulator,
+ * which can crash it between any two steps.
  */
 import { type Outcome, toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';

@@ -32,7 +32,7 @@ export class Target {
   readonly #disk: Disk;
   readonly #marker: string;
   #isInPlace: boolean | null = null;
-  /** `named`: the copy looks complete to others, but a crash may still undo that. */
+  /** In the state `named`, the copy already looks complete to other processes, but a crash may still undo that. */
   #state: 'new' | 'begun' | 'named' | 'durable' = 'new';
 
   constructor(disk: Disk, path: string) {

@@ -43,7 +43,7 @@ export class Walk<T> {
   readonly #bounds: Bounds<Data>;
   readonly #signal: AbortSignal | null;
   readonly #turns = new Turns();
-  /** A `seek` went out of range. */
+  /** True after a `seek` to a key outside the iterator's range. */
   #isOutside = false;
 
   constructor(readers: Readers, options: WalkOptions, item: (cursor: Cursor<Data, Data>) => T) {

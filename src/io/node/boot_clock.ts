@@ -21,7 +21,7 @@ export interface SystemClocks {
   upMs(): number;
 }
 
-/** A smaller divergence comes from a pause between two readings. No suspend is that short. */
+/** The clocks may diverge by this much just from a pause between reading them. No suspend is that short. */
 const DIVERGENCE_MS = 50;
 const CHECK_INTERVAL_MS = 1;
 

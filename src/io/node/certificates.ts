@@ -30,7 +30,7 @@ export class Certificates {
   readonly #key: string;
   /** The certificate, then its issuers. */
   readonly #chain: readonly X509Certificate[];
-  /** The chain, plus the longest-lived authority. Without a valid authority no peer's certificate is accepted. */
+  /** The certificates that must be valid for handshakes to succeed: the chain, plus the longest-lived authority. */
   readonly #needed: readonly X509Certificate[];
 
   /** @throws Error when a certificate cannot be parsed. */
@@ -107,7 +107,7 @@ function isRoot(one: X509Certificate, authorities: readonly X509Certificate[]): 
   return one.subject === one.issuer && authorities.some(({ raw }) => raw.equals(one.raw));
 }
 
-/** Valid chains come first, the longest-lived of them at the top. */
+/** Scores a certificate chain: its expiry time if it is valid now, otherwise 0. The highest score is preferred. */
 function rank(chain: readonly X509Certificate[]): number {
   return chain.every((one) => dateProblem(one) === null) ? expiryOf(chain) : 0;
 }

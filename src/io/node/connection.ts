@@ -53,7 +53,7 @@ export class NodeConnection implements Connection {
     this.#socket = socket;
     this.remote = remote;
     this.#handler = handler;
-    // A wrapped socket closes with its wrapper.
+    // Listening on the TCP socket is enough: it also closes when the TLS socket around it does.
     socket.on('close', () => this.#onClose());
     if (tls === undefined) this.#attach(socket);
     else {

@@ -69,7 +69,7 @@ export class DirectoryLock {
     this.#directory = directory;
     this.#path = path;
     this.#fd = fd;
-    // One listener for all: Node warns of a leak when there are more than ten.
+    // All locks share one exit listener, because Node warns of a leak when there are more than ten.
     if (held.size === 0) process.on('exit', releaseAll);
     held.add(this);
   }
@@ -169,7 +169,7 @@ function tryCreate(path: string): number | null {
   }
 }
 
-/** Without a link the file is briefly empty, and another process may remove it in that moment. */
+/** Creates the lock file without a hard link. The file is briefly empty, and another process may remove it meanwhile. */
 function tryCreateWithoutLink(path: string): number | null {
   let fd: number;
   try {
@@ -201,7 +201,7 @@ function removeAbandoned(directory: string, path: string): void {
     const holder = readHolder(fd);
     if (answer === 'busy') throw lockedError(directory, path, holder);
     const isGone = holder === null || (answer === 'taken' && holder.kind === 'flock');
-    // A living holder without flock: an earlier version, or one without `koffi`.
+    // The holder may be alive without holding a flock, if it runs an earlier version or lacks the `koffi` package.
     if (!isGone && (isAlive(holder, fd) || (answer === 'taken' && isOpenElsewhere(fd)))) {
       throw lockedError(directory, path, holder);
     }

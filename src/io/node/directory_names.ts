@@ -61,7 +61,7 @@ const atOnce: SingleSync = {
   parentOf,
 };
 
-/** On Node's thread pool. */
+/** Creates a `PathSync` whose directory syncs run on Node's thread pool. */
 export function makePathSync(pool: PoolShare): PathSync {
   return new PathSync({
     syncOne: (path, done) => pool.run((ended) => later.syncOne(path, ended), done),

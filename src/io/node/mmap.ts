@@ -64,7 +64,7 @@ export function mapFile(fd: number, length: number): MapOutcome {
   try {
     return { ok: true, mapping: new Mapping(calls, pointer, length) };
   } catch (error) {
-    // The engine rejected external memory, although `hasMemoryCage` was false.
+    // The JavaScript engine refused to wrap the mapped memory, which `hasMemoryCage` did not predict.
     calls.munmap(calls.koffi.address(pointer), length);
     return refuse('ENOTSUP', error instanceof Error ? error.message : String(error));
   }

@@ -11,16 +11,16 @@
 import { readInto } from './descriptor.ts';
 import { setImmediate } from './timers.ts';
 
-/** Usually four table blocks. That saves reads for neighbours without reading much in vain. */
+/** The size of a cached page: usually four table blocks, so that one read also fetches a few neighbouring blocks. */
 export const FRAME_BYTES: number = 16 * 1024;
-/** A compaction of several tables needs at least this many. */
+/** The smallest cache, in pages. A compaction of several tables needs this many. */
 const FRAMES_MIN = 16;
 /** Longer reads bypass the cache. They are table sections, which the table reader keeps itself. */
 const CACHED_BYTES_MAX = 4 * FRAME_BYTES;
 /** The buffer for reads that bypass the cache. */
 const SCRATCH_BYTES = 256 * 1024;
 const WASM_PAGE_BYTES = 64 * 1024;
-/** Exceeds the page count of any file, so file id and page number combine into one key. */
+/** More pages than any file has, so that a file id and a page number can be combined into one cache key. */
 const FRAMES_OF_FILE_MAX = 2 ** 24;
 const FREE = -1;
 
@@ -45,7 +45,7 @@ export interface DirectSource {
 
 export interface PageCacheStatistics {
   readonly budgetBytes: number;
-  /** Page accesses served from the cache, and from the disk. */
+  /** `hits` counts the page accesses served from the cache, and `misses` those that read the disk. */
   readonly hits: number;
   readonly misses: number;
   /** Bytes read from the disk, including reads that bypass the cache. */

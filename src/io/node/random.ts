@@ -14,7 +14,7 @@ export class NodeRandom implements Random {
     if (!Number.isInteger(bound) || bound < 1 || bound > TWO_TO_32) {
       throw new RangeError(`a bound is an integer from 1 to 2^32, not ${bound}`);
     }
-    // Draws above the last whole multiple of the bound would favour small results. At least half of all lie below it.
+    // Redraw values at or above the last multiple of `bound`, which would bias the result. At most half are redrawn.
     const limit = TWO_TO_32 - (TWO_TO_32 % bound);
     for (;;) {
       const draw = this.#next();

@@ -79,7 +79,7 @@ class DirectFile implements ReadFile {
     this.#cache = cache;
   }
 
-  /** Tries the last page, which opening a table reads first anyway. */
+  /** Tests whether O_DIRECT reads work. It reads the last page, which opening a table needs first anyway. */
   canRead(): boolean {
     try {
       this.#cache.view(this.#source, this.size - 1, 1);

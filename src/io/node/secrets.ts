@@ -5,7 +5,7 @@ import type { Secrets } from '../secrets.ts';
 const COST = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
 const HASH_BYTES = 32;
 
-/** One hash at a time: they share Node's few threads with the syncs of the log. */
+/** Queues password hashes so that one runs at a time, because they share Node's small thread pool with log syncs. */
 let stretching: Promise<unknown> = Promise.resolve();
 
 export const nodeSecrets: Secrets = {

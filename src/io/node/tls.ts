@@ -50,7 +50,7 @@ const PROTOCOL_OPTIONS = {
 
 export class NodeTls {
   readonly #options: NodeTlsOptions;
-  /** Does not listen. `accept` passes the sockets to it. */
+  /** A TLS server that only performs handshakes. It never listens: `accept` hands it the sockets. */
   readonly #server: Server;
   #context: SecureContext;
   #expiresAtMs: number;

@@ -155,7 +155,7 @@ function documentOf(keys: LiveKeys, { bucket, key }: OfKey): Edit {
   return text === null ? { type: 'error', message: NOT_UTF8 } : { type: 'document', text };
 }
 
-/** Stores the edited document. @param answer Null: answer with the edited part. */
+/** Stores the edited document. @param answer The result to return, or null to return the edited part. */
 function* edit(
   keys: LiveKeys,
   write: OfKey,

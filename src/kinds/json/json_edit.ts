@@ -16,7 +16,7 @@ export type Edit =
 /** A fixed limit, so that validity never depends on a replica's stack size. */
 const DEPTH_MAX = 512;
 const DIGITS_MAX = 400;
-/** The number of cut offsets processed between pauses. */
+/** How many offsets of removed text ranges a delete processes before it yields. */
 const CHUNK_CUTS = 2048;
 
 /**

@@ -9,10 +9,10 @@ import { errorResult, type Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { compact, endOfString, type Step, scanJson } from './json_scan.ts';
 
-/** Steps of a path that are parsed without a pause. */
+/** How many components of a path are parsed before the parser yields. */
 const CHUNK_STEPS = 1024;
 
-/** The path of the whole document. A member of this name is `["$"]`. */
+/** The path of the whole document. To address a member named `$`, write `["$"]`. */
 export const ROOT = '$';
 
 /** Returns a string unquoted, and anything else as JSON without insignificant white space. */

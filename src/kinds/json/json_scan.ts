@@ -11,14 +11,14 @@ export interface Range {
   readonly end: number;
 }
 
-/** The value that holds the part, or would hold it. */
+/** The object or array that contains the value at the path, or would contain it if it existed. */
 export interface Parent {
   readonly start: number;
   /** The number of members or elements. */
   items: number;
   /** The offset after the last item, or after the opening bracket if there is none. */
   itemsEnd: number;
-  /** Start and end offsets of the text to remove for a delete: each item with the part's name, and one comma each. */
+  /** Start and end offsets of the text that deleting the path removes: each matching item, with one comma. */
   readonly cuts: number[];
 }
 
@@ -26,7 +26,7 @@ export interface Scan {
   /** The deepest nesting. */
   depth: number;
   part: Range | null;
-  /** The number of values in the part, itself included, and how many of them are objects. */
+  /** How many JSON values the value at the path contains, including itself, and how many of them are objects. */
   partValues: number;
   partObjects: number;
   parent: Parent | null;
@@ -96,12 +96,12 @@ class Scanner {
   readonly #steps: readonly Step[];
   /** The closing brackets of the open containers. */
   readonly #closers: number[] = [];
-  /** One entry for each open value on the path, the root first: the number of its items so far. */
+  /** How many items have been read in each open container along the path, starting with the root. */
   readonly #onPath: number[] = [];
-  /** `at` is before an item, or after one. */
+  /** What the scanner expects next: an item, or the comma or closing bracket after one. */
   #expects: 'item' | 'separator' = 'item';
   #partStart = 0;
-  /** The parent has an item that a deletion keeps. */
+  /** Whether the parent container has an item so far that would remain after deleting the path. */
   #keepsAny = false;
 
   constructor(text: string, steps: readonly Step[]) {
@@ -158,7 +158,7 @@ class Scanner {
     return end !== INVALID;
   }
 
-  /** A value begins at `at`: the root, or an item of a container on the path. */
+  /** Checks whether the value that begins at `at` lies on the path, and if so descends into it. */
   #follow(itemStart: number, nameEnd: number): void {
     const { scan } = this;
     const steps = this.#steps;

@@ -77,7 +77,7 @@ export const BUCKETS = [
     start: (scanning, { visible, buckets }) =>
       new Walk(scanning, userRange, new Visibility(visible), new BucketNames(new Visibility(buckets))),
   }),
-  // INFO uses it.
+  // Counts the keys of each bucket for INFO. It has no command of its own.
   entry('census', {
     is: 'key-scan',
     fields: { visible: field.patterns },
@@ -168,7 +168,7 @@ class BucketNames implements Gatherer {
 class Census implements Gatherer {
   readonly #counts = new Map<string, [keys: number, expiring: number]>();
   #bucket = '';
-  /** The first key after that bucket. */
+  /** The first store key after the bucket being counted. */
   #end: Uint8Array = userRange.gte;
 
   bucketAt(key: Uint8Array): string {

@@ -31,7 +31,7 @@ const MS_PER_SECOND = 1000;
 const WRITES = fast(writesKey('expiry', 'keyspace'));
 const EXPIRES = { ...WRITES, args: [2, ANY], parse: parseExpire } as const;
 const EXPIRE_OPTIONS = ['NX', 'XX', 'GT', 'LT'];
-/** The condition for each combination of options, in the order above. GT implies XX: nothing is later than never. */
+/** The condition for each combination of EXPIRE options. GT implies XX, since no time is later than "never expires". */
 const WHENS: Readonly<Partial<Record<string, When>>> = {
   '': 'always',
   NX: 'never-expires',
@@ -146,6 +146,6 @@ function expiryOf(keys: LiveKeys, read: RequestOf<'expiry'>): number {
   // The remaining time counts from the leader's time, which may be ahead of the state machine's.
   const nowMs = Math.max(keys.state.nowMs, Math.floor(keys.asOfMs));
   const ms = read.from === 'epoch' ? found.expiresAtMs : Math.max(0, found.expiresAtMs - nowMs);
-  // Rounded as Redis does it: a key that was just given 10 s has 10 s.
+  // Round to the nearest second, as Redis does, so that TTL right after EXPIRE 10 returns 10.
   return read.unit === 'ms' ? ms : Math.floor((ms + MS_PER_SECOND / 2) / MS_PER_SECOND);
 }

@@ -87,7 +87,7 @@ export const KEYS = [
       return { type: 'word', word: found === null ? 'none' : kindOfValue(found).name };
     },
   }),
-  // Outside a transaction, `write_codec.ts` and `state_machine.ts` have a fast path for it.
+  // Outside a transaction, DEL takes a fast path in `write_codec.ts` and `state_machine.ts` instead.
   entry('delete', {
     commands: { DEL: DELETES, UNLINK: fast(DELETES) },
     is: 'point-write',
@@ -100,7 +100,7 @@ export const KEYS = [
     fields: field.ofKeys,
     run: (keys, read) => countExisting(keys, read.bucket, read.keys),
   }),
-  // WATCH and scripts use it.
+  // Reads the revisions of keys for WATCH and scripts. It has no command of its own.
   entry('revisions', {
     is: 'point-read',
     fields: field.ofKeys,
@@ -180,7 +180,7 @@ export const KEYS = [
   }),
 ];
 
-/** Deletes missing keys too, so that it writes the same records as the fast path, which may skip the lookups. */
+/** Writes a tombstone even for a missing key, to match the fast path of DEL, which may skip the lookups. */
 function* remove(keys: LiveKeys, write: RequestOf<'delete'>): Work<Result> {
   let count = 0;
   yield* eachKey(keys, write.keys, (key) => {

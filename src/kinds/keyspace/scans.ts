@@ -33,7 +33,7 @@ import { drawKey } from './random_key.ts';
 
 declare module '../../kv/request.ts' {
   interface KeyScans {
-    /** The node that takes the command draws the seed. */
+    /** RANDOMKEY. The node that receives the command chooses the random seed. */
     'random-key': { readonly bucket: string; readonly seed: number };
   }
 }
@@ -82,7 +82,7 @@ export const SCANS = [
       visible: field.patterns,
       kind: field.optional(kindName),
     },
-    // A node that does not know the kind would ignore the filter.
+    // Filtering by type needs nodes that know the type. An older node would ignore the filter.
     revision: ({ kind }) => valueKinds().find(({ name }) => name === kind)?.revision ?? 0,
     start: startPage,
   }),
@@ -216,7 +216,7 @@ function parseLimit(argument: Uint8Array | undefined): number | Invalid {
   return number;
 }
 
-/** The prefix limits the keys that are read. `match` is left out if the prefix alone is equivalent. */
+/** A glob pattern: the literal prefix that bounds the scan, and `match` unless the prefix alone is equivalent. */
 interface Pattern {
   readonly prefix: Uint8Array;
   readonly match?: Uint8Array;

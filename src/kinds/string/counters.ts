@@ -19,7 +19,7 @@ declare module '../../kv/request.ts' {
   interface PointWrites {
     /** Adds to a signed 64-bit integer. */
     add: OfKey & { readonly by: bigint };
-    /** See `decimal.ts`. */
+    /** INCRBYFLOAT: adds a decimal number. `decimal.ts` has the arithmetic. */
     'add-decimal': OfKey & { readonly by: Uint8Array };
   }
 }

@@ -65,7 +65,7 @@ export const GET_AND_SET = [
       return found === null ? NO_VALUE : { type: 'value', value: found.copy() };
     },
   }),
-  // Outside a transaction, `write_codec.ts` and `state_machine.ts` have a fast path for it.
+  // Outside a transaction, SET takes a fast path in `write_codec.ts` and `state_machine.ts` instead.
   entry('set', {
     commands: {
       SET: {
@@ -284,7 +284,7 @@ function setOptionsFirst(args: readonly Uint8Array[], context: CommandContext): 
   );
 }
 
-/** Null: the option is not a condition. */
+/** Parses a condition option of SET, such as NX or IFREV. Returns null for any other option. */
 function conditionOf(
   option: Uint8Array,
   argument: Uint8Array | undefined,
@@ -299,7 +299,7 @@ function conditionOf(
   return revision === null ? badRevision(argument) : { type: 'revision', revision };
 }
 
-/** Null: the option is not an expiry. */
+/** Parses an expiry option, such as EX or KEEPTTL. Returns null for any other option. */
 function expiryOption(
   verb: string,
   option: Uint8Array,

@@ -32,9 +32,9 @@ import type { Element, Settings } from './requests.ts';
 type Source = Pick<StoreView, 'get'>;
 
 const EMPTY = new Uint8Array(0);
-/** A generation ends when its removals reach half the live vectors plus this number. */
+/** The index is rebuilt (a new generation begins) when removals reach half the live vectors plus this number. */
 const SPARE_REMOVALS = 32;
-/** `pq` is trained at the start of a generation: first at this size, then each time the size has grown by the factor below. */
+/** Product quantization is first trained at this many vectors, and again whenever they grow by `TRAINED_GROWTH` times. */
 const TRAINED_FROM = 64;
 const TRAINED_GROWTH = 4;
 /** The header stores these counters after the settings, as varints. */
@@ -70,14 +70,14 @@ export class Collection {
   withAttributes = 0;
   /** How often indexing has met a value without a usable vector. */
   skipped = 0;
-  /** The last change, and the checksum of the history up to it. */
+  /** The sequence number of the last addition or removal, and the checksum of all changes up to it. */
   sequence = 0;
   chain = 0;
-  /** The sequence number, checksum and size at the start of this generation. */
+  /** The sequence number, checksum and vector count when the current generation (the last index rebuild) began. */
   base = 0;
   baseChain = 0;
   baseSize = 0;
-  /** The removals in this generation. */
+  /** How many vectors were removed since the current generation (the last index rebuild) began. */
   removals = 0;
 
   constructor(id: number, spec: VectorSpec) {
@@ -107,22 +107,22 @@ export class Collection {
     return collection;
   }
 
-  /** The settings of this generation's index. A collection that outgrows a graph switches to `pq`. */
+  /** The settings of the current index. A collection too large for an HNSW graph switches to product quantization. */
   get indexSpec(): VectorSpec {
     return this.baseSize > graphCapacity(this.spec) ? { ...this.spec, quantization: 'pq' } : this.spec;
   }
 
-  /** The changes in this generation, including the vectors that it began with. */
+  /** How many changes the index must apply: the vectors at its last rebuild, plus all additions and removals since. */
   get changes(): number {
     return this.baseSize + this.sequence - this.base;
   }
 
-  /** 0: there is no such element. */
+  /** The sequence number at which the named element was added, or 0 if there is no such element. */
   sequenceOf(source: Source, name: Uint8Array): number {
     return numberIn(source.get(nameKey(this.id, name)));
   }
 
-  /** Null: this is not the addition of a live element. */
+  /** The element that was added at this sequence number, or null if none was or it has been removed since. */
   liveAt(source: Source, sequence: number): StoredChange | null {
     const bytes = sequence === 0 ? null : source.get(liveKey(this.id, sequence));
     return bytes === null ? null : new StoredChange(bytes);
@@ -132,14 +132,14 @@ export class Collection {
     return this.liveAt(source, this.sequenceOf(source, name));
   }
 
-  /** Null: this generation has no such change. */
+  /** The checksum of the history up to this sequence number, or null if that change is no longer stored. */
   chainAt(source: Source, sequence: number): number | null {
     const bytes =
       source.get(liveKey(this.id, sequence)) ?? source.get(historyKey(this.id, this.base, sequence));
     return bytes === null ? null : new StoredChange(bytes).chain;
   }
 
-  /** True: the element is new. */
+  /** Adds or replaces an element. Returns true if it is new. */
   put(cells: Cells, { name, vector, attributes }: Element): boolean {
     const sequence = this.sequenceOf(cells, name);
     const old = this.liveAt(cells, sequence);
@@ -172,7 +172,7 @@ export class Collection {
     cells.put(headerKey(this.id), this.#header());
   }
 
-  /** Begins a new generation if one is due, and then saves the header. */
+  /** Begins a new generation, which rebuilds the index, if the collection has grown or lost enough vectors. */
   *renew(store: KeyValueStore): Work<void> {
     const isOutgrown =
       this.indexSpec.quantization === 'pq'

@@ -3,9 +3,9 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 
 const NUMBER_BYTES_MAX = 128;
 const DECIMAL = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i;
-/** All are exact as doubles. */
+/** 10^0 to 10^22, the powers of ten that a double represents exactly. */
 const POWERS_OF_TEN = Array.from({ length: 23 }, (_none, power) => Number(`1e${power}`));
-/** More than the relative error that the roundings of 23 digits can add up to. */
+/** An upper bound on the relative rounding error of parsing up to 23 digits with double arithmetic. */
 const ERROR_MAX = 1e-14;
 const MINUS = 0x2d;
 const POINT = 0x2e;

@@ -5,17 +5,17 @@ import { bytesOf, componentProblem } from '../../vector/floats.ts';
 import { parsePath, ROOT } from '../json/json_path.ts';
 import { type Step, scanJson } from '../json/json_scan.ts';
 
-/** The rest of a document is copied beside its vector up to this length, so that filters need not parse the vector. */
+/** A document's other fields are stored next to its vector up to this length, so filters need not parse the vector. */
 const REST_LENGTH_MAX = 4096;
 const EMPTY = new Uint8Array(0);
 
 /** Returns null for an invalid path. A leading `$.` is allowed, as in JSONPath. */
 export function stepsOf(path: string): Step[] | null {
-  // After that prefix, `$` is the name of a member.
+  // In `$.$`, the second `$` is a member's name, not the root.
   return path === `${ROOT}.${ROOT}` ? [ROOT] : finish(parsePath(path.replace(/^\$(\.|(?=\[))/, '')));
 }
 
-/** Undefined: it is not JSON. */
+/** Returns undefined if the bytes are not JSON. */
 export function parseJson(bytes: Uint8Array): unknown {
   return bytes.length === 0 ? undefined : parseText(textOf(bytes));
 }

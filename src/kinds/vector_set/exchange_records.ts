@@ -23,7 +23,7 @@ const FIELDS = {
   expire: [...COMMON_FIELDS, EXPIRY_FIELD],
 };
 
-/** Named as in VINFO. Null: the default. */
+/** The settings of an exported vector set, named as in VINFO. Null stands for the default. */
 export interface VectorSettings {
   readonly quantization: string | null;
   readonly metric: string | null;

@@ -69,7 +69,7 @@ function* readElements(
   });
 }
 
-/** An index has a cluster-wide name and names its bucket, while an export can be imported into any bucket. */
+/** Warns that vector indexes are not exported. An index is tied to its bucket, but an import may go into any bucket. */
 export function* warnOfIndexes(bucket: string): Exporting {
   const [list] = yield { send: [['VINDEX', 'LIST']] };
   if (list.type === 'error') {
@@ -107,7 +107,7 @@ function settingsOf(info: Info): VectorSettings {
   return { quantization: info['quant-type'], metric, m: info['hnsw-m'], ef: info['ef-construction'] };
 }
 
-/** Null: the key has been deleted. */
+/** Parses a VINFO reply. Returns null if the key has been deleted. */
 function infoOf(reply: ReadReply): Info | null {
   const texts = itemsOf(reply).map(textOf);
   if (texts.length === 0) return null;

@@ -1,4 +1,7 @@
-/** The index of one generation of a collection on this node: read from its checkpoint, built in the background, and saved. */
+/**
+ * This node's vector index for one generation of a collection, that is, from one rebuild to the next. It is loaded from its
+ * checkpoint, updated in the background, and saved again.
+ */
 
 import { DiskError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -26,11 +29,11 @@ export interface GenerationHost {
   workersFor(arena: Arena): VectorWorkers;
   /** Signals that `step` has work again. */
   wake(id: number): void;
-  /** Signals that the generation is unusable. */
+  /** Reports that the index of this collection has failed and cannot be used. */
   fail(id: number, error: Error): void;
 }
 
-/** A checkpoint is due when this share of the index is unsaved: one limit while changes are pending, one when idle. */
+/** The index is checkpointed when this fraction of it is unsaved. `UNSAVED_AT_REST` applies when no changes are pending. */
 const UNSAVED_WHILE_BUSY = 1 / 3;
 const UNSAVED_AT_REST = 1 / 16;
 
@@ -42,7 +45,7 @@ export class Generation {
   readonly #host: GenerationHost;
   readonly #id: number;
   readonly #opening: Steps<void>;
-  /** The states pinned by running searches. Building waits for them, or it would remove vectors that they still see. */
+  /** The sequence number that each running search reads at. The index waits for them, or it might drop vectors they see. */
   readonly #readers: number[] = [];
   #isHeldUp = false;
   #build: Build<Task> | null = null;
@@ -105,7 +108,7 @@ export class Generation {
     else if (this.#isHeldUp) this.#host.wake(this.#id);
   }
 
-  /** A newer generation takes over the checkpoint's file. */
+  /** Cancels the checkpoint being written, because a newer index of the collection takes over the file. */
   stopSaving(): void {
     this.#stopSaving?.();
     this.#stopSaving = null;
@@ -118,7 +121,7 @@ export class Generation {
     this.#releaseArena();
   }
 
-  /** Does nothing while a search runs: its next task would share the arena with the workers again, and leak it. */
+  /** Makes the workers drop the index's shared memory. Skipped during a search, which would share it again and leak it. */
   #releaseArena(): void {
     const arena = this.structure?.arena;
     if (arena !== undefined && this.#readers.length === 0) this.#host.workersFor(arena).release(arena);

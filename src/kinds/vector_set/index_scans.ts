@@ -1,4 +1,4 @@
-/** The reads of indexes over JSON values. */
+/** Executes the read commands of vector indexes over JSON values. */
 
 import { assert } from '../../base/assert.ts';
 import { utf8 } from '../../codec/bytes.ts';
@@ -61,12 +61,12 @@ function* search(
     reading,
     collection,
     floatsOf(read.query),
-    // Never give up early for a restricted user. Hidden keys count as rejected, so that would reveal how many are near.
+    // For a user with hidden keys, never give up early: a short result would reveal how many hidden keys are near.
     read.visible === undefined ? read : { ...read, filterEffort: 0 },
     acceptsOf(reading, bucket, read),
   );
   yield* nearest.run();
-  // Until the index has read the older keys, each search reads them itself.
+  // Keys that existed before the index and are not indexed yet are searched by a scan.
   if (backlog !== null) {
     yield* reading.each(backlog, function* (at) {
       const name = new Uint8Array(at.key().subarray(bucketPrefix(bucket).length));
@@ -99,7 +99,7 @@ function acceptsOf(reading: Reading, bucket: string, { filter, visible }: IndexS
   const visibility = new Visibility(visible);
   const matches = filter === null ? () => true : matcherOf(reading, filter);
   return ({ name, attributes }) => {
-    // Inline attributes are short, so `matches` returns a boolean here, never steps.
+    // Attributes stored next to the vector are short, so `matches` returns a boolean here and not a generator.
     if (!visibility.shows(name) || (attributes.length > 0 && matches(attributes) === false)) return false;
     const found = reading.keys.find(bucket, name);
     reading.spend(LOOKUP_WORK + (found?.length ?? 0));

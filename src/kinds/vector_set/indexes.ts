@@ -21,7 +21,7 @@ export interface VectorTuning {
   /** Without workers, tasks run on this thread in steps. */
   readonly workers?: VectorWorkers | undefined;
   readonly kernel?: 'simd' | 'scalar';
-  /** A collection with fewer changes has no index. */
+  /** A collection gets an index only once it has this many additions and removals. */
   readonly indexedFrom?: number;
   readonly checkpointChanges?: number;
   /** A search estimated to take more nanoseconds than this runs on a worker. */
@@ -50,7 +50,7 @@ export interface IndexStatus {
   readonly memoryBytes: number;
   readonly codeBytes: number;
   readonly levels: number;
-  /** Replicas that agree on `generation` and `built` agree on `digest`. */
+  /** For comparing replicas: those with the same `generation` and `built` must have the same index `digest`. */
   readonly generation: number;
   readonly built: number;
   readonly digest: number;
@@ -67,23 +67,23 @@ const SURVEYED_AT_ONCE = 64;
 /** Nanoseconds to compare a vector that must be read from the store. */
 const STORED_WORK = 2000;
 const RETRY_MS = 10_000;
-/** Searches beyond this many per turn run on the workers, if there are several workers. */
+/** How many searches per event-loop turn may run on this thread. Further ones go to the workers, if there are several. */
 const INLINE_SEARCHES_MAX = 2;
 
 export class VectorIndexes {
-  /** For searches that end within the turn. */
+  /** Working memory for the searches that run on this thread and end within one event-loop turn. */
   readonly lane = new Lane(0);
   readonly #options: VectorIndexesOptions & Required<Pick<VectorTuning, keyof typeof DEFAULTS>>;
   readonly #host: GenerationHost;
   readonly #stepped: VectorWorkers;
-  /** The generations of each collection: the current one first, then an older one as long as it is faster to search. */
+  /** The open indexes of each collection: the current one, then its predecessor while that is still faster to search. */
   readonly #generations = new Map<number, Generation[]>();
   readonly #failures = new Map<number, { readonly error: Error; readonly retryAtMs: number }>();
   /** Collections that may have work, in round-robin order. */
   readonly #due = new Set<number>();
-  /** The highest collection id surveyed since the store was opened or replaced. Null once all are surveyed. */
+  /** How far the scan for existing collections has got since the store was opened or replaced. Null once it is done. */
   #surveyed: number | null = 0;
-  /** When to retry a survey that failed to read the store, or null. */
+  /** When to retry the scan for existing collections after it failed to read the store, or null. */
   #surveyAtMs: number | null = null;
   /** Collections that may have a checkpoint. */
   readonly #withFile = new Set<number>();
@@ -160,7 +160,7 @@ export class VectorIndexes {
     this.#searchesInTurn = 0;
   };
 
-  /** The generation to search, if there is one. */
+  /** The collection's index that is fastest to search, or null if it has none. */
   best(collection: Collection): Generation | null {
     const { id } = collection;
     if (!this.#generations.has(id) && collection.changes >= this.#options.indexedFrom) {
@@ -170,7 +170,7 @@ export class VectorIndexes {
     return this.#generations.get(id)?.at(-1) ?? null;
   }
 
-  /** For a search that would otherwise read the store: see `Generation.load`. */
+  /** Does one step of loading the index, for a search that would otherwise scan the store. Returns false when done. */
   load(generation: Generation): boolean {
     const { id } = generation.history.collection;
     const hasLoaded = this.#guarded(id, () => this.#refresh(id).includes(generation) && generation.load());
@@ -212,7 +212,7 @@ export class VectorIndexes {
     return !this.#stopped && this.#options.isReady();
   }
 
-  /** A replica calls `review` in every turn. A timer would keep the process of an embedded store alive. */
+  /** Schedules the retries that are due. It is polled, because a timer would keep an embedded store's process alive. */
   #planRetries(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [id, { retryAtMs }] of this.#failures) if (nowMs >= retryAtMs) this.#due.add(id);

@@ -104,11 +104,11 @@ export function packRemoval(chain: number, target: number): Uint8Array {
   return pack([chain, target, 0, 0]);
 }
 
-/** Its parts are views of the store's memory. */
+/** A stored addition or removal of a vector. Its name, attributes and vector are views of the store's memory. */
 export class StoredChange {
   /** A checksum of the collection's history up to this change. */
   readonly chain: number;
-  /** The addition that it removes; 0: it is an addition. */
+  /** For a removal, the sequence number of the addition that it undoes. For an addition, 0. */
   readonly target: number;
   readonly #bytes: Uint8Array;
   readonly #nameAt: number;

@@ -43,7 +43,10 @@ export interface RepairSummary {
   readonly withoutSettings: readonly Uint8Array[];
 }
 
-/** Call it within one entry. Returns null if the store has no vectors. @param revision The revision of restored keys. */
+/**
+ * Call it while applying one log entry. Returns null if the store has no vectors.
+ * @param revision The revision of restored keys.
+ */
 export function repairVectorSets(store: KeyValueStore, revision: number): RepairSummary | null {
   const owners = findOwners(store, revision);
   if (owners.size === 0 && keysIn(store, { gte: lastIdKey, lt: ownerKey(userRange.lt) }, 1).length === 0)
@@ -61,7 +64,7 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Repair
     kept.push(set);
   }
   const sets = kept.length;
-  // Erases everything except the name records and live records of those sets.
+  // Erase all collection records except the live elements of the kept sets and the records of their names.
   let from = collectionRange(0).gte;
   for (const { id } of kept.toSorted((a, b) => a.id - b.id)) {
     finish(eraseUncounted(store, { gte: from, lt: nameKey(id, EMPTY) }));

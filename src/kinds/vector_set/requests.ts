@@ -77,7 +77,7 @@ export type SetScan =
   | ({ readonly type: 'vector-links'; readonly answer: 'names' | 'scores' } & OfElement)
   /** A null `count` asks for one name, not in a list. A negative one allows repeats. */
   | ({ readonly type: 'vector-random'; readonly count: number | null; readonly seed: number } & OfSet)
-  /** The names from `from` on and below `to`. */
+  /** Lists the element names in `[from, to)`. */
   | ({
       readonly type: 'vector-range';
       readonly from: Uint8Array;
@@ -118,7 +118,7 @@ declare module '../../kv/request.ts' {
   interface CollectionScans extends ByType<SetScan | IndexScan> {}
   interface LargeWrites extends ByType<IndexWrite> {}
   interface OtherWrites {
-    /** A batch of an embedded store. The writes of vector sets are applied before the edits. */
+    /** An embedded store's batch that includes vector writes. They are applied before the batch's puts and deletes. */
     'vector-batch': { readonly writes: readonly Point[]; readonly edits: Uint8Array };
   }
 }

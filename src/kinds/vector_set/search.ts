@@ -28,14 +28,14 @@ export interface Hit {
 }
 
 export type Candidate = Pick<StoredChange, 'name' | 'attributes' | 'vector'> & { readonly bytes?: number };
-/** Filters candidates; null accepts all. A slow test returns its steps. */
+/** A filter on search candidates; null accepts all. A slow filter returns a generator, so that it can pause. */
 export type Accepts = ((candidate: Candidate) => boolean | Steps<boolean>) | null;
 
 /** Nanoseconds to find a record by its key. */
 export const LOOKUP_WORK = 2500;
 /** Checking one candidate of the index costs about as much as scanning this many vectors. */
 const SCAN_RATIO = 4;
-/** A search checks at least this many candidates, and at least this share of them, before it trusts the estimates. */
+/** A search computes at least this many exact distances, and this share of all, before trusting the index's estimates. */
 const CHECKED_MIN = 8;
 const CHECKED_PART = 1 / 6;
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
@@ -73,7 +73,7 @@ export class Search {
     this.#accepts = accepts;
   }
 
-  /** Must begin in the turn in which the store was pinned. */
+  /** Runs the search. It must start in the same event-loop turn in which the store's snapshot was taken. */
   *run(): Steps<readonly Hit[]> {
     const indexes = vectorIndexesOf(this.#reading);
     const { id, sequence } = this.#collection;
@@ -87,7 +87,7 @@ export class Search {
     return this.hits;
   }
 
-  /** Returns the candidate's distance, or steps that return it. Run those steps before the next offer. */
+  /** Considers a candidate for the result and returns its distance. Finish a returned generator before the next call. */
   offer(candidate: Candidate): number | Steps<number> {
     const { hits } = this;
     const { count } = this.#terms;
@@ -191,7 +191,7 @@ export class Search {
     return this.hits.length > 0;
   }
 
-  /** Null: the worker has failed. */
+  /** Asks the index for candidates, on this thread or on a worker. Returns null if the worker has failed. */
   *#propose(
     indexes: VectorIndexes,
     structure: Structure<Task>,
@@ -211,12 +211,12 @@ export class Search {
       const next = steps.next();
       const mustPause = reading.spend(next.done === true ? indexes.lane.work : STEP_WORK);
       if (next.done === true) return next.value;
-      // All searches share this lane, so pause only in a script or transaction, where no other search runs in between.
+      // Searches share this working memory, so pause only in a script or transaction, where no other search can run.
       if (mustPause && !reading.mayWait) yield;
     }
   }
 
-  /** Reads candidates, nearest first. Stops when an estimate minus the largest error so far is beyond the last hit. */
+  /** Computes the candidates' exact distances, nearest first, until the rest are too far to beat the worst hit. */
   *#confirm(candidates: Numbers): Steps<void> {
     const { hits } = this;
     const { count } = this.#terms;

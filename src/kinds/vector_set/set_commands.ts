@@ -305,7 +305,7 @@ function links(args: VectorArguments): Request {
   };
 }
 
-/** The node that takes the command draws the seed. */
+/** Parses VRANDMEMBER. The seed is a placeholder, which the node that receives the command replaces. */
 function random(args: VectorArguments): Request {
   return {
     type: 'vector-random',

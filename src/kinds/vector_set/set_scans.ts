@@ -31,7 +31,7 @@ type Of<Type extends SetScan['type']> = Extract<SetScan, { readonly type: Type }
 const PARSED_WHOLE_BYTES_MAX = 256 * 1024;
 const EMPTY = new Uint8Array(0);
 const NO_ITEMS: Result = { type: 'list', items: [] };
-/** As Redis names them. */
+/** The name that VINFO reports for each quantization, as in Redis. */
 const QUANTIZATION_NAMES = { int8: 'int8', none: 'f32', binary: 'bin', pq: 'pq' } as const;
 
 /** @throws WrongType */
@@ -53,7 +53,7 @@ export function* scanSet(reading: Reading, read: SetScan): Steps<Result> {
   }
 }
 
-/** Compiles a filter. Each test is charged to the read. */
+/** Compiles a filter expression. Each evaluation counts against the read's work budget. */
 export function matcherOf(reading: Reading, filter: string): (json: Uint8Array) => boolean | Steps<boolean> {
   const matches = compileFilter(filter);
   function* matchesLong(json: Uint8Array): Steps<boolean> {
@@ -71,7 +71,7 @@ export function byAttributes(reading: Reading, filter: string | null): Accepts {
   return matches && (({ attributes }) => matches(attributes));
 }
 
-/** The fields of VINFO, with those that Redis has first. */
+/** The fields of a VINFO reply. The fields that Redis also reports come first. */
 export function describe(reading: Reading, set: Collection): Record<string, string | number> {
   const indexes = vectorIndexesOf(reading);
   indexes?.best(set);
@@ -110,7 +110,7 @@ function* search(reading: Reading, set: Collection, read: Of<'vector-search'>): 
   const { metric, dimensions } = set.spec;
   const given = read.by === 'vector' ? read.query : set.element(reading.view, read.query)?.vector;
   if (given === undefined) return errorResult('invalid', 'element not found in set');
-  // As in Redis, a query may have been reduced already.
+  // As in Redis, the query may have either the original dimensions or those after REDUCE.
   const mustReduce = read.by === 'vector' && given.length === FLOAT_BYTES * set.inputDimensions;
   const expected = given.length === FLOAT_BYTES * dimensions ? dimensions : set.inputDimensions || dimensions;
   const problem = read.by === 'vector' ? vectorProblem(given, expected) : null;

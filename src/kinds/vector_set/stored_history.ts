@@ -11,7 +11,7 @@ const END = Number.POSITIVE_INFINITY;
 export class StoredHistory implements History {
   readonly base: number;
   readonly baseSize: number;
-  /** The owner sets it to the current header before the structure is called. */
+  /** The collection's header. The caller must update it before each use of the index that reads this history. */
   collection: Collection;
   readonly #store: StoreView;
 

@@ -1,6 +1,7 @@
 /**
- * Keeps collections of vectors consistent with the keys, within the entry that changes those. It destroys the sets that no key holds
- * any more, begins new generations, and updates the indexes over JSON values after every write that they cover.
+ * Keeps vector collections consistent with the keys, within the log entry that changes the keys. It deletes the vector sets
+ * that no key refers to any more, starts index rebuilds, and updates the indexes over JSON values after every write that
+ * they cover.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -99,7 +100,7 @@ export class VectorUpkeep implements Follower {
     }
   }
 
-  /** For a tick: indexes some keys that are older than an index. */
+  /** Backfills a new index with some of the keys that existed before it. Each `tick` log entry calls this. */
   *catchUp(): Work<void> {
     const indexes = this.#indexes;
     const index = indexes.find(hasBacklog);

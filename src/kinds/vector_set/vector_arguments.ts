@@ -148,7 +148,7 @@ export class VectorArguments {
     return this.#numbers(count);
   }
 
-  /** Also a JSON array, or bare numbers. */
+  /** Reads a vector in any form: `FP32 blob`, `VALUES n x...`, a JSON array, or bare numbers. */
   anyVector(): Uint8Array {
     const args = this.#args;
     if (args[this.#at]?.[0] === OPEN_BRACKET) return this.#jsonArray(fromUtf8(this.word()).trimEnd());
@@ -217,7 +217,7 @@ export class VectorArguments {
   }
 }
 
-/** Makes the `parse` of a table entry. */
+/** Turns a function that reads vector arguments into a parser for the command table. */
 export function parser(
   read: (args: VectorArguments) => Request,
 ): (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand {
