@@ -13,7 +13,7 @@ import { size } from '../base/sizes.ts';
 
 const BLOCK_BYTES_MIN = size('log-buffer-block-bytes', 1024, 64);
 const BLOCK_BYTES_MAX = 256 * 1024;
-/** The cache is divided into this many blocks, and evicts one at a time. */
+/** The cache is divided into this many blocks, and it evicts one block at a time. */
 const BLOCKS_PER_CACHE = 16;
 /** Larger blocks are not reused. */
 const SPARE_BYTES_MAX = 4 * BLOCK_BYTES_MAX;
@@ -35,12 +35,12 @@ export class BatchBuffer {
   /** Oldest first, which is the order of the log. */
   readonly #blocks: Block[] = [];
   #capacity = 0;
-  /** The memory of a dropped block, for reuse. Not zeroed. */
+  /** The memory of an evicted block, kept for reuse. It still holds the old bytes. */
   #spare: Uint8Array | null = null;
   #last: Block;
   /** Where in the last block the batch starts. */
   #batchStart = 0;
-  /** The block with the first unreleased batch, or null. */
+  /** The block that holds the oldest batch not yet durable, and so must not be evicted. Null if there is none. */
   #held: Block | null = null;
 
   /** `cacheBytes` bounds the memory used, not counting the last block and one very long block. */
@@ -61,7 +61,7 @@ export class BatchBuffer {
     return this.#last.used - this.#batchStart;
   }
 
-  /** The array that `reserve` returns offsets into. It may change with each call of `reserve`. */
+  /** The array that the offsets returned by `reserve` refer to. Each call of `reserve` may replace it. */
   get target(): Uint8Array {
     return this.#last.bytes;
   }
@@ -112,7 +112,7 @@ export class BatchBuffer {
     return null;
   }
 
-  /** A quick test. If it is false, `find` returns null for this position. */
+  /** A cheap pre-check for `find`: false means that this log position is certainly not in memory. */
   mayHold(segment: number, offset: number): boolean {
     const { used, segment: firstSegment, start } = this.#blocks[0];
     return used > 0 && (segment > firstSegment || (segment === firstSegment && offset >= start));
@@ -157,7 +157,7 @@ export class BatchBuffer {
   #makeBytes(length: number): Uint8Array {
     const spare = this.#spare;
     this.#spare = null;
-    // A spare that is too small is discarded. A block large enough for the batches will soon replace it.
+    // Reuse the evicted block's memory if it is large enough. Otherwise drop it: a larger one will soon be evicted.
     return spare !== null && spare.length >= length ? spare.fill(0) : new Uint8Array(length);
   }
 

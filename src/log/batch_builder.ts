@@ -20,11 +20,11 @@ interface Refetch {
 }
 
 export class BatchBuilder {
-  /** True if the log ends with a marker or a segment header, so the next batch needs no marker. */
+  /** True if the log ends with a sync marker or a segment header, so the next batch need not start with a marker. */
   endsAttested = false;
   /** Entries in all segments, including superseded and unflushed ones. */
   records = 0;
-  /** Set when the log is closing or has reported a failure. Creates the error that appends throw. */
+  /** Creates the error that an append throws. Set once the log is closing or has reported a failure. */
   refusal: (() => Error) | null = null;
   readonly #buffer: BatchBuffer;
   readonly #tail: TailWriter;
@@ -118,7 +118,7 @@ export class BatchBuilder {
     return this.#buffer.takeBatch();
   }
 
-  /** Returns a lone marker for the end of the current segment. The batch must be empty. */
+  /** Returns the bytes of one marker record, which says that the log before it is durable. The batch must be empty. */
   takeMarker(): Uint8Array {
     this.#buffer.begin(this.#tail.segment, this.#tail.end);
     this.#addMarker();

@@ -25,7 +25,8 @@ export interface LogDamage {
   /** The log may have lost acknowledged entries of terms up to this one, without knowing which. 0 if that never happened. */
   readonly fenceTerm: Term;
   /**
-   * True until the log holds an entry of a term after `fenceTerm`. Such an entry proves that no committed entry is missing.
+   * True while this node may lack entries that it acknowledged. That ends when the log holds an entry of a term after
+   * `fenceTerm`, which proves that no committed entry is missing.
    */
   readonly isFenced: boolean;
 }

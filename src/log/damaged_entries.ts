@@ -1,4 +1,4 @@
-/** The damaged entries of one group, as a sorted array. That is enough, because they are either few or found in order. */
+/** The damaged entries of one group. A sorted array is fast enough: the entries are either few or added in order. */
 import type { EntryKind, Index } from './entry.ts';
 
 export class DamagedEntries {

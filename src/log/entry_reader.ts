@@ -20,7 +20,7 @@ import { segmentPath } from './segment_header.ts';
 export interface EntryReaderOptions {
   readonly directory: string;
   readonly logger: Logger;
-  /** See `LogOptions.damage`. */
+  /** Whether a corrupt entry throws (`refuse`) or is marked as damaged (`name`). See `LogOptions.damage`. */
   readonly damage: 'refuse' | 'name';
   readonly batch: BatchBuffer;
   readonly sealed: SealedSegments;
@@ -42,7 +42,7 @@ interface ReadAhead {
 
 export class EntryReader {
   readonly #options: EntryReaderOptions;
-  /** The range whose last read failed. Entries in it are read singly, because each failure may take seconds. */
+  /** The byte range of the last failed read-ahead. Its entries are read one by one, as each failure may take seconds. */
   #unreadable = { segment: 0, start: 0, end: 0 };
 
   constructor(options: EntryReaderOptions) {

@@ -20,13 +20,13 @@ import { termOfMark } from './record.ts';
 export interface EntryAfterGap {
   readonly index: Index;
   readonly term: Term;
-  /** The `termMark` of the previous entry. */
+  /** The term of the previous entry, abbreviated to 16 bits by `termMark`. */
   readonly termBefore: number;
 }
 
 export class Gaps {
   count = 0;
-  /** For each group, the number of gaps seen when its log was last known to be complete. */
+  /** For each group, how many gaps (unreadable parts of the log) had been found when its entries were last complete. */
   readonly #seen = new Map<GroupState, number>();
 
   onGap(): void {
@@ -63,7 +63,7 @@ export class Gaps {
     const common = termOfMark(after.termBefore, lower, term) ?? term;
     let kept = Math.min(state.lastIndex, index - 1);
     while (kept > base && state.termAt(kept) > common) kept--;
-    // The base of the log is committed and cannot be replaced, so the entry right after it needs no proof.
+    // Compacted entries are committed and cannot be replaced, so the first entry after them needs no term check.
     const isAfterBase = kept === base && index === base + 1;
     if (state.termAt(kept) !== common && !isAfterBase) return this.#open(state);
     for (let at = kept + 1; at < index; at++) {
@@ -74,8 +74,8 @@ export class Gaps {
   }
 
   /**
-   * Truncates the log to the entry (`index`, `term`) at which a fence was written. Returns false if the log no longer holds
-   * it.
+   * Replays a fence record, which notes that entries were lost: truncates the log after entry (`index`, `term`). Returns
+   * false if the log no longer holds that entry.
    */
   resolveFence(state: GroupState, index: Index, term: Term): boolean {
     const base = state.firstIndex - 1;

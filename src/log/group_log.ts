@@ -99,7 +99,7 @@ export class GroupLog implements LogDamage {
     this.#state.truncate(index);
   }
 
-  /** True if unknown entries may be missing at the end. Call `fence` before using the log. */
+  /** True if damage may have destroyed entries at the end of the log. The owner must then call `fence` before use. */
   get isOpen(): boolean {
     return this.#state.isOpen;
   }
@@ -121,12 +121,12 @@ export class GroupLog implements LogDamage {
     return this.#segments.bytes + this.#tail.end;
   }
 
-  /** The index to compact up to, so that this group needs at most `bytes` of the log, or a single segment. */
+  /** The index to compact up to, so that this group keeps at most `bytes` of the log on disk, or just one segment. */
   indexWithin(bytes: number): Index {
     return this.#state.firstIndexIn(this.#segments.firstWithin(bytes, this.#tail.end));
   }
 
-  /** True if this group's last entry is so old that compacting alone cannot shrink the log to `bytes`. */
+  /** True if this group's last entry is in so old a segment that the shared log cannot shrink to `bytes`. */
   isBehind(bytes: number): boolean {
     return this.#state.lastSegment < this.#segments.firstWithin(bytes, this.#tail.end);
   }

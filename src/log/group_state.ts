@@ -17,7 +17,7 @@ function pageOf(index: Index): number {
 interface Page {
   readonly terms: Float64Array;
   readonly segments: Uint32Array;
-  /** In units of eight bytes. */
+  /** Each entry's offset in its segment, divided by eight. */
   readonly offsets: Uint32Array;
   readonly payloadBytes: Uint32Array;
 }
@@ -41,7 +41,7 @@ export class GroupState {
    * it.
    */
   isOpen = false;
-  /** See `isFenced`. 0 if there never was a fence. */
+  /** The highest term of which this node may have lost acknowledged entries, or 0 if it never lost any. */
   fenceTerm: Term = 0;
   fenceSegment = 0;
   /** The lowest index held. Earlier entries were compacted, or replaced by a raft snapshot. */
@@ -188,7 +188,7 @@ export class GroupState {
     return this.#page(index).segments[(index - 1) & PAGE_MASK];
   }
 
-  /** The segment with the last entry or, if the log is empty, with its base. */
+  /** The segment that holds the group's last entry or, if it has none, `baseSegment`. */
   get lastSegment(): number {
     return this.lastIndex < this.firstIndex ? this.baseSegment : this.segmentAt(this.lastIndex);
   }
@@ -218,7 +218,7 @@ export class GroupState {
     return this.#pages[pageOf(index) - this.#firstPage];
   }
 
-  /** A method of its own, so that V8 can inline its callers, which run for every entry. */
+  /** Fails an assertion. It is a separate method so that its callers stay small enough for V8 to inline. */
   #refuse(index: Index): void {
     assert(false, 'the index is in the log', { group: this.group, index, lastIndex: this.lastIndex });
   }

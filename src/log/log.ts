@@ -84,7 +84,7 @@ export class Log {
   readonly #reader: EntryReader;
 
   readonly #tail: TailWriter;
-  /** The log ends with an attestation that has been synced. */
+  /** True if the log ends with a marker or a segment header, and that has itself been synced. */
   #endIsDurable: boolean;
   #isSpareRequested = false;
 
@@ -280,7 +280,7 @@ export class Log {
     this.#prepareSpare();
   }
 
-  /** Requests the next segment's file once, when the current segment is half full. */
+  /** Starts preallocating the next segment's file, once the current segment is half full. */
   #prepareSpare(): void {
     if (this.#isSpareRequested || this.#tail.end * 2 < this.#segmentBytes) return;
     this.#isSpareRequested = true;
@@ -288,7 +288,7 @@ export class Log {
   }
 
   #onRecovered(): void {
-    // A batch may be queued after a lone marker that was waiting for space.
+    // A flush may have been requested while the write of a marker record was waiting for disk space.
     if (this.#flushIsWanted && !this.#tail.isBusy) this.#writeBatch();
     this.#continueClosing();
     this.#planMarker();
@@ -322,7 +322,7 @@ export class Log {
     });
   }
 
-  /** True if everything written is durable but no marker attests it yet. */
+  /** True if the log is idle and synced, but does not yet end with a marker record that says so. */
   #wantsMarker(): boolean {
     if (this.#failure !== null || this.#lifecycle !== 'open') return false;
     return !this.#tail.isBusy && this.#batch.batchBytes === 0 && !this.#builder.endsAttested;
@@ -359,7 +359,7 @@ export class Log {
       this.#spare.clear();
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
-      // The next opening removes the spare.
+      // Ignore the error: the preallocated file is removed when the log is next opened.
     }
     this.#reportClosed();
   }

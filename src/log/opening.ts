@@ -27,7 +27,7 @@ import { repeatRemoval } from './segment_list.ts';
 import type { SpareSegment } from './spare_segment.ts';
 
 const PIECE_BYTES = size('log-rewrite-bytes', 256 * 1024, 1024);
-/** No record starts with this byte. */
+/** Marks the start of a torn tail while the tail is being zeroed. No valid record starts with this byte. */
 const CUT_MARK = new Uint8Array([0xff]);
 /** At most this many damaged places are logged individually. */
 const REPORTED_MAX = 100;
@@ -74,7 +74,7 @@ class Opening {
       spare.clear();
       const recovered = recoverLog(disk, directory, damage);
       this.#report(recovered);
-      // Repeat the last removal. If that segment reappeared after its successor was removed, the log would have a gap.
+      // The last segment deletion may not be durable, so repeat it. If the file reappeared later, the log could have a gap.
       if (recovered.firstSegment > 1) repeatRemoval(disk, this.#path(recovered.firstSegment - 1));
       if (recovered.attestedEnd > 0) {
         this.#writeTail(recovered);

@@ -55,7 +55,7 @@ export interface RecoveredLog {
   /** The bytes from `position` up to here may be non-zero, and must be zeroed before appending. */
   readonly dirtyEnd: number;
   readonly previousEnd: number;
-  /** True if the log ends with a marker or a segment header. */
+  /** True if the log ends with a marker record or a segment header, which proves that all earlier bytes are durable. */
   readonly endsAttested: boolean;
   readonly records: number;
   readonly sealedEnds: number[];
@@ -94,7 +94,7 @@ class Recovery {
   readonly #groups = new Map<GroupId, GroupState>();
   #records = 0;
   #firstSegment = 1;
-  /** Groups whose base was inferred from their first entry in the remaining segments. */
+  /** Groups whose earlier entries seem to be compacted, so their log is assumed to start at the first entry found. */
   readonly #guessed = new Set<GroupId>();
   /** True if the last record read in the current segment is a marker, or there is none. */
   #endsAttested = true;
@@ -183,7 +183,7 @@ class Recovery {
     return new CorruptionError(this.#path(number), 0, what);
   }
 
-  /** Returns the segment's end according to the next header. The gap was already noted after the previous segment. */
+  /** Reports a missing segment file, and returns its length as recorded in the next segment's header (0 if unknown). */
   #skipMissing(number: number): number {
     this.#onDamage(this.#missingError(number));
     sometimes('a segment of the log is missing');
@@ -281,7 +281,7 @@ class Recovery {
         const damage = damageAt(bad);
         if (damage === null) return bad;
         this.#onDamage(damage);
-        // The search for an attestation has moved the reader, so the header is read again below.
+        // If the header is lost, skip to the next intact record. Otherwise reread it, since `damageAt` moved the reader.
         if (result === 'header') {
           this.#gaps.onGap();
           offset = Math.min(limit, scan.findRecord(offset + RECORD_ALIGNMENT_BYTES) ?? limit);
@@ -344,7 +344,7 @@ class Recovery {
     const state = this.#stateOf(group);
     const isKnown = isIntact && this.#gaps.resolveFence(state, index, reader.fencedTerm(offset));
     state.fence(term, segment);
-    // The log stays open if it no longer holds the entry at which it was fenced.
+    // If the entry that the fence record names is gone, the end of this group's log is still uncertain.
     state.isOpen = !isKnown;
   }
 

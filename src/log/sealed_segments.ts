@@ -15,7 +15,7 @@ export class SealedSegments {
   /** A spare descriptor. It is closed when descriptors run out, so that entries can still be read. */
   #reserve: { readonly segment: number; readonly file: ReadFile } | null = null;
 
-  /** @param segment An existing segment, used for the spare descriptor. */
+  /** @param segment Any existing segment. It is opened only to hold a file descriptor in reserve. */
   constructor(disk: Disk, directory: string, segment: number) {
     this.#disk = disk;
     this.#directory = directory;
@@ -49,7 +49,7 @@ export class SealedSegments {
     try {
       this.#reserve = { segment, file: this.#disk.open(segmentPath(this.#directory, segment)) };
     } catch (error) {
-      // The spare descriptor is optional.
+      // Ignore a disk error: reads also work without a file descriptor in reserve.
       if (!(error instanceof DiskError)) throw error;
     }
   }

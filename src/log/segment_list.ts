@@ -104,10 +104,10 @@ export class SegmentList {
     });
   }
 
-  /** A sync that ran out of space may have dropped the removal, and the file could reappear after a crash. */
+  /** Deletes the file again. A sync that ran out of space may have lost the deletion, which a crash would then undo. */
   #removeAgain(path: string): void {
     const { disk, clock, onFailure, firstNeeded } = this.#options;
-    // The next opening repeats the removal.
+    // No segment may be removed any more. The deletion is repeated when the log is next opened.
     if (firstNeeded() === null) return;
     try {
       repeatRemoval(disk, path);

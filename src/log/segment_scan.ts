@@ -35,7 +35,8 @@ export class SegmentScan {
   }
 
   /**
-   * Offset of the first intact marker at or after `from` (a multiple of eight) that attests bytes beyond `durable`, or null.
+   * Searches from offset `from` (a multiple of eight) for an intact marker record which proves that the segment was synced
+   * beyond offset `durable`. Returns the marker's offset, or null.
    */
   findAttestation(from: number, durable: number): number | null {
     const { reader } = this;

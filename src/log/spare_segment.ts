@@ -29,7 +29,7 @@ export class SpareSegment {
     this.#path = `${options.directory}/${SPARE_NAME}`;
   }
 
-  /** Removes the spare. One left by an earlier process has unknown contents. */
+  /** Deletes the preallocated file. If an earlier process left it, its contents cannot be trusted. */
   clear(): void {
     const { disk } = this.#options;
     if (disk.exists(this.#path)) disk.remove(this.#path);
@@ -75,7 +75,7 @@ export class SpareSegment {
       return disk.openAppend(path, 0);
     }
     sometimes('a segment is begun before its spare is ready');
-    // Log only if the spare is late. In the other states, none was requested or its failure was already logged.
+    // Log only if preallocation is still running. Otherwise it was never requested, or its failure is already logged.
     if (this.#state === 'being-made') {
       const why =
         'the log was written faster than the file could be made: its syncs take longer until the next one';

@@ -38,15 +38,15 @@ export class TailWriter {
   #file: AppendFile;
   /** The segment offset after all appended bytes, written or not. */
   #end: number;
-  /** Everything before this offset is durable. At 0, not even the segment's name is. */
+  /** Everything before this offset is durable. 0 means that not even the file's directory entry is durable yet. */
   #durableEnd: number;
-  /** `names.losses` before the segment's file was created. */
+  /** How many directory syncs had failed when the segment's file was created. A later failure may lose its name. */
   #losses = 0;
   /** The bytes appended after `#durableEnd`, in order. */
   #pieces: Uint8Array[] = [];
   #isSyncWanted = false;
   #syncsAwaited = 0;
-  /** A new segment needs a file sync and a directory sync. This holds a shortage from either until both have ended. */
+  /** An out-of-space or out-of-descriptors error, kept until both the file sync and the directory sync have ended. */
   #syncShortage: DiskError | null = null;
   #outOfSpace: DiskError | null = null;
   #retry: Timer | null = null;

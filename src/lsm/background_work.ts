@@ -40,7 +40,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
   readonly #settings: StoreSettings;
   readonly #memtables: Memtables;
   readonly #store: StoreEvents;
-  /** Without quarantine every read finds the same damage again. It is logged only once. */
+  /** Tables whose damage has been logged. Without quarantine, every read would find and log the same damage again. */
   readonly #loggedDamage = new WeakSet<Table>();
   #failure: Error | null = null;
   #isClosed = false;
@@ -63,7 +63,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
     this.flusher = new Flusher(settings, tables, memtables, this);
     this.repair = new RangeRepair(settings, tables, this);
     this.reclaimer = new Reclaimer(settings, tables, memtables, this, (done) => store.flush(done));
-    // Tables that could not be opened raise no event: the owner reads `Store.quarantined`.
+    // Log the tables that could not be opened. They raise no event: the owner finds them in `Store.quarantined`.
     for (const table of tables.version.quarantined)
       if (table.damage !== null) this.#logDamage(table, table.damage);
     this.scrubber = settings.scrubBytesPerSecond > 0 ? new Scrubber(settings, tables, this) : null;
@@ -79,7 +79,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
 
   readonly isUrgent = (): boolean => this.pressure !== 'none' || this.flusher.isInstalling;
 
-  /** Returns a copy. A running job may ignore later snapshots, because they see only the newest versions of its input. */
+  /** A copy of the held snapshots' sequence numbers. A job can ignore later snapshots, since it keeps newest versions. */
   snapshots(): Index[] {
     return [...new Set(this.heldSnapshots)];
   }
@@ -185,7 +185,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
   }
 
   #updatePressure(): void {
-    // Writers are not held back by a backlog that no compaction is reducing.
+    // Slow writers down only while a compaction is running. Otherwise their waiting would not reduce the backlog.
     this.#compactionPressure = this.compactor.isBusy ? this.#pressureOfBacklog() : 'none';
     const isWritable = this.pressure !== 'stop';
     if (isWritable === this.#wasWritable) return;

@@ -23,7 +23,7 @@ import { RecordKind } from './record.ts';
 
 /** The continuation bit of a varint. */
 const MORE = 0x80;
-/** A 32-bit CRC detects every change within this many consecutive bytes. */
+/** A matching CRC-32 proves that two keys are equal if they can differ in at most this many consecutive bytes. */
 const PROVEN_BYTES = 4;
 
 export class BlockLookup {
@@ -161,7 +161,7 @@ export class BlockLookup {
       const shared = bytes[at];
       const rest = bytes[at + 1];
       const valueLength = bytes[at + 2];
-      // A record with multi-byte lengths, or with a prefix too long to prove, may be the key's newest version.
+      // Give up on a record that is hard to check (multi-byte lengths, long shared prefix): it may be the newest version.
       if ((shared | rest | valueLength) >= MORE) return false;
       if (shared + rest !== keyLength) continue;
       if (shared > known + PROVEN_BYTES) return false;

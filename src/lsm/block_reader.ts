@@ -283,7 +283,7 @@ export class BlockReader {
     const larger = new Uint8Array(2 * length);
     larger.set(this.#keyBytes.subarray(0, kept));
     this.#keyBytes = larger;
-    // No key has this length, so `key` creates a fresh view of the new array.
+    // Invalidate the cached view. No key is as long as this array, so the `key` getter will create a new view.
     this.#keyView = larger;
   }
 

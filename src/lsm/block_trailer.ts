@@ -9,14 +9,14 @@
  */
 
 export const HINT_BYTES = 3;
-/** A block whose records end beyond this offset has no hints. */
+/** A block whose records end beyond this offset gets no lookup hints, because a hint holds a 16-bit offset. */
 export const HINTED_BYTES_MAX = 0xffff;
 export const HINTS_MAX = 0x7fff;
 const HAS_HINTS = 0x8000_0000;
 const HINTS_SHIFT = 16;
 const HINTED_RESTARTS_MASK = 0xffff;
 
-/** Packs both counts into a u32. With hints, `restarts` never exceeds `hints`, so it fits into 16 bits. */
+/** Packs the numbers of restart points and of lookup hints into a u32. If there are hints, both fit into 16 bits. */
 export function countsOf(restarts: number, hints: number): number {
   return hints === 0 ? restarts : (HAS_HINTS | (hints << HINTS_SHIFT) | restarts) >>> 0;
 }

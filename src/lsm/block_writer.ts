@@ -41,7 +41,7 @@ export class BlockWriter {
   #end = 0;
   #restarts: number[] = [];
   #records = 0;
-  /** The hints: one hash byte and the offset of each record. */
+  /** The block's lookup hints: for each record, one byte of its key's hash, and its offset. */
   #fingerprints = new Uint8Array(64);
   #starts = new Uint16Array(64);
   #last = new Uint8Array(64);

@@ -28,7 +28,7 @@ import type { Run, Version } from './version.ts';
 
 /** Levels 0 to 6. With the default limits the last one is larger than any disk. */
 export const LEVELS = 7;
-/** All newer runs together may be this many times as large as the oldest. */
+/** Size-tiered: all runs are merged once the newer runs together are this many times as large as the oldest. */
 const SPACE_AMPLIFICATION_MAX = 2;
 /** Level-0 tables below 1/8 of `tableBytes` are merged even if they could move, or many small tables would pile up. */
 const MOVED_PART = 8;
@@ -147,7 +147,7 @@ function chooseLevelled(version: Version, options: StoreSettings): Compaction | 
   if (first !== undefined) due.push({ run: first, score: newest.length / options.mergeAtTables });
   due.sort((a, b) => b.score - a.score);
   for (const { run, score } of due) {
-    // Level 0 is due at its limit, deeper levels only above theirs.
+    // Level 0 needs compaction as soon as it reaches its limit, a deeper level only when it exceeds its limit.
     if (score < 1 || (score === 1 && run.level > 0)) break;
     const choice = run.level === 0 ? mergeLevelZero(newest, runs, options) : pushDown(run, runs);
     if (choice !== null) return choice;

@@ -44,7 +44,7 @@ export class Compactor {
   #stopped = false;
   /** Callbacks of `mergeAll`, oldest first. */
   #waiters: Done[] = [];
-  /** The callbacks that the running job serves. */
+  /** The `mergeAll` callbacks to call when the running compaction ends. */
   #waitedFor: readonly Done[] = [];
   #job: Omit<CompactionProgress, 'doneBytes'> | null = null;
   merges = 0;
@@ -103,7 +103,7 @@ export class Compactor {
       if (choice !== null) this.#start(choice, expired, []);
       return;
     }
-    // Later callers wait for another merge, because snapshots may have been released since this one began.
+    // Copy the list. Later callers need a merge of their own, since snapshots may be released after this one begins.
     const waiters = [...this.#waiters];
     const damaged = version.placed().find(({ table }) => table.damage !== null);
     const expired = this.#expiredIn(version);
@@ -152,7 +152,7 @@ export class Compactor {
     for (const done of waiters) done(error);
   }
 
-  /** Uses the time stored in the tables, because no crash can take the owner back to an earlier one. */
+  /** Which values count as expired. It uses the time stored in the tables, because no crash can roll that time back. */
   #expiredIn(version: Version): Expired {
     const { expiry } = this.#options;
     if (expiry === null) return { timeMs: 0, heldSequence: 0 };

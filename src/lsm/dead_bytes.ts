@@ -21,7 +21,7 @@ import type { Run } from './version.ts';
 const SAMPLES = 512;
 /** Small tables get at most one sample per this many bytes. */
 const SAMPLE_BYTES_MIN = 64;
-/** A longer block is assumed to hold only its last record, whose key is in the index. */
+/** A block of this size is sampled without being read: it is assumed to hold one record, whose key is in the index. */
 const LARGE_BLOCK_BYTES = 256 * 1024;
 /** Multiples of the golden ratio spread evenly and never repeat, so the samples cannot align with a pattern in the keys. */
 const GOLDEN_RATIO = 0.6180339887498949;
@@ -99,7 +99,7 @@ interface Sample {
   readonly value: Uint8Array;
 }
 
-/** The record at this fraction of the block's keys and values. */
+/** Returns the record that lies `fraction` (0 to 1) of the way through the block, measured in key and value bytes. */
 function recordAt(reader: TableReader, block: number, fraction: number): Sample {
   const records = reader.copyBlock(block, 'none', null);
   const sizeOfRecord = (): number => 1 + records.key.length + records.value.length;
@@ -140,7 +140,7 @@ function newestIn(reader: TableReader, key: Uint8Array, visible: Index): Index {
   return Math.max(cover, reader.find(key, hashKey(key), visible)?.sequence ?? 0);
 }
 
-/** Whether a value may be dead although nothing newer shadows it. */
+/** Whether the table may hold values that have expired, or that its own newer records overwrite or delete. */
 function mayHoldDeadValues({ properties }: TableReader, { expiry }: SurveyedState): boolean {
   const { superseded, rangeTombstones, expiring, firstExpiryMs } = properties;
   return superseded + rangeTombstones > 0 || (expiring > 0 && firstExpiryMs <= (expiry?.timeMs ?? 0));

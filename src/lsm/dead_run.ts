@@ -1,6 +1,6 @@
 /**
- * Tracks the consecutive dead keys that an iterator skips. A long run is recorded (`empty_ranges.ts`), so that later
- * iterators can jump over it.
+ * Tracks the consecutive dead (deleted or expired) keys that an iterator skips. A long run is recorded (`empty_ranges.ts`),
+ * so that later iterators can jump over it.
  */
 import type { IteratorRange, ReadValues } from './iterator_range.ts';
 import type { Memtables, ReadMoment } from './memtables.ts';
@@ -12,10 +12,10 @@ export class DeadRun {
   readonly #moment: ReadMoment;
   readonly #values: ReadValues;
   readonly #isReverse: boolean;
-  /** A run of at least this many keys is recorded. */
+  /** How many consecutive dead keys it takes for their range to be remembered as empty. */
   readonly #keysMin: number;
   #count = 0;
-  /** The start of the run: its first key or, in reverse, its exclusive upper bound. Null until known. */
+  /** Where the dead keys began: the first one or, in reverse, their exclusive upper bound. Null until known. */
   #edge: Uint8Array | null = null;
 
   constructor(
@@ -31,7 +31,7 @@ export class DeadRun {
     this.#keysMin = keysMin;
   }
 
-  /** True if a run has begun, so that `end` must be called. */
+  /** True while the iterator is in a stretch of dead keys. It must call `end` at the next live key. */
   get isOpen(): boolean {
     return this.#edge !== null || this.#count > 0;
   }
@@ -42,27 +42,27 @@ export class DeadRun {
     return this.#known(edge) ?? edge;
   }
 
-  /** Counts one more dead key. Returns true when it is time to look for a jump, by calling `pass`. */
+  /** Counts one more dead key. Returns true when the iterator should ask `pass` whether it can skip ahead. */
   add(): boolean {
     return ++this.#count % this.#keysMin === 0;
   }
 
-  /** Given the run's latest key, returns a key to jump to, or null to continue with the next key. */
+  /** If this dead key lies in a range known to be empty, returns the key to skip to. Otherwise returns null. */
   pass(key: Uint8Array): Uint8Array | null {
     this.#edge ??= this.#isReverse ? keyAfter(key) : key.slice();
     return this.#known(key);
   }
 
-  /** Ends the run at this live key. */
+  /** Called at the first live key after dead ones. Remembers their range as empty if there were enough of them. */
   end(key: Uint8Array): void {
     if (this.#count >= this.#keysMin) this.#remember(this.#isReverse ? keyAfter(key) : key);
     this.#edge = null;
     this.#count = 0;
   }
 
-  /** Ends the run at the end of the iterator's range. `key` is the last dead key. */
+  /** Like `end`, for an iterator that found no further live key. `key` is the last dead key. */
   endWith(key: Uint8Array): void {
-    // End the range right after the last key, so that appending to a queue does not split it.
+    // End the empty range right after the last dead key, so that writes of later keys (as in a queue) do not split it.
     if (this.#count >= this.#keysMin) this.#remember(this.#isReverse ? key : keyAfter(key));
     this.#edge = null;
     this.#count = 0;

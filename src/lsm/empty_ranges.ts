@@ -16,11 +16,11 @@ interface EmptyRange {
   readonly since: number;
   /** Roughly how many dead keys a reader would have to skip without this range. */
   readonly keys: number;
-  /** The range with the lowest worth is evicted first. See `#use`. */
+  /** The range's priority in the cache: the lowest is evicted first. See `#use`. */
   worth: number;
 }
 
-/** Supports this many queues at once. The next reader rediscovers an evicted range. */
+/** How many empty ranges are remembered. If one is evicted, the next reader that scans it records it again. */
 const RANGES_MAX = size('empty-ranges', 64, 2);
 
 export class EmptyRanges {

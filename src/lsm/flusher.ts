@@ -76,7 +76,7 @@ export class Flusher {
     else this.#waiters.push({ index, done });
   }
 
-  /** See `Store.install`. The installation starts in the next `work` for which `mayReplaceAll` is true. */
+  /** Queues the installation of a raft snapshot (see `Store.install`). It starts once no other job changes tables. */
   install(index: Index, records: Cursor, done: Done): void {
     assert(this.#incoming === null, 'one snapshot is installed at a time', { index });
     this.#incoming = { index, records, done };

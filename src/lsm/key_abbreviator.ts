@@ -8,7 +8,7 @@
  */
 import { compareBytes, sharedBytes } from '../codec/bytes.ts';
 
-/** Dropping two bits keeps every abbreviation finite and below 2. */
+/** An abbreviated key is read as a float. Shifting it right by this many bits keeps it finite and below 2. */
 const BITS_LEFT_OUT = 2;
 const ABBREV_BYTES = 8;
 const BELOW_ALL = -1;
@@ -19,8 +19,9 @@ const HIGH_WORD = new Uint8Array(new Uint16Array([1]).buffer)[0];
 const LOW_WORD = 1 - HIGH_WORD;
 
 /**
- * Picks the two keys whose common prefix the abbreviations skip: the lowest and the highest, unless nearly all keys share
- * much more. Otherwise one outlier, such as the state machine's time key, would give all other keys the same abbreviation.
+ * Returns the two keys whose common prefix is left out of abbreviated keys. These are the lowest and the highest key, unless
+ * nearly all keys share a much longer prefix. Otherwise one outlier, such as the state machine's time key, would give all
+ * other keys the same abbreviation.
  */
 export function typicalEnds(
   lowest: Uint8Array,

@@ -48,14 +48,14 @@ const LAZY_FROM_BYTES = 1024 * 1024;
 const SHORT_ENTRY_WORDS = size('memtable-short-entry-words', 4096, 16);
 const EMPTY = new Uint8Array(0);
 /**
- * The prefix that abbreviated keys skip is first chosen at this many nodes, and again whenever the memtable has grown by a
- * quarter.
+ * The index leaves out the keys' common prefix. That prefix is first chosen when the memtable has this many nodes, and again
+ * whenever it has grown by a quarter.
  */
 const FIRST_FIT_NODES = size('memtable-first-fit-nodes', 64, 4);
-/** The prefix is chosen from up to `SAMPLES` keys, spread evenly over every `SAMPLE_STEP`th node. */
+/** The keys' common prefix is estimated from at most this many keys, picked evenly from every `SAMPLE_STEP`th node. */
 const SAMPLES = 32;
 const SAMPLE_STEP = 61;
-/** Up to this many bytes a loop copies faster than a call. */
+/** For up to this many bytes, copying in a loop is faster than calling `set`. */
 const LOOP_BYTES_MAX = 16;
 
 /** An immutable memtable in a form that can be sent to another thread without copying its bytes. */
@@ -79,13 +79,13 @@ export class Memtable implements NodeKeys {
   readonly #abbrevs = new KeyAbbreviator();
   readonly #samples: number[] = [];
   #tailAbbrev = 0;
-  /** The node count at which the abbreviation prefix is chosen again. */
+  /** The number of nodes at which the keys' common prefix is next recomputed. */
   #nextFit = FIRST_FIT_NODES.value;
   #holds = 0;
   /** The arena's initial size. */
   readonly #firstBytes: number;
   readonly rangeTombstones = new MemtableRanges();
-  /** Address of the first node of the entry `lastIndex`. */
+  /** Address of the first node that the latest log entry (`lastIndex`) wrote. */
   #entryStart = 0;
   /** The highest sequence number held, or 0 while empty. */
   lastIndex: Index = 0;
@@ -160,7 +160,7 @@ export class Memtable implements NodeKeys {
     return this.entries === 0 && this.rangeTombstones.list.length === 0;
   }
 
-  /** The address of the next node. It is higher than all existing addresses. */
+  /** The address that the next added node will get. It is higher than all existing addresses. */
   get end(): number {
     return this.#end;
   }
@@ -182,7 +182,7 @@ export class Memtable implements NodeKeys {
 
   /** `sequence` must not decrease. Within one sequence number, the later write of a key wins. */
   add(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array): void {
-    // The condition avoids allocating the details on the hottest path.
+    // Test before calling `assert`, so that this hot path does not allocate the assertion's details object.
     if (sequence < this.lastIndex) {
       assert(false, 'entries are applied in order', { sequence, last: this.lastIndex });
     }

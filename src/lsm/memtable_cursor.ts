@@ -74,7 +74,7 @@ export class MemtableCursor implements TwoWayCursor {
     this.#moveTo(node);
   }
 
-  /** Like `#skipLater`, but moves to the previous key when all versions of a key are too new. */
+  /** Moves backwards from node `from` to the first key that has a version written before the cursor was created. */
   #skipLaterBackwards(from: number): void {
     let newest = from;
     while (newest !== 0) {

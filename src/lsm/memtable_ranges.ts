@@ -7,7 +7,7 @@ import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { type RangeTombstone, RangeTombstones } from './range_tombstones.ts';
 
-/** Charged for each tombstone on top of its keys. More than its real size, because many tombstones slow reads down. */
+/** Extra bytes counted for each range tombstone. More than it really takes, because many tombstones slow reads down. */
 const OVERHEAD_BYTES = 1024;
 const SCANNED_MAX = size('memtable-scanned-ranges', 64, 1);
 /** Up to this many new tombstones are inserted into the set one by one. With more, the set is rebuilt. */

@@ -25,12 +25,12 @@ const SPARE_AT = 0.25;
  * skipped. Otherwise the checks would dominate a scan over many short ranges.
  */
 const CHECKED_RECORDS_MAX = size('empty-range-check-records', 4096, 2);
-/** The assumed number of keys in a deleted range, which is not counted. */
+/** How many keys a range deletion is assumed to remove. Nobody counts the real number. */
 const DELETED_KEYS = 64;
 
 export interface Immutable {
   readonly memtable: Memtable;
-  /** The log index that is covered once it is flushed. */
+  /** The last log index that the tables will cover once this memtable is flushed. */
   readonly coveredIndex: Index;
 }
 
@@ -38,11 +38,11 @@ export interface Immutable {
 export interface ReadMoment {
   /** The number of writes before this moment. */
   readonly writes: number;
-  /** `end` of the active memtable at this moment. */
+  /** The active memtable's first free address at this moment. */
   readonly end: number;
 }
 
-/** Keys `[from, to)`. */
+/** A key range `[from, to)` in which a reader found no live key, and the number of dead keys that it skipped there. */
 export interface FoundEmpty {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
@@ -54,7 +54,7 @@ export class Memtables {
   #active: Memtable;
   /** A flushed memtable kept for reuse. A new one makes the system zero tens of megabytes. */
   #spare: Memtable | null = null;
-  /** True if nothing was written since `rest`. */
+  /** True if nothing has been written since the last call of `rest`. */
   #isAtRest = false;
   #immutables: Immutable[] = [];
   #appliedIndex: Index;
@@ -65,10 +65,10 @@ export class Memtables {
   readonly #withoutLive = new EmptyRanges();
   /** Counts the changes that can affect a reader's results. */
   #writes = 0;
-  /** The active memtable holds every write since `#writes` had this value. */
+  /** The value of `#writes` when the active memtable was started. That memtable holds every later write. */
   #activeSince = 0;
 
-  /** `#writes` and the end of the active memtable when the last entry began. */
+  /** The write count and the active memtable's end address when the latest log entry began. */
   #writesBeforeEntry = 0;
   #endBeforeEntry = 0;
   #isSuspended = false;
@@ -154,7 +154,7 @@ export class Memtables {
     return { writes: this.#writes, end: this.#active.end };
   }
 
-  /** The ranges known to hold no values or, for `live`, only expired ones. */
+  /** The key ranges known to hold no values. If `of` is `live`, also those that hold only expired values. */
   emptyRanges(of: ReadValues): EmptyRanges {
     return of === 'live' ? this.#withoutLive : this.#withoutValues;
   }

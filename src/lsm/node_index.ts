@@ -80,13 +80,13 @@ export class NodeIndex {
     this.#slot = this.#counts[this.#leaves[this.#at]];
   }
 
-  /** The node before the position, or 0. */
+  /** The node just before the position that `locate` found, or 0 if there is none. */
   get before(): number {
-    // `locate` ends at slot 0 only in the first leaf.
+    // `locate` stops at slot 0 only in the first leaf, so no node precedes that slot.
     return this.#slot === 0 ? 0 : this.#nodes[this.#leaves[this.#at] * LEAF_NODES + this.#slot - 1];
   }
 
-  /** The node after the position, or 0. */
+  /** The node just after the position that `locate` found, or 0 if there is none. */
   get after(): number {
     const leaf = this.#leaves[this.#at];
     if (this.#slot < this.#counts[leaf]) return this.#nodes[leaf * LEAF_NODES + this.#slot];

@@ -20,25 +20,25 @@ import type { TableSet } from './table_set.ts';
 import type { Version } from './version.ts';
 
 /**
- * Bytes written in an interval, as a share of `memtableBytes`. The store is idle up to the first share, and busy above the
- * second.
+ * The store counts as idle if one interval's writes are at most `IDLE_SHARE` of `memtableBytes`, and as busy if they exceed
+ * `BUSY_SHARE`.
  */
 const IDLE_SHARE = 1 / 1024;
 const BUSY_SHARE = 1 / 4;
-/** Fewer dead bytes than this share of `memtableBytes` are left alone. */
+/** Space is reclaimed only if the dead bytes exceed this fraction of `memtableBytes`. */
 const DEAD_SHARE_MIN = 1 / 64;
 /**
- * A round starts at this ratio of dead to live bytes. It is higher under light load, where a round must free far more than
- * it rewrites.
+ * Reclaiming starts at this ratio of dead to live bytes. The ratio is higher under light write load, where the compactions
+ * must free far more than they rewrite.
  */
 const DEAD_PER_LIVE = { idle: 1 / 15, light: 3 } as const;
-/** Each round that frees nothing doubles the interval. After this many in a row, only `wake` starts another. */
+/** Each attempt that frees no space doubles the wait. After this many in a row, the reclaimer sleeps until `wake`. */
 const FUTILE_ROUNDS_MAX = 6;
-/** While values keep expiring, an idle store is surveyed once in this many intervals. */
+/** While values keep expiring, an idle store is checked for dead bytes once per this many `reclaimAfterMs` intervals. */
 const EXPIRY_INTERVALS = 3;
 const SAMPLES_PER_STEP = 16;
 const STEP_MS = 2;
-/** A survey that finds too little is followed by a pause of 100 times its duration, but at most 3 intervals. */
+/** After a check finds too few dead bytes, wait this many times as long as it took, up to `PAUSE_INTERVALS_MAX`. */
 const PAUSE_FACTOR = 100;
 const PAUSE_INTERVALS_MAX = 3;
 
@@ -47,7 +47,7 @@ type Load = keyof typeof DEAD_PER_LIVE;
 export interface ReclaimOwner {
   /** The owner's current expiry time. It may be ahead of the time in the tables. */
   timeMs(): number;
-  /** Flushes the store, so that its tables hold that time. */
+  /** Flushes the store, so that its tables record the current expiry time. */
   flush(done: (error: Error | null) => void): void;
 }
 
@@ -56,7 +56,7 @@ export interface ReclaimerHost extends BackgroundHost {
   isIdle(): boolean;
 }
 
-/** The state after a round that freed space. */
+/** The store's flushed index and table size just after the reclaimer freed space. */
 export interface Reclaimed {
   readonly flushedIndex: Index;
   readonly tableBytes: number;
@@ -64,26 +64,26 @@ export interface Reclaimed {
 
 interface Round {
   readonly tableBytes: number;
-  /** Null until the flush has ended. */
+  /** The dead records whose tables are to be compacted. Null until the memtable has been flushed. */
   spots: DeadSpot[] | null;
 }
 
 export class Reclaimer {
   owner: ReclaimOwner;
-  /** Null until a round has freed space. */
+  /** The result of the last attempt that freed space, or null if none has. */
   reclaimed: Reclaimed | null = null;
   readonly #settings: StoreSettings;
   readonly #tables: TableSet;
   readonly #memtables: Memtables;
   readonly #host: ReclaimerHost;
-  /** `working`: an interval, a survey or a round is in progress. */
+  /** `working` covers waiting for a quiet interval, sampling for dead bytes, and compacting. */
   #state: 'asleep' | 'working' | 'stopped';
   /** The store has changed since the last survey began. */
   #isStale = false;
   #timer: Timer | null = null;
   #round: Round | null = null;
   #futileRounds = 0;
-  /** `Memtables.writtenBytes` when the interval or the round began. */
+  /** `Memtables.writtenBytes` when the current measurement of the write load began. */
   #writtenBefore = 0;
   #surveyMs = 0;
 
@@ -115,7 +115,7 @@ export class Reclaimer {
     this.#timer?.cancel();
   }
 
-  /** The next job for an idle compactor. Returning null ends the round. */
+  /** Returns the next compaction that frees space, for an idle compactor. Null if none is left or the store is busy. */
   nextJob(): Compaction | null {
     const spots = this.#round?.spots ?? null;
     if (spots === null) return null;
@@ -185,7 +185,7 @@ export class Reclaimer {
 
   #onSurveyed(dead: DeadBytes, load: Load, timeMs: number): void {
     const tableBytes = bytesOfRuns(this.#tables.version.runs);
-    // Under load, a round also costs an early flush.
+    // While writes continue, reclaiming also forces an early flush. Count those bytes as part of its cost.
     const flushBytes = load === 'idle' ? 0 : this.#memtables.filled * this.#settings.memtableBytes;
     const liveBytes = tableBytes - dead.bytes + flushBytes;
     if (dead.bytes > Math.max(this.#deadBytesMin, DEAD_PER_LIVE[load] * liveBytes)) {

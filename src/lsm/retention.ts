@@ -85,7 +85,7 @@ export class Retention {
     return this.expiresAtMs > 0 && this.expiresAtMs <= timeMs && stripe === this.#snapshots.length;
   }
 
-  /** The stripe is the number of snapshots that do not see this sequence number. */
+  /** Snapshots cut the sequence numbers into stripes. Returns this one's stripe: how many snapshots are older than it. */
   #stripeOf(sequence: Index): number {
     const snapshots = this.#snapshots;
     let stripe = 0;
@@ -93,7 +93,7 @@ export class Retention {
     return stripe;
   }
 
-  /** The highest sequence number of a stripe. */
+  /** The highest sequence number in a stripe: that of the snapshot which ends the stripe, if there is one. */
   #lastOf(stripe: number): Index {
     return stripe < this.#snapshots.length ? this.#snapshots[stripe] : ALL_VISIBLE;
   }

@@ -45,7 +45,7 @@ export interface Build {
 
 type Done = (outcome: Outcome<TableReader[]>) => void;
 
-/** A build on another thread reserves this many file numbers for each table it expects. Numbers cost nothing. */
+/** How many file numbers a build on another thread reserves per expected table. Unused numbers do no harm. */
 const SPARE_NUMBERS = 64;
 
 /**
@@ -126,7 +126,7 @@ export class SteppedRun implements Build {
   }
 }
 
-/** A run that another thread writes. */
+/** A flush or compaction whose tables are written by another thread. */
 class OrderedRun implements Build {
   readonly #options: StoreSettings;
   readonly #numbers: BuildOrder['numbers'];
@@ -186,7 +186,7 @@ class OrderedRun implements Build {
 
 interface NewTables {
   readonly numbers: readonly number[];
-  /** `DirectorySync.losses` before the first table was created. */
+  /** How many directory syncs had failed before the first table was created: see `DirectorySync.losses`. */
   readonly losses: number;
 }
 

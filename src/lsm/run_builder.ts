@@ -14,7 +14,7 @@ import type { TableIdentity } from './table.ts';
 import { openTable, type TableReader } from './table_reader.ts';
 
 export interface RunBuilder {
-  /** Announces that an order will come soon, so that slow start-up work can begin now. */
+  /** Announces that `build` will be called soon, so that slow start-up work can begin now. */
   prepare(): void;
   /**
    * Starts writing a run. Calls `done` later with the table numbers. The files are synced, but their directory is not. After
@@ -44,7 +44,7 @@ export type BuildSource =
   /** The runs to merge, newest first. Their files exist until the build ends. */
   | { readonly type: 'runs'; readonly runs: readonly (readonly TableIdentity[])[] };
 
-/** The functions that an order cannot carry. The builder thread must have the same ones as the store. */
+/** Code that cannot be sent to another thread. The builder thread must supply the same code as the store uses. */
 export interface BuilderParts {
   readonly rule: ExpiryRule;
   readonly compressions: readonly Compression[];

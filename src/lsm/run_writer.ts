@@ -15,9 +15,9 @@ import { TableWriter, type TableWriterOptions } from './table_writer.ts';
 
 export interface RunWriterOptions extends TableWriterOptions {
   readonly directory: string;
-  /** Data bytes at which a table ends. */
+  /** A new table is started once the current one has this many bytes of data. */
   readonly tableBytes: number;
-  /** Bytes of records handled in one step. */
+  /** How many bytes of records the writer processes before it yields. */
   readonly stepBytes: number;
 }
 

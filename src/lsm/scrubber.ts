@@ -22,7 +22,7 @@ export class Scrubber {
   readonly #host: BackgroundHost;
   #timer: Timer;
   #lastMs: number;
-  /** Bytes that may still be read. Negative after a block that exceeded the budget. */
+  /** How many more bytes the rate limit allows. Negative if the last block was larger than what was left. */
   #budget = 0;
   #table = 0;
   #block = 0;

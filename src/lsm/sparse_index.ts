@@ -16,12 +16,12 @@ export class SparseIndex {
   /** Length of the prefix common to all keys of the table. */
   readonly share: number;
   readonly #prefix: Uint8Array;
-  /** The anchors' suffixes and their offsets. If all have the same length, `#restBytes` replaces the offsets. */
+  /** Each block's last key without the common prefix, and its offset. With equal lengths, `#restBytes` replaces offsets. */
   #rests: Uint8Array;
   #restStarts: Uint32Array | null;
   #restBytes = 0;
   #restsEnd = 0;
-  /** The first four bytes of each suffix (`wordAt`). */
+  /** For each block's last key, the first four bytes after the common prefix, as a number (`wordAt`). */
   readonly #words: Uint32Array;
   readonly #ends: Uint32Array | Float64Array;
 
@@ -91,7 +91,7 @@ export class SparseIndex {
     this.#restStarts = null;
   }
 
-  /** The block's file offset. For `blocks`, the end of the last block. */
+  /** The block's file offset. If `block` equals the number of blocks, the offset at which the last block ends. */
   startOf(block: number): number {
     return block === 0 ? 0 : this.#ends[block - 1];
   }
@@ -125,7 +125,7 @@ export class SparseIndex {
 
   /** Like `blockFor`, for a key that has the table's common prefix. */
   search(key: Uint8Array): number {
-    // Full anchors are compared only when their first words are equal.
+    // The search compares four bytes as one number, and compares full keys only on a tie.
     const word = wordAt(key, this.share, key.length);
     const words = this.#words;
     let low = 0;

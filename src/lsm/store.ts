@@ -80,7 +80,7 @@ export class Store implements StoreEvents {
       this.#background.reclaimer.wake();
     },
   };
-  /** The callback given to `suspendEntry`, or null if no entry is suspended. */
+  /** The callback that rolls back the suspended log entry (see `suspendEntry`), or null if none is suspended. */
   #abandonSuspended: (() => void) | null = null;
   /** Flushes that wait for the suspended entry to end. */
   readonly #deferredFlushes: Done[] = [];
@@ -124,12 +124,12 @@ export class Store implements StoreEvents {
     return this.#tables.flushedIndex;
   }
 
-  /** The last entry that was begun and is not suspended. */
+  /** Index of the last log entry passed to `beginEntry`, or the index before it while that entry is suspended. */
   get appliedIndex(): Index {
     return this.#memtables.appliedIndex;
   }
 
-  /** Like `appliedIndex`, but counts a suspended entry. */
+  /** Index of the last log entry passed to `beginEntry`, even while that entry is suspended. */
   get begunIndex(): Index {
     return this.appliedIndex + (this.#abandonSuspended === null ? 0 : 1);
   }
@@ -270,7 +270,7 @@ export class Store implements StoreEvents {
     return sampleKeys(this.#tables.version, gte, lt, count);
   }
 
-  /** For an owner whose values expire: see `reclaimer.ts`. */
+  /** Tells the reclaimer (`reclaimer.ts`) how to get the current expiry time, so that it can free expired values. */
   reclaimWith(owner: ReclaimOwner): void {
     this.#background.reclaimer.owner = owner;
   }

@@ -105,7 +105,7 @@ export function renewManifest(
       // The manifest's name must be durable before `CURRENT` points at it.
       file.sync(then(() => disk.syncDirectory(directory, then(renameCurrent))));
     } finally {
-      // The running sync still calls back.
+      // Closing is safe: a sync that has already started still calls its callback.
       file.close();
     }
   };

@@ -27,9 +27,9 @@ type State = 'before' | 'on' | 'end' | 'failed' | 'closed';
 const EMPTY = new Uint8Array(0);
 /** After skipping this many versions of one key, the iterator seeks past the rest. */
 const VERSIONS_SKIPPED_MAX = size('iterator-versions-before-seek', 8, 2);
-/** Up to this many bytes a loop copies faster than a call. */
+/** For up to this many bytes, copying in a loop is faster than calling `set`. */
 const LOOP_BYTES_MAX = 24;
-/** `nextWithin` counts one extra record per this many bytes, because long records are read and checked in full. */
+/** Towards the limit of `nextWithin`, this many bytes count as one more record, since long records cost more to read. */
 const BYTES_PER_RECORD = 4096;
 
 export class StoreIterator {
@@ -99,7 +99,7 @@ export class StoreIterator {
         this.#state = 'on';
         this.#left--;
       } else if (found === 'more') this.#state = 'before';
-      // The end is sticky: a further `next` must not advance.
+      // Remember the end, so that further calls of `next` do not move the cursors.
       else this.#state = 'end';
       return found;
     } catch (error) {
@@ -117,7 +117,7 @@ export class StoreIterator {
     return this.#value.view;
   }
 
-  /** The buffer that starts with `key`. Read-only, and valid until the iterator moves. */
+  /** A buffer whose first bytes are the current key. Read-only, and valid until the iterator moves. */
   get keyBuffer(): Uint8Array {
     return this.#key;
   }
@@ -242,7 +242,7 @@ export class StoreIterator {
     const dead = this.#dead;
     const target = dead?.add() ? dead.pass(this.key()) : null;
     if (this.#isReverse) {
-      // The sources are already before the key.
+      // In reverse, the cursors have already moved past the key, so only a jump needs a seek.
       if (target !== null) this.#seekBelow(target);
     } else if (target === null) this.#merged.next();
     else this.#merged.seek(target);
@@ -265,7 +265,7 @@ export class StoreIterator {
     }
   }
 
-  /** Leaves a live key, which ends any run of dead keys before it. */
+  /** Called before moving off a live key. That key ends the stretch of dead keys before it, if there was one. */
   #leave(): void {
     if (this.#state === 'on' && this.#dead?.isOpen) this.#dead.end(this.key());
   }

@@ -27,7 +27,7 @@ export interface StoreOptions {
   readonly memtableBytes?: number;
   /** Data blocks are closed when they reach this many bytes. */
   readonly blockBytes?: number;
-  /** Records between restart points of a block. */
+  /** How many records lie between two restart points of a block. */
   readonly restartInterval?: number;
   /** 0 disables the Bloom filter. */
   readonly filterBitsPerKey?: number;
@@ -48,7 +48,7 @@ export interface StoreOptions {
   /** The compaction debts at which `pressure` becomes `slow` and `stop`. */
   readonly slowAtDebtBytes?: number;
   readonly stopAtDebtBytes?: number;
-  /** Bytes of records that background work handles at a time. */
+  /** How many bytes of records a flush or compaction processes before it yields. */
   readonly stepBytes?: number;
   /** The retry interval for background work when the disk is full. */
   readonly outOfSpaceRetryMs?: number;
@@ -116,7 +116,7 @@ export interface StoreStatistics {
   readonly tableBytes: number;
   readonly memtableBytes: number;
   readonly flushes: number;
-  /** Compactions that wrote tables, and tables that only moved a level down. */
+  /** How many compactions wrote tables, and how many tables were only moved down a level. */
   readonly merges: number;
   readonly moves: number;
   /** Key and value bytes written by callers since the store was opened. */

@@ -19,7 +19,7 @@ export interface IteratorSources {
   readonly cursors: readonly TwoWayCursor[];
   /** The range tombstones of all sources. */
   readonly covers: readonly RangeTombstones[];
-  /** For each of `covers`, the position of the first cursor that is older than its source. */
+  /** For each set of range tombstones in `covers`, the position in `cursors` of the first source older than it. */
   readonly olderFrom: readonly number[];
   /** Records above this sequence number are invisible. */
   readonly visible: Index;

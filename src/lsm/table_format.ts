@@ -16,7 +16,7 @@ import type { RangeTombstone } from './range_tombstones.ts';
 
 /** "ETBL" */
 const MAGIC = 0x4c425445;
-/** Version 3 has no hints in its blocks; version 2 has fewer properties as well, and no compression. */
+/** The table format's version. Version 3 lacks lookup hints; version 2 also lacks compression and some properties. */
 const VERSION = 4;
 const OLDEST_VERSION = 2;
 export const FOOTER_BYTES = 64;
@@ -27,7 +27,7 @@ const TWO_TO_32 = 0x1_0000_0000;
 /** Where the sections begin; each ends where the next begins. */
 export interface Footer {
   readonly version: number;
-  /** `Compression.id` of the blocks; 0: none of them is compressed. */
+  /** The id of the blocks' compression (`Compression.id`), or 0 if no block is compressed. */
   readonly compression: number;
   readonly filterOffset: number;
   readonly indexOffset: number;

@@ -20,7 +20,7 @@ import {
   type Properties,
 } from './table_format.ts';
 
-/** Index entries decoded per step. That takes under a millisecond, even before V8 optimizes the code. */
+/** How many index entries are decoded between yields. That takes under a millisecond, even in unoptimized code. */
 const STEP_BLOCKS = size('table-index-step-blocks', 1024, 4);
 
 export interface TableParts {
@@ -64,7 +64,7 @@ function* decodeIndex(
   { filterOffset: dataBytes, indexOffset }: Footer,
   path: string,
 ): Generator<void, SparseIndex> {
-  // Each anchor takes at least two bytes.
+  // Each block's index entry takes at least two bytes.
   if (blocks * 2 > bytes.length) throw new CorruptionError(path, indexOffset, 'the index is malformed');
   const index = new SparseIndex(blocks, minKey, maxKey, { anchorBytes: bytes.length, dataBytes });
   const reader = new VarintReader(bytes);

@@ -203,7 +203,7 @@ export class TableReader {
     return !this.#isPacked || this.#compression !== null;
   }
 
-  /** Copies the block, because a view of the file is valid for one turn only. */
+  /** Returns a verified copy of the block. A view of the file would be valid only in this event-loop turn. */
   #checkedCopy(
     block: number,
     into: Uint8Array | null = null,

@@ -33,7 +33,7 @@ export class Candidate {
     if (retriesLeft > 0) sometimes('a candidate that lost its leader may ask again soon');
     this.electionDeadlineMs =
       retriesLeft > 0 ? core.nowMs + core.drawStepsMs(1) : core.drawElectionDeadline();
-    // Its own vote counts only once it is durable: see `onOwnVoteDurable`.
+    // In a real election, this node's own vote counts only once it is durable: see `onOwnVoteDurable`.
     if (phase === 'vote') core.voteFor(core.id);
     else this.#ballots.set(core.id, true);
     const { lastIndex, lastTerm } = core.log;

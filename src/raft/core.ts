@@ -72,7 +72,7 @@ export interface CoreOptions {
   readonly snapshots: { readonly index: Index };
 }
 
-/** Divisors of the election timeout. They give the step between staggered campaigns, and its jitter: see `drawStepsMs`. */
+/** Candidates campaign one step apart. The election timeout divided by these numbers gives the step and its jitter. */
 const STEP_PART = 8;
 const STEP_JITTER_PART = 32;
 /** Payload bytes per read when the log is scanned for configurations. */
@@ -84,7 +84,7 @@ export class Core {
   readonly log: RaftLog;
   readonly timing: RaftTiming;
   readonly flow: FlowLimits;
-  /** Duration of a lease, counted from the sending of the acknowledged heartbeat. Null if leases are disabled. */
+  /** How long a lease lasts, counted from when the acknowledged heartbeat was sent. Null if leases are disabled. */
   readonly leaseMs: number | null;
   readonly random: Random;
   readonly snapshots: { readonly index: Index };
@@ -267,7 +267,7 @@ export class Core {
     this.#memberships.learn(configuration);
   }
 
-  /** A delay that staggers candidates: `steps` fractions of an election timeout, plus jitter. */
+  /** A random delay that keeps candidates apart: `steps` times an eighth of the election timeout, plus jitter. */
   drawStepsMs(steps: number): number {
     const timeout = this.timing.electionTimeoutMs;
     return (steps * timeout) / STEP_PART + this.random.below(Math.ceil(timeout / STEP_JITTER_PART));

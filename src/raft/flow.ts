@@ -4,11 +4,11 @@ export interface FlowLimits {
   readonly appendBytesMax: number;
   /** Entries in one append. */
   readonly appendEntriesMax: number;
-  /** Appends to one follower per turn. This keeps turns short when there are many small entries. */
+  /** The most appends sent to one follower per event-loop turn. It keeps turns short when there are many small entries. */
   readonly appendsPerTurnMax: number;
-  /** Unacknowledged appends to one follower. */
+  /** The most appends to one follower that may be unacknowledged at a time. */
   readonly inFlightMax: number;
-  /** Payload bytes of those appends. One append may exceed the limit. */
+  /** The most payload bytes in unacknowledged appends to one follower. A single append may exceed the limit. */
   readonly inFlightBytesMax: number;
   /** Uncommitted payload bytes of this leader's proposals. One proposal may exceed the limit; further ones are refused. */
   readonly uncommittedBytesMax: number;

@@ -13,7 +13,7 @@ import type { AppendMessage, Message, NodeId, ReadBasis } from './message.ts';
  * apart, in order of id, and all within half an election timeout.
  */
 const LOST_STEPS_MAX = 4;
-/** Pre-vote attempts, one step apart, before such a follower falls back to the normal election timeout. */
+/** How often a follower that lost its connection to the leader retries the pre-vote without a full election timeout. */
 const LOST_RETRIES_MAX = 5;
 
 export class Follower {

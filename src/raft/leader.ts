@@ -149,7 +149,7 @@ export class Leader {
   /** Handles a read-index request. `from` is a follower, or this node for local reads. */
   readIndex(from: NodeId, id: number, basis: ReadBasis): void {
     const { commitIndex } = this.#core;
-    // A lease read queues behind reads that wait for a round, so that the reads of one connection stay in order.
+    // A lease read must not overtake reads that wait for a heartbeat round, or one connection's reads could be reordered.
     const isNext = this.#reads.isEmpty && commitIndex >= this.#firstIndexOfTerm;
     if (basis === 'lease' && isNext && this.holdsLeaseAt(this.#core.nowMs)) {
       sometimes('a lease confirms a read');
@@ -324,7 +324,7 @@ export class Leader {
     }
   }
 
-  /** The active configuration, which may still be uncommitted, excludes this node. */
+  /** Whether this node is no longer a voter in the active configuration, which may still be uncommitted. */
   get #isLeaving(): boolean {
     return !isVoter(this.#core.configuration, this.#core.id);
   }
@@ -338,7 +338,7 @@ export class Leader {
 
   #followMembers(): void {
     this.#tracker.trackMembers();
-    // The followers that already answered the current round may be a majority of the new configuration.
+    // Recheck pending reads: the followers that have answered so far may be a majority of the new configuration.
     this.#confirmReads();
   }
 

@@ -14,7 +14,7 @@ import {
 import type { NodeId } from './message.ts';
 
 export class Memberships {
-  /** By ascending index; never empty. All but the first may still be replaced. */
+  /** Sorted by log index, and never empty. Only the first is committed; a truncation may remove the others. */
   #configurations: readonly Configuration[];
   /** Log index of each configuration; 0 for the initial one. */
   #indices: readonly Index[];

@@ -21,7 +21,7 @@ export interface ProgressOptions {
   readonly probeMaxMs: number;
 }
 
-/** This many bytes may take longer than an election timeout to arrive, so a timeout alone does not resend them. */
+/** Appends of this many bytes may take longer than an election timeout to arrive, so a timeout does not resend them. */
 const LONG_BYTES = 256 * 1024;
 
 export class Progress {
@@ -48,7 +48,7 @@ export class Progress {
   /** When the last probe was sent, and how long to wait for its reply. */
   #probedAtMs: number;
   #probeWaitMs: number;
-  /** The `nextIndex` of an unanswered probe with large entries, or 0. */
+  /** The `nextIndex` at which an unanswered probe with large entries was sent, or 0 if there is no such probe. */
   #longProbeIndex: Index = 0;
 
   constructor(options: ProgressOptions, nextIndex: Index, nowMs: number) {
@@ -75,7 +75,7 @@ export class Progress {
     return this.#inFlight.length > 0;
   }
 
-  /** Large entries may still be in transit. An empty append after them reveals whether they were lost. */
+  /** Whether large entries may still be in transit. The leader then sends an empty append to learn if they were lost. */
   get awaitsLongEntries(): boolean {
     return this.state === 'replicate' ? this.#bytes >= LONG_BYTES : this.#longProbeIndex === this.nextIndex;
   }
@@ -148,7 +148,7 @@ export class Progress {
   }
 
   onSnapshotOffered(nowMs: number): void {
-    // Keep the probe position while the offer is repeated, in case the snapshot turns out to be unnecessary.
+    // Reset `nextIndex` only at the first offer. Probing resumes from there if the snapshot turns out to be unnecessary.
     if (this.state !== 'snapshot') this.becomeProbe();
     this.state = 'snapshot';
     this.#pause(nowMs);

@@ -23,7 +23,7 @@ export class ReadRounds {
   round = 0;
   #waiting: PendingRead[] = [];
   #confirming: PendingRead[] = [];
-  /** The round that confirms `#confirming`, and the commit index when it started. */
+  /** The heartbeat round that the reads in `#confirming` wait for, and the commit index when that round started. */
   #confirmingRound = 0;
   #confirmingIndex: Index = 0;
 

@@ -37,9 +37,9 @@ export class Refetch {
   #nextAskMs = Number.NEGATIVE_INFINITY;
   /** The lowest damaged index in the last request. */
   #askedIndex: Index = 0;
-  /** Requests since an entry was last restored. The first goes only to the leader. */
+  /** How many requests were sent since an entry was last restored. The first one goes only to the leader. */
   #asked = 0;
-  /** The entry and term to which the answers below refer. */
+  /** The damaged entry that the peers' answers below are about, and the term in which they were given. */
   #index: Index = 0;
   #term: Term = 0;
   readonly #absent = new Set<NodeId>();

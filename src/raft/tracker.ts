@@ -7,7 +7,7 @@ import type { NodeId } from './message.ts';
 import { Progress } from './progress.ts';
 import { quorumValue } from './quorum.ts';
 
-/** The value to take from each voter: its match index, its heartbeat round, or the start of its lease promise. */
+/** Which value to compare across voters: the match index, the last heartbeat round, or the start of the lease. */
 type Reached = 'durable' | 'round' | 'promise';
 
 export class Tracker {

@@ -113,7 +113,7 @@ export class Administrator {
     if (isStopped() || raft.role !== 'leader') return NOT_LEADER;
     if (!isMembershipChange(request)) return null;
     if (!maintenance.canApplyNothing) return maintenance.lacksSpace ? LEADER_OUT_OF_SPACE : null;
-    // The change might remove the only node with an intact copy.
+    // This leader's state is damaged or diverged, and the change might remove the only node with an intact copy.
     rarely('a leader refuses a change of members that it could not apply');
     return LEADER_REBUILDS;
   }

@@ -34,11 +34,11 @@ export interface ApplierOptions extends Pick<ReplicaOptions, 'log' | 'store' | '
   readonly planTurn: () => void;
 }
 
-/** Entries applied per turn, so that other work is not starved. */
+/** The most entries applied per event-loop turn, so that other work is not starved. */
 const TURN_ENTRIES = size('apply-turn-entries', 1024, 3);
-/** Bytes of payloads and touched values per turn. One entry may exceed the limit. */
+/** The most bytes (payloads plus values read or written) applied per event-loop turn. One entry may exceed it. */
 const TURN_BYTES = size('apply-turn-bytes', 1024 * 1024, 128);
-/** Entries per log read. If the store stalls, the unapplied ones must be read again. */
+/** How many entries are read from the log at once. After a write stall, the unapplied ones must be read again. */
 const READ_ENTRIES = size('apply-read-entries', 128, 2);
 
 interface Unfinished {
@@ -49,7 +49,7 @@ interface Unfinished {
 export class Applier {
   readonly #options: ApplierOptions;
   #suspended: Unfinished | null = null;
-  /** Work done in this turn. */
+  /** The bytes and the estimated cost of the entries applied in this event-loop turn. */
   #bytes = 0;
   #cost = 0;
 
@@ -85,7 +85,7 @@ export class Applier {
         if (!this.#hasTime) break;
       }
     }
-    // During a write stall, `onWritable` plans the next turn.
+    // Schedule more applying if work is left. During a write stall, `onWritable` schedules it instead.
     if (this.#suspended !== null || (store.writable && store.appliedIndex < target)) planTurn();
   }
 

@@ -26,12 +26,12 @@ export interface DiskPolicyParts {
   readonly abandonWrites: () => void;
 }
 
-/** Sync times allowed per election step. A peer needs two; the rest is margin. */
+/** How many disk syncs one phase of an election is allowed to take. A peer needs two; the rest is margin. */
 const SYNCS_PER_STEP = 4;
 const STEP_MS_MAX = 15_000;
 /** After this many election timeouts without a leader, a slow node campaigns anyway: the others may be unable to win. */
 const ABSTAIN_TIMEOUTS = 10;
-/** Election timeouts between transfer attempts. A failed attempt blocks writes for one election timeout. */
+/** How many election timeouts pass between attempts to transfer leadership. A failed attempt blocks writes for one. */
 const HAND_OVER_TIMEOUTS = 2;
 
 export class DiskPolicy {
@@ -39,12 +39,12 @@ export class DiskPolicy {
   readonly #parts: DiskPolicyParts;
   /** When this node last voted or saved its term. After that it waits for other nodes' disks. */
   #votedAtMs = Number.NEGATIVE_INFINITY;
-  /** The last term whose pre-vote updated `#votedAtMs`. Repeated pre-votes must not postpone our own campaign for ever. */
+  /** The last term for which this node granted a pre-vote. Only the first grant in a term postpones its own campaign. */
   #preVotedTerm: Term = 0;
   #wasSaving = false;
   #hadLeaderAtMs: number;
   #nextHandOverMs = Number.NEGATIVE_INFINITY;
-  /** Sender of the last heartbeat that arrived while the vote was being saved: see `leader`. */
+  /** The node whose heartbeat last arrived while this node was saving its vote. It is probably the real leader. */
   #lastHeard: NodeId | null = null;
 
   constructor(options: ReplicaOptions, parts: DiskPolicyParts) {

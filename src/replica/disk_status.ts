@@ -6,7 +6,7 @@ export interface DiskStatus {
   readonly state: 'ok' | 'slow' | 'hung';
   /** An operation on this disk is overdue right now. */
   readonly isStalled: boolean;
-  /** The other nodes form a majority with much faster disks. */
+  /** True if the other nodes can form a majority whose disks are much faster than this node's. */
   readonly isOutrun: boolean;
   /** How long a sync takes on the slowest disk of the fastest majority. */
   readonly majorityMs: number;

@@ -17,14 +17,14 @@ export interface ExpiryPrunerOptions {
 }
 
 const INTERVAL_MS = 5000;
-/** An interval is quiet if it has at most this many entries, not counting pruning ticks. */
+/** Pruning runs only while at most this many entries are applied per interval, not counting its own. */
 const QUIET_ENTRIES_MAX = 500;
 const START = new Uint8Array(0);
 
 export class ExpiryPruner {
   readonly #options: ExpiryPrunerOptions;
   #intervalEndMs = Number.NEGATIVE_INFINITY;
-  /** The current interval is quiet until the applied index passes this. */
+  /** The applied index beyond which the current interval counts as too busy for pruning. */
   #quietUntil: Index = -1;
   #wasQuiet = false;
   /** The key at which the current pass continues, or null between passes. */
@@ -51,7 +51,7 @@ export class ExpiryPruner {
     propose({ type: 'tick', pruneFrom: this.#from }, (result) => {
       this.#isProposing = false;
       this.#quietUntil++;
-      // A tick that fails ends the pass.
+      // Continue from the key that the entry returned. After the last key or an error, this pass over the index ends.
       this.#from = result.type === 'value' ? result.value : null;
     });
   }

@@ -21,16 +21,17 @@ import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
 import { LEADER_REFETCHING } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
-/** Approximate limit on the entries and touched values in a fork. Beyond it, scripts wait for the store. */
+/** Roughly how many bytes a fork of the state machine may hold. Beyond that, scripts wait for the store to catch up. */
 const FORK_BYTES = size('forecast-fork-bytes', 32 * 1024 * 1024, 1024);
 /**
- * A fork must apply an entry within one slice. If an entry is too large or too slow, scripts wait for the store to apply it.
+ * The largest entry that is applied to the fork. If an entry is larger, or too slow to apply without pausing, scripts wait
+ * until the store has applied it.
  */
 const ENTRY_BYTES_MAX = 256 * 1024;
 /** Limits of one log read. */
 const READ_ENTRIES = size('forecast-read-entries', 128, 2);
 const READ_BYTES = 256 * 1024;
-/** The cost of applying an entry, in `Work` steps. */
+/** The estimated cost of applying one entry, in the units that `Work` yields. */
 const ENTRY_STEPS = 10;
 const BYTES_PER_STEP = 512;
 const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with its log');
@@ -40,7 +41,7 @@ type ForecastOptions = Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | '
 interface Fork {
   readonly machine: StateMachine;
   readonly term: Term;
-  /** The fork is dropped once the store has applied this index, so it stays small. */
+  /** The fork is dropped once the store has applied this index, so that a fork never grows large. */
   readonly keptUntil: Index;
   index: Index;
   bytes: number;
@@ -119,7 +120,7 @@ export class Forecast {
   }
 }
 
-/** Applies up to one slice of entries and returns the cost. `left-to-store`: the next entry is too expensive. */
+/** Applies entries to the fork and returns the cost, or `left-to-store` if one is too large or slow for a fork. */
 function applyShare(fork: Fork, entries: readonly Entry[]): number | 'left-to-store' {
   let steps = 0;
   for (const { kind, index, payload } of entries) {

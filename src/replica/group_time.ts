@@ -45,7 +45,7 @@ const CARRIES_TIME: ReadonlySet<Message['type']> = new Set([
   'read-index-reply',
   'vote-reply',
 ]);
-/** Pause between ticks that delete expired keys. */
+/** The minimum pause between two tick entries, which the leader proposes in order to delete expired keys. */
 const SWEEP_PAUSE_MS = 50;
 
 export class GroupTime {
@@ -53,9 +53,9 @@ export class GroupTime {
   readonly #steady: SteadyTime;
   readonly #alarm: ClockAlarm;
   readonly #pruner: ExpiryPruner;
-  /** Earliest monotonic time of the next tick that deletes expired keys. */
+  /** The earliest monotonic time at which the leader may propose the next entry that deletes expired keys. */
   #nextSweepMs = Number.NEGATIVE_INFINITY;
-  /** Callbacks that wait for the tick in flight; null if there is none. */
+  /** Callbacks that wait until the proposed tick (an entry that only advances time) is applied. Null if none is pending. */
   #tickWaiters: Done[] | null = null;
 
   #isIndexingPaused = false;

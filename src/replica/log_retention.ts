@@ -28,7 +28,7 @@ export interface LogRetentionOptions {
 
 /** The log may exceed its byte limit by this factor while a snapshot is fetched. */
 const HELD_FACTOR = 8;
-/** After the store reclaims space, the log is cut to the size of the tables if it exceeds that size by this factor. */
+/** After the store frees space, the log is compacted to the tables' size if it is more than this many times as large. */
 const RECLAIMED_FACTOR = 4;
 
 export class LogRetention {
@@ -67,7 +67,7 @@ export class LogRetention {
     const { log, limits, heldIndex } = this.#options;
     const index = heldIndex();
     if (index === null || limits.logBytesMax === undefined) return index;
-    // Keeping the entry at `indexWithin` still frees all earlier segments.
+    // Subtract one to keep the entry at `indexWithin`. All earlier segments can still be deleted.
     return Math.max(index, log.indexWithin(HELD_FACTOR * limits.logBytesMax) - 1);
   }
 
@@ -75,7 +75,7 @@ export class LogRetention {
     const { log, limits } = this.#options;
     const tail = limits.logTailEntries ?? 0;
     const index = coveredIndex - tail;
-    // Compact in batches of at least an eighth of the tail.
+    // Compact in batches: wait until the entries to drop number at least an eighth of those kept.
     return index - log.firstIndex < tail >> 3 ? 0 : index;
   }
 

@@ -55,9 +55,9 @@ export class Maintenance {
   readonly #damageReport: DamageReport;
   /** Index of the last snapshot offered to this node. */
   #offeredIndex: Index = 0;
-  /** Consecutive reinstalls of a snapshot whose configuration was unreadable. */
+  /** How many times in a row a snapshot was installed again because its configuration could not be read back. */
   #reinstalled = 0;
-  /** A flush that covers damaged log entries is running. */
+  /** True while the store is being flushed so that damaged log entries can be dropped. */
   #isFlushing = false;
   #handOvers = 0;
   /** Earliest time of the next leadership transfer caused by a full disk. */
@@ -188,8 +188,8 @@ export class Maintenance {
 
   #makeVectors(): VectorIndexes {
     const { store, log, stateMachine, disk, directory, clock, logger, vectors } = this.#options.replica;
-    // Wait until the log is replayed. Before that, a vector checkpoint may be ahead of the store and seem to belong to
-    // another history.
+    // Vector indexes wait until the log is replayed. Until then an index's checkpoint may be newer than the store, and would
+    // be mistaken for one of different data.
     let replayedIndex = log.lastIndex;
     const isReady = (): boolean => {
       replayedIndex = Math.min(replayedIndex, log.lastIndex);
@@ -296,7 +296,7 @@ export class Maintenance {
     const { leader, configuration } = this.#options.raft;
     const { id: self } = this.#options.replica;
     const { members } = configuration;
-    // If the configuration is unknown, fall back to the sources recorded in the file `odd`.
+    // If the configuration is unknown, use the replicas that the divergence marker file lists.
     const known = members.length > 0 ? members.map(({ id }) => id) : this.repair.sources;
     const others = known.filter((id) => id !== self);
     if (leader !== null && leader !== self && !others.includes(leader)) others.push(leader);

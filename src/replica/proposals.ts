@@ -1,6 +1,6 @@
 /**
- * Tracks the runs of writes that a leader has proposed and not yet answered. Each write is one entry. The entries of a run
- * are consecutive and are answered together.
+ * Tracks the runs (batches) of writes that a leader has proposed and not yet answered. Each write is one entry. The entries
+ * of a run are consecutive and are answered together.
  *
  * `unavailable` promises that a write never takes effect, so it is used only after another entry was *applied* at the
  * write's index. Until then any node that has the write may become leader and commit it, and the answer is `unknown`.
@@ -30,7 +30,7 @@ export interface Proposal {
   readonly term: Term;
   readonly bytes: number;
   readonly deadlineMs: number;
-  /** Why the rest of the run was not proposed; null if all of it was. */
+  /** Why the writes after `last` were not proposed, or null if every write of the batch was. */
   readonly refusal: Result | null;
   /** Results of the entries decided so far. */
   readonly results: Result[];
@@ -90,7 +90,7 @@ export class Proposals {
       this.#decide(oldest, result);
       return;
     }
-    // The rest of the run is lost too: no log has those entries without this one.
+    // Another leader's entry took this index. The proposal's later entries are lost too: no log has them without this one.
     sometimes('a proposal lost its place to another leader');
     this.#queue.shift();
     this.#answer(oldest, NOT_LEADER);

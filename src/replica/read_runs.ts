@@ -1,6 +1,6 @@
 /**
- * Executes runs of confirmed reads, each run in order. A read that must wait, such as for a tick that expires a key, blocks
- * the rest of its run. So no read sees an older state than the one before it.
+ * Executes runs (batches) of confirmed reads, each run in order. A read that must wait, such as for a tick that expires a
+ * key, blocks the rest of its run. So no read sees an older state than the one before it.
  *
  * A run ends early when its replies are large or its slice of work is used up. The caller then resubmits the rest.
  */
@@ -32,24 +32,24 @@ interface ReadRun {
   readonly results: Result[];
   /** Bytes of the values in `results`. */
   bytes: number;
-  /** Cost of the run's point reads: see `slices.ts`. */
+  /** The estimated cost of the point reads executed so far, in microseconds: see `slices.ts`. */
   cost: number;
-  /** The group's time for this run. Keys that expired by then are invisible. */
+  /** The replicated time at which these reads execute. Keys that have expired by then are invisible. */
   groupMs: number;
   readonly done: RunDone;
-  /** Cancels the multi-turn read in progress. */
+  /** Cancels the current read, if it is one that spans several event-loop turns. */
   cancel: (() => void) | null;
 }
 
-/** Records that a scan reads per turn. */
+/** How many records a scan reads per event-loop turn. */
 const TURN_RECORDS = size('read-turn-records', 2048, 8);
-/** A run ends after this many reply bytes. With one more reply of maximum size, it still fits into a peer frame. */
+/** A batch of reads ends after this many reply bytes. Even with one more maximal reply, it fits into a peer frame. */
 const RUN_BYTES = size('read-run-bytes', 1024 * 1024, 32);
 
 /** Parsing a value costs about this many times as much as copying it. */
 const PARSE_WEIGHT = 16;
 
-/** Concurrent multi-turn reads, each of which may build a large reply. Further ones queue. */
+/** How many long reads may be in progress at once, since each may build a large reply. Further ones wait in a queue. */
 const LONG_READS = size('concurrent-long-reads', 8, 1);
 const QUEUED_MAX = 1024;
 const TOO_MANY = errorResult('overloaded', `overloaded: ${QUEUED_MAX} long scans wait already`);
@@ -58,10 +58,10 @@ export class ReadRuns {
   /** Total cost of all reads so far: see `slices.ts`. */
   cost = 0;
   #longReads = 0;
-  /** Runs that wait for a free slot for a multi-turn read. */
+  /** Batches whose next read is a long one, and must wait until fewer than `LONG_READS` are in progress. */
   readonly #queued = new Queue<ReadRun>();
   readonly #options: ReadRunsOptions;
-  /** Shares each turn among scans of collections and large point reads, which may arrive in bulk. */
+  /** Limits how much of each event-loop turn goes to collection scans and large point reads, which may arrive in bulk. */
   readonly #share: TurnShare;
   /** Runs that are paused for any reason. */
   readonly #waiting = new Set<ReadRun>();
@@ -90,7 +90,7 @@ export class ReadRuns {
     }
   }
 
-  /** @param admitted Position of a read that was already granted its share of the turn. */
+  /** @param admitted The position of a read that has already waited in `#share`, and need not wait again. */
   #continue(run: ReadRun, admitted = -1): void {
     const { stateMachine, refusal } = this.#options;
     const { reads, results } = run;
@@ -132,7 +132,7 @@ export class ReadRuns {
     run.done({ results, refusal: null });
   }
 
-  /** Adds a point read's cost. A multi-turn read ends its run, or later reads would see a newer revision. */
+  /** Adds a point read's cost. A read that pauses ends its batch, or the reads after it would see a newer revision. */
   #charge(run: ReadRun, read: PointRead, result: SteppedRead | Result | 'due'): void {
     const bytes = this.#options.stateMachine.touchedBytes;
     let cost = 'keys' in read ? read.keys.length * recordCost(0, 0) : 0;
@@ -150,7 +150,7 @@ export class ReadRuns {
     run.cancel = () => read.cancel();
     this.#waiting.add(run);
     const step = (): void => {
-      // The run was answered by `stop`.
+      // `stop` has already answered these reads.
       if (!this.#waiting.has(run)) return;
       const refused = refusal();
       const result = refused === null ? read.step(TURN_RECORDS.value) : null;

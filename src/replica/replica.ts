@@ -244,7 +244,7 @@ export class Replica {
     this.#administrator.run(request, done);
   }
 
-  /** Executes a run, or a prefix of it. `done` is called once, possibly before this returns. */
+  /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
   execute(run: Run, done: RunDone, caller: Caller | null = null): void {
     const [first] = run;
     if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));

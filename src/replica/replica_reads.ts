@@ -23,7 +23,7 @@ export interface ReplicaReadsOptions extends ReadRunsOptions {
   readonly store: Pick<Store, 'appliedIndex'>;
   readonly time: GroupTime;
   readonly answerTimeoutMs: number;
-  /** How long a stale read waits for a proof of freshness. */
+  /** How long a stale read waits for a read index that proves the local state fresh enough. */
   readonly staleWaitMs: number;
   readonly planTurn: () => void;
 }
@@ -33,10 +33,10 @@ interface PendingRun {
   readonly done: RunDone;
 }
 
-/** The runs that arrived in one turn and share a read index. */
+/** The reads that arrived in one event-loop turn and share a read index. */
 interface ReadBatch {
   readonly runs: readonly PendingRun[];
-  /** Set by `confirm`, whose batch has no reads. */
+  /** Set only on a batch without reads, which `confirm` creates to check that this node still leads. */
   readonly onConfirmed?: Done;
   readonly basis: ReadBasis;
   readonly askedAtMs: number;
@@ -51,7 +51,7 @@ const STOPPING = errorResult('unavailable', 'the node is stopping');
 
 export class ReplicaReads {
   readonly #options: ReplicaReadsOptions;
-  /** This turn's runs, by the kind of confirmation that they need. */
+  /** The reads that arrived in this event-loop turn, by how they are confirmed: a heartbeat round or the lease. */
   readonly #arriving: Record<ReadBasis, PendingRun[]> = { round: [], lease: [] };
   #nextId = 1;
   /** Batches that wait for a read index, oldest first. */
@@ -178,7 +178,7 @@ export class ReplicaReads {
     this.#options.raft.readIndex(id, basis, nowMs);
   }
 
-  /** Requests a read index as proof for stale reads. It never uses the lease, which depends on other nodes' clocks. */
+  /** Requests a read index, to show stale reads how fresh the state is. It avoids the lease, which trusts other clocks. */
   #askForProof(nowMs: number): number {
     const { raft, planTurn } = this.#options;
     const id = this.#nextId++;
@@ -228,7 +228,7 @@ export class ReplicaReads {
 
   #runStale(reads: readonly Read[], { answer }: StaleTerms, done: RunDone): void {
     const revision: Result = { type: 'count', count: this.#options.store.appliedIndex };
-    // Time 0: stale reads use the time of the applied entries and never request a tick.
+    // Pass time 0, so that stale reads judge expiry by the last applied entry's time and never wait for a new entry.
     this.#runs.run(reads, 0, ({ results, refusal }) => {
       const withRevision = (result: Result): Result =>
         result.type === 'error' ? result : { type: 'list', items: [revision, result] };

@@ -41,7 +41,7 @@ export class ReplicaWrites {
     });
   }
 
-  /** Proposes a run of writes. It waits while a script runs, because the script's effects must be the next entry. */
+  /** Proposes a batch of writes. It waits while a script runs, because the script's effects must be the next entry. */
   propose(writes: readonly Write[], done: RunDone, caller: Caller | null): void {
     if (!this.scripts.isRunning) {
       this.#proposeRun(writes, done);

@@ -30,7 +30,7 @@ export interface ScriptQueueOptions extends ReplicaOptions {
   readonly propose: (write: Write, timeMs: number, done: RunDone) => void;
 }
 
-/** A run of scripts and its progress. */
+/** A batch of script requests, and how far its evaluation has come. */
 interface Job {
   readonly run: readonly Evaluated[];
   readonly caller: Caller | null;
@@ -40,7 +40,7 @@ interface Job {
   /** The number of requests evaluated so far, and the bytes of their replies. */
   count: number;
   bytes: number;
-  /** The slice in which the run started. */
+  /** The number of the time slice in which the batch started. */
   firstSlice: number;
 }
 
@@ -52,7 +52,7 @@ interface Running {
   readonly timeMs: number;
 }
 
-/** A slice ends after a time or a number of steps, whichever comes first. Only steps count in the simulator. */
+/** Scripts yield to the event loop after this time or a fixed amount of work. In the simulator only the work counts. */
 const SLICE_MS = 10;
 const SLICE_STEPS = 20_000;
 const WAIT_MS = 1;
@@ -103,7 +103,7 @@ export class ScriptQueue {
     this.#held.push(propose);
   }
 
-  /** Frees the fork if the store has caught up with it. */
+  /** Frees the forked state that scripts run on, if the store has caught up with it. */
   onApplied(): void {
     this.#forecast.dropIfStale(this.#options.term());
   }
@@ -186,8 +186,8 @@ export class ScriptQueue {
         for (; job.count < job.run.length; job.count++)
           job.outcomes.set(job.count, { results: [OVERLOADED], refusal: null });
     }
-    // End the run after its first slice, so that all its entries have the same term. Then losing one entry loses all later
-    // ones too.
+    // End the batch after its first time slice, so that all its entries have the same term. Then, if one entry is lost, all
+    // later ones are lost too.
     if (job.count === job.run.length || job.firstSlice !== this.#slices) {
       this.#endJob(job, null);
       return;
@@ -216,7 +216,7 @@ export class ScriptQueue {
         }),
       );
     }
-    // If the request has an outcome this early, it was refused. That ends the run.
+    // A request that already has an outcome here was refused, which ends the batch.
     if (job.count === run.length || outcomes.has(at) || job.bytes > RUN_BYTES.value) this.#endJob(job, null);
   }
 

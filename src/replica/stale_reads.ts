@@ -44,7 +44,7 @@ interface Proof {
   readonly index: Index;
 }
 
-/** Limit on proofs whose index is not applied yet. At the limit, a new proof replaces the newest one. */
+/** How many confirmed but unapplied read indices are kept. At the limit, a new one replaces the newest. */
 const PROOFS = size('stale-read-proofs', 64, 2);
 
 export class StaleReads {
@@ -52,7 +52,7 @@ export class StaleReads {
   #appliedIndex: Index = 0;
   /** The applied state is complete as of this time. */
   #provenAtMs = Number.NEGATIVE_INFINITY;
-  /** Proofs whose index is not applied yet, sorted by time and index. */
+  /** Confirmed read indices that are not applied yet, sorted by time and index. */
   readonly #ahead: Proof[] = [];
   /** The read-index request in flight. */
   #asked: { readonly id: number; readonly atMs: number } | null = null;
@@ -67,7 +67,7 @@ export class StaleReads {
     const { waitMs, run } = this.#options;
     const neededMs = nowMs - terms.maxAgeMs;
     if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {
-      // Refresh the proof early, so that later reads need not wait.
+      // Request a new read index before the last one is too old, so that later reads need not wait.
       if (nowMs - this.#latestMs > terms.maxAgeMs / 2) this.#ask(nowMs);
       run(reads, terms, done);
       return;
@@ -96,7 +96,7 @@ export class StaleReads {
     return true;
   }
 
-  /** Records that a round requested at `atMs` has confirmed `index`. */
+  /** Records that a read index requested at `atMs` was confirmed as `index` by a heartbeat round. */
   onProof(atMs: number, index: Index, nowMs: number): void {
     if (atMs > this.#latestMs) {
       if (this.#ahead.length >= PROOFS.value) this.#ahead.pop();
@@ -157,7 +157,7 @@ export class StaleReads {
     return neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex;
   }
 
-  /** Refuses the waiting reads that no known proof will satisfy. */
+  /** Refuses the waiting reads that need a fresher state than any confirmed read index can guarantee. */
   #refuseUnproven(nowMs: number): void {
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -59,7 +59,7 @@ export interface NodeOptions {
   readonly security?: SecurityOptions;
   /** The product's version, for INFO. */
   readonly version?: string;
-  /** For INFO. */
+  /** Returns the resource usage of the process, which INFO reports. */
   readonly processUsage?: () => Readonly<
     Record<'id' | 'memoryBytes' | 'userSeconds' | 'systemSeconds', number>
   >;

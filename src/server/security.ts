@@ -20,7 +20,7 @@ export interface SecurityOptions {
   readonly tlsPort?: number;
 }
 
-/** Limits on the bytes and the time of a stranger, which is a connection that has not authenticated. */
+/** How many bytes a connection may send, and how long it may stay open, before it has authenticated. */
 export const STRANGER_BYTES_MAX = 16 * 1024;
 export const STRANGER_MS = 10_000;
 

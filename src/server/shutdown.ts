@@ -24,7 +24,7 @@ export interface ShutdownOptions {
 }
 
 const POLL_MS = 5;
-/** Long enough for forwarded requests to arrive. */
+/** How long the node refuses requests before closing its ports: long enough for forwarded requests to arrive. */
 const REFUSE_MS_MIN = 100;
 const REFUSE_MS_MAX = 500;
 const DRAIN_MS_MAX = 1000;

@@ -24,7 +24,7 @@ const { WebAssembly: wasm } = globalThis as unknown as {
 
 const PAGE_WORDS = PAGE_BYTES / 4;
 export const ARENA_WORDS_MAX = (PAGES_MAX - 1) * PAGE_WORDS;
-/** The most points that a lane can pass to one kernel call. */
+/** The most vector addresses that a task can pass to one call of the distance kernel. */
 export const LIST_WORDS = 2 * LINKS_MAX + 16;
 /** Vectors this short are not quantized. It would save little, and 8 bits would be too coarse to tell neighbours apart. */
 const UNQUANTIZED_DIMENSIONS = 16;
@@ -64,7 +64,7 @@ export class Arena {
   readonly memory: SharedMemory | null;
   readonly kernel: Kernel;
   readonly pointWords: number;
-  /** The first word that the index owns. */
+  /** The address of the first word after the scratch space, where the index's own data begins. */
   readonly start: number;
   /** `reserve` replaces these views, so do not keep one across that call or a pause. */
   words: Int32Array = new Int32Array(0);
@@ -85,7 +85,7 @@ export class Arena {
     this.reserve(this.start);
   }
 
-  /** The address of a lane's scratch space: a list of points, their ranks `LIST_WORDS` later, then one point. */
+  /** The address of a task's scratch space: a list of vector addresses, their distances, then room for one vector. */
   listOf(lane: number): number {
     return lane * (2 * LIST_WORDS + this.pointWords + 16);
   }

@@ -100,7 +100,7 @@ export const v128 = {
   store: op(SIMD, 0x0b, 0, 0),
   and: simd(0x4e),
 };
-/** `halves` holds the two instructions that zero-extend the low and the high half of the lanes. */
+/** SIMD instructions on 16 bytes. `halves` holds the two that widen the low and the high eight bytes to 16 bits. */
 export const i8x16 = {
   swizzle: simd(0x0e),
   splat: simd(0x0f),

@@ -1,4 +1,7 @@
-/** The nearest points found so far, sorted by rank. Among equal ranks the earlier point comes first. */
+/**
+ * The beam of a search: the nearest vectors found so far, as pairs of a point (the vector's address) and a rank (its
+ * distance as a sortable integer). They are sorted by rank, and among equal ranks the one added first comes first.
+ */
 
 const EXPANDED = 1 << 31;
 const RANK_MAX = 0x7fff_ffff;
@@ -7,14 +10,14 @@ const LOOP_PLACES_MAX = 96;
 
 export class Beam {
   size = 0;
-  /** Only ranks below this may be added. */
+  /** A candidate may be added only if its rank (its distance as an integer) is below this. */
   limit = RANK_MAX;
   #capacity = 0;
-  /** All points before this position are expanded. */
+  /** The search has already visited the neighbours of all candidates before this position. */
   #cursor = 0;
-  /** Alternating ranks and points. */
+  /** Two words per candidate: its rank (its distance as an integer), then its address. */
   #words = new Int32Array(0);
-  /** The same memory as pairs, to move a rank and its point at once. Points are below 2^30, so no pair reads as NaN. */
+  /** The same memory as doubles, to move both words of a candidate at once. Addresses are below 2^30, so none is NaN. */
   #pairs = new Float64Array(0);
 
   reset(capacity: number): void {
@@ -55,7 +58,7 @@ export class Beam {
     if (this.size === this.#capacity) this.limit = words[2 * last];
   }
 
-  /** Returns the nearest point that is not yet expanded, or 0 if there is none. */
+  /** Returns the nearest candidate whose neighbours are not visited yet, and marks it. Returns 0 if there is none. */
   expand(): number {
     const words = this.#words;
     for (let place = this.#cursor; place < this.size; place++) {

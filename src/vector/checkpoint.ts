@@ -25,7 +25,7 @@ const CHUNK_WORDS = size('vector-checkpoint-chunk-words', 64 * 1024, 1024);
 /** Sync after this many chunks, because one long sync would delay the log's syncs. */
 const CHUNKS_PER_SYNC = 2;
 
-/** The sequence number and history checksum at the generation's start, then the same pair for the last built change. */
+/** Identifies a checkpoint: sequence number and history checksum where the index began, then at its last change. */
 export type Stamp = readonly [base: number, baseChain: number, built: number, chain: number];
 
 export interface CheckpointOrder {
@@ -131,6 +131,6 @@ export function removeIfPossible(disk: Disk, path: string): void {
   try {
     if (disk.exists(path)) disk.remove(path);
   } catch {
-    // The next start tries again.
+    // Ignore the error: removal is tried again at the next start.
   }
 }

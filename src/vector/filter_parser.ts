@@ -6,7 +6,7 @@
 import { EnvelopeError } from '../base/errors.ts';
 import { BINARY_OPERATORS, type BinaryOperator, type Scalar, Tuple, type Value } from './filter_values.ts';
 
-/** In UTF-16 code units, like the positions in error messages. */
+/** The longest expression, in UTF-16 code units. Positions in error messages use the same unit. */
 export const FILTER_LENGTH_MAX = 1 << 20;
 /** Limit on operators plus pairs of parentheses. It bounds the nesting and the work per element. */
 export const FILTER_OPERATORS_MAX = 1 << 14;
@@ -97,7 +97,7 @@ export class FilterParser {
   #path(): string[] {
     const start = this.#at;
     const selector = this.#take(SELECTOR);
-    // Read as a nested selector, `.a-.b` would silently match nothing.
+    // `.a-.b` was probably meant as a subtraction. Taken as the field `b` of `a-`, it would silently match nothing.
     if (selector.includes('-.'))
       throw syntaxError(start, "'-' is part of the name: put a space before it to subtract");
     const path = selector.slice(1).split('.');

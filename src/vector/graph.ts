@@ -38,9 +38,9 @@ export type GraphTask = GraphSearch | GraphPick | GraphLinkBack | GraphSettle;
 
 const BATCH_MIN = 4;
 const BATCH_MAX = 64;
-/** A batch holds 1/64 of the changes built so far, within the bounds above. */
+/** A batch holds 1/64 as many changes as are already in the graph, but between `BATCH_MIN` and `BATCH_MAX`. */
 const BATCH_SHIFT = 6;
-/** The centre for quantization is the median of this many initial changes. */
+/** Vectors are quantized relative to a centre: the median of the vectors in this many initial changes. */
 const CENTRE_CHANGES = 15;
 /** Bounds the bytes read in one load step, since attributes may be long. */
 const LOADED_BYTES_MAX = size('graph-load-bytes', 256 * 1024, 512);
@@ -202,7 +202,7 @@ export class Graph implements Structure<GraphTask> {
     words[start + State.Changes] += batch.length;
   }
 
-  /** Returns false while there are too few changes. Inner products depend on the origin, so their centre stays 0. */
+  /** Computes the centre for quantization, or returns false if it is too early. For inner products the centre stays 0. */
   #findCentre(): boolean {
     const { spec, shape, floats, start } = this.arena;
     const vectors: Float32Array[] = [];
@@ -266,7 +266,7 @@ export class Graph implements Structure<GraphTask> {
   }
 }
 
-/** Each level holds one in `links` of the nodes of the level below. */
+/** Derives a node's top HNSW level from a hash of its name. Each level has 1/`links` of the nodes of the one below. */
 function drawLevel(name: Uint8Array, links: number): number {
   let level = 0;
   for (let draw = (scramble(crc32(name, 1)) + 1) * links; draw <= 2 ** 32; draw *= links) level++;

@@ -31,7 +31,7 @@ export interface GraphPick {
   /** The batch's address range. */
   readonly from: number;
   readonly end: number;
-  /** The batch's nodes that this task handles. */
+  /** The new nodes for which this task picks neighbours. */
   readonly nodes: Numbers;
 }
 
@@ -66,7 +66,7 @@ export function* pick(arena: Arena, lane: Lane, { from, nodes }: GraphPick): Ste
       keepDiverse(arena, lane, node, level, links);
       for (const neighbour of neighboursOf(arena, node, level)) edges.push(node, neighbour, level);
     }
-    // If an existing node has the same code, `settle` chains this node to it.
+    // Note any existing node with an identical encoded vector. `settle` then attaches this node to it, without links.
     arena.words[node + OTHER] = twinOf(arena, lane, node);
     if (arena.words[node + OTHER] !== 0) edges.length = before;
   }
@@ -127,7 +127,7 @@ function keepDiverse(arena: Arena, lane: Lane, node: number, level: number, coun
   for (const max = linksMax(arena, level); count < max; count++) words[links + count] = 0;
 }
 
-/** Returns the first node in the beam with the same code, or 0. */
+/** Returns the first search candidate whose encoded vector is identical to this node's, or 0. */
 function twinOf(arena: Arena, { beam }: Lane, node: number): number {
   const { words, pointWords } = arena;
   const own = arena.kernel.rank(node, node);

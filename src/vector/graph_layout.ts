@@ -21,9 +21,9 @@ export const State = { Entry: 0, Last: 1, Changes: 2, Digest: 3, Centre: 4 } as 
 
 export const Flag = {
   Removal: 1,
-  /** No search returns the node. */
+  /** The vector was removed, so searches do not return this node. */
   Removed: 2,
-  /** Its neighbours have dropped it, and no new node picks it. */
+  /** The node's neighbours have dropped their links to it, and new nodes do not link to it. */
   Unlinked: 4,
   /**
    * The node has the same code as an earlier node and is chained to it. Otherwise equal nodes would fill each other's links.
@@ -33,7 +33,7 @@ export const Flag = {
 
 export const OTHER = 2;
 export const REMOVAL_WORDS = 3;
-/** Enough for a UUID with a short prefix. */
+/** The longest name kept in the graph, in 32-bit words. That is enough for a UUID with a short prefix. */
 export const NAME_WORDS_MAX = 12;
 const TWO_TO_32 = 2 ** 32;
 
@@ -117,7 +117,7 @@ export function graphCapacity(spec: VectorSpec): number {
   );
 }
 
-/** Nanoseconds for one distance in a walk, roughly. */
+/** Roughly how many nanoseconds one distance computation takes during a graph search. */
 export function distanceWork({ shape, memory }: Arena): number {
   return 32 + (memory === null ? 8 * shape.codeWords : shape.codeWords >> 1);
 }
@@ -128,7 +128,7 @@ export function unitFactor({ metric }: VectorSpec, vector: Float32Array): number
   return length === 0 ? 0 : 1 / length;
 }
 
-/** Writes scale, bias and code of a point. */
+/** Encodes the vector, with its scale and bias, into the arena at address `point`. */
 export function encode(arena: Arena, point: number, vector: Float32Array): void {
   const { words, floats, shape } = arena;
   const factor = unitFactor(arena.spec, vector);

@@ -31,7 +31,7 @@ export interface GraphSearch {
 
 const SCANNED_AT_ONCE = size('graph-scan-records', 32, 2);
 
-/** Fills the beam of a lane with the nodes nearest to a point. */
+/** One graph search: collects the nodes nearest to a vector in the candidate list (the beam) of its task. */
 export class Walk {
   /** Nodes whose removal records `scan` has seen. */
   readonly removed = new Set<number>();
@@ -72,7 +72,7 @@ export class Walk {
     return lane.beam.pointAt(0);
   }
 
-  /** Offers the beam every node between `from` and `to` that is on `level`. */
+  /** Compares every node on `level` between the addresses `from` and `to`, and keeps the nearest as candidates. */
   *scan(from: number, to: number, level: number): Steps<void> {
     const arena = this.#arena;
     for (let record = from; record < to; ) {

@@ -16,7 +16,7 @@ import type { Build, Change, History, Numbers, Structure } from './structure.ts'
 
 export type IvfTask = IvfSearch | IvfEncode | IvfAssign | IvfTrain;
 
-/** Batch sizes are multiples of this, so idle replicas stop at the same change. */
+/** Batch sizes are multiples of this, so that idle replicas all stop building their index at the same change. */
 const BATCH_UNIT = 16;
 const BATCH_MAX = 1024;
 /** Bounds a batch, whose vectors are copied to the threads in one step. */
@@ -25,7 +25,7 @@ const BATCH_FLOATS_MAX = 128 * 1024;
 const APPEND_WORK = 1000;
 const REMOVAL_WORK = 2500;
 
-/** A change that waits to be applied. `target` is 0 for an addition. */
+/** A change that waits to be applied. `target` is the sequence number of the vector to remove, or 0 to add one. */
 interface Pending {
   readonly sequence: number;
   readonly target: number;
@@ -65,7 +65,7 @@ export class Ivf implements Structure<IvfTask> {
     return this.#state(State.Digest) >>> 0;
   }
 
-  /** A generation that began empty has nothing to train on, and stays empty. */
+  /** How many changes may wait unindexed. Unlimited if the index began empty, since it had nothing to train on. */
   get slack(): number {
     return this.#history.baseSize === 0 ? Number.POSITIVE_INFINITY : BATCH_UNIT - 1;
   }
@@ -189,7 +189,7 @@ export class Ivf implements Structure<IvfTask> {
     this.#advanceTo(last);
   }
 
-  /** Applies the changes in order. Each element of `outcomes` holds `share` encoded additions. */
+  /** Applies the changes in order. Each element of `outcomes` is one task's result: up to `share` encoded vectors. */
   *#apply(changes: readonly Pending[], outcomes: readonly Numbers[], share: number): Build<IvfTask> {
     const { arena } = this;
     const length = encodedWords(this.#layout);

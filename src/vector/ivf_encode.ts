@@ -15,7 +15,7 @@ import { CODE } from './kernel.ts';
 import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
 
-/** A task that returns an `Encoded` for each vector. It writes only to its lane. */
+/** A task that encodes vectors, each in the layout `Encoded`. It writes only to its own scratch space. */
 export interface IvfEncode extends IvfOrder {
   readonly type: 'ivf-encode';
   readonly sequences: readonly number[];
@@ -23,27 +23,27 @@ export interface IvfEncode extends IvfOrder {
   readonly vectors: Float32Array;
 }
 
-/** Word offsets in an encoded vector. `Bias` and `Scale` are copied to its slot. */
+/** Word offsets in an encoded vector. `Bias` and `Scale` are later copied to the vector's slot in its list. */
 export const Encoded = { Centroid: 0, Bias: 1, Scale: 2, Code: 3 } as const;
 
-/** A vector is compared with at most this many centroids, from its `COMPARED_GROUPS` nearest groups. */
+/** A vector is compared with at most this many centroids, taken from the `COMPARED_GROUPS` nearest centroid groups. */
 const COMPARED_CENTROIDS = 256;
 const COMPARED_GROUPS = 24;
-/** Bounds the scale for a direction that the codewords approximate badly. */
+/** A lower bound on the divisor of a vector's scale. It keeps the scale bounded when the codewords fit badly. */
 const AGREEMENT_MIN = 1 / 64;
 
 export function encodedWords({ codeBytes }: IvfLayout): number {
   return Encoded.Code + Math.ceil(codeBytes / 4);
 }
 
-/** Writes the vector to a point. Returns the term that puts a zero vector at cosine distance 1 from unit vectors. */
+/** Stores the vector at address `point`. Returns a bias: 0.5 gives a zero vector cosine distance 1, otherwise 0. */
 export function writePoint({ floats, spec }: Arena, point: number, vector: Float32Array): number {
   const factor = unitFactor(spec, vector);
   for (let at = 0; at < vector.length; at++) floats[point + CODE + at] = vector[at] * factor;
   return factor === 0 ? 0.5 : 0;
 }
 
-/** Fills the beam with the `count` groups nearest to a point. */
+/** Finds the `count` groups of centroids nearest to the vector at `point`, and leaves them in `lane.beam`. */
 export function rankGroups(layout: IvfLayout, lane: Lane, point: number, count: number): void {
   const { arena, groupCount } = layout;
   const { words } = arena;
@@ -143,7 +143,7 @@ export function* encodeVectors(arena: Arena, lane: Lane, { baseSize, sequences, 
 class Encoder {
   readonly #layout: IvfLayout;
   readonly #lane: Lane;
-  /** Three views of one `Encoded`. */
+  /** One buffer for an encoded vector, viewed as integers, as floats and as code bytes. */
   readonly #words: Int32Array;
   readonly #floats: Float32Array;
   readonly #code: Uint8Array;

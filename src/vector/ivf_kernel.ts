@@ -20,7 +20,7 @@ import {
 } from './assembler.ts';
 import { CODEWORDS, type IvfLayout, TILE_SLOTS } from './ivf_layout.ts';
 
-/** Writes one word to `sums` for each slot in `tiles` tiles. The table has one byte per codeword. Addresses count words. */
+/** For each vector in `tiles` groups of 16, sums the table bytes that its code selects. Addresses count words. */
 export type SumTiles = (table: number, codes: number, tiles: number, sums: number) => void;
 
 /** The sum of two table entries must fit in a byte. */

@@ -35,11 +35,11 @@ export const SLOT_WORDS = 3;
 export const TILE_SLOTS = 16;
 export const CODEWORDS = 16;
 export const TWO_TO_32 = 0x1_0000_0000;
-/** Page k of the directory begins with the vector that was added as number `PAGE_UNIT` * k². */
+/** Directory pages grow: page k starts at the vector that was added as number `PAGE_UNIT` * k². */
 export const PAGE_UNIT = 256;
 
 const PAGES = Math.ceil(Math.sqrt(ARENA_WORDS_MAX / (SLOT_WORDS + 1) / PAGE_UNIT));
-/** These two limits make a query's table and a block's sums fit in a lane's scratch space. */
+/** These two limits ensure that a query's lookup table and one block's sums fit in a task's scratch space. */
 const CODE_BYTES_MAX = 96;
 const BLOCK_TILES_MAX = 16;
 /** Subspaces have one dimension as long as the code fits in this many bytes, and otherwise two or more. */

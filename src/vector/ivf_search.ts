@@ -30,11 +30,11 @@ export interface IvfSearch extends IvfOrder {
 }
 
 /**
- * One list counts towards the scan budget as at most this many average lists. Otherwise a list full of duplicates or removed
- * vectors could use up the budget.
+ * A search scans a limited number of vectors. One inverted list is charged at most this many times the average list length,
+ * or a list full of duplicates or removed vectors could use up the limit.
  */
 const CHARGED_LISTS_MAX = 3;
-/** Greater than any list number. */
+/** Greater than any list number, so that a distance and a list number can be packed into one sortable number. */
 const LIST_SPAN = 65_536;
 
 /**
@@ -118,7 +118,7 @@ class Scan {
   readonly #lane: Lane;
   readonly #loaded: number;
   readonly #sumTiles: SumTiles;
-  /** -(q - o)·u for each codeword u of each subspace. */
+  /** The query's lookup table: for each codeword u of each subspace, the dot product -(query - origin)·u. */
   readonly #table: Float64Array;
   /**
    * The address of the rounded table. `#floor + #step * (sum of rounded entries)` is almost always a lower bound of the true
@@ -151,7 +151,7 @@ class Scan {
     lane.work += 100 * arena.spec.dimensions;
   }
 
-  /** The hot loop: offers the beam the first `count` slots of a block. */
+  /** The hot loop: estimates the distance of a block's first `count` vectors, and keeps the nearest as candidates. */
   offer(block: number, count: number, listTerm: number): void {
     const layout = this.#layout;
     const { words, floats } = layout.arena;
@@ -177,7 +177,7 @@ class Scan {
     this.#lane.work += count * slotWork(layout);
   }
 
-  /** Infinite while the beam is not full, because its limit then decodes to NaN. */
+  /** The distance that a new candidate must beat. Infinite while the candidate list has room (its limit reads as NaN). */
   #limit(): number {
     const limit = distanceOf(this.#lane.beam.limit);
     return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : limit;

@@ -10,7 +10,7 @@ import { CODE } from './kernel.ts';
 import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
 
-/** A task that stores the nearest centroid in the first word of each sample in its part. */
+/** A task that finds the nearest centroid for its share of the samples, and stores it in each sample's first word. */
 export interface IvfAssign extends IvfOrder {
   readonly type: 'ivf-assign';
   readonly part: number;
@@ -73,7 +73,8 @@ function drawFrom(count: number, at: number, stretches: number, seed: number): n
 }
 
 /**
- * Moves each mean to the average of the points whose first word refers to it. A mean without points moves to a drawn point.
+ * One k-means update: moves each mean to the average of the vectors assigned to it by their first word. A mean without
+ * vectors moves to a randomly chosen vector.
  */
 function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, seed: number): Steps<void> {
   const { pointWords } = arena;
@@ -101,7 +102,7 @@ function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, see
   }
 }
 
-/** Sorts the centroids by the group in their first word, and clears that word. */
+/** Lists the centroids group by group. Each centroid's first word names its group, and is cleared here. */
 function listMembers({ arena, groups, members, centroids, heap }: IvfLayout): void {
   const { words, pointWords } = arena;
   for (let group = groups; group < members; group += pointWords) words[group + Group.Size] = 0;

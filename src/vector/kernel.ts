@@ -9,7 +9,7 @@
 export const SCALE = 3;
 export const BIAS = 4;
 export const CODE = 5;
-/** The number of independent four-lane sums. It fixes the order in which floats are added. */
+/** How many SIMD accumulators, of four floats each, a distance uses. This fixes the order of the additions. */
 export const SUMS = 4;
 
 export interface Shape {
@@ -21,15 +21,15 @@ export interface Shape {
    * - `bits`: the number of bits that differ.
    */
   readonly kind: 'int8' | 'squares' | 'products' | 'bits';
-  /** A multiple of 4. */
+  /** The length of an encoded vector in 32-bit words, always a multiple of 4. */
   readonly codeWords: number;
 }
 
 export interface Kernel {
   rank(a: number, b: number): number;
-  /** Writes the ranks between `point` and the `count` points listed at `list` to `ranks`. */
+  /** Computes the distance from the vector at `point` to each of `count` vectors in `list`, and writes them to `ranks`. */
   measure(point: number, list: number, count: number, ranks: number): void;
-  /** 1 if the rank between `point` and one of the listed points is below `rank`, else 0. */
+  /** Returns 1 if any vector in `list` is nearer to the vector at `point` than the distance `rank`, otherwise 0. */
   anyNearer(point: number, list: number, count: number, rank: number): number;
 }
 

@@ -22,7 +22,7 @@ export class Lane {
     this.number = number;
   }
 
-  /** Returns true once per `STEP_WORK`. */
+  /** Returns true, and resets the count, when the task has done `STEP_WORK` of work since its last pause. */
   mustPause(): boolean {
     if (this.work < STEP_WORK) return false;
     this.work = 0;

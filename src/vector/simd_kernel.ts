@@ -23,7 +23,7 @@ import {
 import { BIAS, CODE, SCALE, type Shape, SUMS } from './kernel.ts';
 
 const CACHE_LINE_BYTES = 64;
-/** Beyond this many bytes, the hardware prefetcher takes over. */
+/** Only this many bytes of each vector are prefetched by reading ahead. The hardware prefetcher loads the rest. */
 const TOUCHED_BYTES_MAX = 1024;
 /** Function indexes in the module. */
 const RANK = 0;
@@ -38,8 +38,8 @@ export function simdKernel(shape: Shape): Uint8Array {
 }
 
 /**
- * Assembles the routine that compares a point with `count` others. It returns one rank, or writes two to its last argument.
- * Comparing two at once shares the point's loads, which saves a third of the time.
+ * Assembles the routine that computes the distance from one vector to `count` others. It returns one distance, or writes two
+ * to its last argument. Computing two at once loads the first vector only once, which saves a third of the time.
  */
 function rank({ kind, codeWords }: Shape, count: 1 | 2): Routine {
   const parameters = 2 * count;

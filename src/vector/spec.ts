@@ -27,7 +27,7 @@ export const LINKS_MAX = 256;
 export const EFFORT_MAX = 1_000_000;
 /** The most results that one search returns. */
 export const COUNT_MAX = 100_000;
-/** Sums of squares of such numbers still fit into a 32-bit float. */
+/** The largest absolute value of a vector component, chosen so that sums of squares fit into a 32-bit float. */
 export const COMPONENT_MAX = 1e15;
 /** The most candidates that an index returns. A search that needs more scans the store. */
 export const CANDIDATES_MAX = 16_384;

@@ -18,15 +18,16 @@ export type Change =
 /** The history of a generation (one build of an index): the vectors at its start, then every later change. */
 export interface History {
   /**
-   * The last sequence number and the vector count at the generation's start. Sequence numbers after `base` are consecutive.
+   * The last sequence number and the vector count when this build of the index began. Sequence numbers after `base` are
+   * consecutive.
    */
   readonly base: number;
   readonly baseSize: number;
   /** The latest sequence number. */
   readonly sequence: number;
   /**
-   * A newer generation has begun. This one shows only additions that are still live, and serves until the new one catches
-   * up.
+   * True once a rebuild of the index has begun. This history then shows only additions that are still live, and its index
+   * serves searches until the new one catches up.
    */
   readonly isSuperseded: boolean;
   /**
@@ -49,13 +50,13 @@ export interface Structure<Task> {
   readonly arena: Arena;
   /** Searches see all additions up to this sequence number. */
   readonly loaded: number;
-  /** The words from `arena.start` to `builtEnd` hold the `builtChanges` changes up to `built`. Only a `Build` changes them. */
+  /** The last change built. Built changes fill the words from `arena.start` to `builtEnd`; only a `Build` writes there. */
   readonly built: number;
   readonly builtChanges: number;
   readonly builtEnd: number;
   /** Equal on all replicas that have built the same generation up to the same change. */
   readonly digest: number;
-  /** This many changes may stay unbuilt until more arrive. */
+  /** How many changes may wait, not yet built into the index, until more arrive. */
   readonly slack: number;
   readonly levels: number;
   readonly memoryBytes: number;

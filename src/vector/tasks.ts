@@ -55,7 +55,7 @@ interface Line {
   current: { readonly job: Job; readonly steps: Steps } | null;
 }
 
-/** The tasks of one thread. Searches and building take turns, so that neither waits long for the other. */
+/** The tasks of one thread. Search tasks and build tasks alternate, so that neither kind waits long for the other. */
 export class TaskQueue {
   readonly #lines: readonly Line[];
 

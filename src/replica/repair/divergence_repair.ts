@@ -34,7 +34,7 @@ export interface DivergenceRepairOptions {
   readonly rebuild: (sources: readonly NodeId[] | null) => void;
 }
 
-/** Shown to operators. */
+/** How far the rebuild of a diverged replica has come, as shown to operators. */
 export type RepairPhase = 'none' | 'rebuilding' | 'waiting' | 'given-up';
 
 const NAME = 'odd';
@@ -65,7 +65,7 @@ export class DivergenceRepair {
     return this.#isDiverged;
   }
 
-  /** The replicas of the majority. Empty if they are unknown or this replica has not diverged. */
+  /** The replicas that hold the majority's state. Empty if they are unknown or this replica has not diverged. */
   get sources(): readonly NodeId[] {
     return this.#sources ?? [];
   }

@@ -34,7 +34,7 @@ export interface StateComparisonOptions {
 }
 
 export interface DivergenceVerdict {
-  /** The last entry of the window. */
+  /** Index of the last entry in the window (range of log entries) whose digests differ. */
   readonly index: Index;
   readonly digest: number;
   readonly majorityDigest: number;
@@ -47,32 +47,32 @@ type Digests = DigestMessage & { readonly type: 'state-digests' };
 /** How many windows differed between this replica and one peer since the process started. */
 interface Divergence {
   windows: number;
-  /** The last entry of the latest such window. */
+  /** The log index at which the latest mismatching window ends. */
   index: Index;
 }
 
-/** Windows per digest message. */
+/** How many of its latest digests the leader sends in one message. */
 const WINDOWS_PER_MESSAGE = 8;
 const ASK_PAUSE_MS = 200;
-/** Requests per poll. A member that answers none of them is assumed to have no digest of the window. */
+/** How often the members are asked for one digest. A member that never answers is assumed not to have it. */
 const ASKS_MAX = 25;
-/** After this many requests, a later mismatch replaces the poll: the peers may have no digest of the earlier window. */
+/** After this many requests for one digest, a later mismatch is checked instead: peers may lack the older digest. */
 const REQUESTS_BEFORE_REPLACING = 5;
 
 export class StateComparison {
   readonly #options: StateComparisonOptions;
-  /** The last window that this node announced as leader. */
+  /** The log index of the last digest that this node sent out as leader. */
   #announcedIndex: Index = 0;
   /** The last digests received, and their sender. */
   #heard: { readonly from: NodeId; readonly digests: Digests } | null = null;
-  /** This replica's latest window at the last comparison with `#heard`. */
+  /** The log index of this replica's latest digest when it last compared its digests with the received ones. */
   #searchedIndex: Index = 0;
   readonly #divergences = new Map<NodeId, Divergence>();
   #poll: DigestPoll | null = null;
-  /** Requests sent since the last verdict by polls that were then replaced. */
+  /** How many digest requests were sent, since the last verdict, for mismatches that a later mismatch then replaced. */
   #undecidedRequests = 0;
   #undecided = 0;
-  /** The last entry of the latest window that was compared with the leader's, or 0. */
+  /** The log index up to which this replica's digests were compared with the leader's, or 0. */
   comparedIndex: Index = 0;
 
   constructor(options: StateComparisonOptions) {
@@ -84,7 +84,7 @@ export class StateComparison {
     return [...this.#divergences.keys()].sort((a, b) => a - b);
   }
 
-  /** The last entry of the latest window with a mismatch, or 0. */
+  /** The log index of the latest digest that differed from a peer's, or 0. */
   get divergedIndex(): Index {
     let latest = 0;
     for (const { index } of this.#divergences.values()) latest = Math.max(latest, index);
@@ -112,7 +112,7 @@ export class StateComparison {
       this.#note(from, message.index, message.told, message.digest);
       return;
     }
-    // Ignore other window sizes, although such windows sometimes end at the same entry.
+    // Ignore a peer whose digests cover a different number of entries, even if one ends at the same index as ours.
     const { digest, send } = this.#options;
     const { windowEntries } = digest;
     if (message.windowEntries !== windowEntries) return;
@@ -199,7 +199,7 @@ export class StateComparison {
     if (this.#poll?.index === index) this.#poll.note(peer, other);
   }
 
-  /** Replaces an undecided poll. If that keeps happening, reports that no verdict is possible. */
+  /** Gives up an undecided digest poll for a newer one. If that keeps happening, reports that no verdict is possible. */
   #replacePoll(poll: DigestPoll): void {
     this.#undecidedRequests += poll.asked;
     if (this.#undecidedRequests >= ASKS_MAX) this.#end('undecided', poll);

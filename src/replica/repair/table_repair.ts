@@ -36,7 +36,7 @@ export interface TableRepairOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The directory for a fetched range, and the file for a whole state. */
+  /** The directory for a key range fetched from a peer, and the path of the file for a full copy of its state. */
   readonly directory: string;
   readonly wholePath: string;
   readonly bytesPerSecondMax: number;
@@ -48,25 +48,25 @@ export interface TableRepairOptions {
   /** A raft snapshot is being fetched or installed. */
   readonly isBusy: () => boolean;
   readonly leads: () => boolean;
-  /** Whether a whole state may be fetched now. */
+  /** Whether this replica may now fetch a full copy of a peer's state. */
   readonly mayRebuild: () => boolean;
   /** Transfers leadership, because a node with unreadable keys should not lead. */
   readonly handOver: () => void;
   /** Releases the snapshots held for peers, before tables are replaced. */
   readonly releaseHeld: () => void;
-  /** Installs a whole state that was fetched. */
+  /** Installs a fetched copy of a peer's entire state. */
   readonly install: (identity: SnapshotIdentity, atLeast: Index) => void;
   /** Called when `applyLimit` may have changed. */
   readonly onProgress: () => void;
   readonly onFailure: (error: Error) => void;
 }
 
-/** Shown to operators. */
+/** How far the repair of a damaged table has come, as shown to operators. */
 export type TableRepairPhase = 'idle' | 'asking' | 'catching-up' | 'fetching' | 'building';
 
 /** One attempt to fetch one range from one peer. */
 interface Attempt {
-  /** Null for the whole state. */
+  /** The keys to fetch, or null to fetch the peer's entire state. */
   readonly range: KeySpan | null;
   readonly peer: NodeId;
   readonly request: number;
@@ -96,7 +96,7 @@ export class TableRepair {
   readonly #path: string;
   #attempt: Attempt | null = null;
   #timer: Timer | null = null;
-  /** The next attempt waits for the timer. */
+  /** True during the pause between a failed attempt and the next one. */
   #isPausing = false;
   #hasDamage: boolean;
   #isBlocked = false;
@@ -158,7 +158,7 @@ export class TableRepair {
     rarely('an entry depends on what is damaged');
     this.#isBlocked = true;
     this.#hasDamage = true;
-    // Keep an attempt whose tables are already sealed: it finishes sooner than a full fetch.
+    // Keep a repair that has already applied up to the peer's index: it finishes sooner than fetching the entire state.
     if (this.#attempt !== null && !this.#attempt.isClosing) this.#abandon();
     this.#options.onProgress();
   }
@@ -255,7 +255,7 @@ export class TableRepair {
     }
     const range = isWhole ? null : { low: damaged.low, end: damaged.end };
     const request = random.below(2 ** 32);
-    // Count a suspended entry as applied, or every attempt would roll it back.
+    // Count a partly applied (suspended) entry as applied, or every repair attempt would roll it back.
     const atLeast = store.begunIndex + (this.#isBlocked ? 1 : 0);
     const fetch = new RangeFetcher({
       disk,

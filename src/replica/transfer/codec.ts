@@ -19,7 +19,7 @@ export interface EarlierFetch {
   readonly after: Uint8Array;
 }
 
-/** The reply to `EarlierFetch`. `number` -1: the snapshot is no longer held, so start again. */
+/** A snapshot chunk in the protocol before revision 3. If `number` is -1, the snapshot is gone: fetch it again. */
 export type EarlierChunk = Omit<RangeChunk, 'type' | 'request'> & { readonly type: 'chunk' };
 
 /** Requests chunk `number` of the live keys in `[low, end)`, starting after the key `after`. */
@@ -88,7 +88,7 @@ const STATE_DIGESTS = 14;
 const STATE_DIFFERS = 15;
 const STATE_QUESTION = 16;
 const STATE_ANSWER = 17;
-/** Limit on the windows in one message. */
+/** The most digests that one message may carry. */
 const WINDOWS_MAX = 64;
 
 export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {

@@ -24,7 +24,7 @@ export interface RangeFetcherOptions {
   readonly path: string;
   readonly directory: string;
   readonly from: NodeId;
-  /** Null for the whole state. */
+  /** The keys to fetch, or null to fetch the peer's entire state. */
   readonly range: KeySpan | null;
   /** A fresh request id: see `RangeFetch`. */
   readonly request: number;

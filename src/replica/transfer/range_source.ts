@@ -45,7 +45,7 @@ interface Held {
 }
 
 const NOTHING = new Uint8Array(0);
-/** Stands in for the request id, which `EarlierFetch` lacks. */
+/** The request id used for peers older than protocol revision 3, whose requests have none. */
 const EARLIER_REQUEST = -1;
 
 export class RangeSource {

@@ -22,7 +22,7 @@ import { RangeFetcher } from './range_fetcher.ts';
 import { readSnapshotIdentity, SnapshotFileCursor, type SnapshotIdentity } from './snapshot_file.ts';
 
 export interface SnapshotLimits {
-  /** Entries kept for lagging followers although tables cover them. Null keeps all entries. */
+  /** How many flushed entries stay in the log for lagging followers. Null keeps all entries. */
   readonly logTailEntries: number | null;
   /**
    * Above this log size, the entries kept for followers are trimmed and the memtables are flushed. The log may exceed it by
@@ -58,7 +58,7 @@ export interface SnapshotsOptions {
   readonly onInstall: () => void;
   /** Called when the store durably holds the state at `index`. */
   readonly onInstalled: (index: Index, term: Term) => void;
-  /** Called instead when the fetched state is not newer than the store's. */
+  /** Called instead of `onInstalled` when the fetched snapshot is not newer than the store's state. */
   readonly onKnown: (index: Index, term: Term) => void;
   readonly onFailure: (error: Error) => void;
 }

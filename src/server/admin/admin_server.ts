@@ -19,9 +19,9 @@ import type { Node } from '../node.ts';
 import { clientRefusal } from '../security.ts';
 import { type MetricSources, Metrics } from './metrics.ts';
 
-/** A further connection closes the oldest, so idle connections cannot block a health probe. */
+/** Beyond this many connections the oldest is closed, so idle connections cannot block a health probe. */
 const CONNECTIONS_MAX = 32;
-/** A connection serves one request, within this time. */
+/** Each connection serves one request, and is closed after this time at the latest. */
 const CONNECTION_MS = 15_000;
 const PATHS = ['/livez', '/readyz', '/status', '/metrics'];
 

@@ -10,7 +10,7 @@ interface Sample {
   readonly metricName?: string;
 }
 
-/** One series for each field. */
+/** Turns each field of `values` into one metric series, with the field's name as the value of `label`. */
 export function by(label: string, values: Readonly<Record<string, number>>): [Labels, number][] {
   return Object.entries(values).map(([name, value]) => [{ [label]: name }, value]);
 }

@@ -18,7 +18,7 @@ export interface MetricSources {
   readonly pageCache: PageCache | null;
 }
 
-/** Every code is exported from a command's first call, because Prometheus sees no increase in a new series. */
+/** All these codes are exported, as 0, from a command's first call on. Prometheus misses an increase in a new series. */
 const ERROR_CODES = ['rejected', 'unavailable', 'overloaded', 'unknown', 'corruption', 'internal'] as const;
 
 export class Metrics {

@@ -47,7 +47,7 @@ const TICK_MS = 50;
 const CRAWL_MS = 150;
 /** A sync is stalled after this time, or after the election timeout if that is longer. */
 const STALL_MS = 1000;
-/** The stall threshold for background work that blocks no write. */
+/** Background disk work counts as stalled after this long without progress, even if it blocks no write. */
 const BACKGROUND_STALL_MS = 5000;
 const SLOWER_FACTOR = 4;
 const QUIET_MS = 3000;
@@ -64,11 +64,11 @@ export class DiskMonitor {
   /** The node must use this disk and this builder instead of the unmetered ones. */
   readonly disk: Disk;
   readonly runBuilder: MeteredBuilder | undefined;
-  /** As of the last tick. */
+  /** The health of this node's disk and its peers' disks, as of the last periodic check. */
   status: DiskStatus = HEALTHY_DISKS;
   /** Null while the disk is `ok`. */
   problem: LoggedProblem | null = null;
-  /** How long the disk keeps this node waiting, as of the last tick. */
+  /** How long this node currently has to wait for its disk, as of the last periodic check. */
   waitMs = 0;
   readonly #options: DiskMonitorOptions;
   readonly #meter = new SyncMeter(TICK_MS);
@@ -80,7 +80,7 @@ export class DiskMonitor {
   #timer: Timer | null = null;
   #isTicking = false;
   #isStopped = false;
-  /** Counted in ticks, like the meter's time. */
+  /** The monitor's own clock. It advances by `TICK_MS` per check, so a process pause does not count as a disk wait. */
   #nowMs = 0;
   #writeStallMs = 0;
   #slowUntilMs = 0;
@@ -120,7 +120,7 @@ export class DiskMonitor {
     this.#isTicking = true;
     this.#timer?.cancel();
     const { clock } = this.#options;
-    // Tick at the end of the turn: after a process pause, timers fire before completed syncs are delivered.
+    // Defer the check until I/O callbacks have run: after a process pause, timers fire before completed syncs are reported.
     this.#timer = clock.after(TICK_MS, () => clock.later(this.#tick));
   }
 
@@ -184,7 +184,7 @@ export class DiskMonitor {
     return this.#isQuorum((id) => id !== this.#options.id && SLOWER_FACTOR * this.#peakOf(id) <= ownMs);
   }
 
-  /** The lowest peak wait that a majority of the voters does not exceed; 0 if no majority is up. */
+  /** The peak wait of the slowest disk in the fastest majority of voters, or 0 if no majority is up. */
   #majorityMs(): number {
     const peaksMs = [this.#options.id, ...this.#reports.keys()].map((id) => this.#peakOf(id));
     const ascending = [0, ...peaksMs].sort((a, b) => a - b);

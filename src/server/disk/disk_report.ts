@@ -11,7 +11,7 @@ export interface DiskReport {
   readonly isSick: boolean;
 }
 
-/** Far above the types of `replica/transfer/codec.ts`. */
+/** The message type of a disk report. It is far above the types in `replica/transfer/codec.ts`, to avoid a clash. */
 export const DISK_REPORT_TYPE = 32;
 
 export function encodeDiskReport({ peakMs, isSick }: DiskReport): unknown[] {

@@ -7,7 +7,7 @@ import type { SyncMeter, Wait } from './sync_meter.ts';
 
 interface Progress {
   steps: number;
-  /** The wait for the next step. Null until the thread has started. */
+  /** Measures the time until the build's next progress. Null until the builder thread has started. */
   wait: Wait | null;
 }
 

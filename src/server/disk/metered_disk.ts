@@ -6,7 +6,7 @@ import type { SyncMeter } from './sync_meter.ts';
 
 type Done = (error: DiskError | null) => void;
 
-/** A write that returns sooner has not waited for the device. */
+/** A write that takes at least this long counts as blocked by the device. */
 const BLOCKED_MS = 50;
 
 export class MeteredDisk implements Disk {
@@ -28,7 +28,7 @@ export class MeteredDisk implements Disk {
     return new MeteredFile(this.#disk.openAppend(path, position), this.#meter, this.#clock);
   }
 
-  /** Counts as background work, because the log does not wait for its next segment. */
+  /** Measured as background work, because the log never waits for a preallocation. */
   preallocate(path: string, bytes: number, done: Done): void {
     this.#disk.preallocate(path, bytes, (error) => {
       this.#meter.endBackground(wait);

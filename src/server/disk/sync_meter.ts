@@ -10,7 +10,7 @@ export interface Wait {
   readonly sinceMs: number;
   /** The time that a healthy disk may need for this many bytes. */
   readonly allowanceMs: number;
-  /** The time that the writes before this sync blocked. */
+  /** How long the slowest write before this sync was blocked. */
   readonly writeMs: number;
 }
 
@@ -59,7 +59,7 @@ export class SyncMeter {
     return this.#longestOf(this.#syncs);
   }
 
-  /** The same for a step of background work. */
+  /** The longest that pending background work has gone without progress. */
   get backgroundWaitMs(): number {
     return this.#longestOf(this.#background);
   }
@@ -69,7 +69,7 @@ export class SyncMeter {
     return this.#nowMs - this.#completedAtMs;
   }
 
-  /** The second-shortest duration of the recent syncs, less its allowance. */
+  /** The typical sync delay: the second-lowest among recent syncs, beyond what a healthy disk needs for their size. */
   get usualMs(): number {
     let [lowest, second] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
     for (const ms of this.#excessesMs) {
@@ -117,7 +117,7 @@ export class SyncMeter {
   }
 
   #begin(waits: Set<Wait>, bytes: number, writeMs: number): Wait {
-    // The next tick may come at once, so it does not count.
+    // Count the wait from the next tick, which may come at once and so must not add a full interval.
     const wait = {
       sinceMs: this.#nowMs + this.#tickMs,
       allowanceMs: Math.floor(bytes / MIB) * ALLOWANCE_MS_PER_MIB,

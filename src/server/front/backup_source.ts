@@ -23,7 +23,7 @@ import { directoryOf } from '../node_opening.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import type { ClientState } from './client_state.ts';
 
-/** Each backup keeps tables on disk that compaction has replaced. */
+/** The most backups open at once. Each one keeps tables on disk that compaction has already replaced. */
 const BACKUPS_MAX = 4;
 const IDLE_MS = 120_000;
 
@@ -68,7 +68,7 @@ export class BackupSource {
       if (error !== null) end(failureReply('unavailable', error.message));
       else end(this.#guarded(client, () => this.#hold(backup)));
     };
-    // Any linearizable read makes this replica catch up.
+    // Do an empty linearizable read, which waits until this replica has applied every acknowledged write.
     group.replica.read([{ type: 'revisions', bucket: SYSTEM_BUCKET, keys: [] }], ({ refusal }) => {
       if (refusal !== null) end(plainAnswer(refusal));
       else if (!isSound(group)) end(UNSOUND);

@@ -14,9 +14,9 @@ import { answerBytes, type Run } from '../../kv/run.ts';
 
 export interface Holder {
   readonly heldBytes: number;
-  /** `heldBytes` at the last count. */
+  /** The value of `heldBytes` when this connection was last added to the total. */
   countedBytes: number;
-  /** The client has neither sent nor read anything since then, and is not waiting for the node. */
+  /** Whether the client has neither sent nor read anything since time `ms`, and is not waiting for the node. */
   isIdleSince(ms: number): boolean;
   /** Closes the connection at once and frees its memory. */
   evict(): void;
@@ -36,7 +36,7 @@ export class ClientMemory {
   readonly bytesMax: number;
   /** Number of connections evicted so far. */
   evicted = 0;
-  /** May be too high, because a connection does not report when a short reply has been sent. */
+  /** The memory of all connections. It may be too high: a connection does not report that a short reply has left. */
   #bytes = 0;
   #reviewAtMs = 0;
   #logAtMs = 0;

@@ -20,7 +20,7 @@ export class ClientState {
   readonly connection: Connection;
   readonly parser: CommandParser;
   readonly wait: LeaderWait;
-  /** Monotonic. */
+  /** When the client connected, on the monotonic clock. */
   readonly connectedAtMs: number;
   heardAtMs = Number.NEGATIVE_INFINITY;
   group: HostedGroup;
@@ -93,7 +93,7 @@ export class ClientState {
       qbuf: unreadBytes,
       omem: this.connection.bufferedBytes,
       'tot-mem': unreadBytes + this.connection.bufferedBytes,
-      // Constants: redis-py 4 fails without these fields.
+      // These fields have fixed values. They are here because redis-py 4 fails without them.
       multi: -1,
       'qbuf-free': 0,
       'argv-mem': 0,

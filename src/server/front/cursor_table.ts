@@ -48,7 +48,7 @@ export class CursorTable implements CursorMemory {
   }
 
   learn(cursor: bigint, key: Uint8Array, user: string): void {
-    // The key may be a view of a whole frame.
+    // Copy the key, since it may be a view that would keep a whole network frame alive.
     this.#add(cursor, new Uint8Array(key), user);
   }
 

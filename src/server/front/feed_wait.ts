@@ -10,7 +10,7 @@ import type { ClientState } from './client_state.ts';
 
 /** Interval between checks of the applied index. */
 const POLL_MS = 20;
-/** Longest time between two reads. A node that lags or is partitioned applies nothing, although there are changes. */
+/** A waiting feed is read again at least this often, because a lagging or partitioned node sees no new entries. */
 const REREAD_MS = 1000;
 
 type Feed = Extract<LongRead, { type: 'feed' }>;

@@ -12,13 +12,13 @@ import type { Clock } from '../../io/clock.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Requester } from '../routing/router_job.ts';
 
-/** Input that arrives within this time shares one record. */
+/** Input that arrives within this time of earlier input is given the same arrival time. */
 const RESOLUTION_MS = 20;
 /** After reading resumes, input counts as backlog from the kernel's buffers until there is a gap of this length. */
 const BACKLOG_GAP_MS = 100;
 
 interface Arrival {
-  /** Offset in the input just after these bytes. */
+  /** The offset in the connection's input at which these bytes end. */
   end: number;
   readonly atMs: number;
 }
@@ -26,7 +26,7 @@ interface Arrival {
 export class LeaderWait implements Requester {
   readonly #clock: Clock;
   readonly #limitMs: number;
-  /** Oldest first. Covers at least the unparsed input. */
+  /** When each part of the input arrived, oldest first. It covers at least the input that is not parsed yet. */
   readonly #arrivals = new Queue<Arrival>();
   #receivedBytes = 0;
   /** Input that arrives before this time may have waited since the connection was paused. */
@@ -72,20 +72,20 @@ export class LeaderWait implements Requester {
     this.#backlogUntilMs = this.#clock.monotonicMs() + BACKLOG_GAP_MS;
   }
 
-  /** The command that was parsed last starts a run. Its arrival time is that of its last byte. */
+  /** Called when the command just parsed starts a new batch. The wait counts from the arrival of its last byte. */
   onRun(unparsedBytes: number): void {
     this.#forgetParsed(unparsedBytes);
     this.#runArrivedAtMs = this.#arrivals.first?.atMs ?? this.#runArrivedAtMs;
   }
 
-  /** The connection was served while a leader was known. */
+  /** Restarts the wait. Called when the connection got a reply while a leader was known. */
   onProgress(nowMs: number): void {
     this.#progressAtMs = nowMs;
     this.#hasFailed = false;
     this.#backlogUntilMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** A run ended with a result that `isFailure` matches. */
+  /** Called when a batch of commands failed for lack of a working leader (see `isFailure`). */
   onFailure(): void {
     this.#hasFailed = true;
   }
@@ -98,7 +98,7 @@ export class LeaderWait implements Requester {
     this.#isClosed = true;
   }
 
-  /** Drops the records of parsed input, except that of the last parsed byte. */
+  /** Forgets the arrival times of parsed input, except that of the last parsed byte. */
   #forgetParsed(unparsedBytes: number): void {
     const parsedBytes = this.#receivedBytes - unparsedBytes;
     while ((this.#arrivals.first?.end ?? parsedBytes) < parsedBytes) this.#arrivals.shift();

@@ -17,7 +17,7 @@ export interface ScriptChecksOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** Source bytes compiled per turn. Each script also counts `OVERHEAD_BYTES`. */
+/** How many bytes of script source are compiled per event-loop turn. Each script also counts as `OVERHEAD_BYTES`. */
 const TURN_BYTES = 2 * IN_PLACE_SOURCE_BYTES;
 const OVERHEAD_BYTES = 128;
 const WAIT_MS = 1;

@@ -66,7 +66,8 @@ export class Users {
   }
 
   /**
-   * Whether a request may proceed without `confirm`. A stale read is checked against the users of the state that it reads.
+   * Whether this node's copy of the users may be used without asking the leader (`confirm`). For a stale read any readable
+   * copy will do, since it is as recent as the data being read.
    */
   isTrusted(purpose: 'request' | 'stale-read'): boolean {
     if (purpose === 'stale-read' && !this.#isUnreadable) return true;

@@ -27,8 +27,7 @@ function slotOf(key: Uint8Array): number {
   const close = open < 0 ? -1 : key.indexOf(CLOSE, open);
   let crc = 0;
   const hashed = close > open + 1 ? key.subarray(open + 1, close) : key;
-  // Table-free and a byte at a time, since a key argument may have 16 MiB. The shifts are the terms of x^16 + x^12 + x^5 +
-  // 1.
+  // Computes the CRC a byte at a time, since a key may have 16 MiB. The shifts are the terms of x^16 + x^12 + x^5 + 1.
   for (let at = 0; at < hashed.length; at++) {
     let top = (crc >> 8) ^ hashed[at];
     top ^= top >> 4;

@@ -38,7 +38,7 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
       return errorReply(NOT_AN_INTEGER.message);
     return replyOf(Math.floor(group.replica.raft.configuration.voters.length / 2));
   },
-  // Used inside a transaction. Otherwise SCRIPT LOAD is a task.
+  // This synchronous version runs only inside MULTI. Elsewhere SCRIPT LOAD has an asynchronous handler.
   'script|load': ([source], _client, { scripts, scriptChecks }) => {
     const refusal = checkScript(source);
     if (refusal !== null) return errorReply(refusal.message);

@@ -15,7 +15,7 @@ import { ROLE } from './replication.ts';
 
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
 const WRONG = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
-/** Clients match this text. */
+/** Do not reword this message: Redis clients recognize the error by its text. */
 const NEEDLESS = errorReply('AUTH <password> called without any password configured for the default user');
 
 export const auth: TaskHandler = (args, client, door, done) => {

@@ -7,9 +7,9 @@
  */
 import type { Connection } from '../../io/network.ts';
 
-/** Extra places for peers, which have two connections each. */
+/** How many connections from peers are allowed beyond the limit. Each peer needs two. */
 const PEERS_SPARE = 32;
-/** Extra places for connections that have sent nothing yet or were refused. */
+/** How many connections that have sent nothing yet, or were refused, are allowed beyond the limit. */
 const PROVISIONAL_MAX = 32;
 
 export class ConnectionLimit implements Iterable<Connection> {

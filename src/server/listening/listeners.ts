@@ -35,7 +35,7 @@ export class Listeners {
   readonly #strangers: StrangerWatch;
   /** The first one listens on the node's own address. */
   readonly #listeners: Listener[] = [];
-  /** The accept time of each connection that has sent nothing yet, by its temporary handler. */
+  /** When each connection that has sent nothing yet was accepted. The key is the connection's temporary handler. */
   readonly #silentSinceMs = new WeakMap<ConnectionHandler, number>();
   #isStopped = false;
 
@@ -182,7 +182,7 @@ export class Listeners {
       exchange:
         security.clusterSecret &&
         new SecretExchange(secretsOf(options), security.clusterSecret.secret, 'acceptor', id),
-      // Otherwise anybody could bypass the password of a standalone server by posing as a peer.
+      // A standalone server that needs a login refuses all peers, or anybody could skip the login by posing as one.
       denialOf: (secret) =>
         this.#needsLogin && first.replica.isAlone
           ? 'the dialled node has no peers'

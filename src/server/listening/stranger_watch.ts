@@ -8,7 +8,7 @@ const CHECK_MS = 1000;
 export class StrangerWatch {
   readonly #clock: Clock;
   readonly #strangers: () => readonly Connection[];
-  /** For each connection, how many checks in a row found it unauthenticated. Unlike time, a count ignores process pauses. */
+  /** How many checks in a row found each connection unauthenticated. Counting checks, not time, ignores process pauses. */
   #checks = new Map<Connection, number>();
   #timer: Timer | null = null;
 

@@ -7,7 +7,7 @@ import { encodePeerFrameInParts, type PeerFrame } from './peer_protocol.ts';
 
 /** The connection is dropped when more bytes than this are unsent. */
 const BUFFER_BYTES_MAX = 128 * 1024 * 1024;
-/** A part this long is written separately, which is cheaper than copying it. */
+/** A byte string of at least this length gets its own socket write, which is cheaper than copying it into the batch. */
 const LONG_BYTES = size('frame-long-part-bytes', 64 * 1024, 256);
 /** Kernel buffers hide how much data is in flight, so congestion is estimated for a link of 10 Mbit/s. */
 const SLOW_BYTES_PER_MS = 1250;
@@ -22,9 +22,9 @@ export class FrameBatch {
   /** Bytes of all frames ever pushed, and of the frames not yet written. */
   #pushedBytes = 0;
   #gatheredBytes = 0;
-  /** When a slow link would finish sending all bytes written so far. */
+  /** The time at which a slow link would finish sending all bytes written so far. */
   #sentByMs = Number.NEGATIVE_INFINITY;
-  /** `#pushedBytes` after the last long chunk of a snapshot. */
+  /** The position in the outgoing byte stream at which the last large snapshot chunk ends. */
   #chunkEnd = 0;
 
   /** @param onOverflow Called when the peer does not read fast enough. */

@@ -9,13 +9,13 @@ import type { GroupId } from '../../log/entry.ts';
 /** The id of the last request read, by group. Groups without any are absent. */
 export type LastRead = ReadonlyMap<GroupId, number>;
 
-/** Below every id. */
+/** Stands for "no request was read". It is lower than every request id. */
 export const NONE_READ = -1;
 
 export class ReadRequests {
   readonly #last = new Map<GroupId, number>();
 
-  /** Returns false if the id does not ascend, which would make the goodbye ambiguous. */
+  /** Records that a request was read. Returns false if its id is not above the previous one, which peers must ensure. */
   note(group: GroupId, id: number): boolean {
     if (id <= lastReadOf(this.#last, group)) return false;
     this.#last.set(group, id);

@@ -38,7 +38,7 @@ export interface OngoingProblemsOptions {
   readonly logger: Logger;
 }
 
-/** Longer than a node takes to restart. */
+/** A problem is logged only after it has lasted this long, which is longer than a node takes to restart. */
 export const GRACE_MS = 5000;
 const REPEAT_MIN_MS = 60_000;
 const REPEAT_MAX_MS = 60 * 60_000;
@@ -180,7 +180,7 @@ export class OngoingProblems {
   }
 }
 
-/** Subjects start with a node id or an address. */
+/** Compares digits by their numeric value, because the strings start with a node id or an address. */
 function byNumber(a: string, b: string): number {
   return a.localeCompare(b, 'en', { numeric: true });
 }

@@ -24,7 +24,7 @@ import {
 
 export interface Refusal {
   readonly why: string;
-  /** `for-good` tells the peer to stop retrying. */
+  /** How long the refusal lasts. Only `for-good` tells the peer to stop retrying. */
   readonly holds: 'for-good' | 'for-now' | 'for-a-moment';
 }
 
@@ -43,7 +43,7 @@ export interface PeerAcceptorOptions {
   readonly frameBytesMax: number;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The peer was refused `for-now`. */
+  /** Called when a peer is refused temporarily (`for-now`). */
   readonly onTurnedAway: (hello: Hello, why: string) => void;
   /** The peer was admitted. */
   readonly onGreeted: (from: NodeId) => void;
@@ -77,7 +77,7 @@ export class PeerAcceptor implements ConnectionHandler {
   #isOpen = true;
   #secret: 'proved' | 'not-proved' = 'not-proved';
   #strangerBytes = 0;
-  /** Bytes received since the last progress pong, and the time of that pong. */
+  /** Bytes received since this node last sent an unrequested pong to show that it is reading, and that pong's time. */
   #progressBytes = 0;
   #progressAtMs = Number.NEGATIVE_INFINITY;
 
@@ -125,7 +125,7 @@ export class PeerAcceptor implements ConnectionHandler {
 
   /** Closes cleanly: stops reading, and tells the peer the last request read, so that it can safely resend later ones. */
   close(): void {
-    // Before the preamble, the other side may not be a peer at all.
+    // Send the `goodbye` frame only after the preamble, which shows that the other side is a peer.
     if (this.#isOpen && this.#preambleSeen === PREAMBLE.length) {
       this.#answers.flush();
       this.#connection.write(encodePeerFrame({ kind: 'goodbye', lastRead: this.#requests.last }));
@@ -217,7 +217,7 @@ export class PeerAcceptor implements ConnectionHandler {
     }
     const { why, holds } = refusal;
     if (holds === 'for-a-moment') {
-      // This happens once for each new peer, and needs no attention.
+      // The peer's identity is still being saved. That happens once for each new peer, so log it only at debug level.
       this.#refuse(why, 'debug');
       return;
     }

@@ -33,7 +33,7 @@ export interface PeerLinkOptions {
   readonly newExchange?: (() => SecretExchange) | undefined;
   /** A longer frame from the peer ends the connection. */
   readonly frameBytesMax: number;
-  /** How long a peer may leave pings unanswered after `doubt`. */
+  /** How long a peer may leave pings unanswered once `doubt` was called because it may hang. */
   readonly doubtMs: number;
   readonly network: Network;
   readonly clock: Clock;
@@ -53,7 +53,7 @@ export interface PeerLinkOptions {
   readonly onUp: () => void;
   /**
    * The connection was lost, or dropped because its buffer overflowed.
-   * @param lastRead From the peer's goodbye, or null if there was none.
+   * @param lastRead The last requests that the peer read, if it reported them while shutting down. Otherwise null.
    */
   readonly onDown: (lastRead: LastRead | null) => void;
 }
@@ -88,7 +88,7 @@ export class PeerLink {
   #revision = 0;
   /** The last revision that the peer announced on any connection, or null. */
   lastRevision: number | null = null;
-  /** Null once the peer has proved the secret, or if it need not. */
+  /** The challenge-response in progress. Null once the peer has proved that it knows the cluster secret, or need not. */
   #exchange: SecretExchange | null = null;
   /** The reason for ending the connection, if a specific one is known. */
   #failure: string | null = null;
@@ -162,7 +162,7 @@ export class PeerLink {
     this.#frames?.flush();
   }
 
-  /** @param how `in-order` first sends the pending frames. */
+  /** @param how `in-order` sends the pending frames before closing; `at-once` discards them. */
   close(how: 'in-order' | 'at-once'): void {
     if (how === 'in-order' && this.#isUp) this.#frames?.flush();
     this.#closed = true;
@@ -207,7 +207,7 @@ export class PeerLink {
       );
   }
 
-  /** Accepts only the challenge and then the proof. Returns false if it dropped the connection. */
+  /** Handles an authentication frame: first the peer's challenge, then its proof. Returns false if that failed. */
   #onExchange(exchange: SecretExchange, frame: PeerFrame): boolean {
     if (frame.kind === 'challenge' && exchange.otherNonce === null) {
       exchange.otherNonce = frame.nonce;
@@ -264,7 +264,7 @@ export class PeerLink {
     }
   }
 
-  /** A few bytes alone do not prove liveness: after a damaged frame length, all later pongs look like part of that frame. */
+  /** The peer is alive. A few bytes do not show that: after a corrupt length, all pongs look like part of one frame. */
   #onHeard(): void {
     this.#unanswered = 0;
     this.#partBytes = 0;

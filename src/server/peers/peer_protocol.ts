@@ -230,7 +230,7 @@ function array(value: unknown): readonly unknown[] {
   return value;
 }
 
-/** Decodes alternating groups and ids. */
+/** Decodes the last request id read for each group, from the list `[group, id, group, id, ...]`. */
 function lastRead(fields: readonly unknown[]): LastRead {
   if (fields.length % 2 !== 0) throw malformed('a group has no id');
   const last = new Map<number, number>();

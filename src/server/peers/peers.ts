@@ -92,7 +92,7 @@ export class Peers {
     return common;
   }
 
-  /** See `RouterOptions`. */
+  /** The member with the oldest protocol revision, or null if none is older than this node. */
   earliestMember(): EarlierMember | null {
     let earliest = null as EarlierMember | null;
     for (const [id, { main }] of this.#links) {
@@ -158,7 +158,7 @@ export class Peers {
       );
     }
     const member = this.#known().find((one) => one.id === from);
-    // The configuration has the identity of members that joined later.
+    // The configuration records the identity of members that joined later. For founding members, ask the registry.
     const known =
       member === undefined || member.identity === 0 ? this.#identities.identityOf(from) : member.identity;
     if (known !== null && known !== identity) {
@@ -200,7 +200,7 @@ export class Peers {
     return [...known.values()];
   }
 
-  /** Empty if this node joined later. */
+  /** The founding members' addresses, separated by commas. Empty if this node joined later. */
   get #founders(): string {
     return this.#options.members.map(storedAddress).join(',');
   }
@@ -254,7 +254,7 @@ export class Peers {
 
   #addLink(peer: NodeId, text: string): void {
     const address = parseAddress(text);
-    // The member list may still have the node that this one replaced at the same address.
+    // Never dial our own address: the member list may still have an old member that this node replaced there.
     if (!address.ok || this.#links.has(peer) || isSameStored(text, this.#address)) return;
     this.watch.add(peer, text);
     const link = this.#makeLink(peer, address.value);

@@ -14,7 +14,7 @@ import { outcomeOf, type Response, RUNS_REVISION, requestFrame, runFrame } from 
 
 /** How long to wait for a response after the connection that carried the run has ended. */
 const LATE_RESPONSE_MS = 200;
-/** The same wait if a response is likely: the peer read the run before a clean shutdown, or was deposed but is alive. */
+/** A longer wait, used when a response is likely: the peer read the requests before shutting down, or was deposed. */
 const LIKELY_RESPONSE_MS = 2000;
 const LATE = errorResult(
   'unknown',
@@ -33,7 +33,7 @@ export interface ForwardEvents {
 export class ForwardedRuns {
   readonly #options: RouterOptions;
   readonly #events: ForwardEvents;
-  /** By request id. */
+  /** The forwarded jobs that await a response, by request id. */
   readonly #jobs = new Map<number, Job>();
   /** Starts at a random number below 2^52, so that a response from before a restart cannot match a new run. */
   #nextId: number;
@@ -80,7 +80,7 @@ export class ForwardedRuns {
     this.#events.onOutcome(job, outcome);
   }
 
-  /** Takes back the reads of deposed leaders. Their writes may have committed, so those wait a short time for a response. */
+  /** Reroutes reads that were sent to an old leader. Writes may have committed, so they wait briefly for a response. */
   onNewLeader(leader: NodeId): void {
     const lastMs = this.#options.clock.monotonicMs() + LIKELY_RESPONSE_MS;
     const deposed = new Set<NodeId>();

@@ -15,9 +15,9 @@ import type { Run } from '../../kv/run.ts';
 import { bytesOfRequest } from '../session/command_class.ts';
 
 const MIB = 1024 * 1024;
-/** Larger than any run of small commands. */
+/** A write of this size counts as large. No batch of small commands reaches it. */
 const LARGE_BYTES = size('large-write-bytes', 2 * MIB, 100);
-/** A single run may exceed this limit. */
+/** The most bytes of large writes in flight at once. A single write may exceed the limit. */
 const IN_FLIGHT_BYTES_MAX = 16 * MIB;
 const OVERLOADED = errorResult('overloaded', 'overloaded: too many large writes wait');
 
@@ -30,7 +30,7 @@ export interface LargeWrite {
 
 interface Waiting extends LargeWrite {
   readonly bytes: number;
-  /** The run had to queue after other runs. */
+  /** True if the write could not start at once and had to queue. */
   readonly hasWaited: boolean;
   readonly deadlineMs: number;
 }
@@ -48,7 +48,7 @@ export class LargeWrites {
     this.#waitMs = waitMs;
   }
 
-  /** A large command is alone in its run, so checking the first one is enough. */
+  /** Checks only the first request, because a large command is never batched with others. */
   static isLarge([first]: Run): boolean {
     return isWrite(first) && bytesOfRequest(first) >= LARGE_BYTES.value;
   }

@@ -9,12 +9,12 @@ import { upgradeRefusal } from './run_frames.ts';
 
 export class LocalRuns {
   readonly #options: RouterOptions;
-  /** Separate from the queue for this node's clients: a shared queue could make two nodes wait for each other. */
+  /** Queues large writes from peers. Sharing the queue of this node's clients could make two nodes wait for each other. */
   readonly #largeWrites: LargeWrites;
 
   constructor(options: RouterOptions) {
     this.#options = options;
-    // Half the timeout, because the peer has already started to wait.
+    // Allow half of the timeout, because the forwarding peer's timeout is already running.
     this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs / 2);
   }
 

@@ -1,7 +1,7 @@
 /**
- * Sends each run to a node that can execute it. That is this node if it leads, or if the run reads and this follower is up to
- * date (the replica then asks the leader for a read index). Otherwise it is the leader. Without a leader the run waits for a
- * bounded time.
+ * Sends each run (a batch of one client's requests) to a node that can execute it. That is this node if it leads, or if the
+ * run reads and this follower is up to date (the replica then asks the leader for a read index). Otherwise it is the leader.
+ * Without a leader the run waits for a bounded time.
  *
  * A node may execute only a prefix of a run. The caller gets those results and routes the rest again. The router retries a
  * write only if it certainly did not execute; otherwise the result is `unknown`.
@@ -50,7 +50,7 @@ export class Router {
   readonly #forwarded: ForwardedRuns;
   /** Writes that this node has proposed. */
   readonly #proposed = new Set<Job>();
-  /** Null while a leader is known, and before the first one is lost. */
+  /** When this node lost its leader. Null while it knows one, and at startup until it first loses one. */
   #leaderLostAtMs: number | null = null;
   readonly #largeWrites: LargeWrites;
   #sweep: Timer | null = null;
@@ -221,7 +221,7 @@ export class Router {
     const isProposal = isWriting(job);
     if (isProposal) this.#proposed.add(job);
     const done = (outcome: RunOutcome): void => {
-      // Otherwise the sweep has already answered `unknown`.
+      // If the write is no longer in `#proposed`, it has timed out and was already answered with `unknown`.
       if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
     };
     this.#local.execute(job.run, done, job.requester);
@@ -264,7 +264,7 @@ export class Router {
       this.#giveUp(job, refusal);
       return;
     } else {
-      // A refusal with a reason outlasts an election, so it tells the client more than "no leader".
+      // Keep a refusal that names a cause: an election will not end that cause, so it says more than "no leader".
       job.refusal = refusal.type === 'error' && refusal.reason !== undefined ? refusal : NO_LEADER;
     }
     this.#takeBack(job);

@@ -26,7 +26,7 @@ export type Done = (results: readonly Result[]) => void;
 
 export interface Job {
   readonly run: Run;
-  /** Results from partial responses, for a prefix of the run. */
+  /** The results received so far, for the first requests of the batch. */
   readonly results: Result[];
   readonly done: Done;
   readonly requester: Requester | null;
@@ -50,7 +50,7 @@ export interface Job {
   refusal: Result;
 }
 
-/** The prefix of the run that a node of this protocol revision understands. */
+/** Returns the batch's requests up to the first one that a node of this protocol revision does not understand. */
 export function knownAt(revision: number, run: Run): Run {
   const at = revision >= PEER_REVISION ? -1 : run.findIndex((request) => revisionNeeded(request) > revision);
   return at < 0 ? run : run.slice(0, at);

@@ -14,7 +14,7 @@ import { outcomeOfOne, type Run, type RunOutcome, valueBytes } from '../../kv/ru
 import type { GroupId } from '../../log/entry.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 
-/** The first protocol revision that has runs. */
+/** The first protocol revision in which one frame can carry several requests. */
 export const RUNS_REVISION = 3;
 
 export interface EarlierMember {
@@ -31,7 +31,7 @@ export function upgradeRefusal(request: Request, member: EarlierMember | null): 
   );
 }
 
-/** An outcome continues in a new frame after this many bytes of values. */
+/** After this many bytes of values, the remaining results go into another response frame. */
 const PART_BYTES = size('outcome-frame-bytes', 1024 * 1024, 8);
 
 export type Question = PeerFrame & { readonly kind: 'request' | 'run' };
@@ -49,7 +49,7 @@ export function runFrame(group: GroupId, id: number, run: Run): PeerFrame {
   return { kind: 'run', group, id, requests: run.map(encodeRequest) };
 }
 
-/** For a node before `RUNS_REVISION`. */
+/** Encodes only the first request, for a peer too old to accept several in one frame (see `RUNS_REVISION`). */
 export function requestFrame(group: GroupId, id: number, [first]: Run): PeerFrame {
   return { kind: 'request', group, id, request: encodeRequest(first) };
 }

@@ -13,7 +13,7 @@ import type { ClientCommand } from '../../protocol/command.ts';
 /** A `local` command is answered without the group, and joins any run. An `alone` command shares its run with no request. */
 export type CommandClass = 'read' | 'write' | 'script' | 'alone' | 'local';
 
-/** Runs are limited by bytes, not by result items, so a scan that may return more items than this runs alone. */
+/** A scan that may return more items than this is not batched with other commands, since batches limit only bytes. */
 const SCAN_ITEMS_MAX = 1000;
 
 export function classOf(command: ClientCommand): CommandClass {

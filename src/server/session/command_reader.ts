@@ -18,7 +18,7 @@ export class CommandReader {
   input: 'open' | 'ended' | 'cut' = 'open';
   readonly #client: ClientState;
   readonly #conversation: Conversation;
-  /** Received before login. */
+  /** How many bytes the client has sent without being logged in. */
   #strangerBytes = 0;
   #strangerCommands = 0;
 

@@ -34,7 +34,7 @@ type Exec = Extract<ClientCommand, { verb: 'exec' }>;
 const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
 const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
 
-/** Requests and replies have no `type` value in common. */
+/** Tells a request from a reply by its `type`, since no type value is used by both. */
 export function isRequest(value: Request | Reply | null): value is Request {
   return value !== null && isRequestType(value.type);
 }
@@ -60,14 +60,14 @@ export class Conversation {
     return this.#transaction?.isOpen === true;
   }
 
-  /** Takes the command that was parsed last. Returns a request for the group, a reply, or null for a task that may start. */
+  /** Interprets the command just parsed. Returns a request for the group, a reply, or null if a local task may start. */
   take(command: ClientCommand): Request | Reply | null {
     const client = this.#client;
     const { used } = client.parser;
     client.lastCommand = used[0]?.name ?? client.lastCommand;
     const refusal = this.#refusalOf(command, used);
     if (refusal !== null) {
-      // A pipelining client has not seen this refusal. Its transaction must not execute in part or without its watches.
+      // A pipelining client sends EXEC before it sees this error. The transaction must not run partly or unwatched.
       const isWatch = command.verb === 'watch' || (command.verb === 'invalid' && command.unwatched === true);
       if (command.verb === 'exec') this.#endTransaction();
       else if (isWatch || this.isQueueing) this.#queue().refuse();
@@ -250,7 +250,7 @@ export class Conversation {
     // A guard failed, so a watched key has changed.
     if (result.branch === 'failure') return NO_LIST;
     const { results } = result;
-    // A reused session number returns the stored results, which may be those of other commands.
+    // If the client reused a SESSION DO number, these are stored results, possibly of other commands. Return them as is.
     if (results.length !== commands.filter(({ command }) => command.verb === 'ask').length)
       return answer(dialect, 'plain', { type: 'list', items: results }, null);
     let next = 0;

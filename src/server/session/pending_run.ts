@@ -1,6 +1,7 @@
 /**
- * The run that a connection is collecting or executing, and the rules for which commands may share a run: consecutive writes,
- * or consecutive reads at the same consistency level. Local commands join any run, to keep their place among the replies.
+ * The run (a batch of commands) that a connection is collecting or executing, and the rules for which commands may share a
+ * run: consecutive writes, or consecutive reads at the same consistency level. Local commands join any run, to keep their
+ * place among the replies.
  */
 import { size } from '../../base/sizes.ts';
 import { isLongRead } from '../../kv/operation.ts';
@@ -14,15 +15,15 @@ import { answersValues, bytesOfCommand, bytesOfRequest, type CommandClass } from
 
 const MIB = 1024 * 1024;
 const RUN_COMMANDS = size('run-commands', 1024, 3);
-/** A single command may be larger. */
+/** The most bytes of commands in one batch. A single command may be larger. */
 const RUN_BYTES = size('run-bytes', MIB, 64);
-/** The long reads of a run execute one after another, and no reply is sent before the last one ends. */
+/** The most long reads in one batch. They execute one by one, and no reply is sent until the last has ended. */
 const RUN_LONG_READS = size('run-long-reads', 16, 2);
-/** Limit on the estimated size of the values that the writes of one run return. */
+/** Limit on the estimated total size of the values that the writes of one batch return. */
 const WRITE_ANSWER_BYTES = 16 * MIB;
-/** The lowest estimate for one such value, since long ones may follow short ones. It allows 128 such writes in a run. */
+/** The lowest size assumed for a value that a write returns, since long values may follow short ones. */
 const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
-/** Memory of a slot, not counting keys and values. */
+/** The memory that one command of the batch takes, not counting its keys and values. */
 const SLOT_BYTES = 400;
 
 /** One command of the run. It has a request for the group, or its reply already; a running task has neither. */
@@ -37,7 +38,7 @@ export interface Slot extends ReplyStyle {
 export class PendingRun {
   /** In the order of the replies. */
   slots: Slot[] = [];
-  /** The requests of the slots that have one. */
+  /** The requests to send to the group, in order. Commands that are answered locally have none. */
   requests: Request[] = [];
   kind: CommandClass = 'local';
   #terms: ReadTerms | undefined;
@@ -45,7 +46,7 @@ export class PendingRun {
   #longReads = 0;
   /** Number of writes that return values. */
   #valueWrites = 0;
-  /** Estimated reply size of such a write, from recent runs. */
+  /** The estimated reply size of a write that returns a value, based on recent batches. */
   #answerBytes = 4 * MIB;
 
   get heldBytes(): number {
@@ -63,7 +64,7 @@ export class PendingRun {
   /** Whether the command may join a run that already has a request. */
   accepts(command: ClientCommand, kind: CommandClass, terms: ReadTerms | undefined): boolean {
     if (kind !== this.kind || this.#bytes + bytesOfCommand(command) > RUN_BYTES.value) return false;
-    // A run reports one revision, and a read that follows a long read may see a later one.
+    // A batch reports a single revision, and a read after a long read may see a later one. So a long read ends it.
     if (this.#longReads >= (reportsRevision(this.#terms) ? 1 : RUN_LONG_READS.value)) return false;
     if (kind === 'read') return sameTerms(terms, this.#terms);
     return !answersValues(command) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;

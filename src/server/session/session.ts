@@ -36,7 +36,7 @@ import { Responder } from './responder.ts';
 
 /** The session executes no more commands while the client leaves this many bytes of replies unread. */
 const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
-/** The session stops reading from the connection while this much input waits for the current run. */
+/** The session stops reading from the connection while this much input waits for earlier commands to finish. */
 const WAITING_BYTES = size('session-waiting-bytes', 64 * 1024, 256);
 
 const TASK_NOT_STARTED = failureReply('unavailable', 'the node is stopping');
@@ -52,15 +52,15 @@ export class Session implements ConnectionHandler, Holder {
   readonly #reader: CommandReader;
   readonly #responder: Responder;
   readonly #run = new PendingRun();
-  /** A parsed command that could not join the run. It starts the next one. */
+  /** A parsed command that could not join the current batch. It will start the next one. */
   #blocked: ClientCommand | null = null;
-  /** The rights that the run was checked against. */
+  /** The user's rights at the time when the current batch was checked. */
   #rights: Rights | null = null;
   /** The result of fetching the users from the leader, if this run required that. */
   #confirmation: Result | null = null;
   #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
   #isProceeding = false;
-  /** A full run was answered locally, as after MULTI. The next run waits for a later turn of the event loop. */
+  /** True while the session yields to the event loop, after a full batch that it answered locally (as inside MULTI). */
   #isYielding = false;
   #isPaused = false;
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
@@ -121,7 +121,7 @@ export class Session implements ConnectionHandler, Holder {
     else this.#door.clock.later(this.#proceed);
   }
 
-  /** Whether the client is likely to send a request soon: it was active after `sinceMs - busyMs`, and sent none since `sinceMs`. */
+  /** Whether a request is likely soon: the client was active in the `busyMs` before `sinceMs`, and sent nothing since. */
   isExpected(sinceMs: number, busyMs: number): boolean {
     if (this.#ending !== 'no' || this.#client.heardAtMs >= sinceMs) return false;
     return Math.max(this.#client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
@@ -245,7 +245,7 @@ export class Session implements ConnectionHandler, Holder {
   }
 
   #add(command: ClientCommand, kind: CommandClass): void {
-    // The parser still describes this command: nothing was parsed after it.
+    // Nothing was parsed after this command, so the parser's state still belongs to it.
     const { protocol, usesCodes, rights, parser } = this.#client;
     const { dialect } = parser;
     const counts = this.#door.statistics.of(parser.used[0]);
@@ -315,7 +315,7 @@ export class Session implements ConnectionHandler, Holder {
     }
     this.#inFlight = 'task';
     TASKS[name](args, this.#client, this.#door, (reply) => {
-      // Otherwise `leave` has already answered the task.
+      // Drop the reply if `leave` has already answered this command at shutdown.
       if (this.#inFlight === 'task') this.#onTaskDone(reply);
     });
   }

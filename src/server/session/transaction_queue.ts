@@ -20,11 +20,11 @@ export interface Queued {
   readonly used: readonly FoundCommand[];
 }
 
-/** A transaction may exceed the largest key plus the largest value by this much. */
+/** A transaction's size limit is the maximum key size, plus the maximum value size, plus this many bytes. */
 const SPARE_BYTES = 1024 * 1024;
 /** Reserved for the reply of a node command such as INFO, which is built at EXEC. */
 const NODE_ANSWER_BYTES = 64 * 1024;
-/** Object overhead of each key or value in a list, in addition to `bytesOfFields`. */
+/** The memory counted for each key or value in a command's argument list, on top of its bytes. */
 const LISTED_BYTES = 48;
 
 export class TransactionQueue {
