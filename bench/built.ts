@@ -1,4 +1,4 @@
-/** Benchmarks measure the built package, which has no simulator marks. */
+/** Builds the package for the benchmarks. Unlike the sources, the build has no coverage marks for the simulator. */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- cluster`: measures three nodes with default durability. They take turns with etcd and Redis, if
- * installed, and with the "floor": a minimal program that only appends, syncs and replicates.
+ * `npm run bench -- cluster`: measures a three-node cluster with default durability. Its runs alternate with those of etcd
+ * and Redis, if installed, and of the "floor": a minimal program that only appends, syncs and replicates.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -12,7 +12,7 @@ export interface EtcdLoad {
   readonly method: 'Put' | 'Range';
   readonly connections: number;
   readonly seconds: number;
-  /** Must be below 128. */
+  /** The value's length. It must be below 128, so that it fits in one byte of the protobuf message. */
   readonly valueBytes: number;
   readonly directory: string;
 }

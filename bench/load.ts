@@ -14,7 +14,7 @@ export interface Exchange {
   readonly operations: number;
 }
 
-/** @param step The connection's exchanges so far. @returns null when there is no more to send. */
+/** Gives a connection's next request, or null when it is done. @param step How many exchanges it has completed. */
 export type Script = (step: number) => Exchange | null;
 
 export interface LoadResult {
@@ -49,7 +49,7 @@ export class Load {
       const client: Client = { socket, onBytes: () => {} };
       load.#clients.push(client);
       await once(socket, ca === undefined ? 'connect' : 'secureConnect');
-      // The close event that follows fails the run.
+      // Ignore the error: the socket closes next, and that fails the benchmark.
       socket.on('error', () => {});
     }
     return load;

@@ -11,7 +11,7 @@ import { measureScript } from './rounds.ts';
 import { type Server, startCluster } from './servers.ts';
 
 const PAIRS = 4;
-/** The turns add up to five seconds of load, with one scrape. */
+/** How many short runs each cluster gets. Together they make five seconds of load, with one scrape. */
 const TURNS = 25;
 const TURN = { connections: 50, seconds: 0.2 };
 

@@ -23,7 +23,7 @@ const USAGE = `Usage: npm run bench -- rig [BUG ...] [--against DIRECTORY] [--se
   --seconds S          after which a hunt is given up; 60 unless said otherwise
 `;
 
-/** A random sample of the bugs that also fit earlier checkouts. Names with a colon are generated bugs. */
+/** A random sample of the bugs that can also be planted in earlier checkouts. Names with a colon are generated bugs. */
 const BUGS = [
   'table-name-not-synced',
   'deletes-not-digested',
@@ -129,7 +129,7 @@ function fits({ file, find }: Mutant, root: string): boolean {
   return existsSync(path) && readFileSync(path, 'utf8').split(find).length === 2;
 }
 
-/** Hunts as an earlier checkout did, with a new thread and bundle for each bug. */
+/** Runs seeds until one finds the bug, using a new thread and bundle for each bug as earlier checkouts did. */
 async function huntAnew(root: string, mutant: Mutant, seconds: number): Promise<Hunt> {
   const endMs = performance.now() + seconds * 1000;
   // Earlier checkouts keep the worker in other files.

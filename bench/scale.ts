@@ -27,7 +27,7 @@ const STEPS = {
   nodes: [1, 3, 5, 7],
 };
 type Dimension = keyof typeof STEPS;
-/** Long values get fewer keys. */
+/** Caps the total size of the values, so runs with long values use fewer keys. */
 const VALUES_BYTES_MAX = 64 * 1024 * 1024;
 const IDLE_CONNECTIONS = 10_000;
 

@@ -13,7 +13,7 @@ export interface Server {
   /** The leader's port comes first. */
   readonly ports: readonly number[];
   readonly pids: readonly number[];
-  /** Loads use TLS, and trust this authority. */
+  /** If set, clients connect with TLS and trust this certificate authority. */
   readonly ca?: string;
   stop(): Promise<void>;
 }

@@ -7,7 +7,7 @@ export interface Contender {
   writeBatch(keys: readonly Uint8Array[], values: readonly Uint8Array[]): Promise<void>;
   /** Fulfilled when the write survives a crash of the machine. */
   putDurably(key: Uint8Array, value: Uint8Array): Promise<void>;
-  /** A value that the caller may keep. */
+  /** Reads a key. The returned bytes stay valid, so the caller may keep them. */
   get(key: Uint8Array): Uint8Array | undefined;
   /** Reads the first `limit` entries in order, and returns their count. */
   scan(direction: Direction, limit: number): Promise<number>;
@@ -15,7 +15,7 @@ export interface Contender {
   readFrom(key: Uint8Array, count: number): Promise<number>;
   /** Null if the store has no compaction. */
   readonly compact: (() => Promise<void>) | null;
-  /** Null if the store reports none. */
+  /** Returns null if the store reports no statistics. */
   statistics(): Statistics | null;
   /** Flushes and waits for background work. Returns at once if the store cannot report that. */
   settle(): Promise<void>;

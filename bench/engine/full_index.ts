@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { KEY_BYTES } from './data.ts';
 
-/** The cost per key does not fall beyond this count. */
+/** The most keys to measure with. More keys would not lower the memory per key. */
 const MEASURED_KEYS_MAX = 500_000;
 
 /** Measures the bytes per key of a `Map` from one-byte strings to numbers. */

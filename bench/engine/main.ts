@@ -110,7 +110,7 @@ async function runRound({ round, keys, directory, stores, workloads, draw, measu
   try {
     for (const store of running) await store.open();
     for (const workload of workloads) {
-      // Each fill starts with an empty store, as in `db_bench`.
+      // Each fill workload starts with an empty store, as in `db_bench`.
       const seed = 1 + draw(1e9);
       for (const store of shuffled(running, draw)) {
         if (workload === 'fillrandom') await store.renew();
@@ -130,7 +130,7 @@ async function runRound({ round, keys, directory, stores, workloads, draw, measu
   }
 }
 
-/** Measures each store once, in turn. */
+/** Fills each store with `mib` MiB and times how long it takes to reopen. Each store is measured once. */
 async function reopenLarge(
   directory: string,
   stores: readonly ContenderName[],

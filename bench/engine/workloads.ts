@@ -39,7 +39,7 @@ export interface Outcome {
 export interface Latencies {
   readonly p50Us: number;
   readonly p99Us: number;
-  /** The longest stall between the reader's turns, and the 99th percentile. */
+  /** How long the event loop stalled between batches of reads: the maximum and the 99th percentile. */
   readonly awayMaxMs: number;
   readonly awayP99Ms: number;
   /** The longest stall, not counting time spent waiting for a processor. Null if the system does not report that time. */
@@ -198,7 +198,7 @@ async function readPoints(
   return outcome;
 }
 
-/** Makes a missing key that lies between existing ones. */
+/** Changes the key into one that does not exist but sorts between existing keys. */
 function makeMissing(key: Buffer): void {
   key[KEY_BYTES - 1] = 0x2e;
 }

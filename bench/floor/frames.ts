@@ -1,4 +1,4 @@
-/** The floor's only parsing: `u32 length | body`, little-endian. */
+/** The message framing of the baseline server (`main.ts`): `u32 length | body`, little-endian. */
 
 export class FrameCutter {
   #rest: Buffer = Buffer.alloc(0);

@@ -1,5 +1,6 @@
 /**
- * The floor's log: a preallocated file, overwritten in a circle, with group commit and one sync in flight. It is never read.
+ * The log of the baseline server (`main.ts`): a preallocated file that is used as a ring, with group commit and one sync in
+ * flight. It is never read.
  */
 import { closeSync, fdatasync, fsyncSync, openSync, writeSync } from 'node:fs';
 
@@ -13,7 +14,7 @@ export class Journal {
   #isSyncing = false;
   readonly #onSynced: (upTo: number) => void;
 
-  /** `onSynced` gets the highest number that is durable. */
+  /** @param onSynced Called after each sync with the number of the last append that is durable. */
   constructor(path: string, onSynced: (upTo: number) => void) {
     this.#onSynced = onSynced;
     this.#fd = openSync(path, 'w');

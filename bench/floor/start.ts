@@ -1,4 +1,4 @@
-/** Starts the floor's three processes on free loopback ports. */
+/** Starts the three processes of the baseline server (`main.ts`) on free loopback ports. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';

@@ -30,7 +30,7 @@ export interface Contestant {
   close(): Promise<void>;
 }
 
-/** Doubles the effort, then bisects to a step of 1. Returns `EFFORT_MAX` if no effort reaches the aim. */
+/** Finds the lowest search effort that reaches the target recall, by bisection. Returns `EFFORT_MAX` if none does. */
 export async function lowestEffort(recallAt: (effort: number) => Promise<number>): Promise<number> {
   let failing = COUNT - 1;
   let passing = COUNT;

@@ -17,7 +17,7 @@ export function lineChild(program: string, script: string, args: readonly (strin
   const child = spawn(program, [path, ...args.map(String)], { stdio: ['pipe', 'pipe', 'inherit'] });
   const closed = once(child, 'close');
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  // `read` reports a child that has died.
+  // Ignore write errors: if the child has died, `read` reports it.
   child.stdin.on('error', () => {});
   async function read<T>(): Promise<T> {
     const line = await lines.next();

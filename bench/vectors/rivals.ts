@@ -1,4 +1,4 @@
-/** The native libraries, through their Python packages: see rival.py. */
+/** Runs the native vector libraries that we compare against, through their Python packages (see rival.py). */
 
 import { spawnSync } from 'node:child_process';
 import { type Contestant, GRAPH } from './contestant.ts';

@@ -8,11 +8,11 @@
 import { type Call, eachObserved, type Op } from './model.ts';
 
 export class AliveValues {
-  /** Represents every dead value. */
+  /** The one value that stands in for all dead values, which are those that can no longer affect any answer. */
   readonly dead: string;
   /** The values expected or read for each key, sorted. */
   readonly #observed = new Map<string, readonly string[]>();
-  /** Keys that are incremented. Their numbers are alive, and so is any text that appends may turn into a number. */
+  /** The keys that get incremented. Any number in them can affect an answer, as can text that may become a number. */
   readonly #counted = new Set<string>();
 
   constructor(calls: readonly Pick<Call, 'op' | 'result'>[]) {
@@ -27,20 +27,20 @@ export class AliveValues {
     }
     for (const [key, values] of sets) {
       this.#observed.set(key, [...values].sort(compareText));
-      // The dead value must not be a prefix of any observed value.
+      // The stand-in for dead values must not be a prefix of any value that was read or expected.
       for (const value of values) while (value.startsWith(dead)) dead += '?';
     }
     this.dead = dead;
   }
 
-  /** Returns the value if it is alive, otherwise the dead value. */
+  /** Returns the value if it can still affect an answer, and otherwise the stand-in `dead`. */
   standFor(key: string, value: string): string {
     if (this.#counted.has(key) && /^-?\d*$/.test(value)) return value;
     const observed = this.#observed.get(key);
     return observed !== undefined && isBeginningOfAny(value, observed) ? value : this.dead;
   }
 
-  /** Whether a value that ends in this text can be alive. */
+  /** Whether a value that ends in this text could affect an answer. */
   isPartOfAny(key: string, text: string): boolean {
     if (this.#counted.has(key) && /^-?\d*$/.test(text)) return true;
     return this.#observed.get(key)?.some((value) => value.includes(text)) ?? false;

@@ -29,14 +29,14 @@ export type Verdict =
 
 export const CHECK_DEFAULTS: CheckOptions = {
   order: 'real-time',
-  /** Per partition: about a gigabyte and ten seconds. */
+  /** A search of this many states takes about a gigabyte and ten seconds. The limit applies to each partition. */
   statesMax: 5_000_000,
-  /** Per partition: about 300 MB, of the two gigabytes that a worker thread may have. */
+  /** Limits each partition's cache to about 300 MB. A worker thread may use two gigabytes in all. */
   cellsMax: 15_000_000,
   isOver: () => false,
 };
 
-/** @param history Calls at equal times, or that return when another is called, are concurrent. */
+/** Checks a history. Two calls are concurrent even if one starts at the very time that the other returns. */
 export function checkCalls(history: readonly Call[], options: CheckOptions = CHECK_DEFAULTS): Verdict {
   let statesVisited = 0;
   let unfinished: readonly string[] | null = null;

@@ -101,7 +101,7 @@ function scalar(value: unknown): string | null {
   return value === null ? null : String(value);
 }
 
-/** Shortens a text to its first words, on one line. A run of spaces or dots counts as padding. */
+/** Escapes a text to fit on one line, and truncates it if it is long. */
 function shorten(text: string): string {
   const line = JSON.stringify(text).slice(1, -1);
   const quoted = text === '' || text === 'none' ? `'${line}'` : line;

@@ -20,9 +20,9 @@ export interface Explanation {
   readonly table: string;
 }
 
-/** A longer table is cut. */
+/** A table of calls with more rows than this loses its earliest rows. */
 const ROWS_MAX = 40;
-/** A cut table keeps at least this many rows. */
+/** A shortened table keeps at least this many rows. */
 const ROWS_MIN = 8;
 const KEYS_SHOWN_MAX = 6;
 const STATES_SHOWN_MAX = 6;

@@ -76,7 +76,7 @@ function parseRecord(text: string, line: number, id: number): Call {
   if (returned === null && result.type !== 'unknown') {
     at.get('return').fail(`is null, but the result is '${result.type}'`);
   }
-  // The time of an ambiguous error does not bound when the operation takes effect.
+  // An operation of unknown outcome may take effect even after its error arrived, so drop its return time.
   return { id, process, call, return: result.type === 'unknown' ? null : returned, op, result };
 }
 

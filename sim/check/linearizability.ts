@@ -27,7 +27,7 @@ export type Verdict =
   | { readonly ok: null; readonly key: string; readonly statesVisited: number };
 
 export interface CheckOptions {
-  /** Configurations to enter, per key, before giving up. */
+  /** How many states the search may visit for each key before it gives up. */
   readonly statesMax: number;
 }
 

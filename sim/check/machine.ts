@@ -9,7 +9,7 @@ import { agrees, compareKeys, type Op, perform, type Result, type Store } from '
 /** The result of a step whose recorded answer is wrong in the given state. */
 export const IMPOSSIBLE = -1;
 
-/** The memory overhead of a state, in cells. */
+/** The memory overhead of one cached state, in units ("cells") of about 20 bytes. */
 const STATE_CELLS = 16;
 
 /** The keys' values, in the order of the machine's keys. */
@@ -29,12 +29,12 @@ export class Machine {
   /** Numbers the values, to build short state names for partitions with several keys. */
   readonly #values = new Map<string | null, number>();
   readonly #actions: Action[] = [];
-  /** Per action, the next state by state; undefined: not yet computed. */
+  /** The transition cache: `#next[action][state]` is the next state, or undefined if it is not computed yet. */
   readonly #next: (number | undefined)[][] = [];
   #computed = 0;
   readonly #scratch: Scratch;
 
-  /** @param alive Merges dead values; null keeps all values distinct. */
+  /** @param alive Merges the values that cannot affect any answer. Null keeps all values distinct. */
   constructor(keys: readonly string[], alive: AliveValues | null) {
     this.keys = [...keys].sort(compareKeys);
     this.#alive = alive;
@@ -72,7 +72,7 @@ export class Machine {
     return this.#actions.length - 1;
   }
 
-  /** An equivalent operation in which dead values are merged (`alive.ts`). */
+  /** An equivalent operation in which values that cannot affect any answer are replaced by one stand-in. */
   simplified(op: Op): Op {
     const alive = this.#alive;
     if (alive === null) return op;

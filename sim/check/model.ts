@@ -48,7 +48,7 @@ export type Op =
   /** Runs all steps atomically, or none if a guard fails. A failed step does not stop the others. */
   | { readonly type: 'transaction'; readonly guards: readonly Guard[]; readonly steps: readonly KeyOp[] };
 
-/** Read, getset: the value, or null. Exists, delete: a boolean. Increment: the new number. Mget, scan, transaction: lists. */
+/** An answer: text or null (read, getset), a boolean (exists, delete), a sum (increment), or a list (several keys). */
 export type Value =
   | string
   | null
@@ -59,7 +59,7 @@ export type Value =
   | readonly Result[];
 
 export type Result =
-  /** Without a value it says only that the operation took effect. */
+  /** An `ok` result without a value says only that the operation took effect. */
   { readonly type: 'ok'; readonly value?: Value } | { readonly type: 'fail' } | { readonly type: 'unknown' };
 
 /** One operation as it was seen from outside. */
@@ -176,7 +176,7 @@ export function compareKeys(a: string, b: string): number {
     const left = a.charCodeAt(at);
     const right = b.charCodeAt(at);
     if (left === right) continue;
-    // A surrogate belongs to a code point above every single-unit character.
+    // A surrogate is half of a code point above U+FFFF, so it sorts after every other code unit.
     const leftIsHalf = left >= 0xd800 && left < 0xe000;
     const rightIsHalf = right >= 0xd800 && right < 0xe000;
     return leftIsHalf === rightIsHalf ? left - right : leftIsHalf ? 1 : -1;

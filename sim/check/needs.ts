@@ -32,14 +32,14 @@ export class Needs {
     return this.#count;
   }
 
-  /** The points that must hold before the operation. */
+  /** The key-value pairs ("points") that the store must hold for the operation to give this answer. */
   neededBy(op: Op, result: Result): readonly number[] {
     const needed: number[] = [];
     eachNeeded(op, result, (key, value) => needed.push(this.#points.get(key)?.get(value) ?? NO_POINT));
     return needed;
   }
 
-  /** The points that the operation may produce, given its answer. */
+  /** The key-value pairs ("points") that the operation may leave in the store, given its answer. */
   reachedBy(op: Op, result: Result): readonly number[] {
     if (result.type === 'fail') return [];
     switch (op.type) {
@@ -64,7 +64,7 @@ export class Needs {
     }
   }
 
-  /** Each key's point in this state. */
+  /** For each key, the id of the pair that it forms with its value, or `NO_POINT` if no operation needs that pair. */
   at(values: KeyValues): Int32Array {
     return Int32Array.from(
       values,

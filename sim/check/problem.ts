@@ -16,12 +16,12 @@ export interface Step {
   readonly call: number;
   readonly return: number;
   readonly action: number;
-  /** The step that must be taken before it; -1: none. */
+  /** The index of the step that must precede this one in program order, or -1. */
   readonly after: number;
   readonly isObserver: boolean;
-  /** The classes of unknown operations that can affect this step. */
+  /** The classes of identical operations of unknown outcome that can affect this step. */
   readonly heeds: readonly number[];
-  /** The points that the step needs, and those that it may produce (`needs.ts`). */
+  /** The key-value pairs that this step's answer requires, and those that the step may write (see `needs.ts`). */
   readonly needed: readonly number[];
   readonly reached: readonly number[];
 }
@@ -32,7 +32,7 @@ export interface UnknownClass {
   readonly name: string;
   readonly action: number;
   readonly ids: readonly number[];
-  /** When they were called, ascending, in the order of `ids`. */
+  /** The call times of the operations in `ids`, in the same order, which is ascending. */
   readonly calls: readonly number[];
   readonly reached: readonly number[];
 }

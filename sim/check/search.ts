@@ -34,13 +34,13 @@ export type Outcome = 'found' | 'none' | 'gave up';
 /** Where a search begins, or has ended. */
 export interface Position {
   readonly state: number;
-  /** How many operations of each class of unknown ones have taken effect. */
+  /** For each class of identical operations of unknown outcome, how many have taken effect. */
   readonly used: readonly number[];
   /** Steps that had taken effect before the search began. */
   readonly taken: readonly number[];
 }
 
-/** A step to take after a chain of unknown operations, and the state that this leads to. */
+/** One possible move: apply a chain of operations of unknown outcome, then a call. `state` is the result. */
 interface ChainOption {
   readonly call: number;
   readonly chain: readonly number[];
@@ -52,7 +52,7 @@ interface Frame {
   readonly state: number;
   /** The position of the call that led here, or 0 at the start. */
   readonly call: number;
-  /** Classes of the unknown operations that came before it. */
+  /** The operations of unknown outcome that were applied just before that call, each given by its class. */
   readonly chain: readonly number[] | null;
   /** The position of the next call to try, or FRESH before the first. EXHAUSTED means that only chains are left to try. */
   cursor: number;
@@ -63,14 +63,14 @@ interface Frame {
 const FRESH = -1;
 const EXHAUSTED = -2;
 export const STEPS_PER_POLL = 1024;
-/** How many chain links the search may try per allowed configuration. */
+/** Limits how many operations of unknown outcome the search tries, as a multiple of `statesMax`. */
 const LINKS_PER_STATE = 32;
 
 export class Search {
   statesVisited = 0;
   readonly #problem: Problem;
   readonly #limits: Limits;
-  /** Events by position from 1; 0 is the head of the list and the end. */
+  /** A circular, doubly linked list of the calls and returns. They are numbered from 1, and 0 is the list's head. */
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
   /** For each event: the step number if it is a call, -1 if it is a return. */
@@ -78,7 +78,7 @@ export class Search {
   readonly #callOf: Int32Array;
   readonly #returnOf: Int32Array;
   readonly #timeOf: Float64Array;
-  /** One bit a step. */
+  /** A bit set of the steps that have been linearized. */
   readonly #taken: Int32Array;
   #takenCount = 0;
   /** Every word of `#taken` before this index has all bits set. */
@@ -88,15 +88,15 @@ export class Search {
   readonly #seen = new ConfigurationSet();
   readonly #words: Int32Array;
   readonly #frames: Frame[] = [];
-  /** For each point (`needs.ts`): how many remaining steps need it, and how many remaining operations can reach it. */
+  /** For each key-value pair: how many remaining steps need it, and how many remaining operations can write it. */
   readonly #needed: Int32Array;
   readonly #reaching: Int32Array;
-  /** The cached points of each state. */
+  /** Caches the ids of each state's key-value pairs (see `needs.ts`). */
   readonly #pointsOf: Int32Array[] = [];
   readonly #linksMax: number;
   #links = 0;
   #gaveUp = false;
-  /** The states in which real time allowed the watched step to come next. */
+  /** The result of `statesBefore`: the states in which real time allowed its step to come next. */
   readonly #watchedStates = new Set<number>();
   #watched = -1;
 
@@ -154,7 +154,7 @@ export class Search {
   /** Runs the search and returns the states in which real time allowed `step` to come next. */
   statesBefore(step: number, starts: readonly Position[]): ReadonlySet<number> {
     this.#watched = step;
-    // Ignore the step's own needs, so that they do not prune the states we want to see.
+    // Ignore the values that this step requires. Otherwise the search would prune the states that we want to report.
     addTo(this.#needed, this.#problem.steps[step].needed, -1);
     this.run(starts, ignoreEnd);
     return this.#watchedStates;
@@ -251,7 +251,7 @@ export class Search {
     return false;
   }
 
-  /** Whether the transition leaves a point that is still needed and cannot be reached again. */
+  /** Whether the transition overwrites a value that a remaining step needs and that nothing can write again. */
   #leavesNeeded(from: number, to: number): boolean {
     if (from === to) return false;
     const left = this.#pointsAt(from);
@@ -264,7 +264,7 @@ export class Search {
     return false;
   }
 
-  /** Whether every needed point is either current or still reachable. */
+  /** Whether every value that a remaining step needs is either present or can still be written. */
   #needsAreInReach(state: number): boolean {
     const here = this.#pointsAt(state);
     for (let point = 0; point < this.#needed.length; point++) {
@@ -283,7 +283,7 @@ export class Search {
     return points;
   }
 
-  /** The position of an observer that may come next and whose answer is right in this state, or 0. */
+  /** Finds a call that changes nothing, may come next, and has the right answer in this state. Returns 0 if none. */
   #freeObserver(state: number): number {
     const { machine, steps } = this.#problem;
     for (let at = this.#next[0]; this.#stepOf[at] >= 0; at = this.#next[at]) {

@@ -17,7 +17,7 @@ export type StreamVerdict =
   | {
       readonly type: 'not linearizable' | 'gave up';
       readonly keys: readonly string[];
-      /** The calls since the last discarded piece, and those of unknown outcome. */
+      /** The calls that have not been checked and discarded yet, and those of unknown outcome. */
       readonly calls: readonly Call[];
       /** The keys' possible values before these calls. */
       readonly before: string;
@@ -65,19 +65,19 @@ export class HistoryStream {
     this.#partOf(this.#namesOf(op, []));
   }
 
-  /** Records that an open operation took effect by `at`, which is after the last `advance`. */
+  /** Records that an operation of unknown outcome took effect by `at`, which is after the last `advance`. */
   settle(call: Call, at: number): void {
     const [key] = keysOf(call.op);
     this.#parts.get(key)?.settle(call, at);
   }
 
-  /** Records that an open operation did not take effect and never will. */
+  /** Records that an operation of unknown outcome did not take effect and never will. */
   discard(call: Call): void {
     const [key] = keysOf(call.op);
     this.#parts.get(key)?.discard(call);
   }
 
-  /** Records that an open operation has no effect from now on. Returns false if it cannot be retired yet. */
+  /** Records that an operation of unknown outcome can no longer take effect. If this returns false, retry later. */
   retire(call: Call): boolean {
     const [key] = keysOf(call.op);
     const part = this.#parts.get(key);
@@ -186,7 +186,7 @@ export class HistoryStream {
   }
 }
 
-/** A range's name is not a key. Two ranges are joined only by a key that lies in both. */
+/** Whether `name` is a key within the scan's range. It may also name another range, which never counts. */
 function isKeyInRange(scan: Scan, name: string): boolean {
   return !name.startsWith(NO_KEY) && isInRange(scan, name);
 }

@@ -16,44 +16,44 @@ interface Place {
   readonly values: ReadonlyMap<string, string>;
   /** How many of each class of unknown operations have taken effect. */
   readonly used: ReadonlyMap<string, number>;
-  /** The ids of settled operations that this place had already used while their outcome was unknown. */
+  /** The ids of operations that this state had already applied before their outcome became known. */
   readonly taken: ReadonlySet<number>;
 }
 
 export interface PartOptions extends Limits {
   readonly order: Order;
-  /** The fewest returned operations in a piece. */
+  /** The fewest completed operations that are checked at a time. */
   readonly pieceMin: number;
   /**
-   * The search limit for one piece. A piece that exceeds it is kept and retried when it has grown. Without this option the
-   * limit is `statesMax`, and exceeding it gives up the whole check.
+   * The search limit for one piece of the history. A piece that exceeds it is kept, and retried when it has grown. Without
+   * this option the limit is `statesMax`, and exceeding it ends the whole check without a verdict.
    */
   readonly cutStatesMax?: number;
-  /** Called when a piece is kept because its end states are too many or too hard to find. */
+  /** Called when a piece of history cannot be discarded, because its end states are too many or too hard to find. */
   readonly onKept?: (why: 'too many ends' | 'too many states') => void;
   /** Called with the operations that are discarded. */
   readonly onDropped?: (calls: readonly Call[]) => void;
 }
 
-/** A piece with more end states is kept, and retried when it has grown. */
+/** A piece of history with more possible end states than this is kept, and retried when it has grown. */
 const PLACES_MAX = 256;
-/** The most places that `retire` may create. Each is a starting point of the next search. */
+/** The most possible states that `retire` may create. Each is a starting point of the next search. */
 const RETIRED_PLACES_MAX = 16;
 
-/** The largest factor by which retries raise a piece's search limit. */
+/** Retries raise the search limit for a piece of history by at most this factor. */
 const EFFORT_MAX = 16;
 
 const NOWHERE: Place = { values: new Map(), used: new Map(), taken: new Set() };
 
 export class StreamPart {
   readonly keys = new Set<string>();
-  /** The operations that have returned since the last piece was discarded. */
+  /** The operations that have returned and are not checked yet. */
   held: Call[] = [];
   /** The operations of unknown outcome. */
   open: Call[] = [];
   #places: readonly Place[] = [NOWHERE];
   #pieceMin: number;
-  /** The factor on the next piece's search limit. */
+  /** Multiplies the limit of the next search. It grows when a search gives up. */
   #effort = 1;
 
   constructor(pieceMin: number) {
@@ -104,7 +104,7 @@ export class StreamPart {
     return null;
   }
 
-  /** Returns `kept` if the piece's end states are too many or too hard to find. */
+  /** Checks and discards a piece of history. Returns `kept` if its end states are too many or too hard to find. */
   #cutPiece(piece: readonly Call[], options: PartOptions): Outcome | 'kept' {
     const problem = this.#problem(options, piece);
     const ends: Position[] = [];
@@ -138,16 +138,16 @@ export class StreamPart {
     return new Search(problem, options).run(this.#starts(problem));
   }
 
-  /** Records that an open operation took effect by `at`, which is after all discarded operations. */
+  /** Records that an operation of unknown outcome took effect by `at`, which is after all discarded operations. */
   settle(call: Call, at: number): void {
-    // The operation is already closed if every place has used it.
+    // Nothing is left to do if every possible state has already applied the operation.
     if (!this.#close(call)) return;
     const name = nameOf(call);
     const left = this.#openLike(name);
     this.add({ ...call, return: at });
     this.#places = this.#places.flatMap((place) => {
       const count = place.used.get(name) ?? 0;
-      // A place that used an operation of this class may have used this one or an identical one.
+      // A state that applied such an operation may have applied this one or an identical one. Keep both options.
       const asBefore = count <= left ? [place] : [];
       if (count === 0) return asBefore;
       const used = withCount(place.used, name, count - 1);
@@ -155,19 +155,19 @@ export class StreamPart {
     });
   }
 
-  /** Records that an open operation did not take effect and never will. */
+  /** Records that an operation of unknown outcome did not take effect and never will. */
   discard(call: Call): void {
     const name = nameOf(call);
     const wasOpen = this.#close(call);
     const left = wasOpen ? this.#openLike(name) : -1;
-    // Remove the places that depended on the operation.
+    // Remove the possible states that needed this operation to take effect.
     this.#places = this.#places.filter(({ used }) => left >= (used.get(name) ?? 0));
   }
 
   /**
-   * Records that an open operation has no effect from now on. It may have taken effect unobserved, which the search does not
-   * record, so each place gets a twin in which it did. Returns false if this must wait because operations are unchecked or
-   * there would be too many places.
+   * Records that an operation of unknown outcome can no longer take effect. It may already have done so unobserved, which
+   * the search does not record, so each possible state gets a twin in which it did. Returns false if this must wait,
+   * because some operations are unchecked or there would be too many states.
    */
   retire(call: Call): boolean {
     if (this.held.length > 0) return false;
@@ -178,7 +178,7 @@ export class StreamPart {
     const byName = new Map<string, Place>();
     for (const place of this.#places) {
       const count = place.used.get(name) ?? 0;
-      // The place may have used an identical operation instead. Counting it as this one can only allow more histories.
+      // The state may have applied an identical operation instead. Counting that as this one never rejects a history.
       const used = withCount(place.used, name, count - 1);
       const before = machine.state(machine.keys.map((key) => place.values.get(key) ?? null));
       const after = count < this.#openLike(name) ? machine.step(before, action) : IMPOSSIBLE;
@@ -219,7 +219,7 @@ export class StreamPart {
   }
 
   #problem({ order }: PartOptions, piece: readonly Call[]): Problem {
-    // Do not merge dead values: a later operation may still read any of them.
+    // Keep all values distinct, even unread ones: a later operation may still read any of them.
     return pose([...piece, ...this.open], new Machine([...this.keys], null), order);
   }
 
@@ -231,7 +231,7 @@ export class StreamPart {
     }));
   }
 
-  /** Closes and returns the open operations that every place has used. */
+  /** Removes and returns the operations of unknown outcome that every possible state has applied. */
   #dropUsedUp({ classes }: Problem): Call[] {
     const dropped: Call[] = [];
     for (const { name, ids } of classes) {

@@ -17,14 +17,14 @@ export interface CampaignOptions {
   /** No new seed starts after this wall time. Null means no limit. */
   readonly seconds: number | null;
   readonly stormMs: number;
-  /** `none` runs only whole clusters. */
+  /** Whether seeds also run the trials, which test single components. With `none` they run only whole clusters. */
   readonly trials: NonNullable<RunOptions['trials']>;
   /** Worker threads. Null means one per core. */
   readonly jobs: number | null;
   readonly untilFailure: boolean;
   /** The file that remembers failing seeds, if any. */
   readonly failures: string | null;
-  /** Marks that were never reached make the campaign fail. */
+  /** Fail the campaign if it never reaches one of the coverage marks. */
   readonly requireMarks: boolean;
 }
 
@@ -53,9 +53,9 @@ export interface CampaignSummary {
   /** Runs for which the linearizability checker ran out of steps. */
   readonly undecided: number;
   readonly undecidedSeeds: readonly string[];
-  /** How many seeds reached each mark. */
+  /** How many seeds reached each coverage mark. */
   readonly marks: Readonly<Record<string, number>>;
-  /** Marks that every campaign should reach, and that this one did not. */
+  /** The coverage marks that every campaign should reach, and that this one did not. */
   readonly marksNeverReached: readonly string[];
   readonly rareMarksNotReached: readonly string[];
   /** A hash of all runs' hashes, in seed order. */
@@ -172,7 +172,7 @@ export class Campaign {
 
   #take(order: SeedOrder, result: RunResult): void {
     this.#seeds++;
-    // The same seed with another storm length is a different run.
+    // A seed whose fault phase has another length is a different run, so its hash is left out.
     if (order.stormMs === this.#options.stormMs) this.#hashes.set(result.seed, result.hash);
     for (const name of SUMMED) this.#total[name] += result[name];
     for (const mark of result.marks) this.#marks.set(mark, (this.#marks.get(mark) ?? 0) + 1);

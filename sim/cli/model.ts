@@ -215,7 +215,7 @@ async function runSearch(
   return { model, begun, result, steps: stepsOf(model, begun, result, strategy), seconds };
 }
 
-/** Plants each known bug, runs the portfolio's searches, and reports the first violation for each. */
+/** Plants each known bug in turn, runs the standard set of searches, and reports the first violation for each bug. */
 async function scoreboard(mutants: readonly Mutant[]): Promise<number> {
   let missed = 0;
   for (const mutant of mutants) {

@@ -30,7 +30,7 @@ export class SimClock implements Clock {
   #rate: number;
   #wallOffsetMs = 0;
   #isFrozen = false;
-  /** The tasks passed to `later`. A parallel queue holds their process generations. */
+  /** The tasks passed to `later`. The second queue records which life of the process scheduled each. */
   readonly #laters = new Queue<() => void>();
   readonly #laterGenerations = new Queue<number>();
 

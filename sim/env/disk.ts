@@ -60,7 +60,7 @@ export class SimDisk {
     if (options.onInjury !== undefined) this.#drive.onInjury = options.onInjury;
   }
 
-  /** Returns the disk for the process's current generation. */
+  /** Returns a `Disk` that works until the process next exits or crashes. */
   attach(process: SimProcess): Disk {
     return new AttachedDisk(this.#drive, process);
   }
@@ -120,7 +120,7 @@ export class SimDisk {
     this.#drive.named('disk-full', '', this.#drive.fullAtBytes, 0);
   }
 
-  /** Starts a shortage that lasts until `restoreSpace`. */
+  /** Makes the disk run out of quota or of file descriptors, until `restoreSpace`. */
   lack(shortage: Shortage): void {
     this.#drive.lack(shortage);
     this.#drive.named('disk-short', shortage, 0, 0);

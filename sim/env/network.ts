@@ -50,7 +50,7 @@ export class SimNetwork implements LinkOwner {
     this.#weather.probe = options.probe ?? null;
   }
 
-  /** Returns the network for the current generation of a process on `host`. */
+  /** Returns a `Network` for a process on `host`. It works until the process next exits or crashes. */
   attach(process: SimProcess, host: string): Network {
     return new AttachedNetwork(this, this.#weather.scheduler, process, host);
   }
@@ -162,7 +162,7 @@ export class SimNetwork implements LinkOwner {
   }
 }
 
-/** The network as one generation of a process sees it. */
+/** The network as a process sees it, from its start until its exit or crash. */
 class AttachedNetwork implements Network {
   readonly #network: SimNetwork;
   readonly #scheduler: Scheduler;

@@ -39,7 +39,7 @@ export class SimProcess {
   #generation = 1;
   #alive = true;
   #paused = false;
-  /** The generation has ended, but its last task has not returned or the crash has not been reported yet. */
+  /** The process has crashed inside a task, and that task has not returned or the crash is not reported yet. */
   #dying = false;
   /** The nesting depth of running tasks. */
   #depth = 0;
@@ -83,7 +83,7 @@ export class SimProcess {
     this.runAs(this.#generation, task);
   }
 
-  /** As `run`, but drops the task unless `generation` is still current. */
+  /** Like `run`, but drops the task if the process has crashed or restarted since `generation` was read. */
   runAs(generation: number, task: () => void): void {
     if (generation !== this.#generation || !this.#alive) return;
     if (this.#paused || this.#waiting.length > 0) {
@@ -108,13 +108,13 @@ export class SimProcess {
     this.#spentUs += us;
   }
 
-  /** Wraps the task so that it only runs in the current generation. */
+  /** Wraps the task so that it does nothing once the process has crashed or restarted. */
   guard(task: () => void): () => void {
     const generation = this.#generation;
     return () => this.runAs(generation, task);
   }
 
-  /** Calls `listener` once, when the present generation ends. */
+  /** Calls `listener` once, when the process next crashes or exits. */
   onceCrashed(listener: () => void): void {
     this.#crashListeners.push(listener);
   }
@@ -129,7 +129,7 @@ export class SimProcess {
     for (const listener of listeners) listener();
   }
 
-  /** Ends the generation in the middle of a task, and unwinds the task. */
+  /** Crashes the process in the middle of a task, and throws to unwind that task. */
   crashInside(): never {
     if (this.#alive) {
       this.#endGeneration();
@@ -139,7 +139,7 @@ export class SimProcess {
     throw new SimCrash(this.name);
   }
 
-  /** Starts a new generation; a process still alive is crashed first. */
+  /** Starts the process again. If it is still running, it is crashed first. */
   restart(): void {
     this.crash();
     this.#generation++;
@@ -186,7 +186,7 @@ export class SimProcess {
       }
       return;
     }
-    // Ignore exceptions from a generation that has already ended.
+    // Ignore exceptions from a task whose process has already crashed.
     if (generation !== this.#generation) return;
     if (this.onPanic === null) throw error;
     this.onPanic(toError(error));

@@ -29,7 +29,7 @@ export class Scheduler {
   readonly #ready = new Queue<ScheduledEvent>();
   /** Cancelled events still in `#ready`. */
   #deadReady = 0;
-  /** Run when the current event's task has returned. */
+  /** Tasks to run as soon as the current event's task has returned. */
   #endings: (() => void)[] = [];
 
   /** Virtual time in integer microseconds since the world began. */
@@ -96,7 +96,7 @@ export class Scheduler {
     }
   }
 
-  /** For `ScheduledEvent.cancel`. */
+  /** Accounts for a cancelled event. Only `ScheduledEvent.cancel` calls this. */
   onCancel(event: ScheduledEvent): void {
     if (event.order === READY) {
       this.#deadReady++;
@@ -158,7 +158,7 @@ export class Scheduler {
     while (at > 0) {
       const parentAt = (at - 1) >> 1;
       const parent = heap[parentAt];
-      // The new event was inserted last, so it stays below a parent with the same time.
+      // Events with equal times run in insertion order, so the new one must not move above such a parent.
       if (parent.timeUs <= time) break;
       heap[at] = parent;
       at = parentAt;

@@ -1,8 +1,8 @@
-/** Chooses which of the sizes declared with `src/base/sizes.ts` are tiny in a run. */
+/** Chooses which internal sizes (`src/base/sizes.ts`) a run makes tiny, so that a short run fills them. */
 import { sizeNames } from '../../src/base/sizes.ts';
 import type { SimRandom } from './random.ts';
 
-/** Each size has its own stream, so declaring another changes no earlier draw. */
+/** Each size has its own random stream, so adding one does not change the choices for the others. */
 export function drawTinySizes(random: SimRandom): string[] {
   const permille = random.pick([0, 200, 500, 900]);
   return sizeNames().filter((name) => random.fork(name).chance(permille));

@@ -68,7 +68,7 @@ export class Trace {
     let low = mix(this.#low, checksum | 0);
     low = mix(low, (time / 0x1_0000_0000) | 0);
     low = mix(low, b | 0);
-    // Each lane feeds the other, so that the pair is one state of 64 bits.
+    // Mix each 32-bit half into the other, so that together they form one 64-bit hash.
     this.#high = (high + low) | 0;
     this.#low = (low ^ Math.imul(high, 0x27d4eb2f)) | 0;
   }

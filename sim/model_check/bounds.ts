@@ -13,9 +13,9 @@ export interface Bounds {
   readonly duplicates: number;
   /** Election timeouts. */
   readonly timeouts: number;
-  /** Times that a leader's clock reaches its next heartbeat and quorum check. */
+  /** How often a leader's timer may fire, for a heartbeat and a quorum check. */
   readonly beats: number;
-  /** Times that a follower's leader stickiness expires, so that it may vote again, without it starting an election. */
+  /** How often a follower's refusal to vote (leader stickiness) may expire without the follower starting an election. */
   readonly lapses: number;
   /** Reconnections that a leader observes. */
   readonly resets: number;
@@ -39,7 +39,7 @@ export const DEFAULT_BOUNDS: Bounds = {
 export type Kind = keyof Bounds;
 export const KINDS = Object.keys(DEFAULT_BOUNDS) as readonly Kind[];
 
-/** The packed counts of spent steps. */
+/** How many steps of each kind a path has used, packed into one integer. */
 export type Spent = number;
 
 const SHIFTS = Object.fromEntries(KINDS.map((kind, at) => [kind, at * BITS])) as Readonly<

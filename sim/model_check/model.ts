@@ -50,7 +50,7 @@ export type Step =
 /** Receives a successor state. */
 export type Visit = (step: Step, next: GlobalState) => void;
 
-/** Symmetry among more nodes costs more than it saves. */
+/** With more nodes than this, symmetry reduction costs more time than it saves. */
 const SYMMETRIC_NODES_MAX = 4;
 
 export class Model {

@@ -26,13 +26,13 @@ const random: Random = { below: (bound) => Math.min(JITTER_MS, bound - 1) };
 /** The core compares elapsed times only with the election timeout, so all longer times are equivalent. */
 const TIME_MEMORY_MS = MODEL_TIMING.electionTimeoutMs + 1;
 
-/** `at-once`: whatever a turn writes is durable when it ends. `steps`: saves and syncs are steps of their own. */
+/** When writes become durable: at the end of the step that made them (`at-once`), or in separate `steps`. */
 export type Persistence = 'at-once' | 'steps';
 
 export type Input =
   /** The node's clock reaches its deadline: an election timeout, or a leader's heartbeat and quorum check. */
   | { readonly type: 'timer' }
-  /** The node's stickiness to its last leader expires. */
+  /** Enough time passes since the node heard from its leader that it may vote for another node. */
   | { readonly type: 'lapse' }
   | { readonly type: 'propose'; readonly ordinal: number }
   | { readonly type: 'read'; readonly id: number }

@@ -163,7 +163,7 @@ function searchDepthFirst(run: Run): Outcome {
 function searchToDepth(run: Run, limit: number): Outcome {
   const { model, from } = run.options;
   const { progress, fingerprinter } = run;
-  // Stores the remaining depth with each state.
+  // Maps each visited state to the search depth that remained when it was visited.
   const seen = new Fingerprints();
   const stack: Frame[] = [{ state: from, steps: model.steps(from), at: 0 }];
   let isCut = false;

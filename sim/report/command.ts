@@ -12,7 +12,7 @@ import { renderReport } from './render.ts';
 import { formatTranscript } from './transcript.ts';
 
 export interface ReportOptions {
-  /** Applies to a seed. A scenario has its own storm length. */
+  /** How long faults are injected when running a seed. A saved scenario has its own length. */
   readonly stormMs: number;
   /** The arguments of `npm run sim` that repeat the run. */
   readonly replay: string;

@@ -5,7 +5,7 @@ import type { SpanLog } from './span_log.ts';
 export class DiskLog {
   readonly #spans: SpanLog;
   readonly #mark: (lane: number, kind: MarkKind, text: string) => void;
-  /** By lane, then by number of the file. */
+  /** The file names, by node and then by the file's number in the trace. */
   readonly #names = new Map<number, Map<number, string>>();
 
   constructor(spans: SpanLog, mark: (lane: number, kind: MarkKind, text: string) => void) {
@@ -13,7 +13,7 @@ export class DiskLog {
     this.#mark = mark;
   }
 
-  /** @param what A label of `Life`: `append`, `sync`, `rename` ... Unknown ones are shown as they are. */
+  /** @param what The disk operation, such as `append`, `sync` or `rename`. Unknown ones are shown as they are. */
   onEvent(nowUs: number, lane: number, what: string, name: string | null, a: number, b: number): void {
     switch (what) {
       case 'create':

@@ -57,7 +57,7 @@ export class PeerStream {
     const skipped = Math.min(this.#preambleLeft, bytes.length);
     this.#preambleLeft -= skipped;
     this.#end += skipped;
-    // The reader keeps its input, but these bytes are only valid during the call.
+    // Copy the bytes: the frame reader keeps them, but they are only valid during this call.
     this.#reader.push(bytes.slice(skipped));
     const messages: LabelledMessage[] = [];
     try {

@@ -93,7 +93,7 @@ export type SpanKind =
   | 'frozen'
   /** A sync in progress. */
   | 'sync'
-  /** Parts of the run. */
+  /** A phase of the run, such as the time in which faults are injected. */
   | 'phase';
 
 export interface SpanRecord {

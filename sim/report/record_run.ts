@@ -10,7 +10,7 @@ import type { RunRecord } from './record.ts';
 import { Recorder } from './recorder.ts';
 
 export interface RecordOptions {
-  /** Applies to a seed. A scenario has its own storm length. */
+  /** How long faults are injected when running a seed. A saved scenario has its own length. */
   readonly stormMs: number;
   /** The command that plays the run again. */
   readonly replay: string;

@@ -201,7 +201,7 @@ export class Recorder implements Probe {
     } else if (NODE_ENDS.has(label)) {
       this.#nodeLog.onEnd(nowUs, node, label);
     } else if (label === 'calm' || label === 'blackout') {
-      // Everything is healed at the moment the calm begins.
+      // All faults end when this phase begins.
       this.#spans.closeAll(nowUs, ({ kind }) => isFaultKind(kind));
       this.#phase(label);
     } else if (label === 'disk-crash') {

@@ -20,7 +20,7 @@ export type ConnectionMeaning =
   | { readonly does: 'watch'; readonly keys: readonly Uint8Array[] }
   | { readonly does: 'use'; readonly bucket: string }
   | { readonly does: 'group'; readonly group: number }
-  /** Null terms query the current read level. */
+  /** CONSISTENCY sets the connection's read level, or reports it if `terms` is null. */
   | { readonly does: 'consistency'; readonly terms: Terms | null }
   | { readonly does: 'read'; readonly terms: Terms; readonly carried: AnyMeaning }
   | {
@@ -39,7 +39,7 @@ const VECTOR_PROFILE = 'the vectors profile sends it, from sim/spec/vectors';
 const ACCESS_PROFILE = 'the access profile sends it, to a cluster of its own';
 const OF_NODE = 'it is about the node, not about what is stored; test/server has it';
 
-/** The commands that explorers do not send, each with the reason. */
+/** The commands that the simulator's random clients ("explorers") never send, each with the reason. */
 export const LEFT_OUT = {
   ERRORS: 'it changes how failures begin, and nothing else; test/server has it',
   QUIT: 'it ends the connection; test/server has it',
@@ -213,12 +213,12 @@ const CONNECTION_COMMANDS = {
     draw: (draws) => draws.keys(),
     means: (keys) => ({ does: 'watch', keys: keys.map(utf8) }),
   }),
-  // This usage accepts any words, so `mistakes.ts` lists malformed transactions.
+  // The syntax `many` accepts any words, so malformed transactions are listed in `mistakes.ts` instead.
   TXN: command('many', ['then', 'else', 'command n of the transaction failed'], TXN),
   EVAL: command(['any revision', 'any revision many'], ['a list', 'not an integer'], {
     draw: (draws) => {
       for (;;) {
-        // Each call names a key, so the bucket identifies the script's log entry. Calls use the RESP syntax.
+        // Each command in the script names a key, so its log entry can be found by bucket. The commands use RESP syntax.
         const words = drawSteps(draws);
         const sample = words.map((word) => (word.startsWith('<') ? '1' : word));
         if (Array.isArray(stepsOf(sample)) && !words.some((word) => /^<(ms|seconds)/.test(word)))
@@ -332,7 +332,7 @@ const CONNECTION_COMMANDS = {
   }),
 };
 
-/** Every command that explorers send. A verb of the server must be either here or in `LEFT_OUT`. */
+/** Every command that the simulator's random clients send. Each server command must be here or in `LEFT_OUT`. */
 export const MODELLED: Readonly<Record<ExplorerVerb, Command<AnyMeaning>>> = {
   ...STORE_COMMANDS,
   ...CONNECTION_COMMANDS,

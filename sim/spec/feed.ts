@@ -66,7 +66,7 @@ export function feedProblem(
     revision > since && revision <= through && (latest.get(key) ?? 0) < revision;
   if (isMissing(null, model.droppedAt(read.bucket))) return 'skips a drop';
   for (const [key, { revision, expiresAtMs }] of cells) {
-    // The feed reports an expired key only once it is swept.
+    // An expired key may be missing, because the feed reports it only once it has been deleted.
     if (expiresAtMs > atMs && isMissing(key, revision)) return `skips ${key} at ${revision}`;
   }
   return null;

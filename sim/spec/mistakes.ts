@@ -6,7 +6,7 @@ import { drawWords, VERBS } from './connection_commands.ts';
 import type { Dialect, Draws } from './draws.ts';
 import { isUsage } from './usage.ts';
 
-/** Mistakes that mutating a valid command does not produce. */
+/** Malformed commands that a random change to a valid command would not produce. */
 const WRONG: ReadonlySet<string> = new Set([
   'GETT t',
   'E t',

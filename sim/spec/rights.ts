@@ -6,7 +6,7 @@ import { matchesGlob } from './glob.ts';
 
 const PATTERNS = ['*', '*', 't*', 'ta*', 'n?', '*1', '[jn]*', 't'];
 const READS = /^(GET|GETRANGE|MGET|JGET|STRLEN|TYPE|EXISTS|TOUCH|OBJECT|MEMORY|WATCH)$/;
-/** Rules after `+@all`, and the verbs that they forbid. */
+/** ACL rules to apply after `+@all`, each with a pattern for the commands that it forbids. */
 const BANS: readonly (readonly [string, RegExp])[] = [
   ['+get', /^$/],
   ['-GET -append -object|encoding -feed', /^(GET|APPEND|OBJECT|FEED)$/],

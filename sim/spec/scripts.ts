@@ -1,5 +1,6 @@
 /**
- * The Lua script that explorers send. Its arguments are commands, each preceded by its word count. It returns their answers.
+ * The Lua script that the simulator's random clients send. Its arguments are commands, each preceded by its word count. It
+ * runs them and returns their answers.
  */
 import { type Answer, isRefusal } from './answer.ts';
 

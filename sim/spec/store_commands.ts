@@ -13,14 +13,14 @@ type StoreCommand = Behaviour<Meaning>;
 
 const command = commandBuilder<Meaning>();
 
-// Usages that several commands share.
+// Argument syntax that several commands share, in the notation of `usage.ts`.
 const EXPIRY = 'EX time|PX time|EXAT time|PXAT time';
 const CONDITION = '(NX|XX|IFEQ any|IFREV revision)';
 const SET_OPTIONS = `${CONDITION} (${EXPIRY}|KEEPTTL) (GET|REV)`;
 const EXPIRE_USAGE = 'any offset {NX|XX|GT|LT}';
 const ONE_KEY_IN_TEXT = { resp: 'many', text: 'any' };
 
-// Outcomes that several commands share.
+// Kinds of answer that several commands share.
 const TIMES = 'invalid expire time';
 const SET_OUTCOMES = [
   'OK',

@@ -62,7 +62,7 @@ export class Drive {
   readonly #hanging: (() => void)[] = [];
   /** The descriptors that are still available during a shortage. */
   #freeDescriptors = 0;
-  /** The views returned during this event, if views are poisoned. */
+  /** With `poisonViews`: the buffers that reads returned during this event. They are overwritten when it ends. */
   #lent: Uint8Array[] = [];
 
   constructor(scheduler: Scheduler, random: SimRandom, trace: Trace, faults: Partial<DiskFaults>) {
@@ -83,7 +83,7 @@ export class Drive {
     return file.survivor(++this.#files);
   }
 
-  /** Also restarts the hanging syncs. */
+  /** Sets which syncs are slow or hang. Syncs that are hanging start again under the new setting. */
   setSickness(sickness: Sickness | null): void {
     this.#sickness = sickness;
     for (const begin of this.#hanging.splice(0)) begin();
@@ -104,7 +104,7 @@ export class Drive {
     return this.slowness === 1 ? us : Math.min(us * this.slowness, Math.max(us, SLOW_SYNC_US_MAX));
   }
 
-  /** Whether a process may map whole files. It may not if reads can fail or views are poisoned. */
+  /** Whether a process may memory-map files. A mapping would bypass read errors and `poisonViews`, so they forbid it. */
   get mayMap(): boolean {
     const { poisonViews, readErrorPerMillion } = this.faults;
     return !poisonViews && readErrorPerMillion === 0 && this.armed.isEmpty;
@@ -217,7 +217,7 @@ export class Drive {
     this.onInjury({ kind, path, start, end });
   }
 
-  /** Returns the view itself. If views are poisoned, returns a copy that is overwritten at the end of the event. */
+  /** Returns the bytes of a read. With `poisonViews`, returns a copy that is overwritten at the end of the event. */
   lend(view: Uint8Array): Uint8Array {
     if (!this.faults.poisonViews) return view;
     if (this.#lent.length === 0) this.scheduler.atEndOfEvent(this.#poison);
@@ -226,7 +226,7 @@ export class Drive {
     return copy;
   }
 
-  /** Traces at the present time. */
+  /** Adds an event to the trace, at the current virtual time. */
   event(label: string, a: number, b: number, bytes?: Uint8Array): void {
     this.trace.setTime(this.scheduler.nowUs);
     this.trace.event(label, a, b, bytes);

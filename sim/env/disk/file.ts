@@ -34,7 +34,7 @@ export type LostSync = 'forgotten' | 'ghosts' | 'reverted';
 export interface Flight {
   readonly ranges: readonly FlyingRange[];
   readonly size: number;
-  /** The smallest size of the file since the previous flight. Durable bytes beyond it were truncated. */
+  /** The file's smallest size since the previous sync started. Durable bytes beyond it were truncated. */
   lowSize: number;
   state: 'flying' | 'landed' | 'failed' | 'abandoned';
 }
@@ -51,7 +51,7 @@ export class SimFile {
   #dirty: Range[] = [];
   /** The smallest size since the last sync was started. */
   #lowSize = 0;
-  /** Started and neither landed nor failed, oldest first. */
+  /** The syncs in progress, oldest first. */
   #flights: Flight[] = [];
   /** Bytes from this offset on can change safely: any running sync that covers them already has its own copy. */
   #flyingEnd = 0;
@@ -59,7 +59,7 @@ export class SimFile {
   #forgotten: Range[] = [];
   /** Ranges that were reported durable but exist only in memory. Usually null. */
   #ghosts: Range[] | null = null;
-  /** Both images belong to another file, and must be copied before any change. */
+  /** The contents and the durable bytes are shared with another file, and must be copied before any change. */
   #isBorrowed = false;
   /** Sectors that cannot be read. */
   #badSectors: Set<number> | null = null;
@@ -156,7 +156,7 @@ export class SimFile {
 
   /** Completes a sync and makes its ranges durable. */
   land(flight: Flight): void {
-    // A later flight has already landed this one.
+    // A later sync has already completed, and it covered this one.
     if (flight.state !== 'flying') return;
     for (;;) {
       const first = this.#flights.shift();
@@ -191,7 +191,7 @@ export class SimFile {
     this.#dirty = [...cutRanges(ranges, this.#size), ...this.#dirty];
   }
 
-  /** Removes a flight that will not land. The next sync takes over its truncation. */
+  /** Removes a sync that will never complete. The next sync must make its truncation durable instead. */
   #takeOut(flight: Flight): void {
     const at = this.#flights.indexOf(flight);
     this.#flights.splice(at, 1);
@@ -286,7 +286,7 @@ export class SimFile {
       this.#badSectors?.delete(sector);
   }
 
-  /** Gives each flight its own copy of the bytes from `start` on, before they change. */
+  /** Gives each running sync its own copy of the bytes from `start` on, before they change. */
   #keepFlying(start: number): void {
     for (const { ranges } of this.#flights) {
       for (const range of ranges) {
@@ -304,7 +304,7 @@ export class SimFile {
     this.#ghosts = ranges.length === 0 ? null : ranges;
   }
 
-  /** Skips sectors that were written again since, because the next sync stores those. */
+  /** Marks ranges as lost at the next crash, except sectors that were written again, which the next sync stores. */
   #makeGhosts(ranges: readonly Range[]): void {
     this.#addGhosts(ranges);
     for (const { start, end } of [...this.#dirty]) this.#clearGhosts(start, end);
@@ -313,7 +313,7 @@ export class SimFile {
     }
   }
 
-  /** A write to [start, end) stores whole sectors, so the ghosts in those sectors are stored too. */
+  /** A write to [start, end) stores whole sectors, so it also rescues their bytes that existed only in memory. */
   #clearGhosts(start: number, end: number): void {
     if (this.#ghosts === null || start === end) return;
     const low = start - (start % SECTOR_BYTES);

@@ -22,7 +22,7 @@ export class SimReadFile implements ReadFile {
     life.holdings.files++;
   }
 
-  /** Null if reads may fail or views are poisoned, because reads from a mapping would bypass both. */
+  /** The memory-mapped contents. Null if read errors or `poisonViews` are on, because a mapping would bypass both. */
   get mapped(): Uint8Array | null {
     this.#life.check();
     if (!this.#isOpen || this.#file.size < this.size || !this.#drive.mayMap) return null;

@@ -69,7 +69,7 @@ export class Life {
     };
   }
 
-  /** @throws SimCrash when the life is over. */
+  /** @throws SimCrash if the process has exited or crashed since it attached the disk. */
   check(): void {
     if (this.#process.generation !== this.#generation || this.#drive.epoch !== this.#epoch) {
       throw new SimCrash(this.#process.name);
@@ -82,7 +82,7 @@ export class Life {
     return crash === 'partly' ? this.crashInside() : crash;
   }
 
-  /** As `begin`, for an operation that can be half done. On `partly`, the caller does a part and calls `crashInside`. */
+  /** Like `begin`, for an operation that a crash can cut short. On `partly`, do part of it and call `crashInside`. */
   beginPartial(): 'no' | Exclude<CrashPoint, 'before'> {
     this.check();
     const crash = this.#drive.drawCrashInside();

@@ -175,7 +175,7 @@ export class SimNamespace {
     );
   }
 
-  /** Nothing is left but the root. */
+  /** Removes all files and directories except the root. */
   wipe(): void {
     this.#directories.clear();
     this.#directories.set('', makeDirectory(''));
@@ -306,7 +306,7 @@ export class SimNamespace {
   }
 }
 
-/** Names of files and directories in it, sorted by code unit. */
+/** The names of the directory's files and subdirectories, sorted by code unit. */
 export function namesIn(directory: Directory): string[] {
   return [...directory.files.keys(), ...directory.subdirectories].sort();
 }

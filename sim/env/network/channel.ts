@@ -1,8 +1,8 @@
 /**
- * One direction of a simulated connection: a FIFO queue of pieces in flight. No piece arrives before its predecessor. Only
- * the first piece has a scheduled event, so a busy connection costs the scheduler one entry.
+ * One direction of a simulated connection: a FIFO queue of packets ("pieces") in flight. No packet arrives before its
+ * predecessor. Only the first has a scheduled event, so a busy connection costs the scheduler one entry.
  *
- * A blocked channel holds its pieces. When it is unblocked it delivers them in order, or only a reset if the sender has
+ * A blocked channel holds its packets. When it is unblocked it delivers them in order, or only a reset if the sender has
  * timed out. The receiver therefore always sees a prefix of the written bytes.
  */
 
@@ -13,7 +13,7 @@ import type { PairWeather } from './weather.ts';
 
 export type PieceKind = 'open' | 'data' | 'end' | 'reset';
 
-/** The largest piece that one read gives. */
+/** The most bytes that one read returns. */
 const PIECE_BYTES_MAX = 64 * 1024;
 const FRAGMENTS_MAX = 4;
 const NO_BYTES = new Uint8Array(0);
@@ -34,11 +34,11 @@ export class Piece {
 
 /** The callbacks of the connection that owns a channel. */
 export interface ChannelEnds {
-  /** A piece has arrived. */
+  /** Called when a packet arrives. */
   onArrive(channel: Channel, piece: Piece): void;
   /** The channel has been blocked for so long that the sender times out. */
   onStalled(channel: Channel): void;
-  /** A piece's bytes have changed since they were written. */
+  /** Called if the sender changed a packet's bytes after writing them. */
   onMutated(channel: Channel, piece: Piece): void;
 }
 
@@ -195,7 +195,7 @@ export function makeSignal(kind: PieceKind): Piece {
   return new Piece(kind, NO_BYTES, 0);
 }
 
-/** Splits a write into the pieces that will arrive. Large writes are always split, and others sometimes. */
+/** Splits a write into packets. Large writes are always split, and others sometimes. */
 export function makePieces(
   weather: PairWeather,
   channel: Channel,

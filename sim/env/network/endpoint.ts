@@ -60,12 +60,12 @@ export class Endpoint implements Connection {
   #hasSentEnd = false;
   #hasTakenEnd = false;
   #closeError: Error | null = null;
-  /** Written pieces that do not fit into the window yet. */
+  /** Written packets that do not fit into the send window yet. */
   readonly #outbox = new Queue<Piece>();
   #bufferedBytes = 0;
-  /** `write` has returned false: `onDrain` is owed. */
+  /** `write` has returned false, so `onDrain` must be called when there is room again. */
   #owesDrain = false;
-  /** Arrived, and not yet taken by the process. */
+  /** Packets that have arrived and that the process has not read yet. */
   readonly #inbox = new Queue<Piece>();
   #isReadPaused = false;
   #takeIsPlanned = false;
@@ -192,7 +192,7 @@ export class Endpoint implements Connection {
     }
   }
 
-  /** The network has brought a piece to this side. */
+  /** Handles a packet that has arrived at this side. */
   onArrive(piece: Piece): void {
     if (this.#state === 'closed') {
       // This side is closed, so the sender gets a reset.
@@ -213,7 +213,7 @@ export class Endpoint implements Connection {
     this.process.runAs(this.#generation, this.#take);
   }
 
-  /** Fills the window from the buffer. The end of the stream follows the last byte. */
+  /** Sends buffered packets while the window has room. The end of the stream follows the last byte. */
   #pump(): void {
     if (this.#state !== 'open') return;
     const { windowBytes } = this.#weather.faults;
@@ -243,7 +243,7 @@ export class Endpoint implements Connection {
     return this.process.generation === this.#generation;
   }
 
-  /** True while the process is not ready for the next piece. */
+  /** True while the next packet must wait, because the process has paused reading. */
   #isWithheld(): boolean {
     return this.#isReadPaused && this.#inbox.first?.kind !== 'open';
   }
@@ -263,7 +263,7 @@ export class Endpoint implements Connection {
     this.process.runAs(this.#generation, this.#take);
   };
 
-  /** Hands the next piece to the process. */
+  /** Hands the next packet to the process. */
   readonly #take = (): void => {
     this.#takeIsPlanned = false;
     if (this.#state === 'closed' || this.#isWithheld()) return;

@@ -2,18 +2,18 @@
 import type { LatencyRange } from '../disk/faults.ts';
 
 export interface NetworkFaults {
-  /** The latency in microseconds, drawn uniformly for each piece. Pieces stay in order. */
+  /** The latency in microseconds, drawn uniformly for each packet. Packets stay in order. */
   readonly latencyUs: LatencyRange;
   /** The bandwidth from one host to another, shared by their connections in sending order. 0 means unlimited. */
   readonly bytesPerMs: number;
-  /** The share of pieces that take `longTailUs` instead. */
+  /** The share of packets whose latency is `longTailUs` instead. */
   readonly longTailPermille: number;
   readonly longTailUs: LatencyRange;
   /** The share of writes that are split at random places. */
   readonly fragmentPermille: number;
-  /** The chance that several waiting pieces are delivered as one. */
+  /** The chance that several waiting packets are delivered as one. */
   readonly mergePermille: number;
-  /** The share of pieces with one flipped bit, on the routes that `mayFlip` allows. */
+  /** The share of packets with one flipped bit, on the routes that `mayFlip` allows. */
   readonly bitFlipPerMillion: number;
   /** Selects the routes on which bits may flip. Client traffic has no checksums, so it must be excluded. */
   readonly mayFlip: (fromHost: string, toHost: string) => boolean;
@@ -21,7 +21,7 @@ export interface NetworkFaults {
   readonly refusePermille: number;
   /** How long an attempt to connect goes unanswered before it fails. */
   readonly connectTimeoutUs: LatencyRange;
-  /** The share of blocked connections with bytes in flight whose sender times out after `stallUs`. */
+  /** The chance that a sender times out after `stallUs`, if its connection is blocked with bytes in flight. */
   readonly stallResetPermille: number;
   readonly stallUs: LatencyRange;
   /** The share of destroyed connections that are reset. The others close normally. */
@@ -35,7 +35,7 @@ export interface NetworkFaults {
   readonly crashEndPermille: number;
   /** A connection accepts no more from its writer once this many bytes are in flight or unread. */
   readonly windowBytes: number;
-  /** Bytes buffered beyond the window above which `write` returns false. */
+  /** `write` returns false once more than this many bytes are waiting for room in the send window. */
   readonly highWaterBytes: number;
   /** Checks that bytes do not change between `write` and delivery. A process that changes them panics. */
   readonly checkMutation: boolean;

@@ -47,7 +47,7 @@ export class Weather {
     return endUs;
   }
 
-  /** Traces at the present time. */
+  /** Adds an event to the trace, at the current virtual time. */
   event(label: string, a: number, b: number, bytes?: Uint8Array): void {
     this.trace.setTime(this.scheduler.nowUs);
     this.trace.event(label, a, b, bytes);
@@ -86,7 +86,7 @@ export class PairWeather {
     return this.#latencyRandom.between(range.min, range.max);
   }
 
-  /** Traces at the present time. */
+  /** Adds an event to the trace, at the current virtual time. */
   event(label: string, a: number, b: number, bytes?: Uint8Array): void {
     this.#weather.event(label, a, b, bytes);
   }

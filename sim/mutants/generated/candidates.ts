@@ -10,7 +10,7 @@ import { fileOfName, type GeneratedMutant, generateMutants } from './generate.ts
 import { rigReach } from './reach.ts';
 import { soundOf } from './soundness.ts';
 
-/** The simulator replaces `io/node`, and itself depends on marks and assertions. */
+/** Files that get no bugs: the simulator does not run `io/node`, and it relies on assertions and coverage marks. */
 const LEFT_OUT = /^src\/(io\/node\/|base\/(assert|rare)\.ts$)/;
 
 export function readSource(file: string): string {
@@ -52,7 +52,7 @@ export function isEquivalent(mutant: GeneratedMutant): boolean {
   return EQUIVALENT.some((entry) => isMutant(entry, mutant));
 }
 
-/** The entries whose source line has changed since they were judged. */
+/** The bugs listed as equivalent (harmless) whose source line has changed since they were listed. */
 export function outdated(entries: readonly Equivalent[]): Equivalent[] {
   return entries.filter(
     (entry) => !generateMutants(entry.file, readSource(entry.file)).some((mutant) => isMutant(entry, mutant)),

@@ -54,7 +54,7 @@ export function drawMutants(
     if (folders.some(({ lines, drawn }) => lines.length > 0 && drawn.length < wanted)) continue;
     const all = interleave(folders.map(({ drawn }) => drawn.slice(0, wanted)));
     if (all.length >= count || folders.every(({ lines }) => lines.length === 0)) return all.slice(0, count);
-    // A small folder ran out of bugs.
+    // Some folder had too few bugs, so take more from each of the others.
     wanted++;
   }
 }

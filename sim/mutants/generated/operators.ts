@@ -82,7 +82,7 @@ function isSilent(node: AnyNode): boolean {
   }
 }
 
-/** Like `isSilent`, for a statement under a condition. A throw is not silent. */
+/** Whether a statement under a condition only reports, like an assertion or a log call. A throw does more. */
 function isSilentStep(node: AnyNode): boolean {
   if (node.type === 'ThrowStatement') return false;
   return isSilent(node);
@@ -162,7 +162,7 @@ function offerFor(node: AnyNode, around: readonly AnyNode[], source: Source, off
   }
 }
 
-/** Comparisons are negated by their own operator. */
+/** Offers a mutation that negates the condition. It skips comparisons, which another mutation operator negates. */
 function offerNegated(test: Expression, textOf: (node: Expression) => string, offer: Offer): void {
   if (test.type === 'BinaryExpression' && test.operator in COMPARISONS) return;
   if (test.type === 'UnaryExpression' && test.operator === '!')
@@ -207,7 +207,7 @@ function neighboursOf(text: string, value: unknown, exact: number): string[] {
   return [...others].map((other) => (typeof value === 'bigint' ? `${other}n` : `${other}`));
 }
 
-/** Returns before the last two statements. Deleting only the last one is another operator. */
+/** Offers a mutation that returns before the last two statements. Another operator deletes only the last one. */
 function offerEarlyReturn(statements: readonly AnyNode[], offer: Offer): void {
   const steps = statements.filter(
     (statement) => !isSilent(statement) && statement.type !== 'FunctionDeclaration',

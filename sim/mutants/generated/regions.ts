@@ -62,7 +62,7 @@ export function regionsOf({ tree }: Source): Region[] {
   return regions;
 }
 
-/** A block is a region, and so is its remainder after each statement that may leave it. */
+/** Adds a coverage region for a block, and one for the rest of the block after each statement that may exit it. */
 function addLists(
   statements: readonly AnyNode[],
   end: number,

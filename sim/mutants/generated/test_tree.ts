@@ -22,7 +22,7 @@ import { ROOT } from '../../root.ts';
 import type { Mutant } from '../mutant.ts';
 import { MEMORY_BYTES_MAX } from '../runner.ts';
 
-/** Tests of packages and processes take too long, and the simulator has already run. */
+/** Test folders to skip. The package and process tests take too long, and the simulator has already run. */
 const LEFT_OUT = new Set(['architecture', 'fixtures', 'package', 'process', 'sim']);
 const COPIED = ['docs', 'entry', 'scripts', 'sim', 'src', 'test', 'package.json', 'tsconfig.json'];
 const RUN_MS_MAX = 3_600_000;

@@ -1,4 +1,4 @@
-/** The page: puts the record on the screen, and follows mouse, keys and buttons. */
+/** The report page: shows a recorded run, and handles the mouse, keys and buttons. */
 import { groupItems } from './culling.js';
 import { detailsOf } from './details.js';
 import { byId, element, fitCanvas } from './dom.js';
@@ -282,7 +282,7 @@ export class App {
     this.#look(pan(view, share * (view.toUs - view.fromUs), record.header.endUs));
   }
 
-  /** @param {number} pixels Down. */
+  /** @param {number} pixels How far to scroll down. */
   #scroll(pixels) {
     this.#scene.scrollY += pixels;
     this.#plan();
@@ -367,15 +367,15 @@ export class App {
   }
 
   /**
-   * The line that is marked; where none is, the first in view.
-   * @param {number} shift Added where none is.
+   * The position of the marked transcript line. If none is marked, that of the first line in view.
+   * @param {number} shift Added to the position if no line is marked.
    */
   #place(shift) {
     const { current } = this.#table;
     return current >= 0 ? current : firstLineAt(this.#shown, this.#scene.view.fromUs) + shift;
   }
 
-  /** @param {number} by Lines of the transcript, forward. */
+  /** @param {number} by How many transcript lines to move the selection forward. */
   #step(by) {
     const at = clamp(this.#place(by > 0 ? -1 : 0) + by, 0, this.#shown.length - 1);
     const line = this.#shown[at];

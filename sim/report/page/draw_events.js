@@ -104,7 +104,7 @@ function addHead(context, { x1, y1, x2, y2 }) {
 }
 
 /**
- * A cross where a message was lost, a ring where nobody took it.
+ * Draws a cross where a message was lost, or a ring where it arrived and no process read it.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette
@@ -136,7 +136,7 @@ function drawFate(context, scene, palette, item) {
  * @param {Scene} scene
  * @param {Palette} palette
  * @param {MessageItem} item
- * @param {LabelRoom} room Taken by the labels before it.
+ * @param {LabelRoom} room The space that earlier labels occupy.
  */
 function drawLabel(context, scene, palette, item, room) {
   const segment = segmentOf(scene, item);
@@ -208,7 +208,7 @@ function drawOperation(context, scene, palette, item) {
           : operations.read;
   context.fillRect(rect.x, rect.y, rect.width, rect.height);
   if (isOpen) {
-    // It may take effect at any later time.
+    // A dashed line shows that the operation may take effect at any later time.
     context.strokeStyle = operations.unknown;
     context.setLineDash([2, 3]);
     context.lineWidth = 2;
@@ -237,9 +237,9 @@ function drawOperation(context, scene, palette, item) {
  */
 export function drawMarks(context, scene, palette) {
   const { items, index } = scene.groups.mark;
-  /** @type {Map<number, number>} Where the last number of a commit ends, by lane. */
+  /** @type {Map<number, number>} For each lane, the x position at which its last commit label ends. */
   const written = new Map();
-  /** @type {Map<number, number>} Where the last commit stands, by lane. */
+  /** @type {Map<number, number>} For each lane, the x position of the last commit that was drawn. */
   const drawn = new Map();
   context.font = FONT_SMALL;
   context.textBaseline = 'middle';
@@ -343,7 +343,7 @@ function drawMark(context, scene, palette, item, { x, y }) {
   }
 }
 
-/** @param {MarkItem} item Of an election. */
+/** @param {MarkItem} item An election mark, whose title ends with its term. */
 function termOf(item) {
   return Number(/\d+$/.exec(item.title)?.[0] ?? 0);
 }

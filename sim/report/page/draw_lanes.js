@@ -88,7 +88,7 @@ export function drawRoleNames(context, scene, palette) {
 }
 
 /**
- * Names of the lanes and the axis, over all that has been drawn.
+ * Draws the lane names and the time axis on top of everything else.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette
@@ -224,7 +224,7 @@ function drawRole(context, scene, palette, item) {
  */
 function drawSyncs(context, scene, palette, spans) {
   context.fillStyle = palette.isDark ? '#4d6a7d' : '#9db8ca';
-  /** @type {Map<number, number>} Where the last one ends, by its height. */
+  /** @type {Map<number, number>} For each row, by its y position, the x at which its last drawn sync ends. */
   const ends = new Map();
   for (const item of spans) {
     const rect = item.className === 'sync' ? rectOf(scene, item) : null;

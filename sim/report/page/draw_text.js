@@ -1,7 +1,7 @@
 /** Fits text into a given width. */
 
 const ELLIPSIS = '…';
-/** Below that width nothing can be read. */
+/** Text that has fewer pixels than this is unreadable, and is not drawn. */
 const TEXT_WIDTH_MIN = 14;
 const CACHE_MAX = 20_000;
 
@@ -28,7 +28,7 @@ export function widthOf(context, text) {
 }
 
 /**
- * The text, or its beginning; empty when nothing fits.
+ * Returns the text, truncated to fit the width, or an empty string if nothing fits.
  * @param {CanvasRenderingContext2D} context
  * @param {string} text
  * @param {number} width
@@ -42,7 +42,7 @@ export function fitText(context, text, width) {
 }
 
 /**
- * Writes a text into a bar so that it is seen while any part of the bar is: it starts at the left edge of what is in view.
+ * Writes a text into a bar. It starts at the bar's leftmost visible point, so that it stays in view with the bar.
  * @param {CanvasRenderingContext2D} context
  * @param {string} text
  * @param {{ x: number, y: number, width: number, height: number }} rect

@@ -194,7 +194,7 @@ function distanceToPoint(point, x, y) {
 }
 
 /**
- * 0 inside; of several that hold the point, the narrowest is nearest.
+ * Ranks a rectangle for a hit test: infinite if the point is outside it, and otherwise lower the smaller it is.
  * @param {Rect | null} rect
  * @param {number} x
  * @param {number} y

@@ -1,4 +1,4 @@
-/** A press of the pointer, up to its release: a drag, or a click when it hardly moves. */
+/** Follows the pointer from press to release. It reports a drag, or a click if the pointer hardly moved. */
 
 const DRAG_PIXELS_MIN = 3;
 

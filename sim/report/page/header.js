@@ -26,7 +26,7 @@ export function fillHeader(header) {
   if (message !== null) {
     byId('message').textContent = message;
     byId('finding').hidden = false;
-    // On a low screen the picture needs the room.
+    // In a short window the failure's details start collapsed, to leave room for the diagram.
     byId('finding').toggleAttribute('open', innerHeight >= FINDING_HEIGHT_MIN);
   }
   byId('options').replaceChildren(...optionRows(header.options));

@@ -1,7 +1,7 @@
 // @ts-check
 /**
- * A record as one list of items in order of time: each is drawn, found, filtered and described as one thing, be it a
- * message, a span, a mark or an operation.
+ * Turns a recorded run into one list of items in time order. Messages, spans, marks and operations all become items, so
+ * that they can be drawn, searched, filtered and described alike.
  */
 
 /**

@@ -1,8 +1,8 @@
-/** Room for labels that lie along arrows: one that would cover another is left out, as neither could be read. */
+/** Tracks the space that arrow labels occupy. A label that would overlap another is not drawn. */
 
-/** Pixels between the middle lines of two labels that can both be read. */
+/** The least distance in pixels between the centre lines of two labels, for both to be readable. */
 const APART = 13;
-/** Between the points of a middle line that are compared. */
+/** To test for overlap, a label's centre line is sampled at intervals of this many pixels. */
 const STEP = 6;
 
 /** @typedef {{ x: number, y: number, angle: number, width: number }} Label Its middle, direction in radians, and length. */
@@ -12,9 +12,9 @@ export class LabelRoom {
   #taken = [];
 
   /**
-   * Takes the room for a label, if no label has it. O(labels taken).
+   * Reserves the space for a label if it is free. The time is linear in the number of earlier labels.
    * @param {Label} label
-   * @returns {boolean} False: it would cover one that was taken before.
+   * @returns {boolean} False if the label would overlap an earlier one.
    */
   take({ x, y, angle, width }) {
     const points = [];

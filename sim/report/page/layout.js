@@ -23,7 +23,7 @@ const CLIENT_PADDING = 6;
 const CLIENT_ROW_HEIGHT = 15;
 const CLIENT_ROW_HEIGHT_MIN = 6;
 const CLIENT_ROWS_HEIGHT_MAX = 90;
-/** Further syncs share a row. */
+/** The most rows for a node's overlapping syncs. Any further syncs share a row. */
 const SYNC_ROWS_MAX = 3;
 export const SYNC_HEIGHT = 4;
 
@@ -31,7 +31,7 @@ export const SYNC_HEIGHT = 4;
  * @param {readonly Lane[]} lanes
  * @param {readonly Item[]} items
  * @param {ReadonlySet<number>} hidden
- * @returns {Layout} `rows`: of each item, its row within its lane.
+ * @returns {Layout} Its `rows` gives each item's row within its lane.
  */
 export function layOut(lanes, items, hidden) {
   const rows = new Int16Array(items.length);
@@ -55,7 +55,7 @@ export function layOut(lanes, items, hidden) {
 
 /**
  * Gives each item the lowest row that is free at its time.
- * @param {readonly Item[]} items By beginning.
+ * @param {readonly Item[]} items Sorted by start time.
  * @param {Int16Array} rows
  * @returns {number} How many rows there are.
  */
@@ -101,7 +101,7 @@ function makeBox(lane, at, top, rows) {
       const fitting = Math.floor(CLIENT_ROWS_HEIGHT_MAX / count);
       const rowHeight = Math.max(CLIENT_ROW_HEIGHT_MIN, Math.min(CLIENT_ROW_HEIGHT, fitting));
       const height = 2 * CLIENT_PADDING + count * rowHeight;
-      // Requests come from nodes above: they begin and end at the upper edge.
+      // The nodes are drawn above the clients, so a client's messages begin and end at the top of its lane.
       return box(at, top, height, CLIENT_PADDING, CLIENT_PADDING, rowHeight);
     }
   }
@@ -111,7 +111,7 @@ function makeBox(lane, at, top, rows) {
  * @param {number} lane
  * @param {number} top
  * @param {number} height
- * @param {number} lifeline From the top of the lane, as `rowsTop`.
+ * @param {number} lifeline Measured from the top of the lane, as is `rowsTop`.
  * @param {number} rowsTop
  * @param {number} rowHeight
  * @returns {LaneBox}

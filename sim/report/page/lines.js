@@ -28,7 +28,7 @@ export function buildLines(items, lanes) {
     const end = ending(item, lanes);
     if (end !== null) lines.push({ item, atUs: item.toUs, lane: item.toLane, text: end });
   }
-  // Stable: at equal times beginnings stay in the order of the items.
+  // The sort is stable, so lines with equal times keep the order of their items.
   return lines.sort((a, b) => a.atUs - b.atUs);
 }
 

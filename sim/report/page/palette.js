@@ -4,7 +4,7 @@
  * @typedef {object} Palette
  * @property {boolean} isDark
  * @property {string} paper
- * @property {string} lane Every other lane.
+ * @property {string} lane The background of alternate lanes.
  * @property {string} gutter
  * @property {string} ink
  * @property {string} faint
@@ -13,7 +13,7 @@
  * @property {string} bad
  * @property {string} good
  * @property {string} warn
- * @property {Record<string, string>} kinds Of messages.
+ * @property {Record<string, string>} kinds The colour of each kind of message.
  * @property {Record<string, string>} operations
  */
 

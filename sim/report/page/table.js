@@ -5,11 +5,11 @@ import { element } from './dom.js';
 
 export const ROW_HEIGHT = 21;
 const ROWS_BEYOND = 6;
-/** Browsers lose precision in elements far higher than that. */
+/** Caps the scroll height in pixels, because browsers position much taller elements imprecisely. */
 const HEIGHT_MAX = 12_000_000;
 
 /**
- * Which rows are in view, with some beyond.
+ * The range of rows to render: those in view, and a few more on each side.
  * @param {number} scrollTop
  * @param {number} height
  * @param {number} count

@@ -27,7 +27,7 @@ export function hideTip() {
 }
 
 /**
- * After the pointer, or before it if there is no room.
+ * Positions the tooltip on one axis: after the pointer, or before it if there is no room.
  * @param {number} at
  * @param {number} size
  * @param {number} room

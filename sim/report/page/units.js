@@ -1,5 +1,5 @@
 // @ts-check
-/** Virtual times and their names; the ticks of the axis. Times are microseconds from the start of the run. */
+/** Formats virtual times and computes the axis ticks. Times are microseconds from the start of the run. */
 
 /**
  * A point in time, to the microsecond: `12.345678 s`.

@@ -1,5 +1,5 @@
 // @ts-check
-/** The part of the run that is in view: a range of time over a width of pixels. Plain functions from one to the next. */
+/** The time range that is in view, with pure functions to zoom it, pan it and map it to pixels. */
 import { clamp } from './units.js';
 
 /**
@@ -32,9 +32,9 @@ export function wholeRun(endUs) {
 }
 
 /**
- * The point of time `atUs` stays where it is on the screen.
+ * Zooms around the time `atUs`, which keeps its position on the screen.
  * @param {Viewport} view
- * @param {number} factor Below 1: nearer.
+ * @param {number} factor A factor below 1 zooms in.
  * @param {number} atUs
  * @param {number} endUs
  * @returns {Viewport}
@@ -62,7 +62,7 @@ export function pan(view, us, endUs) {
  * @param {Viewport} view
  * @param {number} atUs
  * @param {number} endUs
- * @returns {Viewport} With `atUs` in the middle, unless it is well within already.
+ * @returns {Viewport} A view centred on `atUs`, or the same view if that time is already well inside it.
  */
 export function reveal(view, atUs, endUs) {
   const span = view.toUs - view.fromUs;
@@ -99,7 +99,7 @@ export function viewToHash(view) {
 /**
  * @param {string} hash
  * @param {number} endUs
- * @returns {Viewport | null} Null: it names none.
+ * @returns {Viewport | null} Null if the URL fragment does not describe a view.
  */
 export function viewFromHash(hash, endUs) {
   const found = /^#(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)$/.exec(hash);

@@ -6,7 +6,7 @@ export type Metric = 'cosine' | 'l2' | 'ip';
 
 export interface Element {
   readonly vector: Vector;
-  /** The member `n` of `text`, which filters test. */
+  /** The field `n` of the JSON in `text`. Search filters test this field. */
   readonly n: number | null;
   /** The attributes of a set's element, or a whole document. */
   readonly text: string | null;
@@ -20,7 +20,7 @@ export interface VectorSet {
 }
 
 export interface State {
-  /** `string`: a value has replaced the set. */
+  /** The vector sets by key. `string` means that a plain value has overwritten the set. */
   readonly sets: Map<string, VectorSet | 'string'>;
   /** Null: the value holds no usable vector. */
   readonly documents: Map<string, Element | null>;

@@ -27,7 +27,7 @@ export class Writes {
   /** The share of commands that go to sets. The others go to documents. */
   readonly setPermille: number;
   readonly #random: SimRandom;
-  /** The number of element names. With few, most writes replace an element, and generations are short. */
+  /** How many element names there are. With few, most writes replace an element, so the index is rebuilt often. */
   readonly #names: number;
   /** Most commands go to this set, so that it grows. */
   #busyKey = SET_KEYS[0];

@@ -23,7 +23,7 @@ const numbers: Encoding<number> = {
   decode: (bytes) => (bytes[0] << 8) | bytes[1],
 };
 
-/** Longer values repeat this many random items. */
+/** At most this many bytes or letters of a value are random. A longer value repeats them. */
 const DRAWN_MAX = 8;
 
 function drawBytes(random: SimRandom, length: number): Uint8Array {

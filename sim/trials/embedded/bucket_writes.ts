@@ -146,7 +146,7 @@ export class BucketWrite {
     const before = this.#before;
     const type = run.random.pick(['absent', 'present', 'value', 'revision'] as const);
     const matches = run.random.chance(500);
-    // A waiting write could still change the revision.
+    // Compare revisions only if no write is queued, because a queued write could still change the revision.
     if (type === 'revision' && engine.statistics().waitingWrites === 0) {
       const revision = this.#bucket.entry(this.#key)?.revision ?? 0;
       return { condition: { type, revision: matches ? revision : revision + 1 }, holds: matches };

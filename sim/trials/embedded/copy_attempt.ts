@@ -38,7 +38,7 @@ export class CopyAttempt<T> {
   damaged: string | null = null;
   /** The source store is closed, so verifying the copy in one turn blocks no client. */
   isOffline = false;
-  /** The attempt has created a directory. Until then it removes nothing. */
+  /** Whether the attempt has created a directory. Before that it cleans nothing up. */
   hasBegun = false;
   /** The target directory existed when the attempt began. */
   isInPlace = false;

@@ -23,7 +23,7 @@ export interface ExpectedCopy {
   readonly hasList: boolean;
   readonly tables?: number;
   readonly revision?: number;
-  /** Excludes hard-linked tables, the manifest and the list. */
+  /** The bytes copied, not counting hard-linked tables, the manifest and the backup's file list. */
   readonly copiedBytes?: number;
   readonly isLinked?: boolean;
 }

@@ -23,10 +23,10 @@ const SOURCE = '/source';
 const KEYS = 12;
 /** Copies, flushes and removals finish within this time. */
 const SETTLING_US = 3_000_000;
-/** Roughly the number of disk operations in a life. */
+/** Roughly the number of disk operations between two restarts. */
 const OPERATIONS_MAX = 120;
 const SMALL = { valueBytesMax: 60, writesMax: 8, roundsMax: 12 };
-/** With such values, tables and segments are copied in several pieces. */
+/** Values this large make tables and log segments take several reads to copy. */
 const LARGE = { valueBytesMax: 600_000, writesMax: 1, roundsMax: 6 };
 
 export function tryCopy(random: SimRandom, mark?: Mark): string | null {
@@ -47,9 +47,9 @@ class CopyTrial {
   readonly #options: Partial<EngineOptions> & Pick<EngineOptions, 'bufferedMs'>;
   /** The parent directory of the copies. Empty for the root. */
   readonly #parent: string;
-  /** The attempts of this life. */
+  /** The copies attempted since the last restart. */
   #copies: Copy[] = [];
-  /** Counts finished copies and names the next one, so the name of a failed attempt is reused. */
+  /** How many copies have finished. It also names the next copy, so the name of a failed attempt is reused. */
   #copied = 0;
 
   constructor(random: SimRandom) {
@@ -118,7 +118,7 @@ class CopyTrial {
     const machine = this.#machine;
     let isFlushed = false;
     machine.guarded(() => {
-      // The log only shrinks when tables cover more of it.
+      // Write before flushing, because the log only shrinks when the tables cover more of it.
       this.#write(engine);
       engine.flush((error) => {
         if (error !== null) throw error;

@@ -72,7 +72,7 @@ const SCALES = {
 } as const;
 type ScaleName = keyof typeof SCALES;
 
-/** A life with `failing reads` makes no reads of its own, and no writes that depend on the state. */
+/** The disk's state until the next restart. With `failing reads` the trial sends only writes that need no read. */
 type Health = 'healthy' | 'faulty' | 'failing reads';
 type Options = Partial<EngineOptions> & Pick<EngineOptions, 'bufferedMs'>;
 
@@ -83,7 +83,7 @@ export function tryEmbedded(random: SimRandom, mark?: Mark): string | null {
   for (const scale of scales) {
     const draws = random.fork(scale);
     const run = (): string | null => new EmbeddedTrial(draws, scale).run();
-    // The pace checks expect the documented size of a turn.
+    // The checks of write pacing expect the documented limits, so they run without shrunken ones.
     const failure = scale === 'paced' ? run() : runWithTinySizes(draws, mark, run);
     if (failure !== null) return `${scale}: ${failure}`;
   }
@@ -93,7 +93,7 @@ export function tryEmbedded(random: SimRandom, mark?: Mark): string | null {
 class EmbeddedTrial {
   readonly #run: EmbeddedRun;
   readonly #scale: (typeof SCALES)[ScaleName];
-  /** Written by engine commands. */
+  /** The bucket that is written with engine commands. */
   readonly #plain: Subject;
   /** Written through the `Bucket` API. Their names start with the name of `#plain`. */
   readonly #typed: readonly Subject[];
@@ -119,7 +119,7 @@ class EmbeddedTrial {
   run(): string | null {
     const { random, machine, history } = this.#run;
     const isPaced = this.#scale === SCALES.paced;
-    // The last start only checks what the last life left.
+    // The store is started once more at the end, only to check what it recovers.
     for (
       let left = isPaced || this.#scale === SCALES['many keys'] ? 1 : random.between(2, 3);
       left >= 0;
@@ -160,13 +160,13 @@ class EmbeddedTrial {
       mergeAtTables: random.between(2, 4),
       slowAtRuns: random.pick([4, 12]),
       blockCacheBytes: random.pick([0, 0, 4000]),
-      // Frequent searches for dead bytes are expensive.
+      // Looking for reclaimable space is expensive, so few trials do it often.
       reclaimAfterMs: random.chance(150) ? random.pick([5, 50]) : 5000,
     };
     return { bufferedMs: random.pick([0, 1, 20, 100]), segmentBytes, store };
   }
 
-  /** Fails a sync or a write of a start. The start must report a `DiskError` and release everything. */
+  /** Makes a sync or a write fail while the store opens. Opening must report a `DiskError` and release everything. */
   #failStart(options: Options): void {
     const { random, machine } = this.#run;
     const after = random.between(1, 8);
@@ -293,7 +293,7 @@ class EmbeddedTrial {
     });
   }
 
-  /** Waits until short-lived values of typed buckets have expired, no write is waiting, and the next one would not wait. */
+  /** Waits until the typed buckets' short-lived values have expired and a new write would execute at once. */
   #waitUntilIdle({ engine }: EngineClient): void {
     const { machine } = this.#run;
     for (let tries = 0; tries < 10_000 && !machine.isStopped; tries++) {

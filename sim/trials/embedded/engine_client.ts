@@ -12,7 +12,7 @@ import { bytesOf, type Change, expectEqual, put, type WriteHistory } from '../st
 import { type StoreMachine, SYNC_US } from '../storage/store_machine.ts';
 import { refusalOf } from './promise_state.ts';
 
-/** Each key of this bucket is written once. The model holds a key before the store does, so only a restart reads them. */
+/** A bucket whose keys are written once. The model gets them before the store, so only a restart checks them. */
 export const UNIQUE_BUCKET = 'u';
 
 /** The state of an embedded trial that outlives restarts. */
@@ -85,7 +85,7 @@ export class EngineClient {
     this.engine.write(write, 'buffered', done);
   }
 
-  /** Sends a decision that writes nothing, throws, or illegally calls the engine. */
+  /** Calls `writeDecided` with a callback that writes nothing, throws, or illegally calls the engine. */
   decideNothing(durability: Durability): void {
     const { engine } = this;
     const { random, history } = this.run;
@@ -106,7 +106,7 @@ export class EngineClient {
       else if (hasRun && behaviour === 'calls the engine') expectEqual(what, codeOf(error), 'INVALID');
       else if (error !== null) this.#checkError(what, error);
       else if (!hasRun) throw new Error(`${what} succeeded without running`);
-      // The decision may have read earlier writes, so they must be durable now.
+      // The callback may have read earlier writes, so they must be durable now.
       else if (durability === 'sync') this.#onDurable(before);
     };
     engine.writeDecided(decide, durability, this.#once(what, done));
@@ -144,7 +144,7 @@ export class EngineClient {
   }
 
   close(): void {
-    // Only the first call waits for the files.
+    // Only the first `close` promises that the writes are durable.
     const done = this.isClosing ? this.#once('a second close', () => {}) : this.#expectDurable('close');
     let hasReturned = false;
     this.isClosing = true;

@@ -97,7 +97,7 @@ class WritePace {
     );
   }
 
-  /** Each of the `followers` is sent from the callback of the write before it. */
+  /** Sends one write and then `followers` more, each from the callback of the one before. */
   #write(followers: number): void {
     this.#called++;
     this.#client.putUnique('buffered', VALUE_BYTES, () => {

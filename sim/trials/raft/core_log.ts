@@ -10,7 +10,7 @@ import type { RaftLog } from '../../../src/raft/raft_log.ts';
 interface Content {
   /** The index and term of the entry before the first. */
   readonly base: { readonly index: Index; readonly term: Term };
-  /** Only the first `count` entries belong to these contents. Later contents share the array. */
+  /** Only the first `count` entries belong to this version of the log. Later versions share the array. */
   readonly entries: Entry[];
   readonly count: number;
 }

@@ -27,7 +27,7 @@ type Scene =
   | { readonly at: 'first again'; readonly first: CoreNode; readonly holder: CoreNode }
   | { readonly at: 'holder leads'; readonly holder: CoreNode };
 
-/** The script restarts if a scene lasts more than this many election timeouts. */
+/** The scripted schedule starts over if one of its stages lasts more than this many election timeouts. */
 const SCENE_TIMEOUTS = 8;
 
 export class CorePlot {

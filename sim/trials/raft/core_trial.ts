@@ -41,12 +41,12 @@ const TERMS_MAX = 2 ** 24;
 const LAST_VOTER_ENDS_US_MAX = 3 * US_PER_MS;
 const ENDS_AGAIN_US_MAX = 20 * US_PER_MS;
 const CALM_DELAY_US_MAX = US_PER_MS;
-/** The length of the calm in election timeouts. A large backlog extends it. */
+/** The length of the final, fault-free phase in election timeouts. A backlog of unreplicated entries extends it. */
 const CALM_TIMEOUTS = 40;
-/** The calm ends after this many timeouts if a write and a read have succeeded. */
+/** The fault-free phase ends after this many election timeouts if a write and a read have succeeded. */
 const CALM_TIMEOUTS_MIN = 8;
 
-/** Extra runs with special weather, and the `maybe` branches that they take often. */
+/** Extra runs with special fault rates. `often` names the rare code paths (`maybe`) that a run takes often. */
 const OTHERS = [
   { name: 'readers', weather: drawReaders, often: [] },
   { name: 'grown apart', weather: drawGrownApart, often: ['low-probe'] },
@@ -80,9 +80,9 @@ class CoreTrial {
   readonly #asked = new Map<number, number>();
   /** The terms of the applied entries, by index. */
   readonly #applied: Term[] = [];
-  /** The writes that were reported as never executed, by `placeOf`. */
+  /** The writes that were reported as never executed, each identified by its index and term (`placeOf`). */
   readonly #refused = new Set<number>();
-  /** Heartbeats that have arrived: see `heartbeatOf`. */
+  /** The heartbeats that have been delivered, each identified by `heartbeatOf`. */
   readonly #heard = new Set<string>();
   #reads = 0;
   #writes = 0;
@@ -165,7 +165,7 @@ class CoreTrial {
     const id = ++this.#reads;
     this.#asked.set(id, this.#invariants.commitIndex);
     this.#act(node, (raft, nowMs) => raft.readIndex(id, basis, nowMs));
-    // A sole voter needs no answers, even if an earlier round began while others still voted.
+    // A sole voter must confirm the read at once, even if an earlier read still waits for former voters.
     const { role, configuration, commitIndex } = node.raft;
     const { voters, outgoing } = configuration;
     const isSoleVoter = voters.length === 1 && voters[0] === node.id && outgoing.length === 0;
@@ -203,7 +203,7 @@ class CoreTrial {
     }
   }
 
-  /** Picks a node that stays down during the calm. The leader may just have started a transfer to it. */
+  /** Picks a node that stays down after the faults end. The leader may just have started a transfer to it. */
   #drawAbsent(): CoreNode | null {
     const random = this.#random;
     // If the voters may still change, any node may be needed.
@@ -262,7 +262,7 @@ class CoreTrial {
     }
   }
 
-  /** Keeps scheduling random events until the calm. */
+  /** Keeps scheduling random events until the fault-free phase begins. */
   #stir(): void {
     const random = this.#random;
     this.#scheduler.after(random.below(2 * this.#weather.everyUs), () => {
@@ -413,7 +413,8 @@ class CoreTrial {
   }
 
   /**
-   * Crashes a follower that has just become the only voter. The old leader leads until it hears that the change is durable.
+   * Crashes a follower that has just become the only voter. The old leader stays in office until it hears that the
+   * membership change is durable.
    */
   #watchLastVoter(node: CoreNode): void {
     const { raft, id } = node;

@@ -8,7 +8,7 @@ export const TIMEOUT_US = ELECTION_TIMEOUT_MS * US_PER_MS;
 
 /** The rates that a trial draws once, at its start. */
 export interface Weather {
-  /** In election timeouts. */
+  /** How long faults are injected, in election timeouts. */
   readonly stormTimeouts: number;
   /** The possible sizes of the initial group. */
   readonly founders: readonly number[];
@@ -40,11 +40,11 @@ export interface Weather {
   readonly memberPermille: number;
   /** The chance that a node crashes right after it becomes the only voter, before it can reply. */
   readonly endLastVoterPermille: number;
-  /** `core_plot.ts` controls the links. */
+  /** The links follow the scripted schedule in `core_plot.ts` instead of failing at random. */
   readonly isPlotted: boolean;
 }
 
-/** Draws either general weather or one that is tuned to a rare kind of bug. */
+/** Draws a trial's fault and workload rates: either general ones, or ones tuned to a rare kind of bug. */
 export function drawWeather(random: SimRandom): Weather {
   const any = drawAny(random);
   const quiet = quietened(any);
@@ -82,7 +82,7 @@ export function drawWeather(random: SimRandom): Weather {
         compactPermille: 300,
       };
     case 'members':
-      // Leaderships end in the middle of a change.
+      // Leaders lose office in the middle of a membership change.
       return {
         ...any,
         memberPermille: 500,

@@ -70,12 +70,12 @@ function countWithout(states: readonly NodeState[], index: number): number {
   return states.filter((state) => state !== null && state.forgets !== true && state.length < index).length;
 }
 
-/** Whether enough nodes know their logs that the group need not wait for the fenced ones. */
+/** Whether a majority is up and knows which entries it had, so that the group need not wait for the other nodes. */
 function areEnoughSure(states: readonly NodeState[]): boolean {
   return 2 * states.filter((state) => state !== null && state.forgets !== true).length > states.length;
 }
 
-/** `terms` holds the entries' terms in ascending order. The group starts one election later. */
+/** One combination of log states to test. `terms` holds the entries' terms. The nodes start in the last one. */
 export interface Lattice {
   readonly states: readonly NodeState[];
   readonly terms: readonly number[];
@@ -86,7 +86,7 @@ export interface Lattice {
   readonly links?: 'all' | 'of-the-longest';
 }
 
-/** Runs one point of the lattice and returns its outcome. Throws if the outcome is wrong. */
+/** Runs a group from one combination of log states, and returns the outcome. Throws if the outcome is wrong. */
 export function tryLattice({ states, terms, links = 'all' }: Lattice, random: SimRandom): Outcome {
   const group = new DamageGroup({
     random,

@@ -31,7 +31,7 @@ import '../../../src/kinds/index.ts';
 const NODES = 3;
 const LIVES_MAX = 4;
 const ROUNDS_MAX = 40;
-/** The maximum length of a round, in syncs. */
+/** The longest that one round of the trial lasts, as a multiple of a sync's duration. */
 const ROUND_SYNCS_MAX = 2;
 const BATCH_MAX = 4;
 const KEYS = 6;
@@ -41,7 +41,7 @@ const SYNC_US_MAX = [2000, 20_000];
 const STRIKE_PERMILLE = 30;
 const WORST_STRIKE_PERMILLE = 500;
 const STRIKE_US_MAX = 1000;
-/** An install may be delayed by half a second. Each remaining entry adds at most one round. */
+/** The time to catch up after the faults end. An install may wait half a second, and each entry adds a round. */
 const CALM_US = 3_000_000;
 const MESSAGE_US_MAX = 2000;
 const NODE = '/node';

@@ -24,12 +24,12 @@ const US_PER_MS = 1000;
 const STORM_MS = 300;
 const ANSWER_MS = 120;
 const STALE_WAIT_MS = 40;
-/** Every read from the storm is answered or refused within this time. */
+/** After the faults end, every pending read is answered or refused within this time. */
 const CALM_MS = 2 * ANSWER_MS;
 const EVERY_US_MAX = 3 * US_PER_MS;
 const MAX_AGES_MS: readonly number[] = [1, 3, 20, 100];
 const REQUEST = { type: 'get', bucket: 'b', key: utf8('k') } as const;
-/** Reads a key that has often just expired. The read then waits for a tick, and holds up the rest of its run. */
+/** A read of a key that has often just expired. It waits for a clock entry in the log, and delays the reads after it. */
 const EXPIRING = { ...REQUEST };
 const TICK_MS_MAX = 5;
 

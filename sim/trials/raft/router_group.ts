@@ -17,7 +17,7 @@ const REFUSED = errorResult('unavailable', 'this node does not lead');
 const ROTTEN = errorResult('corruption', 'a table of this node is damaged');
 const OPEN = errorResult('unknown', 'not decided in time');
 
-/** A client sends one run of requests at a time. */
+/** A client's identity. A client has one batch ("run") of requests in flight at a time. */
 export type Client = object;
 
 interface Asked {
@@ -46,7 +46,7 @@ export class UnansweredGroup {
   readonly #delayUsMax: number;
   /** The share of a deposed leader's requests whose outcome it learns. */
   readonly #knownPermille: number;
-  /** The share of reads that meet damage on the answering node. */
+  /** The share of reads that hit corrupt data on the answering node. */
   readonly #rotPermille: number;
   readonly #nodes: FakeNode[];
   readonly #asked = new Map<number, Asked>();
@@ -128,7 +128,7 @@ export class UnansweredGroup {
     }
   }
 
-  /** Makes one of the rivals the leader, or leaves the group without one. */
+  /** Deposes the leader. Usually one of the nodes in `rivals` takes over, and sometimes none does. */
   move(rivals: readonly number[]): void {
     this.#depose();
     this.#leader = this.#random.chance(200) ? null : this.#random.pick(rivals);
@@ -164,7 +164,7 @@ export class UnansweredGroup {
     };
   }
 
-  /** Answers once every write is decided, with the results of those before the first refusal. */
+  /** Handles a batch of writes. Once all are decided, it answers with the results of those before the first refusal. */
   #write(id: number, run: Run, done: RunDone): void {
     const results: Result[] = [];
     let open = run.length;
@@ -178,7 +178,7 @@ export class UnansweredGroup {
     }
   }
 
-  /** Reads at the time of the answer. It may answer only a prefix of a long run. */
+  /** Handles a batch of reads, using the state at the time of the answer. It may answer only a prefix of a long batch. */
   #read(id: number, run: Run, done: RunDone): void {
     const node = this.#nodes[id - 1];
     if (node.believed !== id) {

@@ -34,7 +34,7 @@ class Line {
   readonly requests = new ReadRequests();
   /** True while frames that were already sent can still arrive. */
   isWhole = true;
-  /** Until the line breaks, answers arrive even if the receiver has stopped reading. */
+  /** Whether the connection has broken. Until then answers arrive, even if the receiver has stopped reading. */
   isBroken = false;
   /** The arrival time of the last answer. */
   backUs = 0;

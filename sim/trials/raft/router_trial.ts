@@ -27,12 +27,12 @@ const TRIALS = 6;
 const NODES = 3;
 const GROUP = 1;
 const CONNECTIONS = 2;
-/** Requests in a run. */
+/** The most requests that a client sends in one batch. */
 const RUN_MAX = 4;
 const US_PER_MS = 1000;
 const STORM_US = 1500 * US_PER_MS;
 const TIMEOUTS = { noLeaderMs: 150, answerMs: 250 };
-/** Every request ends within this time, which allows for the timeout sweeps of two nodes. */
+/** Every request ends within this time. It allows for the periodic timeout checks of two nodes. */
 const CALM_US = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs) * US_PER_MS;
 const WAITING_MAX = 16;
 /** The share of trials in which leadership flaps between two nodes while requests are in flight. */
@@ -41,7 +41,8 @@ const FLAPPING_EVERY_US = 2 * US_PER_MS;
 /** The share of the other trials in which all leader changes and stops are graceful. */
 const ORDERLY_PERMILLE = 250;
 /**
- * The share of stops just before which connections break. The goodbye then arrives on a newer connection than the requests.
+ * The share of graceful stops that directly follow broken connections. The node's notice that it is stopping then arrives
+ * on a newer connection than the one that carried the requests.
  */
 const BREAK_BEFORE_STOP_PERMILLE = 300;
 const DRAIN_LOOK_US = US_PER_MS;
@@ -50,7 +51,7 @@ const DRAIN_POLLS_MAX = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs);
 /** The share of a deposed leader's requests whose outcome it learns. */
 const KNOWN_PERMILLE = 700;
 
-/** Like a real session, a connection has one run in flight at a time. */
+/** A client connection. Like a real one, it has one batch of requests in flight at a time. */
 interface Connection {
   isAsking: boolean;
 }
@@ -83,7 +84,7 @@ class RouterTrial {
   readonly #leaving: SimRandom;
   readonly #isOrderly: boolean;
   readonly #leavePermille: number;
-  /** The share of goodbyes that are lost, and of nodes that stop before all their requests are answered. */
+  /** The share of shutdown notices that are lost, and of nodes that stop before all their requests are answered. */
   readonly #lostGoodbyePermille: number;
   readonly #impatientPermille: number;
   readonly #everyUs: number;
@@ -91,7 +92,7 @@ class RouterTrial {
   readonly #crashPermille: number;
   readonly #resetPermille: number;
   readonly #movePermille: number;
-  /** The id of a node whose older version does not support runs, or 0. */
+  /** The id of a node that runs an older version, which cannot forward requests in batches. 0 if there is none. */
   readonly #earlier: number;
   /** Nodes that may lead. */
   readonly #rivals: readonly number[];
@@ -199,7 +200,7 @@ class RouterTrial {
       // No node hangs in this trial.
       doubt: () => {},
     });
-    // The leader soon makes itself known.
+    // A node learns who the leader is shortly after it starts.
     this.#scheduler.after(1 + this.#random.below(this.#delayUsMax), () => {
       this.#group.learn(id);
       this.#run(id, (router) => router.onLeaderChange());
@@ -252,7 +253,7 @@ class RouterTrial {
 
   #startSoon(node: RouterNode, random: SimRandom): void {
     const quick = random.chance(700);
-    // An answer sent over the old connection would be lost, so a graceful restart waits until the goodbyes have arrived.
+    // An answer sent over the old connection would be lost, so a graceful restart waits until peers know of the stop.
     const leastUs = this.#isOrderly ? this.#delayUsMax : 0;
     this.#scheduler.after(leastUs + 1 + random.below((quick ? 3 : 100) * US_PER_MS), () => {
       if (node.router === null) this.#start(node);

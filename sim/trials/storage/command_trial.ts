@@ -34,7 +34,7 @@ const START_MS = 1_700_000_000_000;
 /** The offsets of leaders' clocks, in milliseconds. */
 const CLOCKS = [-40, 0, 25, 300] as const;
 const ROUND_MS_MAX = 40;
-/** A tick sweeps 256 keys. */
+/** The most clock entries ("ticks") that the final sweep may need. Each deletes up to 256 expired keys. */
 const FINAL_TICKS_MAX = 20;
 const FAILING_PERMILLE = 100;
 const READS_BEFORE_MAX = 4;
@@ -214,7 +214,7 @@ class CommandTrial {
     const page = machine.readLong(read, 0);
     if (page === 'due' || 'step' in page) throw new Error('a feed page was not returned at once');
     this.#since = revision;
-    // The journal loses changes when the state machine restarts or the journal overflows.
+    // The feed may refuse the request: it forgets changes when the state machine restarts or its buffer overflows.
     if (page.type === 'error' && page.code === 'invalid') return;
     const answer = answerOfResult(page);
     const window = { askedAt: revision, answeredAt: revision, atMs: this.#model.nowMs };

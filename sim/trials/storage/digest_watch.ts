@@ -7,7 +7,7 @@ import type { KeyRange, KeyValueIterator, KeyValueStore } from '../../../src/kv/
 import type { StateDigest } from '../../../src/kv/state_digest.ts';
 import type { Index } from '../../../src/log/entry.ts';
 
-/** The digest of each window, by its last entry. */
+/** Remembers the digest of each window of log entries, keyed by the window's last index. */
 export class DigestWatch {
   readonly #digests = new Map<Index, number>();
 

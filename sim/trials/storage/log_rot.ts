@@ -34,7 +34,7 @@ function recordsIn(disk: SimDisk): FoundRecord[] {
   return found;
 }
 
-/** Changes a byte of the payload of the last record of this entry; returns whether there is one. */
+/** Corrupts one payload byte in the newest record of the entry. Returns false if there is no such byte. */
 export function rotEntry(disk: SimDisk, index: number): boolean {
   const record = recordsIn(disk).findLast((one) => one.kind === RecordKind.Entry && one.index === index);
   if (record === undefined || record.payloadBytes === 0) return false;
@@ -50,7 +50,7 @@ export function rotName(disk: SimDisk, index: number): void {
 }
 
 /**
- * Corrupts up to three places before the last marker, and returns whether it changed anything.
+ * Corrupts up to three places that a marker record proves durable, and returns whether it changed anything.
  * @param durableIndex The durable index of an open log, or infinity for a closed one. A crash may undo a marker unless a
  * durable entry follows it.
  */
@@ -74,7 +74,7 @@ export function rotLog(
   return done;
 }
 
-/** Zeroes the last whole sectors before the last marker. The log then knows that entries are missing, but not which. */
+/** Zeroes the last whole sectors that are known to be durable. The log then knows that it lost entries, not which. */
 export function loseTail(disk: SimDisk, random: SimRandom): void {
   const last = durablePlaces(disk).at(-1);
   if (last !== undefined && last.limit > 0) {
@@ -83,7 +83,7 @@ export function loseTail(disk: SimDisk, random: SimRandom): void {
   }
 }
 
-/** Corrupts one of the last few entries before the last marker. */
+/** Corrupts one of the last few entries that are known to be durable. */
 export function rotLateEntry(disk: SimDisk, random: SimRandom): void {
   const last = durablePlaces(disk).at(-1);
   const entries = recordsIn(disk).filter(

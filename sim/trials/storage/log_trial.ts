@@ -31,7 +31,7 @@ const SYNC_US = { min: 100, max: 3000 };
 const GROUP = 1;
 const DIRECTORY = '/log';
 
-/** An entry that the current life has had. `prevTerm` links it to its predecessor, and `word` identifies its payload. */
+/** An entry that the log has held since its last start. `prevTerm` is its predecessor's, and `word` names its payload. */
 interface Known {
   readonly prevTerm: number;
   readonly word: number;
@@ -53,9 +53,7 @@ class LogTrial {
   readonly #payloadBytes: number;
   readonly #segmentBytes: number;
   readonly #compactPermille: number;
-  /**
-   * Entries up to this index were durable before the last durable batch, which proves that. Losing them must be detected.
-   */
+  /** A later durable batch proves that the entries up to this index were durable, so losing them must be detected. */
   #attested = 0;
   /** For each of the last two durable batches, newest first: the index up to which no entry has been replaced since. */
   #untouched: [number, number] = [0, 0];
@@ -101,13 +99,13 @@ class LogTrial {
     return this.#machine.open<Log>((seams, done) => Log.open({ ...seams, ...options }, done));
   }
 
-  /** After a kill, the next life still sees the bytes that a failed sync never wrote. */
+  /** Kills the process or cuts the power. After a kill, the bytes of a failed sync are still in the page cache. */
   #endLife(): void {
     const content = this.#random.pick(['keep-any', 'keep-any', 'keep-prefix', 'lose-all'] as const);
     this.#machine.restart(this.#random.chance(400) ? 'kill' : 'power loss', { content });
   }
 
-  /** Fails one sync of a start. The next start must be unaffected. */
+  /** Makes one sync fail while the log opens. The next attempt to open it must be unaffected. */
   #failStart(): void {
     const random = this.#random;
     this.#machine.disk.failSync({ after: random.between(1, 4), seen: random.pick(['at-crash', 'at-once']) });
@@ -131,7 +129,7 @@ class LogTrial {
       );
   }
 
-  /** Also forgets the entries that the recovery dropped. */
+  /** Checks the log after a recovery, and removes the entries that it dropped from `#known`. */
   #checkRecovered(group: GroupLog, durable: number): void {
     const { firstIndex, lastIndex } = group;
     if (lastIndex < durable)
@@ -252,7 +250,7 @@ class LogTrial {
     const entry: Entry = { index, term: this.#term, kind: EntryKind.Command, payload };
     group.append(entry);
     this.#untouched[0] = Math.min(this.#untouched[0], index - 1);
-    // The next life may find this replacement even if it was never reported durable.
+    // A restart may find this replacement even if it was never reported durable.
     this.#attested = Math.min(this.#attested, index - 1);
     this.#known.set(nameOf(entry), { prevTerm, word });
   }

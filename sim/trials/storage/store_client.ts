@@ -71,7 +71,7 @@ export class StoreClient {
     }
   }
 
-  /** Readers must not see an entry while it is suspended, nor after it is abandoned. */
+  /** Applies a log entry, suspends it and rolls it back. Readers must never see its writes. */
   abandonEntry(): void {
     const { store } = this;
     const index = store.appliedIndex + 1;

@@ -15,7 +15,7 @@ import { bytesOf, type Change, type KeyRange, NEVER, put, textOf } from './order
  */
 export type Profile = 'plain' | 'expiry' | 'waves' | 'many keys' | 'versions' | 'repair';
 
-/** Entries store the time under this key, which sorts after the keys that expire. */
+/** The key under which log entries store the current time. It sorts after the keys that expire. */
 export const TIME_KEY = 'time';
 /** The time advances by this much with each entry. */
 const ENTRY_MS = 10;
@@ -147,14 +147,14 @@ function drawOptions(random: SimRandom, profile: Profile): Partial<StoreOptions>
     levelGrowth: random.between(2, 5),
     stopAtRuns: random.pick([4, 24, 24]),
     stepBytes: 1 << random.between(6, 12),
-    // Frequent searches for dead bytes are expensive, above all among many keys.
+    // Looking for reclaimable space is expensive, above all among many keys, so only some trials do it often.
     reclaimAfterMs: profile !== 'many keys' && random.chance(350) ? random.pick([1, 5]) : 5000,
     deadRunKeys: random.pick([1, 1, 3, 16]),
     blockCacheBytes: random.pick([0, 0, 1000]),
     scrubBytesPerSecond: random.pick([0, 0, 0, 20_000]),
     damagedTables: random.pick(['refuse', 'quarantine']),
   };
-  // Rare compactions leave several runs on top of each other.
+  // With these options compaction is rare, so several sorted runs overlap.
   const layered = { mergeAtTables: random.between(3, 6), levelBytes: 1 << 12, stopAtRuns: 24 };
   switch (profile) {
     case 'waves':

@@ -31,7 +31,7 @@ class VoteTrial {
   readonly #machine: StoreMachine;
   #term = 0;
   #savesInFlight = 0;
-  /** The last life ended during a save or after a failed one, so one copy may be torn. */
+  /** The process stopped during a save or after a failed one, so one of the two stored copies may be torn. */
   #isInterrupted = false;
   #saveHasFailed = false;
 
@@ -74,7 +74,7 @@ class VoteTrial {
   #live(file: HardStateFile): void {
     const random = this.#random;
     this.#term = Math.max(this.#term, file.initial.term);
-    // Some lives save nothing, and rely on the start to have made its result durable.
+    // Sometimes save nothing before the next crash. Opening the file must then have made its state durable.
     if (random.chance(300)) return;
     if (random.chance(FAILED_SYNC_PERMILLE)) {
       this.#machine.disk.failSync({ kind: 'vote', after: random.between(1, 3), seen: 'at-crash' });

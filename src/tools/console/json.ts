@@ -2,7 +2,7 @@
 import { strictUtf8 } from '../../codec/bytes.ts';
 import { fill } from './fill.ts';
 
-/** Indentation grows with the square of the depth. */
+/** Limits the nesting of pretty-printed JSON, because the total indentation grows with the square of the depth. */
 const DEPTH_MAX = 64;
 const BRIEF_NUMBERS_MAX = 8;
 
@@ -49,7 +49,7 @@ function documentIn(bytes: Uint8Array): string | null {
   return text !== null && opens(text.trimStart()[0]) && isJson(text) ? text : null;
 }
 
-/** The tokens of valid JSON. An array that holds only numbers comes as one list of them. */
+/** Yields the tokens of valid JSON. An array that holds only numbers is yielded whole, as a list of them. */
 function* partsOf(text: string): Generator<string | string[]> {
   /** The numbers read since the last `[`, or null once anything else has followed it. */
   let numbers: string[] | null = null;

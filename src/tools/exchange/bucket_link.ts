@@ -1,4 +1,4 @@
-/** The retry policy of import and export. It retries every pipeline, so callers send only reads and a session's numbered writes. */
+/** The connection for import and export. It retries everything, so send only reads and writes numbered in a session. */
 import { type Address, formatAddress } from '../../base/address.ts';
 import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';

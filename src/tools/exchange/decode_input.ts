@@ -5,7 +5,7 @@
 import { EnvelopeError } from '../../base/errors.ts';
 import { UTF8_MARK, type Utf16, utf16Of } from '../../codec/text_encoding.ts';
 
-/** Enough for every signature. */
+/** How many leading bytes it takes to recognize any of the file signatures below. */
 const HEAD_BYTES = 6;
 const SIGNATURES = [
   ['\x1f\x8b', 'compressed with gzip; pipe it through gunzip'],

@@ -14,7 +14,7 @@ import type { BucketLink } from './bucket_link.ts';
 import { RecordError, type Write } from './record.ts';
 
 const BATCH_BYTES = 1024 * 1024;
-/** Added for each word, so that a batch of tiny words stays below a command's word limit. */
+/** Each argument counts as this many extra bytes, so that a batch of tiny ones stays below the argument limit. */
 const WORD_BYTES = 16;
 const EXPIRED = /^ERR session \d+ is not open/;
 const DENIED = /^(NOAUTH|NOPERM) /;
@@ -25,7 +25,7 @@ export class Importer {
   imported = 0;
   readonly #link: BucketLink;
   #lastLine = 0;
-  /** Sent, and neither acknowledged nor refused. */
+  /** The writes that were sent but neither acknowledged nor refused. */
   #inDoubt: readonly Write[] = [];
   #session: string | null = null;
   #number = 0;
@@ -121,7 +121,7 @@ async function* inBatches(writes: AsyncIterable<Write>): AsyncGenerator<Write[]>
       bytes = 0;
     }
   } finally {
-    // Also runs before a parse error propagates.
+    // Yield the last batch even after a parse error, so that the records before the error are imported.
     if (batch.length > 0) yield batch;
   }
 }

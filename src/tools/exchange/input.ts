@@ -1,4 +1,4 @@
-/** A stream of bytes that parsers take piece by piece. It counts lines, and holds one piece at a time. */
+/** A byte stream from which parsers take one piece at a time, such as a line or a JSON object. It counts lines. */
 import { toError } from '../../base/errors.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { RecordError } from './record.ts';
@@ -32,7 +32,7 @@ export class Input {
     return null;
   }
 
-  /** Includes the line's end, if it has one. */
+  /** Reads one line, including its line ending if it has one. */
   takeLine(): Promise<Buffer> {
     return this.take((chunk, from) => {
       const at = chunk.indexOf(LF, from);
@@ -49,8 +49,8 @@ export class Input {
   }
 
   /**
-   * Takes bytes up to the end of a piece, or of the input.
-   * @param findEnd Sees each chunk once, and returns the offset after the piece; null: it continues.
+   * Reads bytes until `findEnd` finds the end of the piece, or the input ends.
+   * @param findEnd Sees each chunk once. Returns the offset after the piece, or null if it continues in the next chunk.
    */
   async take(findEnd: (chunk: Buffer, from: number) => number | null): Promise<Buffer> {
     const parts: Buffer[] = [];

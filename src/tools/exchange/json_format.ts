@@ -13,7 +13,7 @@ import type { KindRecord } from './record.ts';
 import { type Entry, RecordError, toBuffer } from './record.ts';
 
 const FIELDS = ['key', 'key_base64', 'value', 'value_base64', EXPIRY_FIELD];
-/** March 1973. A smaller number is in seconds or a duration, and would silently expire the key. */
+/** The earliest valid expiry: March 1973. A smaller number, in seconds or a duration, would silently expire the key. */
 const EXPIRY_MS_MIN = 1e11;
 const FIELDS_SHOWN = 10;
 const KEY_HINT = 'to store each object whole, name its key with --key FIELD';
@@ -99,7 +99,7 @@ function readField(object: JsonObject, name: string): Buffer {
   return bytes;
 }
 
-/** A string stands for its characters, any other JSON value for its source text. */
+/** The bytes to store for a JSON value: the contents of a string, or the source text of anything else. */
 function bytesOf(json: string, line: number): Buffer {
   if (!json.startsWith('"')) return Buffer.from(json);
   const text: string = JSON.parse(json);

@@ -70,7 +70,7 @@ function readsOf(key: Buffer): CommandParts[] {
   return ['GETREV', 'PEXPIRETIME', 'GETREV'].map((verb) => [verb, key]);
 }
 
-/** Null: the key has been deleted. */
+/** Builds an entry from the three replies. Returns null if the key was deleted, `changed` if its revisions differ. */
 function unchangedEntry(key: Buffer, [before, expiry, after]: ClientReply[]): Entry | null | 'changed' {
   const [revision, value] = itemsOf(before);
   const [revisionAfter] = itemsOf(after);

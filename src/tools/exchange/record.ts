@@ -9,14 +9,14 @@ import { bulkBytesOf } from '../../protocol/kind_exchange.ts';
 export interface Entry {
   readonly key: Buffer;
   readonly value: Buffer;
-  /** Since 1970; null: never. */
+  /** The expiry in milliseconds since 1970, or null if the key never expires. */
   readonly expiresAtMs: number | null;
 }
 
-/** A part of a value that is not a string. */
+/** One exported record of a key that holds something other than a string, such as a vector set. */
 export interface KindRecord extends ExportRecord {
   readonly key: Buffer;
-  /** It is the first record of its key. */
+  /** Whether this is the first record of its key. */
   readonly isFirst: boolean;
 }
 

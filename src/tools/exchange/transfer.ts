@@ -14,7 +14,7 @@ import { formatRedis } from './redis_format.ts';
 import { writeWhole } from './write_whole.ts';
 
 export interface TransferOptions extends LinkOptions {
-  /** Null: the standard stream. */
+  /** The file to read or write. Null means standard input or output. */
   readonly path: string | null;
   /** `total` is null when it is not known. */
   readonly onProgress: (bytes: number, total: number | null) => void;

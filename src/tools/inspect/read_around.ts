@@ -2,11 +2,11 @@
 import { DiskError } from '../../base/errors.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 
-/** A failed read is halved until it is this small. */
+/** A read that fails is split in half and retried, down to this size. */
 const SECTOR_BYTES = 512;
 
 /**
- * Returns a copy.
+ * Reads a range into a new buffer, with zeros in place of unreadable sectors.
  * @throws DiskError other than `EIO`
  */
 export function readAround(file: ReadFile, offset: number, length: number): Uint8Array {

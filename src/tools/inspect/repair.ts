@@ -70,7 +70,7 @@ export function isNodeDirectory(disk: Disk, directory: string): boolean {
 }
 
 /**
- * Fills the target and renames it into place. On an error nothing is left behind.
+ * Builds the repaired store in a temporary directory and renames it into place. On an error nothing is left behind.
  * @throws EnvelopeError `USAGE`, `EXISTS`, `LOG_FORMAT`, `FORMAT` (a later version wrote it); DiskError
  */
 export function* repairStore(
@@ -204,7 +204,7 @@ class Repairing {
     return { tables: tables.filter(({ minSequence }) => minSequence <= flushedIndex), flushedIndex };
   }
 
-  /** The lowest usable flushed index: the log has every later entry, and no table straddles it. */
+  /** The lowest index after which the log can be replayed: it has every later entry, and no table spans the index. */
   #lowestStart(tables: readonly SurveyedTable[], highest: Index, log: LogSalvage): Index {
     // Truncation removes only entries that the tables cover.
     const lowest = Math.max(0, log.firstIndex - 1);

@@ -220,7 +220,7 @@ class Salvage {
     this.#pendingDamage ??= { path, offset, what };
   }
 
-  /** The entries around the pending damage are consecutive, so it cost nothing. */
+  /** Records the latest damage as harmless. The entries around it are consecutive, so none was lost. */
   #dismissDamage(): void {
     if (this.#pendingDamage !== null) this.#harmless.push(this.#pendingDamage);
     this.#pendingDamage = null;

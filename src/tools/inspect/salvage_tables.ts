@@ -173,7 +173,7 @@ export class SalvageCursor implements Cursor {
     this.#waiting = [];
   }
 
-  /** Opens the tables that are due, and skips unwanted records. */
+  /** Opens the tables whose first key the cursor has reached, and skips unwanted records. */
   #settle(): void {
     for (;;) {
       this.#openDue();
@@ -199,7 +199,7 @@ export class SalvageCursor implements Cursor {
     this.#insert(top);
   }
 
-  /** Sorts the table in, or closes it if it is exhausted. */
+  /** Inserts the table among the open ones in key order, or closes it if it has no records left. */
   #insert(records: TableRecords): void {
     if (!records.isValid) {
       records.close();

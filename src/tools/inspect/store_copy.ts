@@ -39,7 +39,7 @@ export interface StoreCopy {
 }
 
 /**
- * Fills the target and renames it into place. On an error nothing is left behind.
+ * Copies the store into a temporary directory and renames it into place. On an error nothing is left behind.
  * @throws EnvelopeError `USAGE`, `EXISTS`; CorruptionError that names the damaged source file; DiskError
  */
 export function* copyStore(

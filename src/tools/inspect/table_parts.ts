@@ -258,7 +258,7 @@ function attempt<T>(offset: number, read: () => T): Part<T> {
   }
 }
 
-/** Reads the number unchecked. The footer's checksum catches a wrong one later. */
+/** Reads the table's number from its footer, unverified. The footer's checksum catches a wrong one later. */
 function numberInFooter(file: ReadFile): number {
   if (file.size < FOOTER_BYTES) return 0;
   const footer = readAround(file, file.size - FOOTER_BYTES, FOOTER_BYTES);

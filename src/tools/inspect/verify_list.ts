@@ -1,4 +1,4 @@
-/** Checks a backup against its file list. No checksum would reveal a truncated log or a missing last segment. */
+/** Checks a backup against its file list. This finds a truncated log or a missing last segment, which checksums miss. */
 
 import { CorruptionError } from '../../base/errors.ts';
 import { crc32 } from '../../codec/crc32.ts';

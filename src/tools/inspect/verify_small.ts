@@ -17,7 +17,7 @@ import { readAround, withFile } from './read_around.ts';
 
 /** A longer identity or marker file counts as damaged without being read. */
 const SMALL_BYTES_MAX = 64 * 1024;
-/** The last frame of a fetched file holds its kind and a checksum of all earlier bodies. */
+/** The body size of a snapshot file's last frame: its kind, and a checksum of all earlier frames' bodies. */
 const END_BODY_BYTES = 5;
 
 /** `unfinished` means that a crash interrupted the file's creation, and nothing uses it. */
@@ -62,7 +62,7 @@ function checkJson(file: ReadFile, name: string): Finding | null {
     if (fields.every((field) => Number.isSafeInteger(found?.[field]) && Number(found?.[field]) >= 0))
       return null;
   } catch {
-    // Reported below.
+    // Invalid JSON is reported as damage below.
   }
   return damage(file, 0, `it does not hold the whole numbers ${fields.join(', ')} as JSON`);
 }

@@ -25,7 +25,7 @@ import { writeStore } from './store_writing.ts';
 
 const ATTEMPTS_MAX = 10;
 const RETRY_MS = 1000;
-/** Low rate limits use smaller pieces, so that the limit also holds over short periods. */
+/** Under a low rate limit each request fetches less, so that the limit also holds over short periods. */
 const PIECES_PER_SECOND_MIN = 10;
 
 export interface FetchOptions extends RemoteOptions {
@@ -47,7 +47,7 @@ export interface Fetched {
   readonly fetchedBytes: number;
 }
 
-/** Fills the target and renames it into place. On an error the fetched tables are kept for the next call. */
+/** Fetches a backup and renames it into place. On an error the fetched tables are kept for the next call. */
 export function fetchBackup(target: Target, options: FetchOptions): Steps<Fetched> {
   return new Fetching(target, options).run();
 }

@@ -41,7 +41,7 @@ export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 
   } | null;
 }
 
-/** Fills the target and renames it into place. On an error nothing is left behind. */
+/** Builds the node's data directory from a backup and renames it into place. On an error nothing is left behind. */
 export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
   const { disk, member } = options;
   const { partial } = target;

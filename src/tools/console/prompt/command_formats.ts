@@ -14,7 +14,7 @@ import { isExec, keywordOf, type Words } from './session.ts';
 
 type Items = readonly ClientReply[];
 
-/** Longer cells do not widen their column. */
+/** The widest that a column gets, in terminal cells. A longer value overflows it. */
 const COLUMN_CELLS_MAX = 40;
 const FLOAT_DIGITS_MAX = 9;
 /** About the precision of the floats that scores are computed from. */

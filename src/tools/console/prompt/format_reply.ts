@@ -37,7 +37,7 @@ export function numbered<Item>(
   );
 }
 
-/** Puts the label before the first line, and indents the others as far. */
+/** Puts the label before the first line, and indents the other lines by `indent`. */
 export function labelled(label: string, lines: readonly string[], indent = label.length): string[] {
   return lines.map((line, row) => (row === 0 ? label : ' '.repeat(indent)) + line);
 }

@@ -7,7 +7,7 @@ import { ENTRIES, hint, VERBS } from './suggestions.ts';
 const GROUPS = new Map(Object.entries(HELP_GROUPS).map(([name, entries]) => [name, Object.keys(entries)]));
 const GROUP_CELLS = 14;
 
-/** Fits a terminal of 80x24. */
+/** Lists all commands by group. The list fits an 80x24 terminal. */
 export function overview(width: number): string[] {
   return [
     ...[...GROUPS].flatMap(([name, verbs]) =>

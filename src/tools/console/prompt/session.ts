@@ -33,7 +33,7 @@ export class Session {
   /** The arguments of the last successful AUTH. */
   #login: Words;
   #bucket: string;
-  /** The last successful command for each other setting. */
+  /** For each setting other than the user and the bucket, the command that last set it. A reconnect replays these. */
   readonly #settings = new Map<string, CommandParts>();
   #transaction: 'none' | 'watch' | 'multi' | 'aborted' = 'none';
   /** Commands queued by MULTI. They change the session's state only if EXEC succeeds. */
@@ -133,7 +133,7 @@ export class Session {
       const verb = keywordOf(words[0]);
       this.disconnect();
       if (error.code === 'CLOSED') return null;
-      // Lines typed ahead assume that this command took effect, so update the state as if it did.
+      // The outcome is unknown. Lines that the user has already typed assume success, so update the state to match.
       if (verb === 'MULTI' || verb === 'WATCH') this.#transaction = 'aborted';
       else if (isExec(words)) this.#transaction = 'none';
       else if (this.#transaction === 'none') this.#apply(words);

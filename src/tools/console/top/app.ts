@@ -128,7 +128,7 @@ export class App implements Ui, DisplayEvents {
     void this.#follow(this.#screen.refresh?.());
   }
 
-  /** Draws now and when the work ends, and shows its error. */
+  /** Redraws now and again when `work` ends. If it fails, the status line shows its error. */
   async #follow(work: void | Promise<void>): Promise<void> {
     this.redraw();
     try {

@@ -79,7 +79,7 @@ export class ClusterMonitor {
 
   async #readMembers(): Promise<void> {
     const { id: knownId, cluster } = this.#current;
-    // MEMBER LIST costs a round to the quorum, so it is sent only when INFO shows a change.
+    // MEMBER LIST costs a round trip to a quorum, so it is sent only when INFO shows that the members changed.
     const views = this.nodes.map((node) => `${node.field('voters')}/${node.field('learners')}`).join();
     if (knownId === '' || (views === this.#listedViews && !this.#isListWanted)) return;
     this.#isListWanted = false;

@@ -9,7 +9,7 @@ import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';
 
 const SILENCE_MS_MAX = 2000;
 const HISTOGRAM = 'request_latency_ms';
-/** The node adds its own section to these. INFO without sections would also count the keys. */
+/** The INFO sections to request; the node always adds its own. A plain INFO would also count the keys. */
 const SECTIONS = ['server', 'memory', 'stats', 'cpu'];
 
 export class NodeMonitor {
@@ -18,7 +18,7 @@ export class NodeMonitor {
   /** For commands that may wait for a leader. */
   readonly dataQueue: CommandQueue;
   readonly poll = new Poll(() => this.#read());
-  /** Both are empty for the first node until it has answered. */
+  /** The node's id and its cluster's id. For the first node both are empty until it has answered. */
   id = '';
   cluster = '';
   /** The role from MEMBER LIST, such as `voter joining`. */

@@ -39,7 +39,7 @@ export class SetSearch {
 
   async #scanPage(bucket: string): Promise<void> {
     const cursor = this.#cursor;
-    // Only one node knows a cursor, so after a failure the bucket is scanned from its start.
+    // A SCAN cursor is valid only on the node that issued it, so after a failure scan the bucket from its start.
     this.#cursor = '0';
     while (cursor === '0' && this.found.at(-1)?.bucket === bucket) this.found.pop();
     const ask = this.#cluster.inBucket(bucket);

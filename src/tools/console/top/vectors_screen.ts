@@ -22,7 +22,7 @@ interface Entry {
   readonly name: string;
   /** Undefined for an index, whose commands work in any bucket. */
   readonly bucket?: string;
-  /** The command that describes it. */
+  /** The command that returns the details of this index or set. */
   readonly info: readonly (string | Uint8Array)[];
 }
 
@@ -35,7 +35,7 @@ interface NodeView {
 
 const TITLES = ['NAME', 'KIND', 'BUCKET', 'SIZE', 'DIM', 'MEMORY', 'STATE'];
 const NODE_TITLES = ['NODE', 'SIZE', 'PENDING', 'MEMORY', 'STATE'];
-/** A poll describes only the entries this close to the selected one. */
+/** A poll fetches details only for the rows within this distance of the selected row. */
 const NEARBY_ROWS = 50;
 const NO_FIELDS: Fields = new Map();
 const SEARCH_NOTES = {
