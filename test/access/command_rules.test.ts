@@ -89,7 +89,7 @@ describe('a stored user', () => {
     }
   });
 
-  it('has the intended rights, and gains none on a node that runs commit 86155f7', () => {
+  it('has the rights that its rules grant, and no more on a node that runs the older commit 86155f7', () => {
     const random = new SimRandom('meant');
     for (let round = 0; round < 500; round++) {
       const steps = [1, 2, 3].map(() => drawRules(random, ['command|docs', 'command|docs', 'command|info']));

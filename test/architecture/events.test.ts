@@ -24,7 +24,7 @@ function eventsToLookUp(): Set<string> {
   return events;
 }
 
-it('lists each event of the log in the manual', () => {
+it('the manual lists the events that a node logs', () => {
   const manual = ['troubleshooting', 'monitoring']
     .map((page) => readFileSync(join(ROOT, `docs/${page}.md`), 'utf8'))
     .join();

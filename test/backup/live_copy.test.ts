@@ -287,7 +287,7 @@ describe('a copy of an open store', () => {
     expect(filesUnder(rig, '/copies')).toEqual([`${TARGET}/notes.txt`]);
   });
 
-  it('removes the leftovers of an earlier attempt, but no foreign files', () => {
+  it('removes the leftovers of an earlier attempt, but no files that it did not create', () => {
     const started = begin('leftovers');
     const { rig } = started;
     const disk = rig.disk.attach(rig.process);

@@ -96,7 +96,7 @@ describe('a backup', () => {
   it.each([
     'succeeds',
     'fails',
-  ])('leaves an existing directory empty, marked incomplete or complete after a crash in a restore that %s', (ending) => {
+  ])('leaves an existing target empty, complete, or marked as incomplete if a restore that %s crashes', (ending) => {
     const seen = new Set<string>();
     for (let operation = 1; ; operation += IS_LONG ? 1 : 2) {
       const { rig, expected } = start(`in place ${ending} ${operation}`);
@@ -160,7 +160,7 @@ describe('a backup', () => {
     expect(filesUnder(rig, '/copies/restored')).toEqual([]);
   });
 
-  it('fails on a damaged store and names the damage', () => {
+  it('fails on a damaged store and names the damaged file', () => {
     const { rig } = start('damaged');
     for (const part of ['/table-', '/manifest-', '.log']) {
       const path = filesUnder(rig, '/db').find((name) => name.includes(part)) ?? '';

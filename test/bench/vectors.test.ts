@@ -22,13 +22,13 @@ describe('the vector bench', () => {
     expect(exactSearch(base, [query], isRare)).toEqual([sorted.filter(isRare)]);
   });
 
-  it('gives no credit for duplicates, or for results where none match', () => {
+  it('gives no recall credit for a duplicate result, or for results when no row matches', () => {
     expect(recallOf([[1, 1]], [[1, 2]])).toBe(0.5);
     expect(recallOf([[1]], [[]])).toBe(0);
     expect(recallOf([[]], [[]])).toBe(1);
   });
 
-  it.each([10, 11, 37, 640, Infinity])('finds the lowest sufficient effort when it is %d', async (needed) => {
+  it.each([10, 11, 37, 640, Infinity])('finds the lowest search effort that reaches the target recall, when that effort is %d', async (needed) => {
     expect(await lowestEffort(async (effort) => (effort >= needed ? 0.95 : 0.949))).toBe(
       Math.min(needed, EFFORT_MAX),
     );

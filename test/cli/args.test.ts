@@ -215,7 +215,7 @@ describe('help', () => {
   });
 });
 
-describe('a command that passes words on', () => {
+describe('a subcommand whose arguments are a server command', () => {
   const cli = (line: string): Parsed => parse(['cli', ...line.split(' ')], CONSOLE_COMMANDS, PROGRAM);
 
   it.each([
@@ -228,7 +228,7 @@ describe('a command that passes words on', () => {
       { host: 'db', port: '7' },
     ],
     ['--port=7 -- GET -k', ['GET', '-k'], { port: '7' }],
-  ])('reads options only before them: %s', (line, positionals, values) => {
+  ])('reads its own options only before the server command: %s', (line, positionals, values) => {
     expect(cli(line)).toMatchObject({ kind: 'run', positionals, values });
   });
 

@@ -34,7 +34,7 @@ it('removes only store files from the target of a linked log directory', () => {
   expect(readdirSync(join(directory, 'log'))).toEqual(['photos', 'system.log']);
 });
 
-it('removes the file BACKUP, but not a directory of that name', () => {
+it('removes a file named BACKUP, but not a directory of that name', () => {
   writeFileSync(join(directory, 'BACKUP'), '');
   clearDirectory(directory);
   mkdirSync(join(directory, 'BACKUP'));
@@ -42,7 +42,7 @@ it('removes the file BACKUP, but not a directory of that name', () => {
   expect(readdirSync(directory)).toEqual(['BACKUP', 'of-somebody-else']);
 });
 
-it('never leaves an identity without its votes, wherever it is interrupted', () => {
+it("an interrupted clear never leaves a node's identity file without its vote files and log", () => {
   let isWhole = false;
   for (let steps = 0; !isWhole; steps++) {
     let left = steps;

@@ -39,7 +39,7 @@ describe('settings', () => {
     TEXT,
     `\uFEFF${TEXT.replaceAll('\n', ' \r\n')}`,
     Buffer.from(`\uFEFF${TEXT}`, 'utf16le'),
-  ])('are read from files in the forms that people save: %#', (content) => {
+  ])('are read from files in UTF-8 or UTF-16, with CRLF or a byte order mark: %#', (content) => {
     expect(load(content).values).toMatchObject({
       peers: 'a:1,ä:2',
       'memory-bytes': 3 * 2 ** 29,
@@ -97,7 +97,7 @@ describe('settings', () => {
     }
   });
 
-  it('parse every amount that they print, and fail on a bad file only with a usage error', () => {
+  it('parse back every size and duration that they print, and report any bad file as a usage error', () => {
     const amounts = fc
       .tuple(fc.nat(5000), fc.constantFrom(1, 1000, 1024, 60_000, 2 ** 30))
       .map(([a, b]) => a * b);

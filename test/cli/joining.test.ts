@@ -26,12 +26,12 @@ function bulk(text: string): string {
   return `$${text.length}\r\n${text}\r\n`;
 }
 
-it('gets its node id and the cluster id', async () => {
+it('a joining node gets its node id and the cluster id', async () => {
   const info = bulk('cluster:77\r\nleader_address:127.0.0.1:9001\r\n');
   expect(await join('127.0.0.1', info, ':4\r\n')).toEqual({ node: 4, cluster: 77 });
 });
 
-it('fails when the group refuses the node permanently', async () => {
+it('joining fails when the group refuses the node permanently', async () => {
   const refusal =
     '-ERR 127.0.0.1:9004 is node 3 already, with another data directory: remove node 3 first\r\n';
   await expect(join('127.0.0.1', bulk('cluster:77\r\n'), refusal)).rejects.toMatchObject({
@@ -40,13 +40,13 @@ it('fails when the group refuses the node permanently', async () => {
   });
 });
 
-it('fails when the address does not belong to a node', async () => {
+it('joining fails when the address does not belong to a node', async () => {
   await expect(join('127.0.0.1', bulk('redis_version:7\r\n'))).rejects.toThrow(
     'does not say to which cluster',
   );
 });
 
-it('fails when the other nodes could not reach the new one', async () => {
+it('joining fails when the other nodes could not reach the new one', async () => {
   const info = bulk('cluster:77\r\nleader_address:db-1.example:9001\r\n');
   await expect(join('127.0.0.1', info, ':4\r\n')).rejects.toThrow(
     'the nodes of the group are on other machines (db-1.example:9001 leads) and cannot reach 127.0.0.1:9004: say with --host',

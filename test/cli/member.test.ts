@@ -7,7 +7,7 @@ import { startNode } from '../../src/cli/host.ts';
 import { runMember } from '../../src/cli/member.ts';
 import { freePorts } from '../process/ports.ts';
 
-it('does not call a voter a learner when its address is added again', async () => {
+it('adding the address of an existing voter reports that it is a voter already', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-member-'));
   const [port = 0, other = 0] = await freePorts(2);
   const node = `127.0.0.1:${port}`;

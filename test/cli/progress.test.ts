@@ -50,7 +50,7 @@ describe('progress', () => {
     expect(written).toHaveLength(2);
   });
 
-  it('restarts with a new label, and shows 0 of 0 bytes as complete', () => {
+  it('starts over when its label changes, and shows 0 of 0 bytes as complete', () => {
     const { written, progress, at } = shown(true);
     progress.show('copying', 0, 10);
     at(5000);

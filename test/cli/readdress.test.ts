@@ -19,7 +19,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-it('refuses a directory that does not belong to a node', async () => {
+it('readdress refuses a directory that does not belong to a node', async () => {
   await expect(runReaddress(join(root, 'none'), PEERS)).rejects.toThrow('there is no directory');
   await expect(runReaddress(root, PEERS)).rejects.toThrow('holds no store');
   const store = await open(root);
@@ -33,7 +33,7 @@ it('refuses a directory that does not belong to a node', async () => {
   expect(readdirSync(root)).toEqual(before);
 });
 
-it('refuses a node whose membership never changed, and a damaged node', async () => {
+it('readdress refuses a node whose membership never changed, and a damaged node', async () => {
   const [port = 0] = await freePorts(1);
   const server = startCli(['server', '--port', String(port), '--data', root, '--log-level', 'silent']);
   const client = await eventually('a server', 30_000, () =>

@@ -102,7 +102,7 @@ describe('the exactly-once client, after its session has expired,', () => {
   it.each([
     'lose the answer',
     'lose the command',
-  ] as const)('says that the outcome is unknown of what was sent and not answered, and does not repeat it: %s', async (fate) => {
+  ] as const)('reports an unknown outcome for an unanswered write, and does not resend it: %s', async (fate) => {
     door = await new Door().open();
     const client = door.client();
     expect(await client.write('INCR', 'n')).toEqual(one);

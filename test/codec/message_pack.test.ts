@@ -7,7 +7,7 @@ const LONG = new Uint8Array(2 * 1024 * 1024 + 3).fill(9);
 
 it.each([
   0, 14, 15, 65_534, 65_535,
-])("matches the library's bytes for an array of %i items and a long byte string", (items) => {
+])('packs an array of %i items and a long byte string as the MessagePack library does', (items) => {
   const value = [1, ['set', null, [LONG, ...Array<number>(items).fill(300)]], Uint8Array.of(4), LONG, true];
   const parts = packInParts(value);
   expect(Buffer.from(concatBytes(parts)).equals(encode(value))).toBe(true);

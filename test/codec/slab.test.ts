@@ -10,6 +10,6 @@ it('allocates zeroed, non-overlapping arrays of any length', () => {
   expect(pieces.every((piece, n) => piece.every((byte) => byte === n))).toBe(true);
 });
 
-it('cuts short arrays from shared buffers', () => {
+it('allocates short arrays from a few shared buffers', () => {
   expect(new Set(Array.from({ length: 300 }, () => slabBytes(100).buffer)).size).toBeLessThanOrEqual(2);
 });

@@ -6,7 +6,7 @@ import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { itemsOf, textOf } from '../../src/tools/console/replies.ts';
 import { CommandQueue } from '../../src/tools/console/top/link.ts';
 
-it('the queue sends USE only for another bucket or a new connection, and never repeats a command', async () => {
+it('the command queue sends USE only when the bucket or connection changes, and never resends a command', async () => {
   const received: string[] = [];
   const server = createServer((socket) => {
     const reader = new ReplyReader();

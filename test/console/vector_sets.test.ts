@@ -9,7 +9,7 @@ import { readValue, ValuePane } from '../../src/tools/console/top/value_pane.ts'
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';
 
-it('adds to a vector set by a typed line, shows the set, and does not overwrite it', async () => {
+it('the console can add to a vector set and show it, but its key editor refuses to change the set', async () => {
   const rig = new ServerRig(1);
   const client = rig.connect(rig.leader());
   const ask: Ask = async (...parts) => {

@@ -345,7 +345,7 @@ describe('an embedded store', () => {
     );
   });
 
-  it('moves a cursor past its end and back, and returns views', async () => {
+  it('lets a cursor seek back after it has passed the end, and read keys and values as views', async () => {
     const bucket = db.bucket('b', { values: 'view' });
     for (const key of ['a', 'b', 'c']) await bucket.put(key, Buffer.from(key), { durability: 'buffered' });
     using cursor = bucket.cursor({ lt: 'c' });
@@ -458,7 +458,7 @@ describe('an embedded store', () => {
     expect(await bucket.count()).toBe(100);
   });
 
-  it('checks a backup of long values piece by piece', async () => {
+  it('verifies a backup of long values in small steps, and reports progress for each', async () => {
     for (let n = 0; n < 20; n++) await db.bucket().put(`k${n}`, 'v'.repeat(300_000));
     await db.flush();
     const checked = [0];

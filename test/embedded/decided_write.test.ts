@@ -25,7 +25,7 @@ function transfer(engine: Engine, from: string, to: string, amount: number): () 
   };
 }
 
-describe('writeDecided', () => {
+describe('a write computed from the current state (writeDecided)', () => {
   it('is atomic across a crash, and durable once acknowledged', () => {
     let kept = 0;
     let lost = 0;

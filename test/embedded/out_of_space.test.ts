@@ -75,7 +75,7 @@ it('refuses writes with NO_SPACE when the queue is full, and executes the queued
   expect(told.slice(2)).toEqual(['first done', ...[1, 2, 3, 4, 5, 6, 7].map((n) => `k${n} done`)]);
 });
 
-it('also refuses decided writes when the queue is full', () => {
+it('also refuses a writeDecided call when the queue is full', () => {
   const rig = new EngineRig('too much decided');
   const engine = rig.mustOpen();
   const told: string[] = [];

@@ -108,7 +108,7 @@ describe('a search', () => {
   it.each([
     ['short', 'é'],
     ['long', 'x'.repeat(60)],
-  ])('with searchIds agrees with a full search when ids are %s', async (length, prefix) => {
+  ])('for ids only (searchIds) agrees with a full search when ids are %s', async (length, prefix) => {
     const set = await filled(itemsOf(600).map((item) => ({ ...item, id: prefix + item.id })));
     const query = draw();
     const exact = await set.search(query, { count: 12 });
@@ -215,7 +215,7 @@ describe('a search', () => {
     );
   });
 
-  it('that spans many turns sees one snapshot, and ends on abort or close', async () => {
+  it('that spans many event-loop turns sees one snapshot, and ends on abort or close', async () => {
     const items = itemsOf(20_000);
     const set = docs({ buildEffort: 1 });
     await set.addMany(items);
@@ -295,8 +295,8 @@ describe('a write', () => {
   });
 });
 
-describe('a checkpoint', () => {
-  it('does not depend on the number of threads', async () => {
+describe('the checkpoint file of a vector index', () => {
+  it('has the same bytes whatever the number of threads', async () => {
     const items = [...itemsOf(700), ...itemsOf(200)];
     const files = [];
     for (const [name, options] of Object.entries({
@@ -315,7 +315,7 @@ describe('a checkpoint', () => {
     expect(new Set(files).size).toBe(1);
   });
 
-  it.each(['whole', 'damaged', 'cut', 'foreign'])('that is %s gives right answers', async (state) => {
+  it.each(['whole', 'damaged', 'cut', 'foreign'])('that is %s still lets a search give right answers', async (state) => {
     const path = join(root, 'a/vectors-1');
     const items = itemsOf(1100);
     await filled(items);

@@ -50,7 +50,7 @@ describe.each([formatJson, formatRedis])('%o', (format) => {
     ));
 });
 
-it('stores any object whole under --key', () =>
+it('imports any JSON object as one value, keyed by the field that --key names', () =>
   fc.assert(
     fc.asyncProperty(fc.jsonValue(), fc.nat(2), chunkSize, async (data, indent, size) => {
       const text = JSON.stringify({ data, id: 7, inner: { id: 8 } }, null, indent);

@@ -130,7 +130,7 @@ describe('inspecting', () => {
     ]);
   });
 
-  it('lists the identities of peers, and the agreeing nodes in a divergence marker', () => {
+  it("shows a peer's identity file, and the nodes that agreed when this one was marked as diverged", () => {
     const rig = makeNode();
     expect(look(rig, '/db/identity-3').map(itemAsText)).toEqual([
       '         0  file path=/db/identity-3 kind=identity-of-member bytes=13',
@@ -223,7 +223,7 @@ describe('inspecting damaged files', () => {
     expect(look(rig, path).filter(({ type }) => type === 'entry')).toEqual(entries.slice(1));
   });
 
-  it('shows damage wherever a byte of a manifest, CURRENT, a vote, a fetched snapshot or a mark has changed', () => {
+  it('reports any changed byte of a manifest, CURRENT, or a vote, snapshot, identity or divergence file', () => {
     const rig = makeNode();
     for (const part of ['/manifest-', '/CURRENT', '/vote-a', '/snapshot', '/identity-3', '/odd']) {
       for (const path of find(rig, part)) {

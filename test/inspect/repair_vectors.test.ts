@@ -7,7 +7,7 @@ import { open } from '../../src/index.ts';
 import { PROGRAM } from '../loader.ts';
 import { clustered } from '../vector/samples.ts';
 
-it('repairs a set that lost its header, history and some elements, before the log is replayed', async () => {
+it('repairs a vector set that lost its header, history and some elements, before the log is replayed', async () => {
   const root = mkdtempSync(join(tmpdir(), 'envelopedb-repair-vectors-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const draw = clustered('repair', 32);

@@ -87,7 +87,7 @@ describe('verification of a backup', () => {
     expect(check().damage).toContainEqual({ path: last, offset: 0, what: missing, keys: null });
   });
 
-  it('ignores the list once the directory has been opened as a store', async () => {
+  it("ignores the backup's file list once the directory has been opened as a store", async () => {
     copyOver('backup');
     const db = await open(directory, { segmentBytes: 4096, background: 'steps' });
     for (let n = 0; n < 100; n++) await db.bucket().put(`more${n}`, 'value'.repeat(20));
@@ -176,7 +176,7 @@ describe('verification of the files other than the log and the tables', () => {
 describe('tables without a log, or a log without tables,', () => {
   const opened = (): Promise<unknown> => open(directory, { segmentBytes: 4096 }).then((db) => db.close());
 
-  it.each(['is gone', 'is empty'])('are damage when the log %s, and no new log is started', async (how) => {
+  it.each(['is gone', 'is empty'])('count as damage when the log %s, and opening creates no new log', async (how) => {
     rmSync(`${directory}/log`, { recursive: true });
     if (how === 'is empty') mkdirSync(`${directory}/log`);
     const missing = {
@@ -189,7 +189,7 @@ describe('tables without a log, or a log without tables,', () => {
     }
   });
 
-  it.each(['are gone', 'are empty'])('are damage when the tables %s', async (how) => {
+  it.each(['are gone', 'are empty'])('count as damage when the tables %s', async (how) => {
     rmSync(`${directory}/tables`, { recursive: true });
     if (how === 'are empty') mkdirSync(`${directory}/tables`);
     expect(check().damage).toMatchObject([

@@ -52,7 +52,7 @@ describe('a directory sync', () => {
     expect(device.reported).toEqual(['a EIO', 'b EIO', 'c EIO']);
   });
 
-  it('fails only the callers that had created a file before a sync ran out of space', () => {
+  it('that runs out of space fails only the callers whose files were created before it', () => {
     const device = new Device();
     const { names } = device;
     const { losses } = names;

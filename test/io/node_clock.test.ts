@@ -12,7 +12,7 @@ describe('deferred tasks of Node', () => {
     vi.useRealTimers();
   });
 
-  it('wait for the next turn if added during a drain, so that I/O is not starved', async () => {
+  it('wait for the next event-loop turn if another deferred task adds them, so that I/O is not starved', async () => {
     const clock = new NodeClock();
     const ran: string[] = [];
     clock.later(() => {

@@ -91,7 +91,7 @@ describe('errors of the real disk', () => {
     expect(message).toBe(`rename ${path}: ENOENT: to ${root}/to: no such file or directory`);
   });
 
-  it.skipIf(process.platform !== 'linux')('leave the position where it was when the device is full', () => {
+  it.skipIf(process.platform !== 'linux')('leave the append position unchanged when the device is full', () => {
     const file = disk.openAppend('/dev/full', 0);
     const error = caught(() => file.append(Uint8Array.of(1, 2, 3)));
     expect([error.errno, error.operation, error.path]).toEqual(['ENOSPC', 'append', '/dev/full']);
@@ -335,7 +335,7 @@ describe.skipIf(!canMap())('mapping a file', () => {
     },
   );
 
-  it('is not used for in-order access, where a device error must fail the read', () => {
+  it('is skipped for sequential access, so that a device error fails the read instead of the process', () => {
     write(`${root}/file`, new Uint8Array(5000).fill(7));
     const file = disk.open(`${root}/file`);
     expect(file.mapped).toBe(null);

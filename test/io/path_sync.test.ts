@@ -45,7 +45,7 @@ describe('the sync of a path', () => {
     expect(device.reported).toEqual(['/a/b/c durable', '/a/b/c durable', '/a/b/d durable']);
   });
 
-  it('starts over when directories have changed, even during a sync', () => {
+  it('syncs the ancestors again after directories have changed, even during a sync', () => {
     const device = new Device();
     device.ask('/a');
     device.pending.shift()?.done(null);

@@ -70,7 +70,7 @@ describe('a listener with TLS', () => {
     expect(await ask(tls.dialling)).toBe('refused');
   });
 
-  it('refuses a saved session once its certificate or an authority of it has expired', async () => {
+  it('refuses to resume a TLS session once its client certificate or an issuing CA has expired', async () => {
     const { authority, ask, port, events } = await listen();
     const soon = { ...days(-1, 1), notAfterDate: new Date(Date.now() + 4000) };
     const clients = [

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { TurnShare } from '../../src/io/turn_share.ts';
 
-it('spreads steps over turns, in their order', () => {
+it('spreads steps of work over event-loop turns, and keeps their order', () => {
   let nowMs = 0;
   const later: (() => void)[] = [];
   const share = new TurnShare({ monotonicMs: () => nowMs, later: (task) => later.push(task) });

@@ -44,8 +44,8 @@ function start() {
   return { rig, say, call, members };
 }
 
-describe('a new kind', () => {
-  it('has its own TYPE, and refuses the commands of other kinds', () => {
+describe('a newly registered data type', () => {
+  it('has its own TYPE name, and refuses the commands of other data types', () => {
     const { say, call } = start();
     expect(say('TPUSH t a\nTPUSH t b\nTGET t 1\nTYPE t\nMEMORY USAGE t')).toBe(':1 :2 $1 b +tally :3');
     expect(say('SET s 1\nSCAN 0 TYPE tally')).toBe('+OK *2 $1 0 *1 $1 t');

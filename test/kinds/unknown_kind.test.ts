@@ -4,7 +4,7 @@ import type { KeyValueStore } from '../../src/kv/key_value_store.ts';
 import { LiveKeys, type MachineState } from '../../src/kv/live_keys.ts';
 import '../../src/kinds/index.ts';
 
-it('reports a stored value of an unknown kind as corruption', () => {
+it('reports a stored value of an unknown data type as corruption', () => {
   const find = (firstByte: number) => {
     const store = { get: () => Uint8Array.of(firstByte, 1, 1) } as unknown as KeyValueStore;
     const state = { nowMs: 0, drops: new Map() } as MachineState;

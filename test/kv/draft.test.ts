@@ -33,7 +33,7 @@ function entriesOf(iterator: KeyValueIterator): number[][] {
   return entries;
 }
 
-it('nested drafts behave like a sorted map, and an iterator keeps its snapshot', () => {
+it('nested drafts (uncommitted writes) behave like a sorted map, and an iterator keeps its snapshot', () => {
   const layers = fc.array(fc.array(edit, { maxLength: 30 }), { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(layers, place, place, place, (edits, gte, lt, sought) => {
@@ -66,7 +66,7 @@ it('nested drafts behave like a sorted map, and an iterator keeps its snapshot',
   );
 });
 
-it('gives its base the same contents by a commit as by direct writes', () => {
+it('committing a draft changes the underlying store exactly as direct writes would', () => {
   fc.assert(
     fc.property(fc.array(edit), fc.array(edit), (before, edits) => {
       const [base, direct] = [new Draft(EMPTY_STORE), new Draft(EMPTY_STORE)];
@@ -85,7 +85,7 @@ it('gives its base the same contents by a commit as by direct writes', () => {
   );
 });
 
-it('commits each key once, in the order of its first write', () => {
+it('a draft commits each key once, in the order of its first write', () => {
   const written: number[] = [];
   const record = (key: Uint8Array): void => void written.push(key.at(-1) ?? -1);
   const draft = new Draft({ ...EMPTY_STORE, put: record, delete: record });
@@ -95,7 +95,7 @@ it('commits each key once, in the order of its first write', () => {
   expect(written).toEqual([7, 2, 5]);
 });
 
-it('keeps its tree shallow for any order of keys', () => {
+it('a draft keeps its tree shallow for any order of keys', () => {
   const keys = Array.from({ length: 4096 }, (_none, n) => Uint8Array.of(n >> 8, n & 255));
   const inwards = keys.map((_key, n) => keys[n % 2 === 0 ? n / 2 : keys.length - (n + 1) / 2]);
   for (const order of [keys, keys.toSorted((a, b) => compareBytes(b, a)), inwards]) {

@@ -86,8 +86,8 @@ class Bench {
   }
 }
 
-describe.each(DROPS)('an erasing $type', (drop) => {
-  it('writes few records, needs no sweep and leaves nothing to count', () => {
+describe.each(DROPS)('a $type that erases its keys with range tombstones', (drop) => {
+  it('writes few records, needs no later cleanup, and hides the erased keys from a count', () => {
     const bench = new Bench().fill('a', 3000, DAY_MS);
     bench.set(SYSTEM_BUCKET, 'users');
     bench.flush();
@@ -165,7 +165,7 @@ describe.each(DROPS)('an erasing $type', (drop) => {
   it.each([
     'ascending',
     'descending',
-  ] as const)('lets a fork scan the bucket without visiting the erased keys (%s)', (order) => {
+  ] as const)('lets a fork of the state machine scan the bucket without visiting the erased keys (%s)', (order) => {
     const bench = new Bench().fill('a', 3000);
     const fork = bench.machine.fork();
     const set = (key: string): Write => ({ type: 'set', bucket: 'a', key: utf8(key), value: EMPTY });
@@ -192,7 +192,7 @@ it('leaves other buckets and their expiries alone', () => {
   expect(bench.records(userRange)).toBe(0);
 });
 
-it('refuses an erasing entry that holds another request', () => {
+it('refuses a log entry that is tagged as an erase but holds another request', () => {
   const payload = encodeWrite({ type: 'session-close', session: 1 }, 1, () => 6);
   expect(payload[0]).toBe(3);
   expect(() => decodeWrite(payload.with(0, 5))).toThrow('erases nothing');
@@ -201,7 +201,7 @@ it('refuses an erasing entry that holds another request', () => {
 it.each([
   [5, 1],
   [6, 3],
-])('sweeps 12 expired values of 1 MiB at revision %i in %i ticks', (revision, ticks) => {
+])('at protocol revision %i, deleting 12 expired values of 1 MiB takes %i ticks', (revision, ticks) => {
   const bench = new Bench();
   bench.revision = revision;
   for (let n = 0; n < 12; n++) bench.set('a', `k${n}`, 'x'.repeat(1 << 20), 100);
@@ -248,7 +248,7 @@ describe('the expiry pruner', () => {
     expect([bench.records(userRange), bench.records(sessionRange)]).toEqual([0, 0]);
   });
 
-  it('proposes nothing for an index without stale entries, under load, or while a member runs an earlier version', () => {
+  it('proposes nothing when no expiry entry is stale, under load, or while a member runs an earlier version', () => {
     expect(prune(new Bench().fill('a', 2000, DAY_MS))).toBe(0);
     const busy = withStaleEntries();
     expect(prune(busy, () => busy.fill('c', 150))).toBe(0);

@@ -128,7 +128,7 @@ describe('the feed', () => {
     );
   });
 
-  it('leaves a key out of a page when the key changes again after that page', () => {
+  it('omits a changed key from a page if a later page will report a newer change to it', () => {
     const machine = new StateMachine(new Rig('again').open(TINY));
     const copy = new Copy('');
     for (const [at, name] of ['a', 'b', 'c', 'a', 'd'].entries()) {
@@ -171,8 +171,8 @@ describe('the feed', () => {
   });
 });
 
-describe('a journal', () => {
-  it('returns all changes after its start in order, however many it has dropped', () => {
+describe('the journal of recent changes', () => {
+  it('returns the changes that it still holds in order, however many older ones it has dropped', () => {
     const key = fc.uint8Array({ maxLength: 40 });
     fc.assert(
       fc.property(fc.array(fc.tuple(key, fc.nat({ max: 2 })), { maxLength: 400 }), (added) => {

@@ -60,7 +60,7 @@ const OTHERWISE: readonly (readonly [string, (digest: StateDigest) => void])[] =
   ],
 ];
 
-describe('digests of applied entries', () => {
+describe('state digests over windows of applied entries', () => {
   it('are equal on stores that flush and compact at different times, and on replicas that compute no replies', () => {
     let compared = 0;
     fc.assert(

@@ -128,7 +128,7 @@ describe('steady time', () => {
     expect(time.nowMs(0)).toBe(START_MS + 1301);
   });
 
-  it('uses the local wall clock when the time received from another node is not settled', () => {
+  it('prefers the local wall clock to the time of another node whose clock has not settled since its start', () => {
     const clock = new TestClock(START_MS);
     const time = new SteadyTime({ clock });
     time.hear({ timeMs: START_MS - HOUR_MS, isSettled: false });

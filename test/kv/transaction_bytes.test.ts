@@ -73,7 +73,7 @@ describe('a transaction over long values', () => {
 });
 
 describe('a command that only checks whether keys exist', () => {
-  it('is refused when their values exceed the byte limit of one turn', () => {
+  it('is refused when their values together exceed the limit on the bytes that one command may touch', () => {
     const store = new Rig('exists').open(TINY);
     const state = new StateMachine(store);
     state.apply(

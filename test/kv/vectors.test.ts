@@ -83,7 +83,7 @@ it.each(['dropped', 'expired'])('sweeps a few %s sets per tick, and eventually a
   expect(leftOver()).toEqual([]);
 });
 
-it('switches to pq when a set outgrows the graph', () => {
+it('switches to product quantization when a set grows too large for a graph index', () => {
   const { store, add } = opened();
   add('s', 'a', 1);
   const set = () => Collection.find(store, 1) ?? expect.fail();

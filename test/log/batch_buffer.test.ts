@@ -39,7 +39,7 @@ describe('the batch buffer', () => {
     expect(run(() => false).buffers).toBeLessThanOrEqual(CACHE_BYTES / 1024 + 2);
   });
 
-  it('reports through mayHold whether a position is at or after its oldest record', () => {
+  it('tells whether a log position is recent enough to still be in the buffer (mayHold)', () => {
     const buffer = new BatchBuffer(CACHE_BYTES);
     expect(buffer.mayHold(1, 0)).toBe(false);
     for (let record = 0; record < RECORDS; record++) {
@@ -61,7 +61,7 @@ describe('the batch buffer', () => {
     expect(buffer.mayHold(3, 0)).toBe(true);
   });
 
-  it('keeps a taken batch and everything after it until release', () => {
+  it('keeps a batch that was taken for writing, and all later records, until the batch is released', () => {
     const buffer = new BatchBuffer(0);
     const taken: Uint8Array[] = [];
     for (let record = 0; record < RECORDS; record++) {

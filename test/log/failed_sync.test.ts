@@ -77,7 +77,7 @@ describe('data dropped by a failed sync', () => {
     expect(indexes(machine.open())).toEqual([1, 2]);
   });
 
-  it('loses no later entry if it was the marker written at close', () => {
+  it('costs no later entry when that data was the marker record written at close', () => {
     const machine = new Machine();
     let log = machine.open();
     append(machine, log, 1);
@@ -90,7 +90,7 @@ describe('data dropped by a failed sync', () => {
     expect(indexes(machine.open())).toEqual([1, 2]);
   });
 
-  it('does not bring a torn tail back if it was the zeros that erased the tail', () => {
+  it('does not bring a torn tail back when that data was the zeros that erased the tail', () => {
     const machine = new Machine();
     const log = machine.open();
     for (let index = 1; index <= 3; index++)
@@ -115,7 +115,7 @@ describe('data dropped by a failed sync', () => {
     expect(dump(last, 1)[1]).toBe(describeEntry(second));
   });
 
-  it('leaves no gap between segments if it was the removal of a segment', () => {
+  it('leaves no gap between segments when that sync covered the removal of a segment', () => {
     const machine = new Machine({ segmentBytes: 256 });
     let log = machine.open();
     // Each entry gets its own segment. The last compacted one stays as the log's base.

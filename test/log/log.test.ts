@@ -241,7 +241,7 @@ describe('a log', () => {
   });
 });
 
-describe('a marker', () => {
+describe('a marker record, which says that the earlier records are durable,', () => {
   it('is written by an idle log, and only once', () => {
     const machine = new Machine();
     const log = machine.open();
@@ -257,7 +257,7 @@ describe('a marker', () => {
     expect(log.statistics().bytes).toBe(bytes + 40);
   });
 
-  it('is never written while a sync is in flight: it would attest what is not durable', () => {
+  it('is never written while a sync is in flight, when that would not yet be true', () => {
     const machine = new Machine();
     const log = machine.open();
     log.group(0).append(entry(1, 1));
@@ -368,7 +368,7 @@ describe('segments', () => {
     machine.close(log);
   });
 
-  it('count as durable only once their name is', () => {
+  it('count as durable only once their directory entry is synced', () => {
     const machine = new Machine({ segmentBytes: 128, preallocate: 'never' });
     const log = machine.open();
     log.group(0).append(entry(1, 1, new Uint8Array(200)));
@@ -465,7 +465,7 @@ describe('closing', () => {
     expect(dump(machine.open(), 0)).toEqual([entry(1, 1), entry(2, 1)].map(describeEntry));
   });
 
-  it('leaves a marker that survives a crash, also when the log had one already', () => {
+  it('leaves a durability marker that survives a crash, even if the idle log had already written one', () => {
     for (const rest of ['none', 'some'] as const) {
       const machine = new Machine({ preallocate: 'never' });
       const log = machine.open();

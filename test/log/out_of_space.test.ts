@@ -68,7 +68,7 @@ describe('a log', () => {
     }
   });
 
-  it('retries an idle marker, and appends later entries after it', () => {
+  it('retries the durability marker that it writes when idle, and appends later entries after it', () => {
     const machine = new Machine({ preallocate: 'never' });
     const log = machine.open();
     append(log, 1);

@@ -39,7 +39,7 @@ function forgeHeader(bytes: Uint8Array, offset: number, edit: (header: Uint8Arra
 }
 
 describe('a torn tail', () => {
-  it('is cut silently if nothing attests it, even with intact records after it', () => {
+  it('is cut without an error if no later record proves it durable, even with intact records after it', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => {
       bytes[600] ^= 1;
@@ -122,7 +122,7 @@ describe('a torn tail', () => {
 });
 
 describe('the end of a full segment', () => {
-  it('is durable, including an idle marker, before the next segment begins', () => {
+  it('is durable, including a marker written while idle, before the next segment begins', () => {
     for (const preallocate of ['ahead', 'never'] as const) {
       const machine = new Machine({ segmentBytes: 512, preallocate });
       const log = machine.open();
@@ -167,7 +167,7 @@ describe('damage', () => {
     });
   });
 
-  it('of the last record is distinguished from a torn tail by the idle marker', () => {
+  it('of the last record is told from a torn tail by the durability marker that an idle log writes', () => {
     const machine = threeRecords();
     change(machine, SEGMENT_1, (bytes) => {
       bytes[1100] ^= 1;
@@ -298,7 +298,7 @@ describe('a record from a newer version', () => {
   });
 });
 
-describe('a payload that holds bytes of a log', () => {
+describe('a payload that itself contains log records', () => {
   it('is not mistaken for records of this log', () => {
     const other = new Machine();
     const long = other.open();
@@ -321,7 +321,7 @@ describe('a payload that holds bytes of a log', () => {
     expect(log.group(5).lastIndex).toBe(3);
   });
 
-  it('is not searched for attestations, even if it holds a marker forged for that offset', () => {
+  it('is never taken as proof of durability, even if it holds a marker record forged for that offset', () => {
     const machine = threeRecords();
     let log = machine.open();
     const payload = new Uint8Array(PAYLOAD);

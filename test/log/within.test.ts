@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { entry, Machine } from './harness.ts';
 
-it('returns the first index of the newest segments that fit into the budget', () => {
+it('finds the first log index of the newest segments that together fit a byte budget', () => {
   fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 0, max: 900 }), { minLength: 1, maxLength: 60 }),

@@ -67,7 +67,7 @@ describe('a block', () => {
     );
   });
 
-  it('fails its checksum at any other location', () => {
+  it('fails its checksum when it is read from another location than it was written to', () => {
     const block = write([{ key: utf8('k'), sequence: 1, kind: RecordKind.Put, value: utf8('v') }], 16);
     expect(() => verifyBlock(block, { ...PLACE, seed: 78 })).toThrow(CorruptionError);
     expect(() => verifyBlock(new Uint8Array(6), PLACE)).toThrow(CorruptionError);

@@ -72,7 +72,7 @@ const shape: fc.Arbitrary<Shape> = fc.record({
 });
 
 describe('a lookup in a block', () => {
-  it("finds each key's newest visible version and no other key, whatever the hints say", () => {
+  it("finds each key's newest visible version and no other key, whatever the block's lookup hints say", () => {
     fc.assert(
       fc.property(items, shape, key, fc.integer({ min: 0, max: 301 }), (list, written, other, visible) => {
         const bytes = write(list, written);
@@ -93,7 +93,7 @@ describe('a lookup in a block', () => {
     );
   });
 
-  it('does not skip a newer version whose hint cannot be followed', () => {
+  it('does not skip a newer version whose lookup hint is unusable', () => {
     const long = new Uint8Array(200).fill(1);
     const short = utf8('v');
     const name = utf8('a key that is longer than its block says of it');

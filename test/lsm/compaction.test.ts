@@ -66,7 +66,7 @@ describe('levelled compaction', () => {
     expect(contents(store).length).toBe(600);
   });
 
-  it('merges movable tables if they are small or hold dead records', () => {
+  it('rewrites tables instead of moving them down if they are small or hold dead records', () => {
     const merged = (name: string, options: Partial<StoreOptions>, isSeen: boolean): number => {
       const rig = new Rig(name);
       const store = rig.open({ ...TINY, memtableBytes: 1 << 20, levelBytes: 1 << 20, ...options });

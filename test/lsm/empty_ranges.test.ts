@@ -21,14 +21,14 @@ describe('ranges known to be empty', () => {
     expect(['d', 'e', 'g', 'h'].map((key) => startBelow(ranges, key))).toEqual([null, 'd', 'd', null]);
   });
 
-  it('are ignored by readers of an earlier moment', () => {
+  it('are ignored by readers whose view predates them', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('d'), utf8('g'), 7, 20);
     expect([endAt(ranges, 'e', 6), startBelow(ranges, 'g', 6)]).toEqual([null, null]);
     expect([endAt(ranges, 'e', 7), startBelow(ranges, 'g', 7)]).toEqual(['g', 'd']);
   });
 
-  it('merge when they touch, and take the later moment', () => {
+  it('merge when they touch, and then apply only from the later of their two times', () => {
     const ranges = new EmptyRanges();
     ranges.add(utf8('a'), utf8('c'), 1, 20);
     ranges.add(utf8('e'), utf8('g'), 2, 20);

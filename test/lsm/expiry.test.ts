@@ -50,7 +50,7 @@ describe('an expired value', () => {
     expect(store.statistics()).toMatchObject({ entries: 3, tombstones: 0 });
   });
 
-  it('stays until a time past its expiry is flushed, since a crash could undo an unflushed time', () => {
+  it('stays until a store time past its expiry is flushed, since a crash could roll back an unflushed time', () => {
     const rig = new Rig('expiry');
     const store = rig.open({ ...OPTIONS, mergeAtTables: 2 });
     write(store, { time: '5', a: 'x@10' });
@@ -142,7 +142,7 @@ describe('an expired value', () => {
     expect(store.statistics()).toMatchObject({ merges: 1, entries: 2 });
   });
 
-  it('causes no second merge once it is dropped and one run remains', () => {
+  it('causes no further merge once the store is a single sorted run', () => {
     const rig = new Rig('expiry');
     const store = rig.open(OPTIONS);
     write(store, { a: 'x@10', time: '5' });

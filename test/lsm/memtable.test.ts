@@ -77,7 +77,7 @@ describe('a memtable', () => {
     expect(() => add(memtable, 1, 'b', '')).toThrow(AssertionError);
   });
 
-  it('finds every key after many were added beyond the abbreviation prefix', () => {
+  it('finds every key, even after many new keys lack the prefix that the earlier keys share', () => {
     for (let seed = 0; seed < 40; seed++) {
       const random = new SimRandom(`clues ${seed}`);
       const memtable = new Memtable(16 * 1024);

@@ -70,7 +70,7 @@ describe('the memtables of a store', () => {
     expect(active(memtables)).toBe(first);
   });
 
-  it('record an empty range only if it has at least as many dead keys as there are new writes to check', () => {
+  it('cache a range as empty only if its dead keys are at least as many as the writes since the scan began', () => {
     const memtables = new Memtables(CAPACITY_BYTES, 0);
     const moment = memtables.moment();
     memtables.begin(1);

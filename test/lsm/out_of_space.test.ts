@@ -31,7 +31,7 @@ function twoRuns(seed: string, logger?: Logger): { readonly rig: Rig; readonly s
 }
 
 describe('a store without space', () => {
-  it('reports a waiting manifest edit until it is written', () => {
+  it('reports the shortage until a blocked manifest edit is written', () => {
     const rig = new Rig('edit');
     const store = rig.open(TINY);
     rig.disk.fill(0);
@@ -51,7 +51,7 @@ describe('a store without space', () => {
     expect(rig.failure).toBeNull();
   });
 
-  it('reports a waiting compaction until it succeeds, without needing another flush', () => {
+  it('reports the shortage until a blocked compaction succeeds, without needing another flush', () => {
     const { rig, store } = twoRuns('compaction');
     rig.disk.fill(0);
     let isMerged = false;
@@ -66,7 +66,7 @@ describe('a store without space', () => {
     expect(store.outOfSpace).toBeNull();
   });
 
-  it('reports a waiting compaction even while flushes succeed, and logs it once', () => {
+  it('reports a blocked compaction even while flushes succeed, and logs it once', () => {
     const lines: string[] = [];
     const logger: Logger = { log: (_level, event) => lines.push(event) };
     const { rig, store } = twoRuns('both', logger);
@@ -91,7 +91,7 @@ describe('a store without space', () => {
     expect(lines.filter((event) => event === 'store-out-of-space')).toHaveLength(2);
   });
 
-  it('clears the report when the waiting merge is cancelled', () => {
+  it('stops reporting the shortage when the blocked merge is cancelled', () => {
     const { rig, store } = twoRuns('given up');
     rig.disk.fill(0);
     const abandon = store.merge(() => {});

@@ -21,7 +21,7 @@ function sealed(bytes: readonly number[]): Uint8Array {
   return block;
 }
 
-describe('a packed block', () => {
+describe('a compressed block', () => {
   it('round-trips its contents, whether or not they compress', () => {
     for (const text of ['a'.repeat(500), 'no byte is like the next']) {
       const block = packBlock(utf8(text), runLength, PLACE.seed);

@@ -149,7 +149,7 @@ describe('a store with a damaged table', () => {
     expect(get(store, 'key00')).toBe('new');
   });
 
-  it('does not open without quarantine', () => {
+  it('refuses to open when quarantine of damaged tables is turned off', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     rig.disk.flipByte(path, rig.disk.readRaw(path).length - 10);

@@ -98,7 +98,7 @@ describe('a store as a queue', () => {
     }
   });
 
-  it('keeps its empty range when other readers record many short ones', () => {
+  it('still jumps over its deleted keys after other readers have cached many short empty ranges', () => {
     const run = new QueueRun(1024 * 1024);
     run.fill('a');
     for (let n = 0; n < KEYS - 1; n++) run.take(rangeOf('a'));
@@ -136,7 +136,7 @@ describe('a store as a queue', () => {
     );
   });
 
-  it('records the empty range that a slow reader found, despite writes to other keys', () => {
+  it('caches a range that a slow reader found empty, despite writes to other keys', () => {
     const run = new QueueRun(1024 * 1024);
     run.fill('a');
     run.write((store) => {

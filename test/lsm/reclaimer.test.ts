@@ -137,7 +137,7 @@ describe.each(['levelled', 'size-tiered'] as const)('an idle %s store', (compact
   });
 });
 
-it('gives up a merge that lacks space without holding writers up, and succeeds later', () => {
+it('gives up a merge that runs out of space, does not block writers, and succeeds later', () => {
   const bench = new Bench().fill();
   const before = bench.bytes;
   bench.delete(KEYS, (n) => n % 2 === 0);

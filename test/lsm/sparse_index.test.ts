@@ -106,7 +106,7 @@ describe('the index of a table in memory', () => {
     expect(decode(anchors, minKey, longer), 'a key that goes beyond the bytes').toBe(null);
   });
 
-  it('stores only a suffix, a word and an offset per block for equal-length keys', () => {
+  it('stores only a key suffix, 4 more bytes and an offset per block when keys have equal length', () => {
     const blocks = 1000;
     const anchors = Array.from({ length: blocks }, (_none, n) => {
       const key = new TextEncoder().encode(`bucket/${String(n).padStart(16, '0')}`);

@@ -28,7 +28,7 @@ function tableFiles(rig: Rig): string[] {
 }
 
 describe('flush', () => {
-  it('covers entries without writes, too', () => {
+  it('advances the flushed index over log entries that wrote nothing', () => {
     const rig = new Rig('empty entries');
     const store = rig.open(ROOMY);
     fill(store, 1, 3);
@@ -64,7 +64,7 @@ describe('flush', () => {
     expect(get(store, 'a')).toBe(null);
   });
 
-  it('closes the entry, and rejects further writes that a crash would lose', () => {
+  it('ends the current log entry, and rejects further writes to it, which a crash would lose', () => {
     const rig = new Rig('ends the entry');
     const store = rig.open(ROOMY);
     expect(() => put(store, 'a', 'before any entry')).toThrow(AssertionError);
@@ -80,7 +80,7 @@ describe('flush', () => {
     expect(get(store, 'b')).toBe('y');
   });
 
-  it('never divides an entry, however large', () => {
+  it('never splits the writes of one log entry, however large', () => {
     const rig = new Rig('large entry');
     const store = rig.open(TINY);
     store.beginEntry(1);

@@ -32,7 +32,7 @@ function suspended() {
   return { rig, store, finish };
 }
 
-it('hides a suspended entry from every kind of read until it is resumed', () => {
+it('hides a partly applied (suspended) log entry from every kind of read until it is complete', () => {
   const { store, finish } = suspended();
   const [snapshot, pinned] = [store.takeSnapshot(), store.pin()];
   expect([store.appliedIndex, get(store, 'a'), store.has(utf8('m'))]).toEqual([1, '1', true]);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { KeyAbbreviator, typicalEnds } from '../../src/lsm/key_abbreviator.ts';
 
-it('gives distinct, ordered abbreviations to keys with a long prefix, despite a few outliers', () => {
+it('abbreviates keys with a long common prefix to distinct, ordered numbers, despite a few outliers', () => {
   const usual = Array.from({ length: 30 }, (_none, at) => `bucket/key:${String(98 + at).padStart(9, '0')}`);
   const keys = ['\0t', ...usual, 'other'].map(utf8);
   const clues = new KeyAbbreviator();

@@ -38,7 +38,7 @@ describe('the built package', () => {
     expect(await names(`entry/${entry}.js`)).toEqual(await names(`dist/${module}.js`));
   });
 
-  it('contains no coverage marks, which only the simulator needs', () => {
+  it('contains no coverage probes, which only the simulator needs', () => {
     const built = join(ROOT, 'dist/src');
     const marked = readdirSync(built, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.js') && !path.endsWith('rare.js'))

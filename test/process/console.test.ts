@@ -44,7 +44,7 @@ afterAll(async () => {
 });
 
 describe('the key listing', () => {
-  it('seeks past a folder, and searches inside one', async () => {
+  it('lists a key prefix as one folder without reading all its keys, and searches inside a folder', async () => {
     let requests = 0;
     const ask: Ask = (...parts) => {
       requests++;

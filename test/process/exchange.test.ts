@@ -87,7 +87,7 @@ it.each([
   await expect(load('sets', `{"key":"k","vector_set":${fields}}`)).rejects.toThrow(why);
 });
 
-it('warns that indexes and projections are not exported', async () => {
+it('warns that vector indexes and REDUCE projections are not exported', async () => {
   const create = 'VINDEX CREATE i ON warned PREFIX doc: PATH e DIM 2 Q8 METRIC ip M 16 EF 200';
   const link = new BucketLink(optionsFor('warned'));
   await link.ask([create, 'VADD s REDUCE 1 VALUES 2 1 2 a'].map((line) => line.split(' ')));

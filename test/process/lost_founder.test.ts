@@ -11,7 +11,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('a founder that lost its data stops with an error that says what to do, and can rejoin under a new id', async () => {
+it('a founding node that lost its data stops with an error that says what to do, and can rejoin under a new id', async () => {
   const running = await ProcessCluster.start();
   cluster = running;
   await running.leader();

@@ -94,7 +94,7 @@ describe('an existing target directory', () => {
     },
   );
 
-  it('keeps its identity and mode when reached through a symbolic link', async () => {
+  it('keeps its inode and mode when reached through a symbolic link', async () => {
     const real = made('real');
     chmodSync(real, 0o750);
     const { ino } = statSync(real);

@@ -50,7 +50,7 @@ describe('RESP', () => {
     it(`reads ${JSON.stringify(parts)}`, () => expect(parse(array(...parts))).toEqual([expected]));
   }
 
-  it('marks a refused command that is, or may be, a WATCH', () => {
+  it('flags a refused command that may have been a WATCH, so that its transaction can be aborted', () => {
     const limits = { keyBytes: 8, valueBytes: 16, lineBytes: 100 };
     const long = 'x'.repeat(17);
     const isWatch = (parts: readonly string[]): unknown => {

@@ -29,7 +29,7 @@ describe('election', () => {
     expect(cluster.member(3).log.terms()).toEqual([1]);
   });
 
-  it('fails a node whose log lacks entries that it acknowledged', () => {
+  it('stops a node with an error if its log lacks entries that it acknowledged', () => {
     const cluster = new Cluster(3);
     // As after a wiped disk: the heartbeat commits an index that this node acknowledged and no longer has.
     const heartbeat = { type: 'heartbeat', term: 1, commitIndex: 7, round: 1, sentAtMs: 0 } as const;
@@ -83,7 +83,7 @@ describe('election', () => {
     expect(cluster.inbox).toEqual([]);
   });
 
-  it('staggers campaigns after the connection to the leader is lost, starting when the lease promise ends', () => {
+  it('staggers campaigns when the connection to the leader is lost, and starts none before its lease ends', () => {
     for (let draw = 0; draw < 50; draw++) {
       let drawn = 37 * draw;
       const cluster = new Cluster(3, { below: (limit) => drawn++ % limit });
@@ -195,7 +195,7 @@ describe('election', () => {
     expect(cluster.member(3).log.terms()).toEqual([1, 1, 2]);
   });
 
-  it('never forgets a term that its log has seen', () => {
+  it('recovers the term from the log when the saved term is older', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const member = cluster.member(2);

@@ -164,7 +164,7 @@ describe('reads', () => {
     expect(cluster.member(1).reads).toEqual([{ id: 3, index: null }]);
   });
 
-  it('share a round, and wait for the next if one is in flight', () => {
+  it('share one heartbeat round, and wait for the next round if one is in flight', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const raft = cluster.raft(1);

@@ -56,10 +56,10 @@ function applied(entries: number, touchedBytes: number): number[] {
   return turns;
 }
 
-describe('a turn', () => {
+describe('one event-loop turn of the applier', () => {
   it('applies many cheap entries', () => expect(applied(5000, 0)).toEqual([1024, 1024, 1024, 1024, 904]));
 
-  it('ends once its entries have touched 1 MiB of values, however small they are', () => {
+  it('ends once its entries have touched 1 MiB of values, however short the entries themselves are', () => {
     expect(applied(10, 400 * KIB)).toEqual([3, 3, 3, 1]);
     expect(applied(3, 16 * KIB * KIB)).toEqual([1, 1, 1]);
   });

@@ -29,8 +29,8 @@ function leader() {
   return { proposals, answers, propose, apply };
 }
 
-describe('a proposed run', () => {
-  it('is answered when its last entry is applied, with the refusal that cut it short', () => {
+describe('a batch of proposed writes', () => {
+  it('is answered when its last entry is applied, with a refusal for the writes that were not proposed', () => {
     const { proposals, answers, propose, apply } = leader();
     propose(2, 3, 1, NOT_LEADER);
     apply(1, 1, 2);

@@ -79,7 +79,7 @@ describe('a served snapshot', () => {
     expect(bench.source.answerEarlier(PEER, { ...ask, index: 8 })).toMatchObject({ number: -1, index: 8 });
   });
 
-  it('pins the log after it while a peer fetches the whole state', () => {
+  it('keeps the log entries after its index while a peer fetches the whole state', () => {
     const bench = new Bench(9);
     const { source, rig } = bench;
     const fetch = {

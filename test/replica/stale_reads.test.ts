@@ -128,7 +128,7 @@ const step = fc.oneof(
 );
 
 describe('stale reads', () => {
-  it('are answered exactly when a fresh proof is applied, and otherwise refused by their deadline', () => {
+  it('are answered once the state is proven fresh enough, and otherwise refused by their deadline', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const world = new World();
@@ -152,7 +152,7 @@ describe('stale reads', () => {
     );
   });
 
-  it('refresh the proof at half of the allowed age, so that no read waits', () => {
+  it('renew the proof of freshness at half of the allowed age, so that no read waits', () => {
     const world = new World();
     world.prove();
     world.pass(90);

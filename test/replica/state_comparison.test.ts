@@ -10,7 +10,7 @@ const CONFIGURATION = foundingConfiguration(
   [SELF, 2, 3].map((id) => ({ id, address: `node${id}:9000`, identity: 0 })),
 );
 
-describe('replicas that differ', () => {
+describe('replicas whose state digests differ', () => {
   let digest: StateDigest;
   let comparison: StateComparison;
   let nowMs: number;
@@ -59,7 +59,7 @@ describe('replicas that differ', () => {
     comparison.onMessage(from, { type: 'state-answer', windowEntries: 1, index, digest: digestOf(own) });
   }
 
-  it('do not report `undecided` just because a poll for a later window replaced the first', () => {
+  it('do not report `undecided` just because a newer comparison replaced the first', () => {
     differ();
     ask(5);
     differ();
@@ -69,7 +69,7 @@ describe('replicas that differ', () => {
     expect(events).toEqual(['state-diverged', 'state-diverged']);
   });
 
-  it('do not report `undecided` when the later poll shows that this replica diverged', () => {
+  it('do not report `undecided` when the newer comparison shows that this replica diverged', () => {
     differ();
     ask(5);
     differ();
@@ -79,7 +79,7 @@ describe('replicas that differ', () => {
     expect(events.filter((event) => event !== 'state-diverged')).toEqual(['odd']);
   });
 
-  it('keep the current poll if they no longer have the digest of the later window', () => {
+  it('keep the current comparison if they no longer have the digest that a newer one asks about', () => {
     differ();
     ask(5);
     const own = digest.windows.at(-1)?.digest ?? 0;
@@ -105,7 +105,7 @@ describe('replicas that differ', () => {
     expect(events).toEqual(['state-diverged', 'state-undecided']);
   });
 
-  it('report `undecided` when polls keep being replaced without a verdict', () => {
+  it('report `undecided` when comparisons keep being replaced without a verdict', () => {
     for (let window = 0; window < 5; window++) {
       differ();
       ask(5);

@@ -24,7 +24,7 @@ function prepare(): { rig: ServerRig; leader: TestClient; follower: TestClient }
   return { rig, leader, follower };
 }
 
-describe.each(['leader', 'follower'] as const)('at the %s', (role) => {
+describe.each(['leader', 'follower'] as const)('scan cursors in scripts at the %s', (role) => {
   const client = prepare()[role];
   const inMulti = (...words: string[]): string =>
     [['MULTI'], words, ['EXEC']].map((one) => ask(client, ...one))[2];
@@ -71,7 +71,7 @@ describe.each(['leader', 'follower'] as const)('at the %s', (role) => {
   });
 });
 
-it('serves a cursor that a script has stored in a key, but not to another user', () => {
+it('accepts a scan cursor that a script has stored in a key, but not from another user', () => {
   const { leader, follower } = prepare();
   const source =
     "local page = redis.call('scan', redis.call('get', 'at') or 0, 'match', 'user:*', 'count', 1) redis.call('set', 'at', page[1]) return page[2][1]";

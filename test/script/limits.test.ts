@@ -96,7 +96,7 @@ describe('a script', () => {
   });
 });
 
-it('charges steps for long call arguments, and converts a number beyond 64 bits as Redis does', () => {
+it('counts long call arguments against the step limit, and converts a number beyond 64 bits as Redis does', () => {
   expect(run("local s = ('x'):rep(60000) for i = 1, 300 do redis.pcall('nonsense', s) end")).toContain(
     'steps',
   );

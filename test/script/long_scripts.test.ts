@@ -70,7 +70,7 @@ describe('a long script', { timeout: 120_000 }, () => {
 
   afterEach(() => expect(rig.machines.map(({ failure }) => failure)).toEqual([null, null, null]));
 
-  it('lets heartbeats and reads pass, and makes writes wait', () => {
+  it('does not block heartbeats or reads, but makes writes wait', () => {
     const { term } = rig.machine(leader).node?.replica.raft ?? {};
     stopAtGate(GATED);
     expect(ask(other, 'GET', 'n')).toBe('$2\r\n10');
@@ -106,7 +106,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect([answerOf(client), answerOf(other), ask(other, 'GET', 'n')]).toEqual([':11', ':5', '$2\r\n11']);
   });
 
-  it('restarts when a membership change takes its log index', () => {
+  it('restarts when a membership change takes the log index that it expected', () => {
     stopAtGate(`${GATED.replace('return n + 1', '')} return redis.call('getrev', 'n')[1]`);
     expect(other.ask(`MEMBER REMOVE ${((leader + 1) % 3) + 1}\n`)).not.toContain('ERR');
     gate = 'open';
@@ -203,7 +203,7 @@ describe('a long script', { timeout: 120_000 }, () => {
     expect(ask(client, 'EXEC').match(/key:\d+/g)).toEqual([...entries, ...entries.toReversed()]);
   });
 
-  it('is compiled on the thread by SCRIPT LOAD, which in a transaction compiles only short scripts', () => {
+  it('is compiled on a worker thread by SCRIPT LOAD, which skips that check inside a transaction', () => {
     const padding = ` --${'x'.repeat(9000)}`;
     expect(ask(other, 'SCRIPT', 'LOAD', `return (${padding}`)).toContain('Error compiling script');
     const digest = ask(other, 'SCRIPT', 'LOAD', `return 7${padding}`).slice(-40);

@@ -73,7 +73,7 @@ describe('when the memory for clients is full', () => {
     expect([client.ask(text), client.isClosed]).toEqual([expect.stringMatching(FULL), true]);
   });
 
-  it('the largest connection is closed after ten idle seconds, or at once above the whole budget', () => {
+  it('the connection that holds the most is closed after ten idle seconds, or at once if the budget is exceeded', () => {
     expect(withUnread(0.3, 0.5, 0.3).closed()).toEqual([false, true, false]);
     const { rig, client, closed } = withUnread(0.3, 0.5);
     rig.run(11_000);

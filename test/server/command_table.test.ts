@@ -13,7 +13,7 @@ import { CONTEXT } from '../protocol/readable.ts';
 import { ServerRig } from './rig.ts';
 
 describe('the command table', () => {
-  it('makes a new entry known to both dialects, pipelines, transactions, sessions and COMMAND', () => {
+  it('makes an added command work in RESP and text, pipelines, transactions, sessions and COMMAND', () => {
     const commands = new CommandTable({
       ...COMMANDS,
       DOZEN: {

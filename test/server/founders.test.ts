@@ -9,7 +9,7 @@ it.each([
   ['::1:9001,::1:9002', 369_911_962],
   ['[::1]:9001,[::1]:9002', 369_911_962],
   ['DB-1:9001,db-2:9001', 460_976_263],
-])('the cluster of %j has the number %i', (list, checksum) => {
+])('the founding members %j give the cluster id %i', (list, checksum) => {
   const parsed = parseAddresses(list);
   expect(parsed.ok ? clusterChecksum(parsed.value) : parsed.why).toBe(checksum);
 });

@@ -79,7 +79,7 @@ describe('users', () => {
   it.each([
     ['nopass', ''],
     ['>old', 'AUTH old\n'],
-  ])('cannot get in by %s through a node that was partitioned when it changed', (rule, login) => {
+  ])('cannot log in under the old rule %s through a node that was partitioned when the rule changed', (rule, login) => {
     const { rig, leader, say } = started(3);
     const late = (leader % 3) + 1;
     say(`ACL SETUSER default ${rule}`);
@@ -179,7 +179,7 @@ describe('a node', () => {
     expect(['READONLY', 'READWRITE', 'ASKING', 'WAIT 1 0'].map(say)).toEqual(['+OK', '+OK', '+OK', ':1']);
   });
 
-  it('invites a retry in RESP3 only when nothing that was sent can take effect', () => {
+  it('sends a retryable error in RESP3 only when nothing that was sent can take effect', () => {
     const { rig, leader, say } = started(3);
     say('HELLO 3');
     for (const node of [1, 2, 3]) if (node !== leader) rig.kill(node);

@@ -67,7 +67,7 @@ describe('a leader that shuts down gracefully', () => {
     expect(rig.connect(leader).ask('GET k\r\n')).toBe('$4\r\nabcd\r\n');
   });
 
-  it('reports the last request read for each group', () => {
+  it('tells its peers the last request that it read in each Raft group, so that they can resend the rest', () => {
     const stopping = settle(GROUPS);
     const { rig, leader, follower } = stopping;
     const operator = inGroup(rig, follower, 2);
@@ -82,7 +82,7 @@ describe('a leader that shuts down gracefully', () => {
     expect(clients.map((client) => client.take())).toEqual([':2\r\n', ':1\r\n']);
   });
 
-  it('leaves the outcome of forwarded writes unknown when its goodbye is lost', () => {
+  it('leaves the outcome of forwarded writes unknown when its final goodbye frame is lost', () => {
     const stopping = settle();
     const { rig, leader, follower } = stopping;
     const client = rig.connect(follower);

@@ -29,7 +29,7 @@ function stuck(): { rig: ServerRig; clients: TestClient[]; proposed: () => numbe
   return { rig, clients, proposed: () => proposals() - before, release };
 }
 
-it('proposes large writes one after the other, and lets small ones pass', { timeout: 60_000 }, () => {
+it('proposes large writes one at a time, and lets small writes overtake them', { timeout: 60_000 }, () => {
   const { rig, clients, proposed, release } = stuck();
   expect(proposed()).toBe(1);
   rig.connect(rig.leader()).ask('SET small 1\n', 10);

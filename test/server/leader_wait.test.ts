@@ -19,7 +19,7 @@ function withoutLeader(ms: number): { rig: ServerRig; client: TestClient; id: nu
   return { rig, client, id };
 }
 
-it('gives a later command its own wait for a leader', () => {
+it('gives a later command its own full timeout to wait for a leader', () => {
   const { client } = withoutLeader(1000);
   expect(client.ask('SET x 1\n', 1000)).toBe('');
   expect(client.ask('GET x\n', noLeaderMs - 100)).toBe(REFUSED);
@@ -39,14 +39,14 @@ it('counts the time that input spent in the socket buffer towards the wait', () 
   expect(client.ask('GET x\n', noLeaderMs - 100)).toBe('');
 });
 
-it('shares one wait among logins, feeds and user confirmations', () => {
+it('refuses pipelined logins, writes and feeds after one shared wait for a leader', () => {
   const { client } = withoutLeader(6000);
   expect(client.ask('AUTH secret\nINCR n\nFEED 0 WAIT 100\nAUTH secret\nGET n\n', 2000)).toBe(
     REFUSED.repeat(5),
   );
 });
 
-it('still answers a stale read of `nc -N` after a write was refused', () => {
+it("still answers a half-closed client's stale read after its write was refused", () => {
   const { client } = withoutLeader(1000);
   client.send('SET x 1\nREAD STALE MAXAGE 60000 GET x\n');
   client.endSending();

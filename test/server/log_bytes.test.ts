@@ -32,7 +32,7 @@ function storedBytes(rig: ServerRig): number[] {
 }
 
 describe('the log of a node', () => {
-  it('limits the tail for lagging followers by bytes, even if the entry limit allows more', () => {
+  it('limits what it keeps for lagging followers by bytes, even if the entry limit allows more', () => {
     const rig = new ServerRig(3, options(4096, 1_000_000));
     const client = rig.connect(rig.leader());
     let most = 0;

@@ -112,7 +112,7 @@ describe('damaged entries that cannot be refetched', () => {
     snapshots: { logTailEntries: 10, chunkBytes: 500, bytesPerSecondMax: 1_000_000 },
   };
 
-  it('are dropped if tables cover them', () => {
+  it('are dropped if they are already flushed to tables', () => {
     const { rig, followers } = written({ ...SHORT, snapshots: { logTailEntries: 1000 } });
     const [id] = followers;
     const { flushedIndex } = nodeOf(rig, id).store;
@@ -332,7 +332,7 @@ describe('log damage that is found while a node runs', () => {
     expectAllWritten(rig, id);
   });
 
-  it('is covered by a flush if the entry was applied and the other nodes have compacted it', () => {
+  it('is resolved by a flush if the entry was applied and the other nodes have compacted it', () => {
     const { rig, leader, followers } = lagging({
       store: { memtableBytes: 1 << 20 },
       snapshots: { logTailEntries: 10 },
@@ -371,7 +371,7 @@ describe('log damage that is found while a node runs', () => {
 });
 
 describe('a record with a damaged header', () => {
-  it('causes exactly one election in a group that has no later records', () => {
+  it('causes exactly one election in a Raft group that has no later records in the shared log', () => {
     const { rig, followers } = written({ ...LONG_LOG, groups: [1, 2] });
     const [id] = followers;
     const machine = rig.machine(id);

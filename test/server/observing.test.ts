@@ -34,7 +34,7 @@ describe('a node is not ready', () => {
     expect(node?.status().ready).toBe('no leader');
   });
 
-  it.each([null, 0])('while it catches up, with a log tail of %s', (logTailEntries) => {
+  it.each([null, 0])('while it catches up, with logTailEntries set to %s', (logTailEntries) => {
     const { rig, follower, client } = started(3, {
       snapshots: { logTailEntries },
       log: { segmentBytes: 2 ** 16 },
@@ -83,7 +83,7 @@ describe('BACKUP', () => {
     expect(client.ask('BACKUP READ 2 0 1\nBACKUP OPEN\n')).toMatch(/^(-NOPERM a backup needs .*\r\n){2}$/);
   });
 
-  it('reads only within its pinned tables, serves at most four clients, and times out', () => {
+  it('reads only the tables of its snapshot, serves at most four clients, and expires when idle', () => {
     const { rig, client } = started(1);
     expect(client.ask('BACKUP READ 2 0 1\n')).toContain('no backup is open');
     client.ask('SET k v\nBACKUP OPEN\n');
@@ -112,7 +112,7 @@ it('refuses SLOWLOG without a subcommand and GROUP 0, and accepts an ACL categor
   );
 });
 
-it('keeps no table of a bucket that was dropped and swept', () => {
+it('keeps no table file of a bucket that was dropped and compacted away', () => {
   const { rig, client } = started(1);
   client.ask('SET k v\nFLUSH\nFLUSHDB\n', 2000);
   client.ask('MERGE\n', 2000);

@@ -187,7 +187,7 @@ describe('a link whose peer stops', () => {
     expect(pair.read).toEqual([10]);
   });
 
-  it('gets the goodbye even after its own process was paused beyond the ping timeout', () => {
+  it("gets the peer's goodbye frame even after its own process was paused beyond the ping timeout", () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -201,7 +201,7 @@ describe('a link whose peer stops', () => {
     expect(pair.downs).toEqual([[[1, 10]]]);
   });
 
-  it('accepts no more frames after the goodbye, and redials', () => {
+  it("accepts no more frames after the peer's goodbye frame, and redials", () => {
     const pair = new Pair();
     pair.acceptors[0].close();
     pair.run(20);
@@ -249,7 +249,7 @@ describe('a link whose peer stops', () => {
     expect(pair.acceptors.length).toBeLessThan(30);
   });
 
-  it('reports no last request when the goodbye is lost', () => {
+  it('cannot tell which requests the peer has read when the goodbye frame is lost', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -261,7 +261,7 @@ describe('a link whose peer stops', () => {
     expect(pair.downs).toEqual([null]);
   });
 
-  it('gets a separate last request for each connection', () => {
+  it('tracks which requests the peer has read separately for each connection', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -339,7 +339,7 @@ describe('a response', () => {
     expect(pair.answeredByLink).toEqual([]);
   });
 
-  it('arrives before the goodbye of a node that stops', () => {
+  it('arrives before the goodbye frame of a node that stops', () => {
     const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
@@ -353,7 +353,7 @@ describe('a response', () => {
   it.each([
     ['whose connection has ended', 1, true],
     ['of a node that expects no answers there', 0, false],
-  ])('to a request %s takes the outbound link of the responder', (_what, revision, isReset) => {
+  ])("to a request %s is sent over the responder's own outbound connection", (_what, revision, isReset) => {
     const pair = new Pair(revision);
     pair.send(1, 10);
     pair.run(50);
@@ -366,7 +366,7 @@ describe('a response', () => {
   });
 });
 
-describe('an acceptor', () => {
+describe('the accepting side of a peer connection', () => {
   /** Feeds these bytes to an acceptor. Returns what it writes, and how it closes the connection. */
   function feedAcceptor(...pieces: Uint8Array[]): { frames: PeerFrame[]; delivered: number[]; end: string } {
     const reader = new FrameReader(1024);
@@ -415,7 +415,7 @@ describe('an acceptor', () => {
 
   const OPENING = concatBytes([PREAMBLE, encodePeerFrame(HELLO)]);
 
-  it('sends the goodbye last, and reads nothing after it', () => {
+  it('sends the goodbye frame last, and reads nothing after it', () => {
     const half = encodePeerFrame(request(1, 6));
     const { frames, delivered, end } = feedAcceptor(
       OPENING,
@@ -431,11 +431,11 @@ describe('an acceptor', () => {
     expect(end).toBe('in order');
   });
 
-  it('sends an empty goodbye when it closes before the hello arrives', () => {
+  it('sends an empty goodbye frame when it closes before the hello frame arrives', () => {
     expect(feedAcceptor(PREAMBLE).frames).toEqual([{ kind: 'goodbye', lastRead: new Map() }]);
   });
 
-  it('sends no goodbye before the preamble is complete', () => {
+  it("sends no goodbye frame before the peer's preamble is complete", () => {
     expect(feedAcceptor(PREAMBLE.subarray(0, 4)).frames).toEqual([]);
     expect(feedAcceptor(new Uint8Array([0, 1, 2, 3, 4, 5])).frames).toEqual([]);
   });
@@ -455,7 +455,7 @@ describe('an acceptor', () => {
   });
 });
 
-describe('the goodbye frame', () => {
+describe('the goodbye frame, which a stopping node sends last,', () => {
   it('survives encoding and decoding', () => {
     for (const lastRead of [
       new Map(),
@@ -471,7 +471,7 @@ describe('the goodbye frame', () => {
     }
   });
 
-  it('is malformed when a group has no id, or two', () => {
+  it('is malformed when a Raft group has no last request id, or two', () => {
     // MessagePack: [17, [1]] and [17, [1, 2, 1, 3]].
     expect(() => decodePeerFrame(new Uint8Array([0x92, 17, 0x91, 1]))).toThrow('a group has no id');
     expect(() => decodePeerFrame(new Uint8Array([0x92, 17, 0x94, 1, 2, 1, 3]))).toThrow(

@@ -26,7 +26,7 @@ function moved(ids: readonly number[]): ServerRig {
   return rig;
 }
 
-it('elects a leader, and tells a node that joins where its members are', () => {
+it('a readdressed cluster elects a leader, and tells a joining node where its members are', () => {
   const rig = moved([1, 2, 3, 4]);
   const leader = rig.leader();
   const others = [1, 2, 3, 4].filter((id) => id !== leader);
@@ -54,7 +54,7 @@ it('elects a leader, and tells a node that joins where its members are', () => {
   expect(rig.connect(5).ask('SET b 2\r\n', 3000)).toBe('+OK\r\n');
 });
 
-it('does not connect to a member that lacks the new addresses', () => {
+it('a readdressed cluster does not connect to a member that was not given the new addresses', () => {
   const rig = moved([1, 2, 3]);
   const leader = rig.leader();
   const at = { host: 'node4', port: NEW_PORT };

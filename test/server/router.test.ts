@@ -149,8 +149,8 @@ class Bench {
   }
 }
 
-describe('a router whose peer says goodbye', () => {
-  it('sends unread runs to the next leader, and waits for responses to the others', () => {
+describe('a router whose peer shuts down and reports the last request that it read', () => {
+  it('sends the unread batches to the next leader, and waits for responses to the others', () => {
     const bench = new Bench();
     for (const n of [1, 2, 3, 4]) bench.ask(write(n));
     const ids = bench.takeSent(2);
@@ -165,7 +165,7 @@ describe('a router whose peer says goodbye', () => {
     ]);
   });
 
-  it('resends every run when the peer has read none', () => {
+  it('resends every batch when the peer has read none', () => {
     const bench = new Bench();
     for (const n of [1, 2]) bench.ask(write(n));
     bench.lose(2, NONE_READ);
@@ -194,7 +194,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.takeSent(3)).toEqual([]);
   });
 
-  it('gives a resent run its full remaining timeout', () => {
+  it('gives a resent batch its full remaining timeout', () => {
     for (const isTold of [true, false]) {
       const bench = new Bench();
       bench.ask(write(1));
@@ -211,7 +211,7 @@ describe('a router whose peer says goodbye', () => {
     }
   });
 
-  it('ignores a response to a run that it has taken back', () => {
+  it('ignores a response to a batch that it has already queued for resending', () => {
     const bench = new Bench();
     bench.ask(write(1));
     const [id] = bench.takeSent(2);
@@ -231,7 +231,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.takeSent(3)).toHaveLength(2);
   });
 
-  it('answers "no leader" for unread runs when no new leader appears', () => {
+  it('answers "no leader" for unread batches when no new leader appears', () => {
     const bench = new Bench();
     bench.ask(write(1));
     bench.lose(2, NONE_READ);
@@ -239,7 +239,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.answers).toEqual([[1, 'unavailable']]);
   });
 
-  it('does not apply the goodbye to runs sent on an earlier connection', () => {
+  it('does not apply that report to batches sent on an earlier connection', () => {
     const bench = new Bench();
     bench.ask(write(1));
     bench.lose(2, null);
@@ -251,7 +251,7 @@ describe('a router whose peer says goodbye', () => {
     expect(bench.takeSent(3)).toEqual([]);
   });
 
-  it('does not touch runs sent to another peer', () => {
+  it('does not touch batches sent to another peer', () => {
     const bench = new Bench();
     bench.ask(write(1));
     bench.lose(3, NONE_READ);
@@ -260,7 +260,7 @@ describe('a router whose peer says goodbye', () => {
   });
 });
 
-describe('a run', () => {
+describe('a batch of requests', () => {
   const RUN = [write(1), write(2), write(3)];
 
   it('is forwarded in one frame and answered in one response', () => {
@@ -275,7 +275,7 @@ describe('a run', () => {
   it.each([
     ['for want of a leader', STOPPING],
     ['since its answer is long enough', null],
-  ])('continues with its unexecuted rest %s', (_why, refusal) => {
+  ])('is resent from its first unexecuted request when it was cut short %s', (_why, refusal) => {
     const bench = new Bench();
     bench.ask(...RUN);
     const to = refusal === null ? 2 : 3;
@@ -296,7 +296,7 @@ describe('a run', () => {
     expect(bench.answers).toEqual([[1, 'count unknown unknown']]);
   });
 
-  it('is sent one request at a time to a node too old for runs, and the rest to the next leader', () => {
+  it('is sent one request at a time to a node too old for batches, and the rest to the next leader', () => {
     const bench = new Bench();
     bench.earlier.add(2);
     bench.ask(...RUN);
@@ -324,7 +324,7 @@ describe('a run', () => {
     expect(received).toEqual(RUN.map(() => LEADER_OUT_OF_SPACE));
   });
 
-  it('from a node too old for runs is answered in the old format', () => {
+  it('from a node too old for batches is answered in the old format', () => {
     const bench = new Bench();
     bench.leader = 1;
     const answers: PeerFrame[] = [];
@@ -428,7 +428,7 @@ describe('reads', () => {
 });
 
 describe('a router that stops', () => {
-  it('answers "the node is stopping" for local runs that come back unexecuted', () => {
+  it('answers "the node is stopping" for local requests that come back unexecuted', () => {
     const bench = new Bench();
     bench.here = [];
     bench.leader = 1;
@@ -442,7 +442,7 @@ describe('a router that stops', () => {
   });
 });
 
-describe('a router whose peer disconnects without a goodbye', () => {
+describe('a router whose peer disconnects without a goodbye frame', () => {
   it('reports an unknown outcome for forwarded writes after a short wait', () => {
     const bench = new Bench();
     for (const n of [1, 2]) bench.ask(write(n));
@@ -461,7 +461,7 @@ describe('a router whose peer disconnects without a goodbye', () => {
 });
 
 describe('a router whose process was paused', () => {
-  it('reads pending responses before it times out their runs', () => {
+  it('reads pending responses before it times out their requests', () => {
     const bench = new Bench();
     bench.ask(write(1));
     const [id] = bench.takeSent(2);
@@ -516,7 +516,7 @@ describe('a router that learns of a new leader', () => {
     expect(bench.answers).toEqual([[1, 'unknown']]);
   });
 
-  it('still resends the runs that the old leader reports as unread', () => {
+  it('still resends the requests that the old leader reports as unread', () => {
     const bench = new Bench();
     for (const n of [1, 2]) bench.ask(write(n));
     const ids = bench.takeSent(2);
@@ -527,7 +527,7 @@ describe('a router that learns of a new leader', () => {
     expect(bench.takeSent(3)).toHaveLength(1);
   });
 
-  it('keeps its forwarded runs when the leader is unchanged or no new one is known', () => {
+  it('keeps waiting for its forwarded requests when the leader is unchanged or no new one is known', () => {
     const bench = new Bench();
     for (const request of [write(1), READ]) bench.ask(request);
     const ids = bench.takeSent(2);
@@ -561,7 +561,7 @@ describe('while a member runs an earlier version', () => {
       expiry: { type: 'never' },
       answer: 'flag',
     },
-  ])('the leader executes a run only up to a $type that the member would not understand', (write) => {
+  ])('the leader stops a batch before a $type that the member would not understand', (write) => {
     const bench = new Bench();
     bench.earlier.add(3);
     bench.here = [];

@@ -66,7 +66,7 @@ class Waiting {
 }
 
 describe('the commands of a connection', () => {
-  it('share a run while they all write, or all read at the same consistency level', () => {
+  it('share a batch while they all write, or all read at the same consistency level', () => {
     const rig = new Waiting();
     expect(rig.ask('SET a 1\nDEL b\nPING\nINCR c\nGET a\nGET b\nREAD STALE GET a\nDBSIZE\nGET d\n')).toEqual([
       'set',
@@ -88,7 +88,7 @@ describe('the commands of a connection', () => {
     expect(rig.written).toMatch(/^\+PONG\r\n\+OK\r\n\$1\r\nx\r\n-ERR .*\r\n\+OK\r\n$/);
   });
 
-  it('that arrive while a run is in flight form the next run', () => {
+  it('that arrive while a batch is in flight form the next batch', () => {
     const rig = new Waiting();
     expect(rig.ask('SET a 1\n')).toEqual(['set']);
     for (let n = 0; n < 3; n++) rig.ask('SET b 1\n');
@@ -96,7 +96,7 @@ describe('the commands of a connection', () => {
     expect(rig.answer()).toEqual(['set', 'set', 'set']);
   });
 
-  it.each(['FLUSH', 'MERGE'])('do not include a %s that MULTI has refused', (verb) => {
+  it.each(['FLUSH', 'MERGE'])('do not execute a %s that was refused inside MULTI', (verb) => {
     const rig = new Waiting();
     rig.ask(`MULTI\n${verb}\n`);
     expect(rig.written).toBe(`+OK\r\n-ERR '${verb.toLowerCase()}' is not allowed in a transaction\r\n`);
@@ -114,7 +114,7 @@ describe('the commands of a connection', () => {
 });
 
 describe('the memory of a connection', () => {
-  it('is bounded by the number and the bytes of the commands in a run', () => {
+  it('is bounded by the number and the bytes of the commands in a batch', () => {
     const rig = new Waiting();
     expect(rig.ask('SET k v\n'.repeat(1500))).toHaveLength(1024);
     expect(rig.answer()).toHaveLength(476);
@@ -147,7 +147,7 @@ describe('the memory of a connection', () => {
     expect(new Waiting().ask(`${line}\n`.repeat(8))).toHaveLength(1);
   });
 
-  it('is bounded for writes that return values, by the size of earlier replies', () => {
+  it('is bounded for writes that return values, whose batches shrink after large replies', () => {
     const rig = new Waiting();
     const answers: [bytes: number, next: number][] = [
       [1, 5],
@@ -162,7 +162,7 @@ describe('the memory of a connection', () => {
     expect(rig.ask('GETDEL k\n'.repeat(1000))).toHaveLength(128);
   });
 
-  it('includes only a little of the input that follows the run', () => {
+  it('includes only a little of the input that follows the current batch', () => {
     const rig = new Waiting();
     rig.ask('SET k v\n');
     rig.ask(`SET k ${'v'.repeat(10_000)}\n`);
@@ -204,7 +204,7 @@ describe('a connection that asks for error codes', () => {
   const LOST: Result = { type: 'error', code: 'unknown', message: 'the leader was lost' };
   const WRONG: Result = { type: 'error', code: 'invalid', message: 'not an integer' };
 
-  it('gets them until it turns them off, even within one run', () => {
+  it('gets them until it turns them off, even within one batch of commands', () => {
     const rig = new Waiting();
     rig.ask('SET k v\nERRORS CODES\nSET k v\nERRORS PLAIN\nSET k v\n');
     rig.answer(NO_LEADER);

@@ -74,7 +74,7 @@ describe('a node with a slow or hung disk', () => {
     ['directory', HANGS],
     ['any', 200],
     ['any', 2000],
-  ] as const)('costs its node the leadership, in one election: %s syncs, %d ms', (of, ms) => {
+  ] as const)('loses the leadership in a single election: %s syncs, %d ms', (of, ms) => {
     const group = new Group();
     const [leader, follower] = group.settle();
     const { term } = group.status(leader);

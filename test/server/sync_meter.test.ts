@@ -25,7 +25,7 @@ it('allows extra time for a large sync, but reports its full duration to peers',
   expect([meter.usualMs, meter.peakMs]).toEqual([0, 1000]);
 });
 
-it('sends reports that the decoder of earlier versions ignores', () => {
+it('sends disk health reports in a form that earlier versions ignore', () => {
   const fields = encodeDiskReport({ peakMs: 1200.5, isSick: true });
   expect(decodeSnapshotMessage(fields)).toBeNull();
   expect(decodeDiskReport(fields)).toEqual({ peakMs: 1201, isSick: true });

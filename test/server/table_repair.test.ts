@@ -372,7 +372,7 @@ describe('a node with damaged tables', () => {
   });
 });
 
-it('does not serve a state that must be rebuilt to a peer or a backup', () => {
+it('serves neither a peer nor a backup while its state must be rebuilt', () => {
   const { rig, leader, follower } = filled();
   const [one, other] = [follower, 6 - leader - follower].map(
     (id) => rig.machine(id).node?.replica.maintenance.tableRepair,

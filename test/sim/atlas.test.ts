@@ -16,7 +16,7 @@ function injury(kind: InjuryKind, path: string, start = 0, end = start): Injury 
   return { kind, path, start, end };
 }
 
-describe('the atlas', () => {
+describe('the fault atlas, which limits where disks are damaged,', () => {
   it('allows damage on a fixed minority only, and transient errors on every machine', () => {
     const kinds: InjuryKind[] = ['rot', 'lost-write', 'overwritten', 'bad-sector', 'lost-name', 'wiped'];
     fc.assert(
@@ -67,8 +67,8 @@ describe('the atlas', () => {
   });
 });
 
-describe('a repairable machine', () => {
-  it('has only detectable damage to tables and log entries', () => {
+describe('a machine counts as repairable', () => {
+  it('only if all its damage is detectable and lies in tables or log entries', () => {
     for (const [kind, path, is] of [
       ['rot', '/data/tables/table-1', true],
       ['lost-name', '/data/tables/table-1', true],
@@ -115,7 +115,7 @@ describe('corruption reported by a node', () => {
     expect(atlas.onStopped(1, error)).toMatchObject({ right: true, next: 'down for good' });
   });
 
-  it('is excused and permanent if a related file was damaged', () => {
+  it('is tolerated if a related file was damaged, and the node then stays down', () => {
     for (const [harmed, reported, right] of [
       // The header of the newest segment says where the one before ends.
       ['/data/log/000002.log', '/data/log/000001.log', true],
@@ -139,7 +139,7 @@ describe('corruption reported by a node', () => {
 });
 
 describe('a disk error reported by a node', () => {
-  it('is excused after a fault that causes it, and fails the run otherwise', () => {
+  it('is tolerated after a fault that causes it, and fails the run otherwise', () => {
     const of = (errno: string, path = '/data/log/000001.log'): DiskError =>
       new DiskError('append', path, errno, 'x');
     const atlas = make();
@@ -163,7 +163,7 @@ describe('a disk error reported by a node', () => {
     expect(atlas.verdictFor(1, new DiskError('view', path, 'EIO', 'x')).right).toBe(false);
   });
 
-  it('is permanent after a bad sector, but not after a failed log sync', () => {
+  it('keeps the node down after a bad sector, but not after a failed log sync', () => {
     for (const [kind, next] of [
       ['bad-sector', 'down for good'],
       ['failed-sync', 'start again'],

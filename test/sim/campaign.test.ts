@@ -70,7 +70,7 @@ describe('a campaign', () => {
     );
   });
 
-  it('without trials reports only the coverage marks of its cluster runs', async () => {
+  it('that runs no targeted trials reports only the coverage of its cluster runs', async () => {
     const summary = await new Campaign({ ...OPTIONS, seeds: 1, trials: 'none' }).run();
     const { events, marks } = runSeed('1', { stormMs: OPTIONS.stormMs, trials: 'none' });
     expect(summary).toMatchObject({ ok: true, events });

@@ -156,7 +156,7 @@ describe('planted bugs', () => {
   }, 60_000);
 });
 
-describe('a trial that fails', () => {
+describe('a targeted trial that fails', () => {
   it("is reported separately from the seed's cluster run, and has no schedule to shrink", () => {
     const planted = ['--storm-ms', '200', '--mutant', 'memtable-used-under-iterator'];
     const transcript = join(directory, 'run.txt');
@@ -220,7 +220,7 @@ describe('the store of failing seeds', () => {
     expect(await refusal(() => new FailureStore(join(directory, 'none', 'x')))).toContain('cannot write');
   });
 
-  it('keeps one entry per seed and storm length, and removes the entry that now passes', () => {
+  it('keeps one entry per seed and fault duration, and removes the entry that now passes', () => {
     const file = join(directory, 'failures.json');
     const store = new FailureStore(file);
     store.failed({ seed: '1', stormMs: 200, check: 'liveness' });
@@ -231,7 +231,7 @@ describe('the store of failing seeds', () => {
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual(left);
   });
 
-  it('makes a campaign run each stored seed first and only once, with the storm length that failed', async () => {
+  it('makes a campaign run each stored seed first and only once, with the fault duration that failed', async () => {
     const file = join(directory, 'failures.json');
     const store = new FailureStore(file);
     store.failed({ seed: '1', stormMs: 200, check: 'liveness' });

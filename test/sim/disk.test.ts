@@ -102,7 +102,7 @@ describe('a simulated disk', () => {
     expect(calls).toBe(2);
   });
 
-  it('overwrites returned views at the end of the event when poisoning is on, and leaves the file intact', () => {
+  it('overwrites the views that it returned once the event ends (poisonViews), and leaves the file intact', () => {
     const rig = new Rig('poison');
     const disk = rig.disk({ poisonViews: true }).attach(rig.process('p'));
     const file = disk.create('/f');

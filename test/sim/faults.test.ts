@@ -151,7 +151,7 @@ describe('a clock fault', () => {
     expect(pace((node) => ({ kind: 'freeze', node }))).toEqual([0, 0]);
   });
 
-  it('ends with thaw, which restarts a stopped clock', () => {
+  it('that stopped the clock ends with a thaw event, and the clock runs again', () => {
     const shown: number[] = [];
     const look = ({ clock }: Machine): unknown => shown.push(clock.monotonicMs());
     new Storm()

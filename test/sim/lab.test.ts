@@ -8,7 +8,7 @@ import { runCounter } from './examples/counter.ts';
 
 const SEEDS = Array.from({ length: 30 }, (_none, at) => String(at + 1));
 
-describe('a lab', () => {
+describe('the simulation lab for user-written services', () => {
   it('finds the counter service that acknowledges too early, and says what was lost', () => {
     const failures = SEEDS.map((seed) => runCounter(seed, 'when-written').failure).filter(
       (one) => one !== null,

@@ -40,7 +40,7 @@ describe('a configuration', () => {
   });
 });
 
-it('is listed with its leaving members', () => {
+it('is listed by MEMBER with the members that are leaving a joint configuration', () => {
   const joint = group([1, 2, 4], { outgoing: [1, 2, 3] });
   const lines = [
     '1 node1:1 voter leader',

@@ -26,7 +26,7 @@ class Group {
   }
 }
 
-describe('the atlas under membership changes', () => {
+describe('the limit on damaged machines under membership changes', () => {
   it('keeps a majority undamaged, whichever removals take effect', () => {
     const step = fc.record({
       what: fc.constantFrom('ask', 'happen', 'join'),

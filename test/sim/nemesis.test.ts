@@ -86,7 +86,7 @@ describe('a class of faults', () => {
     expect(rounds).toBeLessThan(ROUNDS.max);
   });
 
-  it('lets disks hang, crawl and recover, one or all at a time', () => {
+  it('makes disks hang, slow down and recover, one or all at a time', () => {
     const strokes = storm({ sickDiskEveryMs: 500 }).filter(({ atUs }) => atUs < 1000 * STORM_MS);
     const kinds = ['disk-hangs', 'disk-crawls', 'disk-recovers'] as const;
     for (const kind of kinds) expect(count(strokes, kind)).toBeGreaterThan(0);
@@ -180,7 +180,7 @@ describe('a class of faults', () => {
     ['crashAtBootPermille', { crashEveryMs: 1500 }],
     ['crashAtMarkPermille', { crashEveryMs: 1500 }],
   ] as const)(
-    '%s adds crashes where it says',
+    '%s adds crashes',
     (name, others) => {
       // Crashes also target stopped nodes, so a single storm could match by chance.
       const crashes = (faults: Partial<FaultMix>): number =>
@@ -206,13 +206,13 @@ describe('a class of faults', () => {
     ['tableRotEveryMs', 'damage'],
     ['strayWriteEveryMs', 'stray-write'],
     ['diskLostEveryMs', 'disk-lost'],
-  ] as const)('%s harms one of three machines alone', (name, kind) => {
+  ] as const)('%s harms only one of three machines', (name, kind) => {
     const harmed = storm({ [name]: EVERY_MS }).filter((fault) => fault.kind === kind);
     expect(harmed.length).toBeGreaterThan(0);
     expect(new Set(harmed.map((fault) => 'node' in fault && fault.node)).size).toBe(1);
   });
 
-  it('damages only tables under table rot', () => {
+  it('damages only table files when tableRotEveryMs is set', () => {
     const struck = storm({ tableRotEveryMs: EVERY_MS }).flatMap((one) =>
       one.kind === 'damage' ? [one.file] : [],
     );

@@ -69,7 +69,7 @@ describe('the options drawn from a seed', () => {
     }
   });
 
-  it('enable every rare path of the sources in some run, and name no unknown one', () => {
+  it('enable each rarely taken code path of the sources in some run, and name no unknown one', () => {
     const inSources = new Set<string>();
     for (const path of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
       // Simulated servers make no copies; the copy trial enables that rare path itself.

@@ -4,7 +4,7 @@ import { SimCrash } from '../../sim/env/process.ts';
 import { Rig } from './rig.ts';
 
 describe('a simulated process', () => {
-  it('drops the tasks of an earlier generation', () => {
+  it('drops the tasks that were scheduled before its last crash or restart', () => {
     const rig = new Rig('generation');
     const process = rig.process('p');
     const ran: string[] = [];

@@ -41,7 +41,7 @@ describe('the shrinker', () => {
     expect(shrink(failingWhen(() => false))).toBeNull();
   });
 
-  it('stops when its runs are used up', () => {
+  it('stops after the allowed number of simulation runs', () => {
     let runs = 0;
     const run = failingWhen(() => true);
     shrink((tried) => {
@@ -52,7 +52,7 @@ describe('the shrinker', () => {
   });
 });
 
-describe('a scenario without a node', () => {
+describe('removing a node from a scenario', () => {
   it('renumbers the targets of leadership transfers', () => {
     const command = (text: OperatorCommand) => ({ atUs: 5, kind: 'command', node: 3, text }) as const;
     const texts = ['MEMBER TRANSFER 1', 'MEMBER TRANSFER 2', 'MEMBER TRANSFER 3', 'MERGE'] as const;

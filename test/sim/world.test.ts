@@ -63,7 +63,7 @@ describe('planted bugs', () => {
     ['configuration-lost-with-restart', 'invariant'],
     ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|feed|service)$/)],
   ] as const) {
-    it(`like ${name} are found by whole clusters`, async () => {
+    it(`like ${name} are found by cluster runs alone`, async () => {
       expect(await hunt(name, 'none')).toMatchObject({ found: true, check });
     }, 120_000);
   }

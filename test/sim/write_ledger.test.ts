@@ -8,7 +8,7 @@ it.each([
   ['it is committed', [1, 2, 2, 3], false],
   ['another entry is committed in its place', [1, 1, 1], true],
   ['a later term is committed in front of it', [1, 3], true],
-])('judges a second proposal of entry 3 of term 2 when %s', (_what, terms, isAllowed) => {
+])('the write ledger decides whether the write of entry 3, term 2 may be proposed again when %s', (_what, terms, isAllowed) => {
   const ledger = new WriteLedger();
   const write = { type: 'set', bucket: 'default', key: utf8('k'), value: utf8('v') } as const;
   const termAt = (index: number) => terms[index - 1] ?? null;

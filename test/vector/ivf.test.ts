@@ -124,7 +124,7 @@ describe('an IVF-PQ search', () => {
     expect(recall(build(indexOf(log, 9)), log, draw)).toBeGreaterThan(0.95);
   });
 
-  it('leaves out removed vectors, and is not trapped by an element that is replaced again and again', () => {
+  it('leaves out removed vectors, and keeps its recall when one element is replaced again and again', () => {
     const draw = clustered('hot', 9);
     const hot = draw();
     const log = new Log(1024, draw);
@@ -184,7 +184,7 @@ describe('an IVF-PQ index', () => {
     expect(others).toEqual([first, first]);
   });
 
-  it('stops training, or continues with the live additions, when superseded at any step', () => {
+  it('stops training, or continues with the live vectors, when a newer index replaces it at any step', () => {
     const draw = clustered('superseded', 2);
     const ends = new Set<number>();
     for (let step = 0; step < 26; step++) {

@@ -49,7 +49,7 @@ describe('the kernels', () => {
     );
   });
 
-  it.each([0, 2 ** 29])('estimate the cosine at 8 bits, %i words into the arena', (offset) => {
+  it.each([0, 2 ** 29])('estimate the cosine of 8-bit vectors stored at memory offset %i (in words)', (offset) => {
     const draw = clustered('estimate', 300);
     const [a, b] = [draw(), draw()];
     expect(measured({ ...DEFAULT_SPEC, dimensions: 300 }, 'simd', a, b, offset)).toBeCloseTo(
@@ -64,7 +64,7 @@ describe('the kernels', () => {
   });
 });
 
-it('a beam keeps the lowest ranks, with the earlier of equal ranks first', () => {
+it('a search beam keeps the nearest candidates, and the earlier one first on a tie', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 300 }),
@@ -82,7 +82,7 @@ it('a beam keeps the lowest ranks, with the earlier of equal ranks first', () =>
   );
 });
 
-it('a reduced vector roughly keeps its cosines, and its bits never change', () => {
+it('reducing dimensions roughly preserves cosines, and always gives the same bits', () => {
   const draw = clustered('reduce', 700);
   for (let pair = 0; pair < 50; pair++) {
     const [a, b] = [draw(), draw()];

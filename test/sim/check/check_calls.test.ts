@@ -53,7 +53,7 @@ describe('the check of a history', () => {
     agreesWithEveryOrder(smallHistories(7), 'program');
   });
 
-  it('reports a failing prefix even when its keys are joined only later', () => {
+  it('reports a prefix that really fails, even if only a later operation spans both of its keys', () => {
     const answered = (id: number, process: number, op: Op, value: string | null): Call => {
       return { id, process, op, call: 1, return: 1, result: { type: 'ok', value } };
     };

@@ -118,7 +118,7 @@ describe('the incremental check', () => {
     expect(long.peak).toBeLessThanOrEqual(8);
   });
 
-  it('does not retry a hard piece at every advance (seed 2300146)', () => {
+  it('does not recheck a part of the history that was too hard each time it advances (seed 2300146)', () => {
     let kept = 0;
     const stream = new HistoryStream({
       ...CHECK_DEFAULTS,
@@ -141,7 +141,7 @@ describe('the incremental check', () => {
     expect(stream.finish().type).toBe('linearizable');
   });
 
-  it('uses an unanswered operation once it is known to have taken effect', () => {
+  it('requires an unanswered write to be visible once it is known to have taken effect', () => {
     const settled = (then: string): StreamVerdict => {
       const stream = new HistoryStream({ ...CHECK_DEFAULTS, order: 'real-time', pieceMin: 1 });
       const lost: Call = {

@@ -109,7 +109,7 @@ describe('a failed sync', () => {
     });
   });
 
-  it('loses its data at once if the old pages are read back', () => {
+  it('can lose its data at once, so that reads return the old bytes before any crash', () => {
     const machine = new Machine('at once');
     const file = machine.make('/d/f', pattern(700));
     file.append(pattern(300, 700));
@@ -287,7 +287,7 @@ describe('a lost write', () => {
     });
   });
 
-  it('leaves the old bytes, also when the loss shows at once', () => {
+  it('can show at once, so that reads return the old bytes before any crash', () => {
     const machine = new Machine('stale');
     machine.make('/d/f', pattern(1000));
     const file = machine.disk.openAppend('/d/f', 0);
@@ -374,7 +374,7 @@ describe('a lost disk', () => {
   });
 });
 
-describe('a lost name', () => {
+describe('a file whose directory entry is lost', () => {
   it('does not come back after a crash, and other files are unaffected', () => {
     const machine = new Machine('name');
     machine.make('/d/f', pattern(10));
@@ -388,7 +388,7 @@ describe('a lost name', () => {
   });
 });
 
-describe('a crash of a given shape', () => {
+describe('a crash with a chosen outcome for file names', () => {
   for (const [names, left] of [
     ['keep-all', ['new']],
     ['lose-all', ['old']],

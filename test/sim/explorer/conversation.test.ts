@@ -39,7 +39,7 @@ beforeEach(() => {
   expect(hear('USE <main>', '+OK')).toBeNull();
 });
 
-describe('a conversation', () => {
+describe("the check of a client's commands and replies", () => {
   it('expects a read to return the value of the last write', () => {
     commit({ type: 'set', bucket, key: utf8('k'), value: utf8('v') });
     expect(hear('SET k v', '+OK')).toBeNull();

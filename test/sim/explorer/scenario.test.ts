@@ -31,7 +31,7 @@ const OPTIONS: WorldOptions = {
   tinySizes: [],
 };
 
-it('replays the recorded commands of explorers like those of other clients', () => {
+it('a scenario replays the commands of command-fuzzing clients (explorers) like those of other clients', () => {
   const words = ['SET', 'k', 'v', 'IFREV', '<revision:k>', 'REV'];
   const scenario: Scenario = {
     format: 1,

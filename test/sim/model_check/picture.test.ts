@@ -3,7 +3,7 @@ import { pictureOf } from '../../../sim/model_check/picture.ts';
 
 const now = { nowMs: 100, timeMemoryMs: 3 };
 
-describe('pictureOf', () => {
+describe('the canonical text of a state (pictureOf)', () => {
   it('distinguishes values and their positions', () => {
     const pictures = [{ a: 1 }, { a: '1' }, { a: null }, { a: [1] }, { b: 1 }, { a: { a: 1 } }].map((value) =>
       pictureOf(value, now),

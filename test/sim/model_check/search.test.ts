@@ -53,7 +53,7 @@ describe('the model checker', () => {
     ['old-term-commit', 'diverged', { timeouts: 2, lapses: 1 }, 'leader completeness'],
     ['read-before-own-commit', 'diverged', { timeouts: 1, reads: 1 }, 'reads'],
     ['unconfirmed-read', 'elected', { timeouts: 1, lapses: 1, reads: 1 }, 'reads'],
-  ] as const)('finds the planted bug %s, and a path that plays', async (mutant, start, bounds, property) => {
+  ] as const)('finds the planted bug %s, and a path that reproduces it', async (mutant, start, bounds, property) => {
     const options = { bounds, rarePaths: ['short-append'] };
     const model = await makeModel({ ...options, mutant });
     const { outcome } = run(model, start);

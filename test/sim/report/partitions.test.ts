@@ -33,7 +33,7 @@ describe('describeCuts', () => {
     ).toBe('3 ↛ 1 2');
   });
 
-  it('lists cuts that share no side separately', () => {
+  it('lists network cuts separately when they involve different nodes', () => {
     expect(
       describeCuts([
         ['1', '2'],

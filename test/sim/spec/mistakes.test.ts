@@ -5,7 +5,7 @@ import type { Dialect } from '../../../sim/world/clients/dialect.ts';
 const wrongIn = (as: Dialect, lines: readonly string[]): string[] =>
   lines.filter((line) => isMistake(line.split(' '), as));
 
-describe('a mistake', () => {
+describe('what counts as a malformed command', () => {
   it('is a word, an option or a number that the command does not take', () => {
     const wrong = [
       'GET',
@@ -37,7 +37,7 @@ describe('a mistake', () => {
     expect(wrongIn('resp', right)).toEqual([]);
   });
 
-  it('depends on the dialect', () => {
+  it('depends on whether it is sent as RESP or as a text line', () => {
     const lines = ['SETNX k a value', 'DEL k l'];
     expect(wrongIn('text', lines)).toEqual(['DEL k l']);
     expect(wrongIn('resp', lines)).toEqual(['SETNX k a value']);

@@ -11,12 +11,12 @@ function shown(filter: ReturnType<typeof makeFilter>): string[] {
 }
 
 describe('the filter', () => {
-  it('knows the class of every item', () => {
+  it('has a category for every item of the report', () => {
     const names = new Set(CLASSES.map(({ name }) => name));
     for (const { className } of items) expect(names).toContain(className);
   });
 
-  it('hides a class', () => {
+  it('hides a category of items', () => {
     const filter = makeFilter();
     filter.classes.delete('append');
     expect(shown(makeFilter())).toContain('append 1 node 1 → node 2');
