@@ -84,7 +84,7 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
       if (system !== 'etcd' && system !== 'floor') await DATA.fill(ports[0]);
     const rows = WORKLOADS.flatMap((workload) =>
       [...servers].flatMap(([system, server]) => {
-        const run = runOf(workload, system, server, { seconds, directory });
+        const run = runnerFor(workload, system, server, { seconds, directory });
         return run === null ? [] : [{ name: `${workload.name}: ${system}`, run }];
       }),
     );
@@ -100,7 +100,7 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
 }
 
 /** Returns null if the system has no such workload. */
-function runOf(
+function runnerFor(
   workload: Workload,
   system: System,
   server: Server,

@@ -35,7 +35,7 @@ export async function startEtcd(directory: string): Promise<Server> {
   });
   try {
     const leader = await eventually('a leader of etcd', START_MS, async () => {
-      const at = (await Promise.all(ports.map((port) => leads(port).catch(() => false)))).indexOf(true);
+      const at = (await Promise.all(ports.map((port) => isLeader(port).catch(() => false)))).indexOf(true);
       return at < 0 ? null : at;
     });
     const order = [0, 1, 2].map((n) => (leader + n) % 3);
@@ -57,7 +57,7 @@ export async function loadEtcd({ ports: [port] }: Server, load: EtcdLoad): Promi
   if (method === 'Put') message.push(0x12, valueBytes, ...Buffer.alloc(valueBytes, 'v'));
   writeFileSync(body, Buffer.from([0, 0, 0, 0, message.length, ...message]));
   rmSync(log, { force: true });
-  const before = await succeeded(port, method);
+  const before = await countSuccessfulCalls(port, method);
   await promisify(execFile)('h2load', [
     `--clients=${connections}`,
     `--duration=${Math.round(seconds * 1000)}ms`,
@@ -70,14 +70,14 @@ export async function loadEtcd({ ports: [port] }: Server, load: EtcdLoad): Promi
   const lines = readFileSync(log, 'utf8').trim().split('\n');
   const latenciesMs = lines.map((line) => Number(line.split('\t')[2]) / 1000);
   // Uses etcd's own count, because a failed call also has HTTP status 200.
-  return { operations: (await succeeded(port, method)) - before, seconds, latenciesMs };
+  return { operations: (await countSuccessfulCalls(port, method)) - before, seconds, latenciesMs };
 }
 
-async function leads(port: number): Promise<boolean> {
+async function isLeader(port: number): Promise<boolean> {
   return (await metric(port, 'etcd_server_is_leader')) === 1;
 }
 
-function succeeded(port: number, method: string): Promise<number> {
+function countSuccessfulCalls(port: number, method: string): Promise<number> {
   return metric(port, `grpc_server_handled_total{grpc_code="OK",grpc_method="${method}"`);
 }
 

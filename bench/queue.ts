@@ -39,7 +39,7 @@ interface Queue {
   close(): Promise<void>;
 }
 
-interface Tenth {
+interface FiguresPerTenth {
   readonly steps: number;
   readonly p50Us: number;
   readonly p99Us: number;
@@ -104,7 +104,7 @@ export async function benchQueue(args: readonly string[]): Promise<void> {
   }
 }
 
-async function drain(queue: Queue, jobs: readonly string[], ms: number): Promise<Tenth> {
+async function drain(queue: Queue, jobs: readonly string[], ms: number): Promise<FiguresPerTenth> {
   const times: number[] = [];
   let threadMaxMs = 0;
   const cpu = process.cpuUsage();

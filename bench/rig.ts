@@ -90,7 +90,9 @@ export async function benchRig(args: readonly string[]): Promise<void> {
   ];
   hunter.end();
   if (earlier !== null)
-    rows.push(await huntAll('the earlier one', mutants, (mutant) => huntAnew(earlier, mutant, seconds)));
+    rows.push(
+      await huntAll('the earlier one', mutants, (mutant) => huntWithNewWorker(earlier, mutant, seconds)),
+    );
   process.stdout.write(formatTable([['', 'found', 'processor s', 'found per processor hour'], ...rows]));
 }
 
@@ -130,7 +132,7 @@ function fits({ file, find }: Mutant, root: string): boolean {
 }
 
 /** Runs seeds until one finds the bug, using a new thread and bundle for each bug as earlier checkouts did. */
-async function huntAnew(root: string, mutant: Mutant, seconds: number): Promise<Hunt> {
+async function huntWithNewWorker(root: string, mutant: Mutant, seconds: number): Promise<Hunt> {
   const endMs = performance.now() + seconds * 1000;
   // Earlier checkouts keep the worker in other files.
   const earlier = ['sim/mutants/worker.ts', 'sim/worker.ts'].find((file) => existsSync(join(root, file)));

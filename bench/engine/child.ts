@@ -28,7 +28,7 @@ export interface Memory {
 
 const store = contender(process.argv[2] as ContenderName);
 
-async function carryOut(order: Order): Promise<Reply> {
+async function executeOrder(order: Order): Promise<Reply> {
   const start = performance.now();
   switch (order.type) {
     case 'open':
@@ -71,7 +71,7 @@ function memory(): Memory {
 }
 
 process.on('message', (order: Order) => {
-  carryOut(order).then(
+  executeOrder(order).then(
     (reply) => process.send?.(reply),
     (error: unknown) => {
       const why = error instanceof Error ? (error.stack ?? error.message) : String(error);

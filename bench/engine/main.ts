@@ -12,7 +12,13 @@ import type { Order, Reply } from './child.ts';
 import { ALL_CONTENDERS, CONTENDERS, type ContenderName } from './contender.ts';
 import { drawFrom } from './data.ts';
 import { fullIndexBytesPerKey } from './full_index.ts';
-import { type Filled, formatReport, type Measured, perSecond, type Seen } from './report.ts';
+import {
+  type FiguresAfterFill,
+  type FinalFigures,
+  formatReport,
+  type Measured,
+  perSecond,
+} from './report.ts';
 import { type Outcome, WORKLOADS, type WorkloadName } from './workloads.ts';
 
 const USAGE = `Usage: npm run bench -- engine [--keys N] [--rounds N] [--reopen-mib N] [--stores A,B] [--workloads A,B]
@@ -47,8 +53,8 @@ export async function benchEngine(args: readonly string[]): Promise<void> {
     process.stdout.write(USAGE);
     return;
   }
-  const stores = chosen('stores', values.stores, ALL_CONTENDERS);
-  const workloads = chosen('workloads', values.workloads, Object.keys(WORKLOADS) as WorkloadName[]);
+  const stores = parseChoices('stores', values.stores, ALL_CONTENDERS);
+  const workloads = parseChoices('workloads', values.workloads, Object.keys(WORKLOADS) as WorkloadName[]);
   const keys = wholeNumber('keys', values.keys);
   const rounds = wholeNumber('rounds', values.rounds);
   const reopenMib = values['reopen-mib'] === '0' ? 0 : wholeNumber('reopen-mib', values['reopen-mib']);
@@ -106,7 +112,7 @@ interface Round {
 }
 
 async function runRound({ round, keys, directory, stores, workloads, draw, measured }: Round): Promise<void> {
-  const running = stores.map((name) => new Running(name, join(directory, name)));
+  const running = stores.map((name) => new StoreProcess(name, join(directory, name)));
   try {
     for (const store of running) await store.open();
     for (const workload of workloads) {
@@ -140,7 +146,7 @@ async function reopenLarge(
   for (const name of stores) {
     process.stderr.write(`a store of ${mib} MiB, ${name}: `);
     const path = join(directory, name);
-    const store = new Running(name, path);
+    const store = new StoreProcess(name, path);
     try {
       await store.open();
       await store.fill(mib);
@@ -156,7 +162,7 @@ async function reopenLarge(
 }
 
 /** The handle of a store's child process. */
-class Running {
+class StoreProcess {
   readonly name: ContenderName;
   readonly #directory: string;
   readonly #child: ChildProcess;
@@ -190,20 +196,20 @@ class Running {
   }
 
   /** Statistics after background work has finished. */
-  async settle(): Promise<Filled> {
+  async settle(): Promise<FiguresAfterFill> {
     const reply = await this.#ask({ type: 'settle' });
     if (reply.type !== 'seen') throw new Error(`a look is wanted, not '${reply.type}'`);
-    return { statistics: reply.statistics, diskBytes: bytesBelow(this.#path) };
+    return { statistics: reply.statistics, diskBytes: directoryBytes(this.#path) };
   }
 
-  async look(): Promise<Seen> {
+  async look(): Promise<FinalFigures> {
     const reply = await this.#ask({ type: 'look' });
     if (reply.type !== 'seen') throw new Error(`a look is wanted, not '${reply.type}'`);
     const { statistics, memory } = reply;
     const reopened = await this.#ask({ type: 'reopen', directory: this.#path });
     const reopenMs = reopened.type === 'done' ? reopened.ms : 0;
     await this.#ask({ type: 'close' });
-    return { statistics, memory, diskBytes: bytesBelow(this.#path), reopenMs };
+    return { statistics, memory, diskBytes: directoryBytes(this.#path), reopenMs };
   }
 
   end(): void {
@@ -233,7 +239,7 @@ function shuffled<T>(items: readonly T[], draw: (below: number) => number): T[] 
   return items.flatMap(() => left.splice(draw(left.length), 1));
 }
 
-function chosen<T extends string>(option: string, text: string, all: readonly T[]): T[] {
+function parseChoices<T extends string>(option: string, text: string, all: readonly T[]): T[] {
   return text.split(',').map((name) => {
     const found = all.find((one) => one === name);
     if (found === undefined) throw new Error(`--${option}: there is no '${name}': ${all.join(', ')}`);
@@ -247,7 +253,7 @@ function wholeNumber(option: string, text: string): number {
   throw new Error(`--${option} is '${text}': it is a whole number from 1 on`);
 }
 
-function bytesBelow(path: string): number {
+function directoryBytes(path: string): number {
   return readdirSync(path, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .reduce((sum, entry) => sum + statSync(join(entry.parentPath, entry.name)).size, 0);

@@ -10,13 +10,13 @@ const RIVALS: readonly ContenderName[] = ['classic-level', 'lmdb'];
 const MIB = 1024 * 1024;
 
 /** Figures of an idle store after many overwrites. */
-export interface Filled {
+export interface FiguresAfterFill {
   readonly statistics: Statistics | null;
   readonly diskBytes: number;
 }
 
 /** Figures after all workloads. */
-export interface Seen extends Filled {
+export interface FinalFigures extends FiguresAfterFill {
   readonly memory: Memory;
   readonly reopenMs: number;
 }
@@ -24,8 +24,8 @@ export interface Seen extends Filled {
 /** A store's measurements, with one list entry per round. */
 export interface Measured {
   readonly outcomes: Map<WorkloadName, Outcome[]>;
-  readonly filled: Filled[];
-  readonly seen: Seen[];
+  readonly filled: FiguresAfterFill[];
+  readonly seen: FinalFigures[];
   /** Measured once, on a separate large store. */
   reopenMs: number | null;
 }
@@ -44,7 +44,7 @@ export interface Report {
 
 export function formatReport(report: Report): string {
   const { command } = report;
-  const head = command === null ? [] : [`\`${command}\` ${placeOf()}\n`];
+  const head = command === null ? [] : [`\`${command}\` ${describeMachine()}\n`];
   return [
     ...head,
     formatRates(report),
@@ -54,7 +54,7 @@ export function formatReport(report: Report): string {
   ].join('\n');
 }
 
-function placeOf(): string {
+function describeMachine(): string {
   const { node } = process.versions;
   return `(Node ${node}, ${process.platform} ${process.arch}, ${availableParallelism()} cores):`;
 }
@@ -118,11 +118,11 @@ function formatLatencies({ measured, workloads }: Report): string {
 function formatSizes({ measured, keys, reopenMib, fullIndexBytes }: Report): string {
   const liveBytes = keys * (KEY_BYTES + VALUE_BYTES);
   const rows = [...measured].map(([name, { filled, seen, reopenMs }]) => {
-    const of = (field: (one: Seen) => number | undefined, digits: number): string =>
+    const of = (field: (one: FinalFigures) => number | undefined, digits: number): string =>
       number(median(seen.flatMap((one) => field(one) ?? [])), digits);
-    const then = (field: (one: Filled) => number | undefined): string =>
+    const then = (field: (one: FiguresAfterFill) => number | undefined): string =>
       number(median(filled.flatMap((one) => field(one) ?? [])), 2);
-    const inMemory = ({ statistics }: Filled): number | undefined =>
+    const inMemory = ({ statistics }: FiguresAfterFill): number | undefined =>
       statistics === null ? undefined : statistics.indexBytes + statistics.filterBytes;
     return [
       name,

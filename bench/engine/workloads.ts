@@ -95,7 +95,7 @@ export async function warmUp(store: Contender, workload: WorkloadName, keys: num
     case 'readrandom':
     case 'readcompacted':
     case 'readmissing':
-      warmPoints(store, keys, workload === 'readmissing' ? 'missing' : 'there');
+      warmUpPointReads(store, keys, workload === 'readmissing' ? 'missing' : 'there');
       return;
     case 'readseq':
     case 'readreverse':
@@ -108,7 +108,7 @@ export async function warmUp(store: Contender, workload: WorkloadName, keys: num
   }
 }
 
-function warmPoints(store: Contender, keys: number, what: 'there' | 'missing'): void {
+function warmUpPointReads(store: Contender, keys: number, what: 'there' | 'missing'): void {
   const draw = drawFrom(11);
   const key = Buffer.alloc(KEY_BYTES);
   for (let n = 0; n < WARM_READS; n++) {

@@ -37,7 +37,7 @@ export class AliveValues {
   standFor(key: string, value: string): string {
     if (this.#counted.has(key) && /^-?\d*$/.test(value)) return value;
     const observed = this.#observed.get(key);
-    return observed !== undefined && isBeginningOfAny(value, observed) ? value : this.dead;
+    return observed !== undefined && isPrefixOfAny(value, observed) ? value : this.dead;
   }
 
   /** Whether a value that ends in this text could affect an answer. */
@@ -57,7 +57,7 @@ function compareText(a: string, b: string): number {
 }
 
 /** In a sorted list, the strings with a given prefix are adjacent and start where the prefix would be inserted. */
-function isBeginningOfAny(value: string, ascending: readonly string[]): boolean {
+function isPrefixOfAny(value: string, ascending: readonly string[]): boolean {
   let low = 0;
   let high = ascending.length;
   while (low < high) {

@@ -3,7 +3,7 @@ import { AliveValues } from './alive.ts';
 import { Machine } from './machine.ts';
 import { type Call, canFail } from './model.ts';
 import { type Partition, partition } from './partition.ts';
-import { nothing, type Order, pose } from './problem.ts';
+import { buildProblem, nothing, type Order } from './problem.ts';
 import { type Limits, type Outcome, Search } from './search.ts';
 
 export interface CheckOptions extends Limits {
@@ -61,7 +61,7 @@ function searchPart(
   options: CheckOptions,
 ): { outcome: Outcome; statesVisited: number } {
   const machine = new Machine(keys, new AliveValues(calls));
-  const problem = pose(calls, machine, options.order);
+  const problem = buildProblem(calls, machine, options.order);
   const search = new Search(problem, options);
   const start = { state: machine.state(nothing(machine)), used: problem.classes.map(() => 0), taken: [] };
   const outcome = search.run([start]);
@@ -83,17 +83,22 @@ function refute(
   let high = returned.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    const parts = partition(beginning(calls, returned.slice(0, middle)));
+    const parts = partition(historyPrefix(calls, returned.slice(0, middle)));
     // A search that gives up proves nothing, so look for the shortest prefix that definitely fails.
     if (parts.some((part) => searchPart(part, options).outcome === 'none')) high = middle;
     else low = middle + 1;
   }
   const kept = returned.slice(0, high);
-  return { type: 'not linearizable', keys, calls: beginning(calls, kept), offender: kept[kept.length - 1] };
+  return {
+    type: 'not linearizable',
+    keys,
+    calls: historyPrefix(calls, kept),
+    offender: kept[kept.length - 1],
+  };
 }
 
 /** Cuts the history off at the return time of the last call in `returned`. Calls still in flight get an unknown outcome. */
-function beginning(calls: readonly Call[], returned: readonly (Call & { return: number })[]): Call[] {
+function historyPrefix(calls: readonly Call[], returned: readonly (Call & { return: number })[]): Call[] {
   const kept = new Set(returned.map(({ id }) => id));
   const now = returned[returned.length - 1].return;
   return calls

@@ -1,7 +1,7 @@
 /** Finds duplicate fields in JSON. `JSON.parse` silently keeps the last one, which would hide an ambiguous line. */
 
 /** An object or a list that is still open. */
-interface Open {
+interface OpenContainer {
   /** The field names seen so far in an object, or null for a list. */
   readonly names: Set<string> | null;
   /** The field or the position that is being read. */
@@ -14,7 +14,7 @@ interface Open {
  * @returns The path of the first duplicate field, such as `op.steps[1].key`, or null.
  */
 export function duplicateField(json: string): string | null {
-  const open: Open[] = [];
+  const open: OpenContainer[] = [];
   let isNameNext = false;
   for (let at = 0; at < json.length; at++) {
     const top = open.at(-1);
@@ -58,7 +58,7 @@ function endOfString(json: string, start: number): number {
   return at + 1;
 }
 
-function pathOf(open: readonly Open[]): string {
+function pathOf(open: readonly OpenContainer[]): string {
   const path = open.map(({ names, name, at }) => (names === null ? `[${at}]` : `.${name}`)).join('');
   return path.startsWith('.') ? path.slice(1) : path;
 }

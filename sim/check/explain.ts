@@ -8,7 +8,7 @@ import type { Verdict } from './check_calls.ts';
 import { describeOp, describeResult, describeValue, formatCalls } from './describe.ts';
 import { IMPOSSIBLE, type KeyValues, Machine } from './machine.ts';
 import { type Call, keysAnswered, keysOf } from './model.ts';
-import { nothing, type Order, type Problem, pose } from './problem.ts';
+import { buildProblem, nothing, type Order, type Problem } from './problem.ts';
 import { type Limits, type Position, Search } from './search.ts';
 
 type Refutation = Extract<Verdict, { type: 'not linearizable' }>;
@@ -98,7 +98,7 @@ function prepare(
   order: Order,
 ): { problem: Problem; start: Position } {
   const machine = new Machine(keys, null);
-  const problem = pose(calls, machine, order);
+  const problem = buildProblem(calls, machine, order);
   const start = { state: machine.state(nothing(machine)), used: problem.classes.map(() => 0), taken: [] };
   return { problem, start };
 }

@@ -32,13 +32,13 @@ export class Machine {
   /** The transition cache: `#next[action][state]` is the next state, or undefined if it is not computed yet. */
   readonly #next: (number | undefined)[][] = [];
   #computed = 0;
-  readonly #scratch: Scratch;
+  readonly #scratch: ScratchStore;
 
   /** @param alive Merges the values that cannot affect any answer. Null keeps all values distinct. */
   constructor(keys: readonly string[], alive: AliveValues | null) {
     this.keys = [...keys].sort(compareKeys);
     this.#alive = alive;
-    this.#scratch = new Scratch(this.keys);
+    this.#scratch = new ScratchStore(this.keys);
   }
 
   /** The number of the state in which the keys hold these values. */
@@ -122,7 +122,7 @@ export class Machine {
 }
 
 /** A store of a fixed set of keys. */
-class Scratch implements Store {
+class ScratchStore implements Store {
   isChanged = false;
   readonly #keys: readonly string[];
   readonly #slots: ReadonlyMap<string, number>;

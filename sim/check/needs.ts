@@ -11,7 +11,7 @@ import type { Op, Result } from './model.ts';
 /** Marks a key whose current value no operation needs. */
 export const NO_POINT = -1;
 
-interface Asked {
+interface AnsweredOp {
   readonly op: Op;
   readonly result: Result;
 }
@@ -22,7 +22,7 @@ export class Needs {
   #count = 0;
 
   /** @param calls The calls whose answers are known. */
-  constructor(keys: readonly string[], calls: readonly Asked[]) {
+  constructor(keys: readonly string[], calls: readonly AnsweredOp[]) {
     this.#keys = keys;
     const visit = (key: string, value: string | null): void => this.#add(key, value);
     for (const { op, result } of calls) eachNeeded(op, result, visit);

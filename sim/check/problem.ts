@@ -47,7 +47,7 @@ export interface Problem {
 }
 
 /** @param calls The partition's calls, without refused ones. The machine must have the partition's keys. */
-export function pose(calls: readonly Call[], machine: Machine, order: Order): Problem {
+export function buildProblem(calls: readonly Call[], machine: Machine, order: Order): Problem {
   const sorted = [...calls].sort((a, b) => a.call - b.call || a.id - b.id);
   const unknown = groupUnknown(sorted.filter(isUnknown), machine);
   const lastOf = new Map<number, number>();

@@ -7,7 +7,7 @@
  */
 import { IMPOSSIBLE, Machine } from './machine.ts';
 import type { Call } from './model.ts';
-import { type Order, type Problem, pose } from './problem.ts';
+import { buildProblem, type Order, type Problem } from './problem.ts';
 import { type Limits, type Outcome, type Position, Search } from './search.ts';
 
 /** One possible state that explains the history so far. */
@@ -113,7 +113,7 @@ export class StreamPart {
     const search = new Search(problem, { ...options, statesMax: limit });
     const outcome = search.run(this.#starts(problem), (end) => ends.push(end));
     if (outcome === 'none' || (outcome === 'gave up' && cutStatesMax === undefined)) return outcome;
-    const best = outcome === 'found' ? withoutWorse(ends) : [];
+    const best = outcome === 'found' ? withoutDominated(ends) : [];
     if (outcome === 'gave up' || best.length > PLACES_MAX) {
       // A retry needs a larger piece or a higher limit, or it would end the same way.
       if (outcome === 'found' || this.#effort === EFFORT_MAX)
@@ -220,7 +220,7 @@ export class StreamPart {
 
   #problem({ order }: PartOptions, piece: readonly Call[]): Problem {
     // Keep all values distinct, even unread ones: a later operation may still read any of them.
-    return pose([...piece, ...this.open], new Machine([...this.keys], null), order);
+    return buildProblem([...piece, ...this.open], new Machine([...this.keys], null), order);
   }
 
   #starts({ machine, classes, steps }: Problem): Position[] {
@@ -285,16 +285,16 @@ function merge(one: Place, two: Place): Place {
 }
 
 /** Keeps only the best end positions of each state: one that has used fewer unknown operations has more options left. */
-function withoutWorse(ends: readonly Position[]): readonly Position[] {
+function withoutDominated(ends: readonly Position[]): readonly Position[] {
   const byState = new Map<number, Position[]>();
   for (const end of ends) {
     const others = byState.get(end.state) ?? [];
-    if (others.some((other) => usesNoMore(other, end))) continue;
-    byState.set(end.state, [...others.filter((other) => !usesNoMore(end, other)), end]);
+    if (others.some((other) => usesNoMoreUnknownOps(other, end))) continue;
+    byState.set(end.state, [...others.filter((other) => !usesNoMoreUnknownOps(end, other)), end]);
   }
   return [...byState.values()].flat();
 }
 
-function usesNoMore(one: Position, other: Position): boolean {
+function usesNoMoreUnknownOps(one: Position, other: Position): boolean {
   return one.used.every((count, at) => count <= other.used[at]);
 }

@@ -6,7 +6,7 @@ import type { GeneratedMutant } from '../mutants/generated/generate.ts';
 import { testReach } from '../mutants/generated/reach.ts';
 import { formatScoreboard, formatVerdict } from '../mutants/generated/scoreboard.ts';
 import { TestTree } from '../mutants/generated/test_tree.ts';
-import { isForTests, judgeBySimulator, judgeByTests, type Verdict } from '../mutants/generated/verdict.ts';
+import { judgeBySimulator, judgeByTests, needsTestRun, type Verdict } from '../mutants/generated/verdict.ts';
 import { VerdictFile } from '../mutants/generated/verdict_file.ts';
 import { Hunter, type HuntLimits } from '../mutants/runner.ts';
 import { ProgressLine } from './progress_line.ts';
@@ -39,17 +39,17 @@ export async function generatedCommand(options: GeneratedOptions): Promise<numbe
 
   const unseen = hunted.filter(({ name }) => verdicts.of(name) === undefined);
   const hunter = new Hunter(unseen);
-  await share(unseen, jobs, async (mutant) => add(await judgeBySimulator(mutant, hunter, limits)));
+  await runInParallel(unseen, jobs, async (mutant) => add(await judgeBySimulator(mutant, hunter, limits)));
   hunter.end();
 
   const left = hunted.flatMap((mutant) => {
     const verdict = verdicts.of(mutant.name);
-    return verdict !== undefined && isForTests(verdict) ? [{ mutant, verdict }] : [];
+    return verdict !== undefined && needsTestRun(verdict) ? [{ mutant, verdict }] : [];
   });
   if (left.length > 0) {
     const reach = await testReach();
     const trees: TestTree[] = [];
-    await share(left, jobs, async ({ mutant, verdict }, job) => {
+    await runInParallel(left, jobs, async ({ mutant, verdict }, job) => {
       trees[job] ??= new TestTree();
       const options = { tree: trees[job], reach, seconds: limits.seconds };
       add(await judgeByTests(mutant, verdict, options));
@@ -75,7 +75,7 @@ async function choose(choice: GeneratedOptions['choice']): Promise<readonly Gene
 }
 
 /** Gives each item to the next free job. */
-async function share<T>(
+async function runInParallel<T>(
   items: readonly T[],
   jobs: number,
   work: (item: T, job: number) => Promise<void>,
@@ -97,6 +97,6 @@ function resultsPath({ choice, limits, results }: GeneratedOptions): string | nu
 function describeProgress(hunted: readonly GeneratedMutant[], verdicts: VerdictFile): string {
   const all = hunted.map(({ name }) => verdicts.of(name)).filter((verdict) => verdict !== undefined);
   const found = all.filter(({ killedBy }) => killedBy !== null).length;
-  const left = all.filter(isForTests).length;
+  const left = all.filter(needsTestRun).length;
   return `${all.length} of ${hunted.length} generated bugs hunted: ${found} found, ${left} left to the tests`;
 }

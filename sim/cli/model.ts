@@ -25,7 +25,7 @@ import {
   SETUP_RANGES,
 } from '../model_check/saved_path.ts';
 import { type Progress, type SearchResult, type Strategy, search } from '../model_check/search.ts';
-import { type Begun, begin, STARTS } from '../model_check/start.ts';
+import { begin, STARTS, type StartingPoint } from '../model_check/start.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 import { count, expectWritable, readInput, refuse, UsageError } from './arguments.ts';
 import { ProgressLine } from './progress_line.ts';
@@ -164,7 +164,7 @@ export async function modelCommand(args: readonly string[]): Promise<number> {
 
 interface Found {
   readonly model: Model;
-  readonly begun: Begun;
+  readonly begun: StartingPoint;
   readonly result: SearchResult;
   /** The path from the start of the search to the violation. */
   readonly steps: readonly SavedStep[];
@@ -183,7 +183,7 @@ async function runSearch(
   const model = await makeModel(setup, how.mutant);
   const startedAt = performance.now();
   const elapsed = (): number => (performance.now() - startedAt) / 1000;
-  let begun: Begun;
+  let begun: StartingPoint;
   try {
     begun = begin(model, setup.start);
   } catch (error) {
@@ -239,7 +239,12 @@ async function scoreboard(mutants: readonly Mutant[]): Promise<number> {
 }
 
 /** A random walk's path is mostly detours, so it is shortened. */
-function stepsOf(model: Model, begun: Begun, { outcome }: SearchResult, strategy: Strategy): SavedStep[] {
+function stepsOf(
+  model: Model,
+  begun: StartingPoint,
+  { outcome }: SearchResult,
+  strategy: Strategy,
+): SavedStep[] {
   if (outcome.type !== 'violated') return [];
   const { steps, violation } = outcome;
   const best = strategy === 'breadth' ? steps : shorten(model, begun.state, steps, violation.property);
@@ -300,7 +305,7 @@ function describeFound({ model, begun, result: { outcome, progress }, steps, sec
   }
 }
 
-function describeSteps(model: Model, begun: Begun, saved: readonly SavedStep[]): string {
+function describeSteps(model: Model, begun: StartingPoint, saved: readonly SavedStep[]): string {
   const { steps } = play(model, begun.state, saved);
   const head = begun.steps.length === 0 ? '' : `${describeNodes(model, begun.state).join('\n')}\n\n`;
   return `${head}${describePath(model, begun.state, steps).join('\n')}\n`;

@@ -87,7 +87,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
   if (values.seed !== undefined) {
     if (values.seed === '') throw new UsageError('--seed takes a text that is not empty');
     refuse(values, OF_A_CAMPAIGN, 'is for many seeds, not for the one of --seed');
-    const replay = replayOf(values.seed, stormMs, values.mutant);
+    const replay = replayArguments(values.seed, stormMs, values.mutant);
     if (values.twice === true) {
       refuse(values, OF_A_RECORD, 'does not go with --twice');
       return runTwice(values.seed, stormMs, replay);
@@ -132,7 +132,7 @@ function printLine(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function replayOf(seed: string, stormMs: number, mutant: string | undefined): string {
+function replayArguments(seed: string, stormMs: number, mutant: string | undefined): string {
   const storm = stormMs === DEFAULT_STORM_MS ? '' : ` --storm-ms ${stormMs}`;
   return `--seed ${seed}${storm}${mutant === undefined ? '' : ` --mutant ${mutant}`}`;
 }

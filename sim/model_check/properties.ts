@@ -75,14 +75,14 @@ export class Properties {
     const { next } = transition;
     if (next === null) throw new PropertyViolation('assertion', transition.failure?.message ?? '');
     const { input } = cause;
-    if (input.type !== 'crash') checkMonotony(before, next);
+    if (input.type !== 'crash') checkMonotonicity(before, next);
     if (next.entries !== before.entries) for (const other of states) this.#checkMatching(next, other);
     let { leaders, votes, committed, commitTerms, reads } = memory;
     if (transition.votes.length > 0) votes = withVotes(votes, next.node, transition);
     const becameLeader = next.role === 'leader' && (before.role !== 'leader' || before.term !== next.term);
     if (becameLeader) {
       leaders = withLeader(leaders, next);
-      checkComplete(next, committed, commitTerms);
+      checkLeaderCompleteness(next, committed, commitTerms);
     }
     if (next.commitIndex > 0) {
       checkCommitted(next, committed);
@@ -90,7 +90,7 @@ export class Properties {
         committed = next.entries.slice(0, next.commitIndex);
         commitTerms = committed.map((_entry, at) => commitTerms[at] ?? next.term);
         for (const state of states) {
-          if (state.role === 'leader') checkComplete(state, committed, commitTerms);
+          if (state.role === 'leader') checkLeaderCompleteness(state, committed, commitTerms);
         }
       }
     }
@@ -156,7 +156,7 @@ export class Properties {
   }
 }
 
-function checkMonotony(before: LocalState, next: LocalState): void {
+function checkMonotonicity(before: LocalState, next: LocalState): void {
   if (next.term < before.term) {
     throw new PropertyViolation(
       'monotony',
@@ -203,7 +203,7 @@ function withLeader(leaders: readonly number[], { node, term }: LocalState): rea
   return changed;
 }
 
-function checkComplete(
+function checkLeaderCompleteness(
   leader: LocalState,
   committed: readonly number[],
   commitTerms: readonly number[],

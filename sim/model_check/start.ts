@@ -9,7 +9,7 @@ export type Start = 'empty' | 'elected' | 'diverged';
 
 export const STARTS: readonly Start[] = ['empty', 'elected', 'diverged'];
 
-export interface Begun {
+export interface StartingPoint {
   readonly state: GlobalState;
   /** From the initial state of the model. */
   readonly steps: readonly Step[];
@@ -25,8 +25,8 @@ const STEPS_MAX = 1000;
  *
  * @throws PropertyViolation if a property fails during these steps.
  */
-export function begin(model: Model, start: Start): Begun {
-  const way = new Way(model);
+export function begin(model: Model, start: Start): StartingPoint {
+  const way = new PathBuilder(model);
   if (start === 'empty') return way.end();
   const everyone = model.initial.nodes.map(({ node }) => node);
   way.act(1, { type: 'timer' });
@@ -51,7 +51,7 @@ export function begin(model: Model, start: Start): Begun {
   return way.end();
 }
 
-class Way {
+class PathBuilder {
   readonly #model: Model;
   readonly #steps: Step[] = [];
   #state: GlobalState;
@@ -81,7 +81,7 @@ class Way {
     throw new Error('the cluster does not come to rest');
   }
 
-  end(): Begun {
+  end(): StartingPoint {
     return { state: { ...this.#state, spent: 0 }, steps: this.#steps };
   }
 

@@ -6,7 +6,7 @@ import type { SpanLog } from './span_log.ts';
 type Raft = ObservedNode['replica']['raft'];
 
 /** The last observed state of a running node. A restart resets it. */
-interface Seen {
+interface LastObserved {
   role: Raft['role'] | null;
   term: number;
   vote: number | null;
@@ -17,7 +17,7 @@ interface Seen {
 export class NodeLog {
   readonly #spans: SpanLog;
   readonly #mark: (lane: number, kind: MarkKind, text: string) => void;
-  readonly #seen = new Map<number, Seen>();
+  readonly #seen = new Map<number, LastObserved>();
   /** The node that went down last. */
   lastEnded: number | null = null;
 

@@ -67,8 +67,8 @@ export class Recorder implements Probe {
     this.#nodes = nodes;
     this.#lanes = [
       { kind: 'world', number: 0, name: 'world' },
-      ...numbered(nodes).map((number) => ({ kind: 'node' as const, number, name: `node ${number}` })),
-      ...numbered(clients).map((number) => ({ kind: 'client' as const, number, name: `client ${number}` })),
+      ...oneTo(nodes).map((number) => ({ kind: 'node' as const, number, name: `node ${number}` })),
+      ...oneTo(clients).map((number) => ({ kind: 'client' as const, number, name: `client ${number}` })),
     ];
     this.#messages = new MessageLog((host) => this.#laneOf(host));
     const mark = (lane: number, kind: MarkKind, text: string): void => this.#mark(lane, kind, text);
@@ -316,6 +316,6 @@ function faultKey(lane: number, kind: SpanKind): string {
   return `${kind} ${lane}`;
 }
 
-function numbered(count: number): number[] {
+function oneTo(count: number): number[] {
   return Array.from({ length: count }, (_none, at) => at + 1);
 }

@@ -8,7 +8,7 @@ import type { Verb } from '../../src/kinds/index.ts';
 import { isRefusal, refused } from './answer.ts';
 import { type Behaviour, type Command, commandBuilder } from './command.ts';
 import type { Dialect, Draws } from './draws.ts';
-import { guardOf, isPoint, isSaid, type Meaning, type Point, says } from './meaning.ts';
+import { guardOf, isImmediateAnswer, isPoint, type Meaning, type Point, says } from './meaning.ts';
 import { CALLS_SCRIPT } from './scripts.ts';
 import { PAGE, STORE_COMMANDS, type StoreVerb } from './store_commands.ts';
 
@@ -107,12 +107,12 @@ const TERMS_MAX_AGE = '9000';
 const DEFAULT_SCAN = 10;
 
 /** Draws a command on named keys, starting with its verb. */
-export function drawPoint(draws: Draws): string[] {
+export function drawKeyCommand(draws: Draws): string[] {
   const verb = draws.pick(POINT_VERBS);
   return [verb, ...STORE_COMMANDS[verb].draw(draws)];
 }
 
-function drawTerms(draws: Draws): string[] {
+function drawReadLevel(draws: Draws): string[] {
   const [age, least] = [
     ['MAXAGE', TERMS_MAX_AGE],
     ['MINREV', '<written>'],
@@ -123,7 +123,7 @@ function drawTerms(draws: Draws): string[] {
 }
 
 /** Normalizes a read level: fills in the defaults of STALE and orders its options. */
-function termsOf([first, ...words]: readonly string[]): Terms {
+function normalizeReadLevel([first, ...words]: readonly string[]): Terms {
   if (first !== 'STALE') return [first];
   const boundOf = (name: string, usual: string): string =>
     words.includes(name) ? words[words.indexOf(name) + 1] : usual;
@@ -132,7 +132,7 @@ function termsOf([first, ...words]: readonly string[]): Terms {
 }
 
 /** Counts the leading words that belong to the read level. */
-function countTerms([first, ...rest]: readonly string[]): number {
+function countReadLevelWords([first, ...rest]: readonly string[]): number {
   if (first !== 'STALE') return 1;
   let count = 1;
   while (rest[count - 1] === 'MAXAGE' || rest[count - 1] === 'MINREV') count += 2;
@@ -155,7 +155,7 @@ function drawGuard(draws: Draws): string[] {
 }
 
 function drawSteps(draws: Draws): string[] {
-  return draws.some(() => drawPoint(draws)).flatMap((words) => [String(words.length), ...words]);
+  return draws.some(() => drawKeyCommand(draws)).flatMap((words) => [String(words.length), ...words]);
 }
 
 /** @param words The words after THEN or ELSE. */
@@ -164,7 +164,7 @@ function stepsOf(words: readonly string[]): Point[] | Meaning {
   for (let at = 0; at < words.length; ) {
     const count = Number(words[at]);
     const meaning = meaningOf(words.slice(at + 1, at + 1 + count), 'resp');
-    if (isSaid(meaning)) return meaning;
+    if (isImmediateAnswer(meaning)) return meaning;
     if (!isPoint(meaning)) return says(refused('is not allowed in a transaction'));
     points.push(meaning);
     at += 1 + count;
@@ -251,14 +251,14 @@ const CONNECTION_COMMANDS = {
           '<number+64>',
           '<number-64>',
         ]);
-        const carried = draws.chance(200) ? ['TXN', ...TXN.draw(draws)] : drawPoint(draws);
+        const carried = draws.chance(200) ? ['TXN', ...TXN.draw(draws)] : drawKeyCommand(draws);
         return ['DO', '<session>', number, ...carried];
       },
       means: ([word, session, number, ...carried], as) => {
         if (word === 'OPEN') return { type: 'session-open', idleMs: Number(number) };
         if (word === 'CLOSE') return { type: 'session-close', session: Number(session) };
         const meaning = meaningOf(carried, as);
-        if (isSaid(meaning) && isRefusal(meaning.says)) return meaning;
+        if (isImmediateAnswer(meaning) && isRefusal(meaning.says)) return meaning;
         return {
           does: 'once',
           session: Number(session),
@@ -274,13 +274,13 @@ const CONNECTION_COMMANDS = {
     {
       draw: (draws) => {
         const verb = draws.chance(100) ? 'SET' : draws.pick(READ_VERBS);
-        return [...drawTerms(draws), verb, ...STORE_COMMANDS[verb].draw(draws)];
+        return [...drawReadLevel(draws), verb, ...STORE_COMMANDS[verb].draw(draws)];
       },
       means: (args, as) => {
-        const count = countTerms(args);
+        const count = countReadLevelWords(args);
         const carried = meaningOf(args.slice(count), as);
-        if (isSaid(carried) && isRefusal(carried.says)) return carried;
-        return { does: 'read', terms: termsOf(args.slice(0, count)), carried };
+        if (isImmediateAnswer(carried) && isRefusal(carried.says)) return carried;
+        return { does: 'read', terms: normalizeReadLevel(args.slice(0, count)), carried };
       },
     },
   ),
@@ -288,10 +288,10 @@ const CONNECTION_COMMANDS = {
     ['', 'LINEARIZABLE', 'LEASE', STALE],
     ['OK', 'a value', 'is not LINEARIZABLE, LEASE or STALE'],
     {
-      draw: (draws) => draws.pick([[], drawTerms(draws), ['LINEARIZABLE'], ['SOON']]),
+      draw: (draws) => draws.pick([[], drawReadLevel(draws), ['LINEARIZABLE'], ['SOON']]),
       means: (terms) => {
         if (terms[0] === 'SOON') return says(refused('is not LINEARIZABLE, LEASE or STALE'));
-        return { does: 'consistency', terms: terms.length === 0 ? null : termsOf(terms) };
+        return { does: 'consistency', terms: terms.length === 0 ? null : normalizeReadLevel(terms) };
       },
     },
   ),

@@ -106,7 +106,7 @@ export function guardOf([kind, key, is, operand]: readonly string[]): Unbound<Gu
   return { type: 'value', is: is as '=', value: utf8(operand), ...of };
 }
 
-export function isSaid(meaning: object): meaning is { readonly says: Answer } {
+export function isImmediateAnswer(meaning: object): meaning is { readonly says: Answer } {
   return 'says' in meaning;
 }
 

@@ -4,7 +4,7 @@
  */
 import { drawWords, VERBS } from './connection_commands.ts';
 import type { Dialect, Draws } from './draws.ts';
-import { isUsage } from './usage.ts';
+import { isWellFormed } from './usage.ts';
 
 /** Malformed commands that a random change to a valid command would not produce. */
 const WRONG: ReadonlySet<string> = new Set([
@@ -72,7 +72,7 @@ const NO_NUMBERS = [
 
 export function drawMistake(draws: Draws): string[] {
   while (!draws.chance(WRONG_PERMILLE)) {
-    const words = changed(drawWords(draws.pick(VERBS), draws), draws);
+    const words = withRandomChange(drawWords(draws.pick(VERBS), draws), draws);
     if (isMistake(words, draws.as)) return words;
   }
   return draws.pick([...WRONG]).split(' ');
@@ -80,11 +80,11 @@ export function drawMistake(draws: Draws): string[] {
 
 /** Whether the server must refuse the command for its syntax. */
 export function isMistake(words: readonly string[], as: Dialect): boolean {
-  return !isUsage(words, as) || WRONG.has(words.join(' '));
+  return !isWellFormed(words, as) || WRONG.has(words.join(' '));
 }
 
 /** Makes one random change after the verb. */
-function changed(words: readonly string[], draws: Draws): string[] {
+function withRandomChange(words: readonly string[], draws: Draws): string[] {
   const at = draws.pick([...words.keys(), words.length].slice(1));
   const [before, after] = [words.slice(0, at), words.slice(at)];
   switch (draws.pick(['less', 'more', 'option', 'number', 'twice', 'cut'])) {

@@ -227,7 +227,7 @@ export class ReferenceModel {
         const text = this.find(read, atMs)?.text;
         if (text === undefined) return null;
         if (read.aspect === 'bytes') return read.key.length + utf8(text).length;
-        if (INTEGER.test(text) && isOf64Bits(BigInt(text))) return 'int';
+        if (INTEGER.test(text) && fitsInt64(BigInt(text))) return 'int';
         return text.length > 44 ? 'raw' : 'embstr';
       }
       case 'count':
@@ -271,14 +271,14 @@ export class ReferenceModel {
   /** The bucket's live keys, sorted. */
   keysOf(bucket: string, atMs = this.#nowMs): string[] {
     return [...this.cellsOf(bucket)]
-      .filter(([, cell]) => isThere(cell, atMs))
+      .filter(([, cell]) => isLive(cell, atMs))
       .map(([key]) => key)
       .sort();
   }
 
   buckets(atMs = this.#nowMs): string[] {
     const names = [...this.#cells]
-      .filter(([, cell]) => isThere(cell, atMs))
+      .filter(([, cell]) => isLive(cell, atMs))
       .map(([name]) => name.split('\0')[0]);
     return [...new Set(['default', ...names])].sort();
   }
@@ -298,7 +298,7 @@ export class ReferenceModel {
   /** Returns null if the key does not exist at `atMs`. */
   find({ bucket, key }: { bucket: string; key: Uint8Array }, atMs = this.#nowMs): Value | null {
     const cell = this.#cells.get(nameOf(bucket, fromUtf8(key)));
-    return cell !== undefined && isThere(cell, atMs) ? cell : null;
+    return cell !== undefined && isLive(cell, atMs) ? cell : null;
   }
 
   #each({ bucket, keys }: { bucket: string; keys: readonly Uint8Array[] }, atMs: number): (Value | null)[] {
@@ -343,9 +343,9 @@ export class ReferenceModel {
       }
       case 'add': {
         const before = found?.text ?? '0';
-        if (!INTEGER.test(before) || !isOf64Bits(BigInt(before))) return refused('not an integer');
+        if (!INTEGER.test(before) || !fitsInt64(BigInt(before))) return refused('not an integer');
         const sum = BigInt(before) + write.by;
-        if (!isOf64Bits(sum)) return refused('would overflow');
+        if (!fitsInt64(sum)) return refused('would overflow');
         this.#put(write, String(sum), kept);
         return integerAnswer(sum);
       }
@@ -445,7 +445,7 @@ export class ReferenceModel {
   }
 }
 
-function isThere(cell: Cell, atMs: number): cell is Value {
+function isLive(cell: Cell, atMs: number): cell is Value {
   return cell.text !== null && cell.expiresAtMs > atMs;
 }
 
@@ -504,7 +504,7 @@ function decimalSum(...texts: readonly string[]): string | null {
   return `${a + b < 0n ? '-' : ''}${size / unit}${places === '' ? '' : '.'}${places}`;
 }
 
-function isOf64Bits(value: bigint): boolean {
+function fitsInt64(value: bigint): boolean {
   return BigInt.asIntN(64, value) === value;
 }
 

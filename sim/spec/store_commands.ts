@@ -59,7 +59,7 @@ const INFOS: Readonly<Record<string, Answer>> = {
 };
 
 /** A command whose only argument is a key. */
-function ofKey(make: (key: Uint8Array) => Meaning): StoreCommand {
+function singleKeyCommand(make: (key: Uint8Array) => Meaning): StoreCommand {
   return { draw: (draws) => [draws.key()], means: ([key]) => make(utf8(key)) };
 }
 
@@ -118,7 +118,7 @@ function setExpiring(option: 'EX' | 'PX'): StoreCommand {
 }
 
 function timeToLive(from: 'now' | 'epoch', unit: 's' | 'ms'): StoreCommand {
-  return ofKey((key) => ({ type: 'expiry', key, from, unit }));
+  return singleKeyCommand((key) => ({ type: 'expiry', key, from, unit }));
 }
 
 function setMany(condition: 'always' | 'all-absent'): StoreCommand {
@@ -134,7 +134,7 @@ function setMany(condition: 'always' | 'all-absent'): StoreCommand {
 }
 
 /** A command that takes several keys, or only one in the text protocol. */
-function ofKeys(make: (keys: Uint8Array[]) => Meaning): StoreCommand {
+function multiKeyCommand(make: (keys: Uint8Array[]) => Meaning): StoreCommand {
   return {
     draw: (draws) => (draws.as === 'text' ? [draws.key()] : draws.keys()),
     means: (keys) => make(keys.map(utf8)),
@@ -205,12 +205,12 @@ export const STORE_COMMANDS = {
   GET: command(
     'any',
     FOUND,
-    ofKey((key) => ({ type: 'get', key })),
+    singleKeyCommand((key) => ({ type: 'get', key })),
   ),
   GETREV: command(
     'any',
     ['a list', 'nothing'],
-    ofKey((key) => ({ type: 'get-revision', key })),
+    singleKeyCommand((key) => ({ type: 'get-revision', key })),
   ),
   GETSET: command('any value', FOUND, {
     draw: (draws) => draws.pair(),
@@ -219,7 +219,7 @@ export const STORE_COMMANDS = {
   GETDEL: command(
     'any',
     FOUND,
-    ofKey((key) => ({ type: 'get-delete', key })),
+    singleKeyCommand((key) => ({ type: 'get-delete', key })),
   ),
   GETEX: command(`any (${EXPIRY}|PERSIST)`, [...FOUND, TIMES], {
     draw: (draws) => [draws.key(), ...draws.pick([[], ['PERSIST'], draws.expiry(), draws.expiry()])],
@@ -234,12 +234,12 @@ export const STORE_COMMANDS = {
   STRLEN: command(
     'any',
     HELD,
-    ofKey((key) => ({ type: 'length', key })),
+    singleKeyCommand((key) => ({ type: 'length', key })),
   ),
   TYPE: command(
     'any',
     ['string', 'none'],
-    ofKey((key) => ({ type: 'kind', key })),
+    singleKeyCommand((key) => ({ type: 'kind', key })),
   ),
   APPEND: command('any value', ['a number'], {
     draw: (draws) => [draws.key('text'), draws.pick(['+', '1', '.'.repeat(30)])],
@@ -258,22 +258,22 @@ export const STORE_COMMANDS = {
   DEL: command(
     ONE_KEY_IN_TEXT,
     ['OK', ...HELD],
-    ofKeys((keys) => ({ type: 'delete', keys })),
+    multiKeyCommand((keys) => ({ type: 'delete', keys })),
   ),
   EXISTS: command(
     ONE_KEY_IN_TEXT,
     HELD,
-    ofKeys((keys) => ({ type: 'exists', keys })),
+    multiKeyCommand((keys) => ({ type: 'exists', keys })),
   ),
   UNLINK: command(
     ONE_KEY_IN_TEXT,
     ['OK', ...HELD],
-    ofKeys((keys) => ({ type: 'delete', keys })),
+    multiKeyCommand((keys) => ({ type: 'delete', keys })),
   ),
   TOUCH: command(
     ONE_KEY_IN_TEXT,
     HELD,
-    ofKeys((keys) => ({ type: 'exists', keys })),
+    multiKeyCommand((keys) => ({ type: 'exists', keys })),
   ),
   RENAME: command('any any', ['OK', 'no such key'], rename('any')),
   RENAMENX: command('any any', [...HELD, 'no such key'], rename('absent')),
@@ -315,7 +315,7 @@ export const STORE_COMMANDS = {
   PERSIST: command(
     'any',
     HELD,
-    ofKey((key) => ({ type: 'persist', key })),
+    singleKeyCommand((key) => ({ type: 'persist', key })),
   ),
   TTL: command('any', TIME_LEFT, timeToLive('now', 's')),
   PTTL: command('any', TIME_LEFT, timeToLive('now', 'ms')),

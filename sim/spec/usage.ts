@@ -36,7 +36,7 @@ const KINDS: Readonly<Record<string, (word: string) => boolean>> = {
 const PLACEHOLDER = /^<.+>$/;
 
 /** Whether the command is well formed. */
-export function isUsage([verb, ...args]: readonly string[], as: Dialect): boolean {
+export function isWellFormed([verb, ...args]: readonly string[], as: Dialect): boolean {
   if (!Object.hasOwn(MODELLED, verb)) return false;
   const written = MODELLED[verb as ExplorerVerb].usage;
   const usages = typeof written === 'string' || Array.isArray(written) ? written : written[as];
@@ -58,10 +58,10 @@ function fits(parts: readonly string[], args: readonly string[], as: Dialect): b
     case 'pairs':
       return args.length > 0 && args.length % 2 === 0;
     case 'command':
-      return args.length > 0 && isUsage(args, as);
+      return args.length > 0 && isWellFormed(args, as);
     case 'words':
       // READ splits the command that it wraps into words, even in the text protocol.
-      return args.length > 0 && isUsage(args, 'resp');
+      return args.length > 0 && isWellFormed(args, 'resp');
     case 'value':
       // In the text protocol a value is the rest of the line.
       return as === 'text' ? args.length > 0 : args.length === 1;

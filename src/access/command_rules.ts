@@ -40,18 +40,18 @@ type Named = Pick<FoundCommand, 'name' | 'categories'>;
 
 /** Whether the stored rules allow a command. @param argument The first argument, which a rule may name. */
 export function allows(stored: readonly string[], command: Named, argument?: string): boolean {
-  return decide(unguarded(stored), asStored(command), argument);
+  return decide(withoutCommandGuard(stored), asStored(command), argument);
 }
 
 /** Stored rules that allow what these rules of ACL SETUSER allow. */
 export function toStored(rules: readonly string[], commands: Commands): readonly string[] {
-  const moved = movedCommands(rules, commands);
-  return guarded(moved.reduce((all, command) => translate(all, command, asStored(command)), rules));
+  const moved = recategorizedCommands(rules, commands);
+  return withCommandGuard(moved.reduce((all, command) => translate(all, command, asStored(command)), rules));
 }
 
 /** The rules of ACL SETUSER that allow what these stored rules allow. */
 export function toShown(stored: readonly string[], commands: Commands): readonly string[] {
-  return movedCommands(stored, commands).reduce((rules, command) => {
+  return recategorizedCommands(stored, commands).reduce((rules, command) => {
     const former = asStored(command);
     const without = rules.filter((rule) => rule.slice(1) !== command.name);
     const isOnlyForStorage =
@@ -60,11 +60,11 @@ export function toShown(stored: readonly string[], commands: Commands): readonly
         (word) => decide(without, command, word) === decide(rules, former, word),
       );
     return isOnlyForStorage ? without : translate(rules, former, command);
-  }, unguarded(stored));
+  }, withoutCommandGuard(stored));
 }
 
 /** Appends a rule, and removes an earlier one of the same name. */
-export function appending(rules: readonly string[], rule: string): readonly string[] {
+export function withRuleAppended(rules: readonly string[], rule: string): readonly string[] {
   return [...rules.filter((old) => old.slice(1) !== rule.slice(1)), rule];
 }
 
@@ -72,7 +72,7 @@ export function appending(rules: readonly string[], rule: string): readonly stri
 export function isKnown(rule: string, commands: Commands): boolean {
   const name = rule.slice(1);
   if (name[0] === '@') return name === '@all' || CATEGORIES.includes(name.slice(1));
-  const all = [...leavesOf(commands).map((command) => command.name), ...OTHER_REDIS_COMMANDS];
+  const all = [...leafCommands(commands).map((command) => command.name), ...OTHER_REDIS_COMMANDS];
   const exists = (one: string): boolean =>
     all.includes(one) || commands.all.some((command) => command.name === one) || MODULE_COMMAND.test(one);
   if (exists(name)) return true;
@@ -82,30 +82,33 @@ export function isKnown(rule: string, commands: Commands): boolean {
 }
 
 /** Lists all commands. A command that has subcommands is replaced by them. */
-export function leavesOf(commands: Commands): FoundCommand[] {
+export function leafCommands(commands: Commands): FoundCommand[] {
   return commands.all.flatMap((command) => command.subcommands?.all ?? [command]);
 }
 
 /** The commands that have joined or left one of the ACL categories in `rules` since the stored format was fixed. */
-function movedCommands(rules: readonly string[], commands: Commands): FoundCommand[] {
+function recategorizedCommands(rules: readonly string[], commands: Commands): FoundCommand[] {
   const named = rules.filter((rule) => rule[1] === '@').map((rule) => rule.slice(2));
-  return leavesOf(commands).filter(({ name, categories }) => {
+  return leafCommands(commands).filter(({ name, categories }) => {
     const former = STORED_CATEGORIES.get(name);
     return former !== undefined && named.some((one) => former.includes(one) !== categories.includes(one));
   });
 }
 
 /** If the rules ban a subcommand of COMMAND, adds rules that make older nodes deny all of COMMAND. */
-function guarded(rules: readonly string[]): readonly string[] {
+function withCommandGuard(rules: readonly string[]): readonly string[] {
   const command = asStored({ name: 'command', categories: [] });
   const banned = argumentsOf(rules, command).filter((word) => !decide(rules, command, word));
   if (banned.length === 0 || banned.includes(undefined)) return rules;
-  return ['-command', ALL_OF_COMMAND, ...banned.map((word) => `-command|${word}`)].reduce(appending, rules);
+  return ['-command', ALL_OF_COMMAND, ...banned.map((word) => `-command|${word}`)].reduce(
+    withRuleAppended,
+    rules,
+  );
 }
 
-function unguarded(stored: readonly string[]): readonly string[] {
+function withoutCommandGuard(stored: readonly string[]): readonly string[] {
   if (!stored.includes(ALL_OF_COMMAND)) return stored;
-  return stored.map((rule) => (rule === ALL_OF_COMMAND ? '+command' : rule)).reduce(appending, []);
+  return stored.map((rule) => (rule === ALL_OF_COMMAND ? '+command' : rule)).reduce(withRuleAppended, []);
 }
 
 function asStored({ name, categories }: Named): Named {
@@ -117,7 +120,9 @@ function translate(rules: readonly string[], from: Named, to: Named): readonly s
   return argumentsOf(rules, from).reduce((all, word) => {
     const isAllowed = decide(rules, from, word);
     const name = word === undefined ? to.name : `${to.name}|${word}`;
-    return decide(all, to, word) === isAllowed ? all : appending(all, `${isAllowed ? '+' : '-'}${name}`);
+    return decide(all, to, word) === isAllowed
+      ? all
+      : withRuleAppended(all, `${isAllowed ? '+' : '-'}${name}`);
   }, rules);
 }
 

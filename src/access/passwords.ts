@@ -7,7 +7,7 @@ import { fromUtf8 } from '../codec/bytes.ts';
 import type { Secrets } from '../io/secrets.ts';
 import { printable } from '../protocol/arguments.ts';
 import type { Commands } from '../protocol/command.ts';
-import { problemWith } from './user.ts';
+import { ruleProblem } from './user.ts';
 
 const SALT_BYTES = 16;
 const REMEMBERED_MAX = 10_000;
@@ -48,7 +48,7 @@ export class Passwords {
     };
     const take = (rule: string): void => {
       const problem =
-        rules.length < RULES_MAX ? problemWith(rule, commands) : `at most ${RULES_MAX} rules are taken`;
+        rules.length < RULES_MAX ? ruleProblem(rule, commands) : `at most ${RULES_MAX} rules are taken`;
       if (problem !== null) refuse(problem);
       else {
         rules.push(rule);

@@ -5,7 +5,7 @@
 import { utf8 } from '../codec/bytes.ts';
 import { GLOB_REST_BYTES_MAX } from '../kv/glob.ts';
 import type { Commands } from '../protocol/command.ts';
-import { appending, isKnown, toShown, toStored } from './command_rules.ts';
+import { isKnown, toShown, toStored, withRuleAppended } from './command_rules.ts';
 
 export const DEFAULT_USER = 'default';
 
@@ -38,12 +38,12 @@ export const NO_USERS: UserTable = parseUsers(`user ${DEFAULT_USER} on nopass ~*
 /** Invalid rules are ignored. @param before Defaults to a new user, who is disabled and has no rights. */
 export function applyRules(name: string, rules: readonly string[], before?: User): User {
   let user: User = before ?? { name, ...NOBODY };
-  for (const rule of rules) user = { ...user, ...changeBy(rule, user) };
+  for (const rule of rules) user = { ...user, ...changesOfRule(rule, user) };
   return user;
 }
 
 /** Returns null for an invalid rule. */
-function changeBy(given: string, user: User): Partial<User> | null {
+function changesOfRule(given: string, user: User): Partial<User> | null {
   const rule = ALIASES.get(given.toLowerCase()) ?? given;
   const word = rule.toLowerCase();
   const rest = rule.slice(1);
@@ -61,7 +61,7 @@ function changeBy(given: string, user: User): Partial<User> | null {
   if (word === 'resetbuckets') return { buckets: [] };
   if (word.startsWith('bucket:')) return { buckets: adding(user.buckets, rule.slice('bucket:'.length)) };
   if (/^[+-]@all$/.test(word)) return { commands: [word] };
-  if (/^[+-]./.test(word)) return { commands: appending(user.commands, word) };
+  if (/^[+-]./.test(word)) return { commands: withRuleAppended(user.commands, word) };
   // Accept and ignore Redis rules about features that this server lacks: channels, selectors and RESTORE payloads.
   return /^(&.*|(all|reset)channels|clearselectors|(skip-)?sanitize-payload)$/.test(word) ? {} : null;
 }
@@ -76,10 +76,10 @@ export function isOneWord(text: string): boolean {
 }
 
 /** Why a rule is invalid, or null if it is valid. */
-export function problemWith(rule: string, commands: Commands): string | null {
+export function ruleProblem(rule: string, commands: Commands): string | null {
   if (rule[0] === '(') return 'selectors are not supported: make a user for each';
   if (!isOneWord(rule)) return `a rule has 1 to ${GLOB_REST_BYTES_MAX} bytes of UTF-8, without blanks`;
-  if (changeBy(rule, applyRules('', [])) === null) return 'Syntax error';
+  if (changesOfRule(rule, applyRules('', [])) === null) return 'Syntax error';
   return !/^[+-]/.test(rule) || isKnown(rule.toLowerCase(), commands)
     ? null
     : 'Unknown command or category name in ACL';

@@ -8,7 +8,7 @@ export function checkObject(what: string, value: unknown): void {
 }
 
 /** @throws EnvelopeError `INVALID` */
-export function checkLongWork({
+export function checkSignalAndProgress({
   signal,
   onProgress,
 }: {

@@ -99,7 +99,7 @@ export class UsageError extends Error {}
 function tokenize(argv: readonly string[], spec: CommandSpec) {
   const options: Record<string, { type: 'string' | 'boolean'; short?: string }> = {};
   for (const [name, option] of Object.entries(spec.options)) {
-    const short = shortOf(option);
+    const short = shortAliasOf(option);
     options[name] = { type: option.type === 'flag' ? 'boolean' : 'string', ...(short && { short }) };
   }
   const { tokens } = parseArgs({ args: [...argv], options, strict: false, tokens: true });
@@ -111,12 +111,15 @@ function tokenize(argv: readonly string[], spec: CommandSpec) {
   return { tokens: tokens.slice(0, tokens.indexOf(first)), rest: argv.slice(first.index) };
 }
 
-function shortOf(option: OptionSpec): string | undefined {
+function shortAliasOf(option: OptionSpec): string | undefined {
   return option.type === 'string' ? option.short : undefined;
 }
 
 /** A word that starts with a dash is a value only if `=` joins it to its option. */
-function valueIn(token: { value: string | undefined; inlineValue: boolean | undefined }): string | undefined {
+function optionValueText(token: {
+  value: string | undefined;
+  inlineValue: boolean | undefined;
+}): string | undefined {
   return token.value?.startsWith('-') === true && !token.inlineValue ? undefined : token.value;
 }
 
@@ -126,7 +129,7 @@ function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
   const asksForHelp = tokens.some(
     (token) =>
       token.kind === 'option' &&
-      (token.rawName === '--help' || (token.rawName === '-h' && valueIn(token) === undefined)),
+      (token.rawName === '--help' || (token.rawName === '-h' && optionValueText(token) === undefined)),
   );
   if (asksForHelp) return { kind: 'print', text: commandHelp(spec), exitCode: 0 };
   const values: Record<string, string | number | boolean> = {};
@@ -135,9 +138,9 @@ function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
     if (token.kind === 'positional') positionals.push(token.value);
     if (token.kind !== 'option') continue;
     const option = Object.hasOwn(spec.options, token.name) ? spec.options[token.name] : undefined;
-    if (option === undefined || ![`--${token.name}`, `-${shortOf(option)}`].includes(token.rawName))
+    if (option === undefined || ![`--${token.name}`, `-${shortAliasOf(option)}`].includes(token.rawName))
       throw unknownOption(token.rawName, spec);
-    values[token.name] = optionValue(token.rawName, option, valueIn(token));
+    values[token.name] = optionValue(token.rawName, option, optionValueText(token));
   }
   const missing = spec.positionals[positionals.length];
   if (missing !== undefined && missing.optional !== true) throw new UsageError(`${missing.name} is missing`);
@@ -216,7 +219,7 @@ function overview(specs: readonly CommandSpec[], program: Program): string {
     'A replicated key-value store.',
     '',
     'Commands:',
-    ...lineUp(rows),
+    ...formatColumns(rows),
     '',
     `${program.name} COMMAND --help lists the options of a command; ${program.name} --version the version.`,
     '',
@@ -228,19 +231,19 @@ function commandHelp(spec: CommandSpec): string {
     ({ name, description }): [string, string] => [name, description],
   );
   const options = Object.entries(spec.options).map(([name, option]): [string, string] => {
-    const short = shortOf(option);
+    const short = shortAliasOf(option);
     const names = short === undefined ? `--${name}` : `-${short}, --${name}`;
     return [option.type === 'flag' ? names : `${names} ${option.valueName}`, describe(option)];
   });
-  const isShortTaken = Object.values(spec.options).some((option) => shortOf(option) === 'h');
+  const isShortTaken = Object.values(spec.options).some((option) => shortAliasOf(option) === 'h');
   return [
     `Usage: ${spec.usage}`,
     '',
     `${spec.summary}.`,
-    ...(positionals.length > 0 ? ['', 'Arguments:', ...lineUp(positionals)] : []),
+    ...(positionals.length > 0 ? ['', 'Arguments:', ...formatColumns(positionals)] : []),
     '',
     'Options:',
-    ...lineUp([...options, [isShortTaken ? '--help' : '-h, --help', 'Print this']]),
+    ...formatColumns([...options, [isShortTaken ? '--help' : '-h, --help', 'Print this']]),
     '',
   ].join('\n');
 }
@@ -257,7 +260,7 @@ function describe(option: OptionSpec): string {
 const WIDTH = 100;
 
 /** Formats two columns, and wraps the second at `WIDTH`. */
-function lineUp(rows: readonly (readonly [string, string])[]): string[] {
+function formatColumns(rows: readonly (readonly [string, string])[]): string[] {
   const left = Math.max(...rows.map(([name]) => name.length)) + 4;
   return rows.flatMap(([name, text]) =>
     fill(text.split(' '), WIDTH - left).map(

@@ -63,7 +63,7 @@ export async function withInput<T>(
 ): Promise<T> {
   if (!isArchive(from)) return await use({ directory: from, named: (text) => text, damage: null });
   const { unpack } = await import('./archive.ts');
-  return await withScratch(target === undefined ? tmpdir() : writablePlaceOf(target), async (directory) => {
+  return await withScratch(target === undefined ? tmpdir() : scratchParentFor(target), async (directory) => {
     const name = from === '-' ? 'standard input' : from;
     const named = (text: string): string => text.replaceAll(directory, () => name);
     const damage = await unpack(from, directory, member);
@@ -78,7 +78,7 @@ export async function withInput<T>(
 }
 
 /** Uses the target itself if it exists, because its parent may be read-only or on a smaller disk. */
-function writablePlaceOf(target: string): string {
+function scratchParentFor(target: string): string {
   return statOf(target)?.isDirectory() ? target : dirname(withoutSlash(target));
 }
 

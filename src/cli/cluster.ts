@@ -34,7 +34,7 @@ export async function runCluster(command: ClusterCommand): Promise<void> {
   setStopper(stopperOf(null, logger));
   process.on('SIGHUP', requestStop);
   await receiveSignals();
-  await assertFree(ports);
+  await assertPortsFree(ports);
   const children = ports.map((port) => startNode(port, ports, command));
   let isStopping = false;
   const stop = (): void => {
@@ -77,9 +77,9 @@ export async function runCluster(command: ClusterCommand): Promise<void> {
  * Runs before any node is started or cleared.
  * @throws EnvelopeError `EADDRINUSE`
  */
-async function assertFree(ports: readonly number[]): Promise<void> {
+async function assertPortsFree(ports: readonly number[]): Promise<void> {
   const taken: number[] = [];
-  for (const port of ports) if (await isTaken(port)) taken.push(port);
+  for (const port of ports) if (await isPortInUse(port)) taken.push(port);
   if (taken.length === 0) return;
   const which = taken.length === 1 ? `port ${taken[0]} is` : `ports ${taken.join(' and ')} are`;
   throw new EnvelopeError(
@@ -90,7 +90,7 @@ async function assertFree(ports: readonly number[]): Promise<void> {
 }
 
 /** Detects only a port in use. The node reports any other problem. */
-function isTaken(port: number): Promise<boolean> {
+function isPortInUse(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
     server.on('error', (error: NodeJS.ErrnoException) => resolve(error.code === 'EADDRINUSE'));

@@ -28,7 +28,7 @@ import { clearDirectory } from './clear_directory.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
 import { founderIdentity, join, joinAnew, readIdentity, writeIdentity } from './identity.ts';
-import { checkHandshake, exposureOf, networkOf } from './node_security.ts';
+import { checkHandshake, describeExposure, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
 import { diskOptionsOf, tuningOf } from './settings.ts';
 import { receiveSignals, setStopper } from './stop_request.ts';
@@ -36,7 +36,7 @@ import { stopperOf } from './stopping.ts';
 import { serveUserChanges } from './user.ts';
 import { version } from './version.ts';
 
-export type HostOptions = Start & Common;
+export type HostOptions = Start & CommonHostOptions;
 
 type Start =
   /** A founding member of the group. */
@@ -54,7 +54,7 @@ const RESERVED_FILES = 256;
 const HEAP_GROWTH_PERCENT = 200;
 const LISTEN_POLL_MS = 5;
 
-export interface Common {
+export interface CommonHostOptions {
   readonly directory: string;
   /** The listen address. Defaults to the address that peers use. */
   readonly listen?: Address | null;
@@ -123,7 +123,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   setStopper(stopperOf(node, logger));
   await listening(node);
   const { host } = place.listen ?? place.members[place.id - 1];
-  const why = exposureOf(host, node, security ?? {});
+  const why = describeExposure(host, node, security ?? {});
   if (why !== null) logger.log('warn', 'unprotected', { host, port: node.port, why });
   void serveUserChanges(node, directory, logger);
   if (admin !== null) admin.node = node;
@@ -131,7 +131,10 @@ export async function startNode(options: HostOptions): Promise<Node> {
   return node;
 }
 
-export function loggerOf({ logLevel, flags = {} }: Pick<Common, 'logLevel' | 'flags'>): NodeLogger {
+export function loggerOf({
+  logLevel,
+  flags = {},
+}: Pick<CommonHostOptions, 'logLevel' | 'flags'>): NodeLogger {
   return new NodeLogger({ level: logLevel, format: flags['log-format'] === 'json' ? 'json' : 'logfmt' });
 }
 

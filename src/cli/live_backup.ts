@@ -103,7 +103,7 @@ interface Place extends Pick<RestoreOptions, 'member'> {
 
 /** Returns the text to print. */
 export async function restore(from: string, directory: string, values: Values): Promise<string> {
-  const places = placesOf(directory, values);
+  const places = restoreTargetsOf(directory, values);
   for (const { path } of places ?? [{ path: directory }]) new Target(offlineDisk(), path).assertFree();
   return await withInput(from, { target: places?.[0].path ?? directory }, (input) =>
     places === null ? runRestore(input.directory, directory) : restoreNodes(input.directory, places),
@@ -111,7 +111,7 @@ export async function restore(from: string, directory: string, values: Values): 
 }
 
 /** Returns null if the backup is to be copied unchanged. */
-function placesOf(directory: string, values: Values): Place[] | null {
+function restoreTargetsOf(directory: string, values: Values): Place[] | null {
   if (values.peers === '') {
     if (values.node !== 0) throw new UsageError('--node needs --peers');
     return values.as === ''

@@ -12,10 +12,10 @@ import {
 import { EnvelopeError } from '../base/errors.ts';
 import type { Node } from '../server/node.ts';
 import { given } from './given.ts';
-import { type Common, type HostOptions, startNode } from './host.ts';
+import { type CommonHostOptions, type HostOptions, startNode } from './host.ts';
 import { type Identity, readIdentity } from './identity.ts';
 
-export interface NodeCommand extends Omit<Common, 'directory' | 'listen'> {
+export interface NodeCommand extends Omit<CommonHostOptions, 'directory' | 'listen'> {
   readonly port: string;
   readonly host: string;
   readonly peers: string;
@@ -42,22 +42,22 @@ export function hostOptionsOf(command: NodeCommand): HostOptions {
   const common = { ...rest, directory, listen };
   const joined = command.clear ? null : readIdentity(directory);
   if (join !== '' || joined !== null) {
-    assertIsAt(joined, self, directory);
+    assertStoredAddress(joined, self, directory);
     const via = join === '' ? null : given('--join', parseAddress(join));
     return { ...common, type: 'joined', self, via };
   }
   const members = given('--peers', parseAddresses(peers));
-  return { ...common, type: 'founder', id: 1 + placeIn(members, self), members };
+  return { ...common, type: 'founder', id: 1 + positionAmongMembers(members, self), members };
 }
 
 /**
  * A readdressed node must start at its stored address, because its peers dial that one.
  * @throws EnvelopeError `USAGE`
  */
-function assertIsAt(known: Identity | null, self: Address, directory: string): void {
+function assertStoredAddress(known: Identity | null, self: Address, directory: string): void {
   const stored = known?.addresses?.[known.node];
   const parsed = stored === undefined ? null : parseAddress(stored);
-  if (parsed === null || !parsed.ok || isSamePlace(parsed.value, self)) return;
+  if (parsed === null || !parsed.ok || isSameEndpoint(parsed.value, self)) return;
   const { host, port } = parsed.value;
   throw new EnvelopeError(
     'USAGE',
@@ -66,7 +66,7 @@ function assertIsAt(known: Identity | null, self: Address, directory: string): v
   );
 }
 
-function isSamePlace(a: Address, b: Address): boolean {
+function isSameEndpoint(a: Address, b: Address): boolean {
   return isSameAddress(a, b) || (a.port === b.port && isLoopback(a.host) && isLoopback(b.host));
 }
 
@@ -75,7 +75,7 @@ function isSamePlace(a: Address, b: Address): boolean {
  * change.
  * @throws EnvelopeError `USAGE`
  */
-function placeIn(members: readonly Address[], self: Address): number {
+function positionAmongMembers(members: readonly Address[], self: Address): number {
   const place = members.findIndex((member) => isSameAddress(member, self));
   if (place >= 0) return place;
   const isHere = ({ host, port }: Address): boolean => port === self.port && isLoopback(host);

@@ -16,7 +16,7 @@ const CONFIG: OptionSpec = textOption(
   'A TOML file with these options; variables such as ENVELOPEDB_LOG_LEVEL win over it, and flags over both',
 );
 
-function commonOf(values: Values) {
+function commonOptionsOf(values: Values) {
   return {
     data: givenPath(String(values.data)),
     clear: values.clear === true,
@@ -29,7 +29,7 @@ function nodeCommandOf(values: Values): NodeCommand {
   const [port, host, peers, join, listen] = ['port', 'host', 'peers', 'join', 'listen'].map(
     (name) => `${values[name]}`,
   );
-  return { ...commonOf(values), port, host, peers, join, listen };
+  return { ...commonOptionsOf(values), port, host, peers, join, listen };
 }
 
 /** Validates the options as far as possible without starting a node. */
@@ -62,7 +62,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       ...SETTINGS,
     },
     run: async (values) => {
-      await runCluster({ ...commonOf(values), port: Number(values.port) });
+      await runCluster({ ...commonOptionsOf(values), port: Number(values.port) });
     },
   },
   {
@@ -122,7 +122,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       ...SETTINGS,
     },
     run: async (values) => {
-      const common = commonOf(values);
+      const common = commonOptionsOf(values);
       const self = { host: given('--host', parseHost(String(values.host))), port: Number(values.port) };
       await startNode({ ...common, type: 'founder', id: 1, members: [self], directory: common.data });
     },

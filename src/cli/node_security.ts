@@ -134,7 +134,7 @@ function check(flags: SecurityFlags, credentials: Credentials, requirements: Req
 }
 
 /** Describes what an unauthenticated stranger could do to a node on this host. Returns null if the node is protected. */
-export function exposureOf(
+export function describeExposure(
   host: string,
   { needsLogin, replica }: Pick<Node, 'needsLogin' | 'replica'>,
   security: SecurityOptions,

@@ -53,14 +53,14 @@ interface Member {
   readonly address: string;
 }
 
-interface Listed {
+interface ListedPeer {
   /** The member's id, or null if the list gives none and the member is identified by its position. */
   readonly id: number | null;
   readonly address: Address;
 }
 
 /** Parses a list of `id=host:port`, or of plain `host:port`. */
-function parsePeers(text: string): Parsed<readonly Listed[]> {
+function parsePeers(text: string): Parsed<readonly ListedPeer[]> {
   const ids: (number | null)[] = [];
   const addresses = parseAddresses(
     text.replace(/(^|[\s,])(?:(\d+)=)?(?=[^\s,])/g, (_match, before: string, id: string | undefined) => {
@@ -135,7 +135,7 @@ const NO_NETWORK: Network = {
 
 /** @throws EnvelopeError `USAGE` unless the list names exactly the members, each once. */
 function match(
-  list: readonly Listed[],
+  list: readonly ListedPeer[],
   members: readonly Member[],
   directory: string,
 ): ReadonlyMap<number, Address> {

@@ -70,7 +70,7 @@ const NEEDS: readonly (readonly [Name, Name])[] = [
  * Returns the trimmed text of the file that an option names, or undefined if the option is not set.
  * @throws EnvelopeError `USAGE`
  */
-export function readGiven(flags: SecurityFlags, name: Name): string | undefined {
+export function readOptionFile(flags: SecurityFlags, name: Name): string | undefined {
   if (!flags[name]) return undefined;
   try {
     const content = decodeText(readFileSync(givenPath(String(flags[name]))))?.trim();
@@ -85,9 +85,9 @@ export function readGiven(flags: SecurityFlags, name: Name): string | undefined 
 
 export function credentialsOf(flags: SecurityFlags): Credentials {
   return {
-    cert: readGiven(flags, 'tls-cert') ?? '',
-    key: readGiven(flags, 'tls-key') ?? '',
-    ca: readGiven(flags, 'tls-ca'),
+    cert: readOptionFile(flags, 'tls-cert') ?? '',
+    key: readOptionFile(flags, 'tls-key') ?? '',
+    ca: readOptionFile(flags, 'tls-ca'),
   };
 }
 
@@ -122,7 +122,7 @@ export function securityOf(flags: SecurityFlags): SecurityOptions | null {
     : NEEDS)
     if (flags[given] && !flags[needed])
       throw new EnvelopeError('USAGE', `--${given} ${flags[given]} needs --${needed}`);
-  const secret = readGiven(flags, 'cluster-secret-file');
+  const secret = readOptionFile(flags, 'cluster-secret-file');
   if (secret === undefined && !flags['tls-cert']) return null;
   if (secret !== undefined && secret.length < SECRET_CHARACTERS_MIN)
     throw new EnvelopeError(
@@ -142,7 +142,7 @@ export function securityOf(flags: SecurityFlags): SecurityOptions | null {
  * @throws EnvelopeError `USAGE`
  */
 export function accessOf(flags: SecurityFlags): AccessOptions {
-  const password = readGiven(flags, 'password-file');
+  const password = readOptionFile(flags, 'password-file');
   const user = String(flags.user ?? 'default').trim();
   if (password === undefined && user !== 'default')
     throw new EnvelopeError('USAGE', '--user needs --password-file');

@@ -8,7 +8,7 @@ import { runMember } from './member.ts';
 import { bytes, choiceOption, count, textOption } from './options.ts';
 import { runReaddress } from './readdress.ts';
 import { runRepair } from './repair.ts';
-import { accessOf, LOGIN_FLAGS, readGiven, TLS_FLAGS } from './security_flags.ts';
+import { accessOf, LOGIN_FLAGS, readOptionFile, TLS_FLAGS } from './security_flags.ts';
 import { runUser } from './user.ts';
 import { runVerify } from './verify.ts';
 
@@ -51,7 +51,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       await runUser({
         directory: givenPath(directory),
         name: name.trim(),
-        password: readGiven(values, 'password-file'),
+        password: readOptionFile(values, 'password-file'),
         rules: String(values.rules),
       });
     },

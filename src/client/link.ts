@@ -199,14 +199,14 @@ export function isInDoubt(attempt: Attempt): attempt is Failure & { stage: 'send
 }
 
 function failIfTransient(attempt: Attempt): Attempt {
-  const text = attempt.ok ? errorsIn(attempt.replies).find(isTransient) : undefined;
+  const text = attempt.ok ? errorTextsOf(attempt.replies).find(isTransient) : undefined;
   return text === undefined ? attempt : { ok: false, stage: 'send', error: new ClientError('REPLY', text) };
 }
 
 export function firstError(replies: readonly ClientReply[]): string | undefined {
-  return errorsIn(replies)[0];
+  return errorTextsOf(replies)[0];
 }
 
-function errorsIn(replies: readonly ClientReply[]): string[] {
+function errorTextsOf(replies: readonly ClientReply[]): string[] {
   return replies.filter((reply) => reply.type === 'error').map(({ text }) => text);
 }

@@ -25,7 +25,7 @@ export function compareAfterPrefix(a: Uint8Array, b: Uint8Array, share: number):
 }
 
 /** Length of the common prefix. */
-export function sharedBytes(a: Uint8Array, b: Uint8Array): number {
+export function commonPrefixLength(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   let at = 0;
   while (at < length && a[at] === b[at]) at++;

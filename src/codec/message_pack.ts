@@ -11,7 +11,7 @@ const [FIXARRAY, ARRAY_16, ARRAY_32, BIN_32] = [0x90, 0xdc, 0xdd, 0xc6];
 let encoder = new Encoder();
 
 /** The returned bytes are valid until the next call into this file. */
-export function lendPacked(value: unknown): Uint8Array {
+export function packIntoSharedBuffer(value: unknown): Uint8Array {
   const bytes = encoder.encodeSharedRef(value);
   // An encoder never shrinks its buffer, so replace it.
   if (bytes.length >= 2 * UNCOPIED_BYTES) encoder = new Encoder();
@@ -27,7 +27,7 @@ export function holdsLongBytes(value: unknown): boolean {
 
 /** Very long byte strings are not copied, and must not change while the parts are in use. */
 export function packInParts(value: unknown, parts: Uint8Array[] = []): Uint8Array[] {
-  if (!holdsLongBytes(value)) parts.push(lendPacked(value).slice());
+  if (!holdsLongBytes(value)) parts.push(packIntoSharedBuffer(value).slice());
   else if (value instanceof Uint8Array) parts.push(header32(BIN_32, value.length), value);
   else if (Array.isArray(value)) {
     parts.push(arrayHeader(value.length));

@@ -8,7 +8,7 @@ export type Utf16 = 'UTF-16LE' | 'UTF-16BE';
 export const UTF8_MARK: Uint8Array = new Uint8Array([0xef, 0xbb, 0xbf]);
 
 /** Detects UTF-16 by its byte order mark, or by the zero byte of a leading ASCII character. Returns null for other text. */
-export function utf16Of(bytes: Uint8Array): Utf16 | null {
+export function detectUtf16(bytes: Uint8Array): Utf16 | null {
   if (bytes.length < 2) return null;
   const [first, second] = bytes;
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'UTF-16LE';
@@ -25,7 +25,7 @@ const PIECE_BYTES = 1 << 20;
  * @throws EnvelopeError `ENCODING` when the text starts as UTF-16 but is malformed
  */
 export function utf8Of(bytes: Uint8Array): Uint8Array {
-  const encoding = utf16Of(bytes);
+  const encoding = detectUtf16(bytes);
   if (encoding === null) {
     const isMarked = UTF8_MARK.every((byte, at) => byte === bytes[at]);
     return isMarked ? bytes.subarray(UTF8_MARK.length) : bytes;
@@ -35,7 +35,7 @@ export function utf8Of(bytes: Uint8Array): Uint8Array {
   try {
     for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
       const piece = bytes.subarray(at, at + PIECE_BYTES);
-      const units = encoding === 'UTF-16LE' ? piece : swapped(piece);
+      const units = encoding === 'UTF-16LE' ? piece : swapBytePairs(piece);
       pieces.push(utf8(decoder.decode(units, { stream: at + PIECE_BYTES < bytes.length })));
     }
   } catch {
@@ -49,7 +49,7 @@ export function decodeText(bytes: Uint8Array): string | null {
   return strictUtf8(utf8Of(bytes));
 }
 
-function swapped(bytes: Uint8Array): Uint8Array {
+function swapBytePairs(bytes: Uint8Array): Uint8Array {
   const units = new Uint8Array(bytes);
   for (let at = 0; at + 1 < units.length; at += 2) {
     units[at] = bytes[at + 1];

@@ -52,7 +52,7 @@ export class Batch {
     const ttlMs = options === undefined ? 0 : ttlOf(options);
     const keyBytes = bucket.keyBytes(key);
     const valueBytes = bucket.valueBytes(value);
-    checkRoom(this, keyBytes.length + valueBytes.length);
+    checkBatchLimit(this, keyBytes.length + valueBytes.length);
     this.#writer.put(bucket.name, keyBytes, valueBytes, ttlMs);
     return this;
   }
@@ -60,7 +60,7 @@ export class Batch {
   delete<K, V>(bucket: Bucket<K, V>, key: K): this {
     Bucket.checkWritable(bucket, this.#engine);
     const keyBytes = bucket.keyBytes(key);
-    checkRoom(this, keyBytes.length);
+    checkBatchLimit(this, keyBytes.length);
     this.#writer.delete(bucket.name, keyBytes);
     return this;
   }
@@ -144,7 +144,7 @@ export class Batch {
 
   #addWrite(write: VectorWrite): this {
     const bytes = COMMAND_OVERHEAD_BYTES + bytesOfFields(write);
-    checkRoom(this, bytes);
+    checkBatchLimit(this, bytes);
     this.#vectorBytes += bytes;
     this.#vectors.push(write);
     return this;
@@ -152,7 +152,7 @@ export class Batch {
 }
 
 /** @throws LimitError when `bytes` more would exceed the batch limit. */
-export function checkRoom(writer: Pick<BatchWriter, 'sizeBytes'>, bytes: number): void {
+export function checkBatchLimit(writer: Pick<BatchWriter, 'sizeBytes'>, bytes: number): void {
   if (writer.sizeBytes + bytes > BATCH_BYTES_MAX) {
     throw new LimitError('batchBytes', `a batch has ${BATCH_BYTES_MAX} bytes at most`);
   }

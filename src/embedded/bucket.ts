@@ -1,6 +1,6 @@
 /** A bucket of an embedded store: a named key space with one encoding for keys and one for values. */
 
-import { checkLongWork, describeValue } from '../base/arguments.ts';
+import { checkSignalAndProgress, describeValue } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, type Outcome } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { concatBytes } from '../codec/bytes.ts';
@@ -19,17 +19,17 @@ import {
   checkScan,
 } from './checks.ts';
 import { Cursor } from './cursor.ts';
-import { decodeRange, type Encoding, readingError } from './encoding.ts';
+import { decodeRange, type Encoding, withKeyInError } from './encoding.ts';
 import type { Decide, Engine } from './engine.ts';
 import type { Durability } from './engine_options.ts';
 import { live, type Moment } from './moment.ts';
 import {
   type Bounds,
+  copySpan,
   isEmpty,
   type KeySpan,
   keyAfter,
   limitOf,
-  ownSpan,
   type Range,
   spanOf,
 } from './range.ts';
@@ -126,7 +126,7 @@ export class Bucket<K, V> {
     try {
       return decodeRange(this.#values, bytes, start, end);
     } catch (error) {
-      throw readingError(error, this.name, this.keyBytes(key));
+      throw withKeyInError(error, this.name, this.keyBytes(key));
     }
   }
 
@@ -181,7 +181,7 @@ export class Bucket<K, V> {
   /** Opens a cursor over the range, which can read without copying. The caller must close it. */
   cursor(options: ScanOptions<K> = {}): Cursor<K, V> {
     checkScan(options);
-    checkLongWork(options);
+    checkSignalAndProgress(options);
     const limit = limitOf(options);
     const place = {
       engine: this.#engine,
@@ -265,11 +265,11 @@ export class Bucket<K, V> {
   async clear(range: Range<K> = {}, options: ClearOptions = {}): Promise<number> {
     checkOptions('clear', options);
     checkDeletedRange(range);
-    checkLongWork(options);
+    checkSignalAndProgress(options);
     const { signal, onProgress, durability = 'sync' } = options;
     const limit = limitOf(range);
     this.#writable(durability);
-    let span = ownSpan(spanOf(range, this.#keys));
+    let span = copySpan(spanOf(range, this.#keys));
     // Wait for queued earlier writes, whose keys the scan would otherwise miss.
     await new Promise<void>((resolve, reject) => {
       this.#engine.afterWrites((error) => (error === null ? resolve() : reject(error)));

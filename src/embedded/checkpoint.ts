@@ -1,6 +1,6 @@
 /** Implements `Database.checkpoint` and `Database.backup`. */
 
-import { checkDirectory, checkLongWork } from '../base/arguments.ts';
+import { checkDirectory, checkSignalAndProgress } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -55,7 +55,7 @@ export class Copies {
   async backup(directory: string, options: BackupOptions): Promise<Backup> {
     checkDirectory(directory);
     checkOptions('backup', options);
-    checkLongWork(options);
+    checkSignalAndProgress(options);
     options.signal?.throwIfAborted();
     const { revision, tables, copiedBytes } = await this.#start(localPath(directory), 'copy', options);
     return { revision, tables, copiedBytes };

@@ -11,7 +11,7 @@ import { concatBytes } from '../codec/bytes.ts';
 import { decodeStoredAt, NEVER, type StoredValue } from '../kv/stored_value.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import { ValuePlace } from '../lsm/value_place.ts';
-import { decodeRange, type Encoding, readingError } from './encoding.ts';
+import { decodeRange, type Encoding, withKeyInError } from './encoding.ts';
 import type { Engine } from './engine.ts';
 
 /** The parts of a bucket that a cursor needs. */
@@ -94,7 +94,7 @@ export class Cursor<K, V> {
     try {
       return decodeRange(this.#place.values, bytes, start, end);
     } catch (error) {
-      throw readingError(error, this.#place.bucket, this.keyView);
+      throw withKeyInError(error, this.#place.bucket, this.keyView);
     }
   }
 

@@ -5,7 +5,7 @@
 
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkDirectory, checkFields, checkLongWork, checkObject } from '../base/arguments.ts';
+import { checkDirectory, checkFields, checkObject, checkSignalAndProgress } from '../base/arguments.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -260,7 +260,7 @@ export class Database {
    */
   async compact(options: CompactOptions = {}): Promise<void> {
     checkOptions('compact', options);
-    checkLongWork(options);
+    checkSignalAndProgress(options);
     const { signal, onProgress } = options;
     signal?.throwIfAborted();
     let stop: (error: Error) => void = () => {};

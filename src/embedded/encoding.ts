@@ -130,7 +130,7 @@ function parseJson(bytes: Uint8Array): unknown {
 }
 
 /** Adds the bucket and key to an `ENCODING` error. Returns other errors unchanged. */
-export function readingError(error: unknown, bucket: string, key: Uint8Array): unknown {
+export function withKeyInError(error: unknown, bucket: string, key: Uint8Array): unknown {
   if (!(error instanceof EnvelopeError) || error.code !== 'ENCODING') return error;
   const name = strictUtf8(key);
   const shown = name === null ? `0x${Buffer.from(key).toString('hex')}` : `'${name}'`;

@@ -26,7 +26,7 @@ import { recordBytes } from '../log/record.ts';
 import type { IteratorRange } from '../lsm/iterator_range.ts';
 import type { AbandonMerge, Store } from '../lsm/store.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
-import type { HeldState } from './backup/live_copy.ts';
+import type { PinnedStoreState } from './backup/live_copy.ts';
 import { type DatabaseStatistics, databaseStatistics } from './database_statistics.ts';
 import type { Durability, EngineOptions } from './engine_options.ts';
 import type { Moment } from './moment.ts';
@@ -253,7 +253,7 @@ export class Engine {
   }
 
   /** Pins the current tables and log entries for a checkpoint or backup. @throws EnvelopeError */
-  hold(): HeldState {
+  hold(): PinnedStoreState {
     if (this.#wal.failure !== null || this.#wal.isClosed) throw this.#refusal();
     return this.#wal.hold();
   }

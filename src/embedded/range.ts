@@ -43,7 +43,7 @@ export function spanOf<K>({ gt, gte, lt, lte, prefix }: Bounds<K>, keys: Encodin
 }
 
 /** Copies the span, for use across event-loop turns. */
-export function ownSpan({ from, to }: KeySpan): KeySpan {
+export function copySpan({ from, to }: KeySpan): KeySpan {
   return { from: new Uint8Array(from), to: to === null ? null : new Uint8Array(to) };
 }
 

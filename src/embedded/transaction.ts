@@ -10,11 +10,11 @@ import { compareBytes } from '../codec/bytes.ts';
 import { BatchWriter } from '../kv/batch.ts';
 import { nameOf } from '../kv/key_name.ts';
 import type { Write } from '../kv/request.ts';
-import { checkRoom, ttlOf } from './batch.ts';
+import { checkBatchLimit, ttlOf } from './batch.ts';
 import { Bucket, decided, type PutOptions, type WriteOptions } from './bucket.ts';
 import { checkedDurability, checkOptions } from './checks.ts';
 import { lendBytes, returnBytes } from './edit_memory.ts';
-import { readingError } from './encoding.ts';
+import { withKeyInError } from './encoding.ts';
 import type { Engine } from './engine.ts';
 import { isWithin, limitOf, type Range, spanOf } from './range.ts';
 
@@ -89,7 +89,7 @@ export class Transaction {
     const ttlMs = ttlOf(options);
     const keyBytes = bucket.keyBytes(key);
     const valueBytes = bucket.valueBytes(value);
-    checkRoom(this.#writer, keyBytes.length + valueBytes.length);
+    checkBatchLimit(this.#writer, keyBytes.length + valueBytes.length);
     this.#writer.put(bucket.name, keyBytes, valueBytes, ttlMs);
     this.#note(bucket.name, keyBytes, new Uint8Array(valueBytes));
     return this;
@@ -99,7 +99,7 @@ export class Transaction {
   delete<K, V>(bucket: Bucket<K, V>, key: K): this {
     this.#checkUsable(bucket);
     const keyBytes = bucket.keyBytes(key);
-    checkRoom(this.#writer, keyBytes.length);
+    checkBatchLimit(this.#writer, keyBytes.length);
     this.#writer.delete(bucket.name, keyBytes);
     this.#note(bucket.name, keyBytes, null);
     return this;
@@ -152,7 +152,7 @@ function decoded<K, V>(bucket: Bucket<K, V>, key: Uint8Array, value: Uint8Array)
   try {
     return Bucket.encodingsOf(bucket).values.decode(value);
   } catch (error) {
-    throw readingError(error, bucket.name, key);
+    throw withKeyInError(error, bucket.name, key);
   }
 }
 

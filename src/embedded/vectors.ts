@@ -1,5 +1,5 @@
 /** A vector set of an embedded store. As on a server, the set is the value of one key. */
-import { checkLongWork, checkObject, describeValue } from '../base/arguments.ts';
+import { checkObject, checkSignalAndProgress, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
@@ -10,7 +10,7 @@ import type { IndexStatus } from '../kinds/vector_set/indexes.ts';
 import type { Element, Settings, VectorWrite } from '../kinds/vector_set/requests.ts';
 import { type Accepts, type Hit, LOOKUP_WORK, Search } from '../kinds/vector_set/search.ts';
 import { findSet, settingsProblem } from '../kinds/vector_set/set_points.ts';
-import { byAttributes } from '../kinds/vector_set/set_scans.ts';
+import { attributeFilter } from '../kinds/vector_set/set_scans.ts';
 import type { Reading } from '../kv/reading.ts';
 import { bytesOfFields, type OfKey } from '../kv/request.ts';
 import { bytesOf, floatsOf, scoreOf } from '../vector/floats.ts';
@@ -146,7 +146,7 @@ export class Vectors<A = unknown> {
     options: WriteOptions & VectorWorkOptions = {},
   ): Promise<void> {
     checkOptions('addMany', options);
-    checkLongWork(options);
+    checkSignalAndProgress(options);
     checkedDurability(options.durability ?? 'sync');
     const part: Element[] = [];
     let bytes = 0;
@@ -226,7 +226,7 @@ export class Vectors<A = unknown> {
   /** Waits until the index has caught up and is saved, so that searches are at full speed, also after the next `open`. */
   async indexed(options: VectorWorkOptions = {}): Promise<void> {
     checkOptions('indexed', options);
-    checkLongWork(options);
+    checkSignalAndProgress(options);
     for (let polls = 0; ; polls++) {
       options.signal?.throwIfAborted();
       const status = this.#status();
@@ -239,7 +239,7 @@ export class Vectors<A = unknown> {
   }
 
   #hits(vector: ArrayLike<number>, options: VectorSearchOptions<A>, method: Method): Promise<readonly Hit[]> {
-    checkLongWork(options);
+    checkSignalAndProgress(options);
     const query = checkedVector(vector, this.dimensions);
     return this.#reads.run((reading) => this.#search(reading, query, options, method), options.signal);
   }
@@ -261,7 +261,7 @@ export class Vectors<A = unknown> {
             reading.spend(LOOKUP_WORK + 8 * attributes.length);
             return Boolean(filter(parseJson(attributes) as A, fromUtf8(name)));
           }
-        : byAttributes(reading, filter);
+        : attributeFilter(reading, filter);
     const set = this.#find(reading);
     const terms = {
       count,

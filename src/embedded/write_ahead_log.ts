@@ -11,9 +11,9 @@ import type { Result } from '../kv/result.ts';
 import type { EntryKind, Index } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
-import { assertJoined } from '../log/log_presence.ts';
+import { assertLogContinuesTables } from '../log/log_presence.ts';
 import type { Store } from '../lsm/store.ts';
-import type { HeldState } from './backup/live_copy.ts';
+import type { PinnedStoreState } from './backup/live_copy.ts';
 import type { EngineOptions } from './engine_options.ts';
 
 const GROUP = 1;
@@ -60,7 +60,7 @@ export class WriteAheadLog {
     this.#hooks = hooks;
     this.entries = log.group(GROUP);
     const { flushedIndex } = store;
-    assertJoined(options.directory, flushedIndex, this.entries.firstIndex);
+    assertLogContinuesTables(options.directory, flushedIndex, this.entries.firstIndex);
     // A flush can make writes durable before the log does. The log then restarts after the tables.
     if (this.entries.lastIndex < flushedIndex) this.entries.reset(flushedIndex, TERM);
     log.onFailure = (error) => this.fail(error);
@@ -90,7 +90,7 @@ export class WriteAheadLog {
   }
 
   /** Pins the current tables and log entries for a copy, until `release`. */
-  hold(): HeldState {
+  hold(): PinnedStoreState {
     const { flushedIndex, tables, release } = this.#store.holdTables();
     const hold = { index: flushedIndex };
     this.#holds.add(hold);

@@ -55,7 +55,7 @@ export class PathSync {
     this.#syncAbove(first.directory, (error) => {
       const reported = this.#failure ?? error;
       const isTransient = error !== null && lacksDescriptors(error);
-      if (!isTransient) this.#failure ??= finalOf(error);
+      if (!isTransient) this.#failure ??= toPermanentError(error);
       // Stay first in the queue during the callback, so that syncs requested by it wait their turn.
       first.done(reported);
       this.#waiting.shift();
@@ -84,7 +84,7 @@ export class PathSync {
 }
 
 /** Turns a shortage into a permanent error. The sync may have lost a directory, and callers recreate only files. */
-function finalOf(error: DiskError | null): DiskError | null {
+function toPermanentError(error: DiskError | null): DiskError | null {
   if (!isShortage(error)) return error;
   const why = `${error.errno}: names of directories may be lost`;
   return new DiskError(error.operation, error.path, 'EIO', why);

@@ -12,7 +12,7 @@ export function answerTooLong(): Result {
   return errorResult('invalid', `the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`);
 }
 
-export function tooMuchMet(): Result {
+export function tooManyBytesRead(): Result {
   return errorResult('invalid', `the values have more than ${MET_BYTES_MAX} bytes together (max met bytes)`);
 }
 

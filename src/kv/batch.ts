@@ -101,7 +101,7 @@ export class BatchWriter {
 }
 
 /** Receives puts without expiry as byte ranges, which avoids a view for each key and value. */
-export interface LastingPuts {
+export interface NonExpiringPutTarget {
   putLasting(
     bucket: string,
     bytes: Uint8Array,
@@ -175,7 +175,7 @@ export class BatchReader {
   }
 
   /** Applies the current edit, which must be a put without expiry. */
-  putInto(keys: LastingPuts): void {
+  putInto(keys: NonExpiringPutTarget): void {
     keys.putLasting(
       this.bucket,
       this.#bytes,

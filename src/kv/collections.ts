@@ -34,7 +34,7 @@ export const lastIdKey = systemKey(Owner.Collection, 0);
 export const catalogueKey = systemKey(Owner.Catalogue, 0);
 
 export function newCollectionId(cells: Cells): number {
-  const id = numberIn(cells.get(lastIdKey)) + 1;
+  const id = leadingVarint(cells.get(lastIdKey)) + 1;
   cells.put(lastIdKey, pack([id]));
   return id;
 }
@@ -167,6 +167,6 @@ export function pack(numbers: readonly number[], ...parts: readonly Uint8Array[]
 }
 
 /** The varint at the start of a record; 0 if there is no record. */
-export function numberIn(bytes: Uint8Array | null): number {
+export function leadingVarint(bytes: Uint8Array | null): number {
   return bytes === null ? 0 : new VarintReader(bytes, 0).read();
 }

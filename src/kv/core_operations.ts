@@ -7,7 +7,7 @@ import { pruneExpiryIndex } from './expiry_index.ts';
 import * as field from './field_codecs.ts';
 import { ChangeKind } from './journal.ts';
 import { bucketPrefix, bucketRange, storeKey, userRange } from './key_space.ts';
-import type { Applying, Operation } from './operation.ts';
+import type { ApplyContext, Operation } from './operation.ts';
 import {
   answersValues,
   isOnceWrite,
@@ -158,7 +158,7 @@ function highestRevision(parts: readonly Request[]): number {
   return parts.reduce((highest, part) => Math.max(highest, revisionNeeded(part)), 0);
 }
 
-function drop({ store, keys, journal, isErasing }: Applying, bucket: string): Result {
+function drop({ store, keys, journal, isErasing }: ApplyContext, bucket: string): Result {
   if (isErasing) eraseBuckets(store, keys, bucket);
   else dropBucket(keys, bucket);
   journal.add(keys.revision, ChangeKind.Drop, bucketPrefix(bucket));

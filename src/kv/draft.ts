@@ -7,7 +7,7 @@ import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { type Change, type ChangeTree, withItem } from './change_tree.ts';
 import { DraftIterator } from './draft_iterator.ts';
-import { type DeletedRanges, isHidden, rangeOver, withRange } from './draft_ranges.ts';
+import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draft_ranges.ts';
 import { nameOf } from './key_name.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import { recordCost } from './slices.ts';
@@ -42,7 +42,7 @@ export class Draft implements KeyValueStore {
   get(key: Uint8Array): Uint8Array | null {
     const change = this.#changes.get(nameOf(key));
     if (change !== undefined) return this.#valueOf(change);
-    return rangeOver(this.#deleted, key) === null ? this.#base.get(key) : null;
+    return rangeContaining(this.#deleted, key) === null ? this.#base.get(key) : null;
   }
 
   has(key: Uint8Array): boolean {

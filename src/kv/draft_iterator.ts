@@ -2,7 +2,7 @@
 
 import { compareBytes } from '../codec/bytes.ts';
 import { type Change, type ChangeTree, findIn, itemAbove, itemBelow } from './change_tree.ts';
-import { type DeletedRanges, isHidden, rangeOver } from './draft_ranges.ts';
+import { type DeletedRanges, isHidden, rangeContaining } from './draft_ranges.ts';
 import type { IteratorRange, KeyValueIterator } from './key_value_store.ts';
 
 const FIRST_KEY = new Uint8Array(0);
@@ -95,7 +95,7 @@ export class DraftIterator implements KeyValueIterator {
   #takeBase(): 'key' | 'more' {
     this.#baseState = 'more';
     this.#change = null;
-    const hiding = rangeOver(this.#deleted, this.#base.key());
+    const hiding = rangeContaining(this.#deleted, this.#base.key());
     if (hiding === null) return 'key';
     if (this.#direction === 1) this.#base.seek(hiding.lt);
     else if (compareBytes(this.#base.key(), hiding.gte) > 0) this.#base.seek(hiding.gte);

@@ -25,14 +25,14 @@ export function withRange(ranges: DeletedRanges, range: DeletedRange): DeletedRa
   return before.concat(range, after);
 }
 
-export function rangeOver(ranges: DeletedRanges, key: Uint8Array): DeletedRange | null {
+export function rangeContaining(ranges: DeletedRanges, key: Uint8Array): DeletedRange | null {
   const at = firstEndingAfter(ranges, key);
   return at < ranges.length && compareBytes(ranges[at].gte, key) <= 0 ? ranges[at] : null;
 }
 
 /** Whether a later range deletion covers the changed key. */
 export function isHidden(change: Change, ranges: DeletedRanges): boolean {
-  return (rangeOver(ranges, change.key)?.sequence ?? 0) > change.sequence;
+  return (rangeContaining(ranges, change.key)?.sequence ?? 0) > change.sequence;
 }
 
 function firstEndingAfter(ranges: DeletedRanges, key: Uint8Array): number {

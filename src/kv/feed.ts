@@ -23,7 +23,7 @@ const DELETE: Result = { type: 'value', value: new TextEncoder().encode('delete'
 /** A page may exceed this by the changes of one entry, so it is well below the largest answer. */
 const PAGE_BYTES = ANSWER_BYTES_MAX / 4;
 
-interface Found {
+interface FeedChange {
   readonly revision: Index;
   readonly kind: ChangeKind;
   readonly key: Uint8Array;
@@ -59,13 +59,13 @@ export function readFeed(
   const visibility = new Visibility(read.visible);
   const start = bucketPrefix(bucket);
   /** The latest change of each key, oldest first. */
-  const changes = new Map<string, Found>();
+  const changes = new Map<string, FeedChange>();
   let through = appliedIndex;
   let last = since;
   journal.since(since, (change) => {
     if (change.revision > appliedIndex) return 'end';
     if (change.revision > last && changes.size >= limit) {
-      leaveToLater(keys, bucket, changes);
+      deferRewrittenKeys(keys, bucket, changes);
       if (changes.size >= limit) {
         through = last;
         return 'end';
@@ -83,7 +83,7 @@ export function readFeed(
 }
 
 /** Removes the keys that were written again after the scanned part of the journal. A later page reports them. */
-function leaveToLater(keys: LiveKeys, bucket: string, changes: Map<string, Found>): void {
+function deferRewrittenKeys(keys: LiveKeys, bucket: string, changes: Map<string, FeedChange>): void {
   for (const [name, change] of changes) {
     if (change.isLast || change.kind === ChangeKind.Drop) continue;
     const found = keys.find(bucket, change.key);
@@ -92,7 +92,7 @@ function leaveToLater(keys: LiveKeys, bucket: string, changes: Map<string, Found
   }
 }
 
-function answer(keys: LiveKeys, bucket: string, changes: readonly Found[], whole: Index): Result {
+function answer(keys: LiveKeys, bucket: string, changes: readonly FeedChange[], whole: Index): Result {
   const items: Result[] = [];
   let bytes = 0;
   let through = whole;

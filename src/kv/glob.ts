@@ -4,7 +4,7 @@
  * The literal prefix is compared as it is. The rest runs as a bit-parallel automaton (Shift-And: Navarro and Raffinot, "Flexible
  * Pattern Matching in Strings", chapter 4), so nothing backtracks: a key costs one step a byte for each 32 places of the pattern.
  */
-import { sharedBytes } from '../codec/bytes.ts';
+import { commonPrefixLength } from '../codec/bytes.ts';
 
 const [STAR, ANY, OPEN, CLOSE, NOT, TO, ESCAPE] = [...'*?[]^-\\'].map((sign) => sign.charCodeAt(0));
 const BYTES = 256;
@@ -42,7 +42,7 @@ export class Glob {
 
   matches(key: Uint8Array): boolean {
     const { length } = this.prefix;
-    return sharedBytes(this.prefix, key) === length && (this.#rest?.accepts(key, length) ?? true);
+    return commonPrefixLength(this.prefix, key) === length && (this.#rest?.accepts(key, length) ?? true);
   }
 }
 
@@ -67,7 +67,7 @@ class Automaton {
         this.#kept[this.#places >> 5] |= 1 << this.#places;
         continue;
       }
-      at = readPlace(pattern, at, allowed);
+      at = readPatternToken(pattern, at, allowed);
       const place = ++this.#places;
       for (let byte = 0; byte < BYTES; byte++)
         this.#entered[byte * this.#words + (place >> 5)] |= allowed[byte] << place;
@@ -91,7 +91,7 @@ class Automaton {
 }
 
 /** Marks the bytes that the literal, `?` or `[...]` at `start` accepts, and returns its last offset. `]` may be missing. */
-function readPlace(pattern: Uint8Array, start: number, allowed: Uint8Array): number {
+function readPatternToken(pattern: Uint8Array, start: number, allowed: Uint8Array): number {
   let at = start;
   if (pattern[at] !== OPEN) {
     allowed.fill(pattern[at] === ANY ? 1 : 0);

@@ -63,7 +63,7 @@ export function lentStoreKey(bucket: string, bytes: Uint8Array, start: number, e
 /** All keys of a bucket. */
 export function bucketRange(bucket: string): Required<KeyRange> {
   const gte = bucketPrefix(bucket);
-  return { gte, lt: behindBucket(gte) };
+  return { gte, lt: bucketEndKey(gte) };
 }
 
 /** The keys of a bucket that begin with `prefix`. */
@@ -94,7 +94,7 @@ export function userKeyOf(name: Uint8Array): { readonly bucket: string; readonly
 export function bucketOf(key: Uint8Array): { bucket: string; end: Uint8Array } {
   const separator = key.indexOf(SEPARATOR, 1);
   const prefix = key.slice(0, separator + 1);
-  return { bucket: fromUtf8(prefix.subarray(1, separator)), end: behindBucket(prefix) };
+  return { bucket: fromUtf8(prefix.subarray(1, separator)), end: bucketEndKey(prefix) };
 }
 
 export function bucketPrefix(bucket: string): Uint8Array {
@@ -115,7 +115,7 @@ export function bucketPrefix(bucket: string): Uint8Array {
 }
 
 /** The exclusive end of a bucket's range: its prefix with the separator raised by one. */
-function behindBucket(prefix: Uint8Array): Uint8Array {
+function bucketEndKey(prefix: Uint8Array): Uint8Array {
   const end = prefix.slice();
   end[end.length - 1] = SEPARATOR + 1;
   return end;

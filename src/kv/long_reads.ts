@@ -28,7 +28,7 @@ export interface SteppedRead {
 }
 
 /** Builds a scan's result from the live keys that the scan visits. */
-export interface Gatherer {
+export interface KeyCollector {
   /** The bucket of the current store key. */
   bucketAt(key: Uint8Array): string;
   /** Receives a live key. Returns `end` when the answer is complete. */
@@ -46,13 +46,13 @@ export class Walk implements SteppedRead {
   readonly #iterator: KeyValueIterator;
   readonly #live: LiveKeys;
   readonly #visibility: Visibility;
-  readonly #gatherer: Gatherer;
+  readonly #gatherer: KeyCollector;
 
   constructor(
     { store, state }: { readonly store: KeyValueStore; readonly state: MachineState },
     range: KeyRange & { readonly reverse?: boolean },
     visibility: Visibility,
-    gatherer: Gatherer,
+    gatherer: KeyCollector,
   ) {
     this.#visibility = visibility;
     this.#iterator = store.iterator(range);

@@ -38,7 +38,7 @@ import type { Upkeep } from './upkeep.ts';
 import type { Work } from './work.ts';
 
 /** The parts of the state machine that a write of many keys works with. */
-export interface Applying {
+export interface ApplyContext {
   readonly keys: LiveKeys;
   readonly store: Upkeep;
   readonly journal: Journal;
@@ -49,7 +49,7 @@ export interface Applying {
 }
 
 /** The state that a scan of keys reads. */
-export interface Scanning {
+export interface ScanContext {
   readonly store: KeyValueStore;
   readonly state: MachineState;
 }
@@ -62,12 +62,12 @@ export type Execution<R> = R extends PointRead
     : R extends Write
       ? {
           readonly is: R extends LargeWrite ? 'large-write' : 'other-write';
-          apply(applying: Applying, write: R): ResultOrWork;
+          apply(applying: ApplyContext, write: R): ResultOrWork;
         }
       : R extends CollectionScan
         ? { readonly is: 'collection-scan'; scan(reading: Reading, read: R): Steps<Result> }
         : R extends Exclude<KeyScan, { type: 'feed' }>
-          ? { readonly is: 'key-scan'; start(scanning: Scanning, read: R): SteppedRead }
+          ? { readonly is: 'key-scan'; start(scanning: ScanContext, read: R): SteppedRead }
           : {
               readonly is: R extends KeyScan
                 ? 'key-scan'
@@ -117,13 +117,13 @@ const DEFAULTS = {
   parsesValue: false,
   cannotPause: false,
   scriptRefusal: null as string | null,
-  run: wrongClass as (keys: LiveKeys, point: Point) => ResultOrWork,
-  apply: wrongClass as (applying: Applying, write: Write) => ResultOrWork,
-  scan: wrongClass as (reading: Reading, read: CollectionScan) => Steps<Result>,
-  start: wrongClass as (scanning: Scanning, read: KeyScan) => SteppedRead,
+  run: throwWrongExecution as (keys: LiveKeys, point: Point) => ResultOrWork,
+  apply: throwWrongExecution as (applying: ApplyContext, write: Write) => ResultOrWork,
+  scan: throwWrongExecution as (reading: Reading, read: CollectionScan) => Steps<Result>,
+  start: throwWrongExecution as (scanning: ScanContext, read: KeyScan) => SteppedRead,
 };
 
-function wrongClass(_context: unknown, { type }: Request): never {
+function throwWrongExecution(_context: unknown, { type }: Request): never {
   throw new TypeError(`the request '${type}' cannot be executed this way`);
 }
 
@@ -223,7 +223,7 @@ export function keysOf(request: Point | Script): OfKey[] {
 }
 
 /** The most items that the answer to a scan can have. */
-export function itemsAsked(scan: CollectionScan): number {
+export function maxItemsOfScan(scan: CollectionScan): number {
   if ('limit' in scan) return scan.limit;
   return 'count' in scan ? Math.abs(scan.count ?? 1) : 1;
 }
@@ -238,7 +238,7 @@ export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
 }
 
 /** Executes any write. @throws as `runPoint` */
-export function* runWrite(applying: Applying, write: Write): Work<Result> {
+export function* runWrite(applying: ApplyContext, write: Write): Work<Result> {
   const started = isPointWrite(write)
     ? runPoint(applying.keys, write)
     : operationOf(write).apply(applying, write);

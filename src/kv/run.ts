@@ -33,7 +33,7 @@ export function isDamage(result: Result): boolean {
 }
 
 /** Wraps the result of a single request as the outcome of a batch of one. */
-export function outcomeOfOne(request: Request, result: Result): RunOutcome {
+export function singleRequestOutcome(request: Request, result: Result): RunOutcome {
   const isRefused = isUnavailable(result) || (!isWrite(request) && isDamage(result));
   return isRefused ? { results: [], refusal: result } : { results: [result], refusal: null };
 }

@@ -22,7 +22,7 @@ import { configurationKey, lentStoreKey, timeKey } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import type { SteppedRead } from './long_reads.ts';
-import type { Applying } from './operation.ts';
+import type { ApplyContext } from './operation.ts';
 import { isCollectionScan, operationOf, runPoint, runWrite } from './operation.ts';
 import type { DerivedIndexes } from './reading.ts';
 import { Reading, SteppedReading } from './reading.ts';
@@ -363,7 +363,7 @@ export class StateMachine {
   }
 
   #write(write: Write): Work<Result> {
-    const applying: Applying = {
+    const applying: ApplyContext = {
       keys: this.#keys,
       store: this.#store,
       journal: this.#journal,
@@ -428,12 +428,12 @@ export class StateMachine {
       keys.delete(bucket, key);
       return null;
     });
-    return failure === null ? { type: 'count', count } : deletedUncounted(failure);
+    return failure === null ? { type: 'count', count } : deletedButNotCountedError(failure);
   }
 }
 
 /** The message must say that the keys were deleted, because other errors mean that nothing changed. */
-function deletedUncounted({ code, message }: Result & { type: 'error' }): Result {
+function deletedButNotCountedError({ code, message }: Result & { type: 'error' }): Result {
   return errorResult(code, `deleted, but how many keys there were cannot be told: ${message}`);
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { equalBytes } from '../codec/bytes.ts';
-import { answerTooLong, tooMuchMet } from './answers.ts';
+import { answerTooLong, tooManyBytesRead } from './answers.ts';
 import { Draft } from './draft.ts';
 import { LiveKeys } from './live_keys.ts';
 import { operationOf, runPoint } from './operation.ts';
@@ -28,7 +28,7 @@ export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<
   for (const guard of transaction.guards) {
     const before = keys.touchedBytes;
     if (!holds(keys, guard)) branch = 'failure';
-    if (keys.touchedBytes > MET_BYTES_MAX) return tooMuchMet();
+    if (keys.touchedBytes > MET_BYTES_MAX) return tooManyBytesRead();
     if (branch === 'failure') break;
     yield recordCost(guard.key.length, keys.touchedBytes - before);
   }
@@ -56,7 +56,7 @@ function* execute(keys: LiveKeys, points: readonly Point[]): Work<Result[] | Res
     let result = isWork(started) ? yield* started : started;
     bytes += answerBytes(result);
     if (bytes > ANSWER_BYTES_MAX) result = answerTooLong();
-    else if (keys.touchedBytes > MET_BYTES_MAX) result = tooMuchMet();
+    else if (keys.touchedBytes > MET_BYTES_MAX) result = tooManyBytesRead();
     if (result.type === 'error') return aborted(at, result.message);
     results.push(result);
     // The draft copies what is written.

@@ -14,8 +14,8 @@ import {
   eraseUncounted,
   keysIn,
   lastIdKey,
+  leadingVarint,
   memberRange,
-  numberIn,
   ownerKey,
   saveCatalogue,
 } from './collections.ts';
@@ -127,7 +127,8 @@ export class Upkeep implements FollowerHost {
     for (const follower of this.followers) follower.onRecordWritten(key);
     if (!equalBytes(key, lastIdKey)) return;
     // A transaction can create a collection and delete its key again, so that no owner record ever names it.
-    for (let id = numberIn(this.get(lastIdKey)) + 1; id <= numberIn(value); id++) this.#loose.push(id);
+    for (let id = leadingVarint(this.get(lastIdKey)) + 1; id <= leadingVarint(value); id++)
+      this.#loose.push(id);
     this.needsSettling = true;
   }
 

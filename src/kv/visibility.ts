@@ -1,5 +1,5 @@
 /** The keys that a user may see. A read of many keys skips the others as if they were not there. */
-import { sharedBytes } from '../codec/bytes.ts';
+import { commonPrefixLength } from '../codec/bytes.ts';
 import { Glob } from './glob.ts';
 
 export class Visibility {
@@ -21,7 +21,8 @@ export class Visibility {
   /** Narrows a scan: returns the common prefix of all visible patterns if it extends `prefix`, and otherwise `prefix`. */
   narrow(prefix: Uint8Array): Uint8Array {
     let common = this.#globs?.[0]?.prefix ?? prefix;
-    for (const glob of this.#globs ?? []) common = common.subarray(0, sharedBytes(common, glob.prefix));
-    return sharedBytes(common, prefix) === prefix.length ? common : prefix;
+    for (const glob of this.#globs ?? [])
+      common = common.subarray(0, commonPrefixLength(common, glob.prefix));
+    return commonPrefixLength(common, prefix) === prefix.length ? common : prefix;
   }
 }

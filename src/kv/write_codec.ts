@@ -146,7 +146,7 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
     }
     case OpCode.Other:
     case OpCode.Erasing:
-      return timedOf(bytes[0], timeMs, decodeRequest(unpack(bytes.subarray(reader.offset))));
+      return toTimedWrite(bytes[0], timeMs, decodeRequest(unpack(bytes.subarray(reader.offset))));
     default:
       throw malformed(`unknown operation ${bytes[0]}`);
   }
@@ -167,7 +167,7 @@ function* decodeLong(bytes: Uint8Array): Work<TimedWrite> {
     throw malformed(toError(error).message);
   }
   if (!Array.isArray(fields)) throw malformed('it is not a list');
-  return timedOf(bytes[0], timeMs, yield* decodeRequestInSlices(fields));
+  return toTimedWrite(bytes[0], timeMs, yield* decodeRequestInSlices(fields));
 }
 
 function readTime(reader: VarintReader): number {
@@ -176,7 +176,7 @@ function readTime(reader: VarintReader): number {
   return timeMs;
 }
 
-function timedOf(opCode: number, timeMs: number, request: Request): TimedWrite {
+function toTimedWrite(opCode: number, timeMs: number, request: Request): TimedWrite {
   if (!isWrite(request) || isAdministration(request) || isEvaluated(request))
     throw malformed(`'${request.type}' is no write`);
   if (request.type === 'batch') throw malformed('a batch has a form of its own');

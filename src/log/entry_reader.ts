@@ -57,7 +57,7 @@ export class EntryReader {
     for (let index = from; index < toExclusive; index++) {
       const payloadBytes = state.payloadBytesAt(index);
       if (index > from && bytes + payloadBytes > maxBytes) break;
-      if (ahead === null || !holds(ahead, state, index))
+      if (ahead === null || !containsEntry(ahead, state, index))
         ahead = this.#readAhead(state, index, toExclusive, maxBytes - bytes);
       bytes += payloadBytes;
       const entry = this.#readIfIntact(state, index, ahead);
@@ -112,7 +112,7 @@ export class EntryReader {
       return { index, term, kind, payload: cached.bytes.subarray(from, from + payloadBytes) };
     }
     sometimes('an entry is read back from its segment');
-    const isAhead = ahead !== null && refetched === null && holds(ahead, state, index);
+    const isAhead = ahead !== null && refetched === null && containsEntry(ahead, state, index);
     const { start, bytes, records } = isAhead ? ahead : this.#readAlone(state, index, segment, offset);
     const isExpected =
       records.read(offset) === 'intact' &&
@@ -157,7 +157,7 @@ export class EntryReader {
     const isBad = segment === badSegment && start < badEnd && end > badStart;
     if (index - from < 2 || isBad) return null;
     try {
-      return makeAhead(segment, start, this.#view(segment, start, end - start));
+      return copyToReadAhead(segment, start, this.#view(segment, start, end - start));
     } catch (error) {
       if (!isReadError(error)) throw error;
       this.#unreadable = { segment, start, end };
@@ -183,7 +183,7 @@ export class EntryReader {
       if (!isReadError(error)) throw error;
       view = this.#viewAgain(segment, offset, bytes, nameOf(state, index));
     }
-    return makeAhead(segment, offset, view);
+    return copyToReadAhead(segment, offset, view);
   }
 
   #view(segment: number, offset: number, bytes: number): Uint8Array {
@@ -210,13 +210,13 @@ export class EntryReader {
 }
 
 /** @param view Only valid until control returns to the event loop. */
-function makeAhead(segment: number, start: number, view: Uint8Array): ReadAhead {
+function copyToReadAhead(segment: number, start: number, view: Uint8Array): ReadAhead {
   const bytes = view.slice();
   return { segment, start, bytes, records: new RecordReader(bytes, segment, start) };
 }
 
 /** Whether the read-ahead buffer contains the entry's original record. */
-function holds({ segment, start, bytes }: ReadAhead, state: GroupState, index: Index): boolean {
+function containsEntry({ segment, start, bytes }: ReadAhead, state: GroupState, index: Index): boolean {
   const offset = state.offsetAt(index);
   const end = offset + recordBytes(state.payloadBytesAt(index));
   return state.segmentAt(index) === segment && offset >= start && end <= start + bytes.length;

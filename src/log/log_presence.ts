@@ -17,7 +17,7 @@ export function assertNoLog(directory: string, flushedIndex: Index): void {
 }
 
 /** @throws CorruptionError if entries are missing between the tables and the log. */
-export function assertJoined(directory: string, flushedIndex: Index, firstIndex: Index): void {
+export function assertLogContinuesTables(directory: string, flushedIndex: Index, firstIndex: Index): void {
   if (firstIndex <= flushedIndex + 1) return;
   const what = `they end with write ${flushedIndex}, and the log begins with ${firstIndex}`;
   throw new CorruptionError(`${directory}/tables`, 0, what);

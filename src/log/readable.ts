@@ -6,7 +6,7 @@ import type { ReadFile } from '../io/disk.ts';
 /** The assumed unit of a read failure. If the real unit is larger, neighbouring sectors fail too. */
 const SECTOR_BYTES = 512;
 
-export interface Readable {
+export interface SalvagedBytes {
   readonly bytes: Uint8Array;
   /** The offset after the last unreadable sector. */
   readonly unreadableEnd: number;
@@ -15,7 +15,7 @@ export interface Readable {
 }
 
 /** The first `bytes` of a file, with zeros in place of unreadable sectors. @throws DiskError */
-export function viewReadable(file: ReadFile, bytes: number): Readable {
+export function viewReadable(file: ReadFile, bytes: number): SalvagedBytes {
   try {
     return { bytes: file.view(0, bytes), unreadableEnd: 0, error: null };
   } catch (error) {

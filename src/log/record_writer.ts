@@ -15,7 +15,7 @@ import {
 
 const NOTHING = new Uint8Array(0);
 
-export interface GroupPoint {
+export interface GroupLogPosition {
   readonly group: GroupId;
   readonly index: Index;
   readonly term: Term;
@@ -66,7 +66,7 @@ export class RecordWriter {
     this.#write(target, at, segment, offset, NOTHING);
   }
 
-  writeReset(target: Uint8Array, at: number, segment: number, offset: number, reset: GroupPoint): void {
+  writeReset(target: Uint8Array, at: number, segment: number, offset: number, reset: GroupLogPosition): void {
     this.#setHeader(RecordKind.Reset, reset.group, reset.index, reset.term, 0, 0);
     this.#write(target, at, segment, offset, NOTHING);
   }
@@ -77,7 +77,7 @@ export class RecordWriter {
     at: number,
     segment: number,
     offset: number,
-    fence: GroupPoint,
+    fence: GroupLogPosition,
     lastTerm: Term,
   ): void {
     const payload = new Uint8Array(FENCE_PAYLOAD_BYTES);

@@ -24,7 +24,7 @@ import type { Disk } from '../io/disk.ts';
 import type { EntryKind, GroupId, Index } from './entry.ts';
 import { Gaps } from './gap_resolution.ts';
 import { GroupState } from './group_state.ts';
-import { type Readable, viewReadable } from './readable.ts';
+import { type SalvagedBytes, viewReadable } from './readable.ts';
 import { RECORD_ALIGNMENT_BYTES, RecordKind } from './record.ts';
 import {
   readSegmentHeader,
@@ -88,7 +88,7 @@ class Recovery {
   readonly #damage: CorruptionError[] = [];
   readonly #gaps = new Gaps();
   /** The segments that have unreadable sectors. */
-  readonly #unreadable = new Map<number, Readable>();
+  readonly #unreadable = new Map<number, SalvagedBytes>();
   /** Segments whose files are missing between existing ones. */
   readonly #missing = new Set<number>();
   readonly #groups = new Map<GroupId, GroupState>();

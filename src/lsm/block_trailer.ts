@@ -17,7 +17,7 @@ const HINTS_SHIFT = 16;
 const HINTED_RESTARTS_MASK = 0xffff;
 
 /** Packs the numbers of restart points and of lookup hints into a u32. If there are hints, both fit into 16 bits. */
-export function countsOf(restarts: number, hints: number): number {
+export function packTrailerCounts(restarts: number, hints: number): number {
   return hints === 0 ? restarts : (HAS_HINTS | (hints << HINTS_SHIFT) | restarts) >>> 0;
 }
 

@@ -12,7 +12,13 @@ import { crc32 } from '../codec/crc32.ts';
 import { crc32Range } from '../codec/crc32_range.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
-import { countsOf, fingerprintOf, HINT_BYTES, HINTED_BYTES_MAX, HINTS_MAX } from './block_trailer.ts';
+import {
+  fingerprintOf,
+  HINT_BYTES,
+  HINTED_BYTES_MAX,
+  HINTS_MAX,
+  packTrailerCounts,
+} from './block_trailer.ts';
 import { hashKey } from './bloom_filter.ts';
 import { writeUint32 } from './bytes.ts';
 import type { RecordKind } from './record.ts';
@@ -133,7 +139,7 @@ export class BlockWriter {
       bytes[at + hints + 2 * n + 1] = start >>> 8;
     }
     at += HINT_BYTES * hints;
-    writeUint32(bytes, at, countsOf(this.#restarts.length, hints));
+    writeUint32(bytes, at, packTrailerCounts(this.#restarts.length, hints));
     at += 4;
     this.#end = 0;
     this.#restarts = [];

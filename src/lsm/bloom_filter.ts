@@ -60,15 +60,15 @@ export class FilterBuilder {
     const filter = new Uint8Array(bits / 8 + 1);
     filter[filter.length - 1] = probes;
     for (const piece of this.#full) {
-      addAll(filter, piece);
+      addHashesToFilter(filter, piece);
       yield;
     }
-    addAll(filter, this.#piece.subarray(0, this.#used));
+    addHashesToFilter(filter, this.#piece.subarray(0, this.#used));
     return filter;
   }
 }
 
-function addAll(filter: Uint8Array, hashes: Uint32Array): void {
+function addHashesToFilter(filter: Uint8Array, hashes: Uint32Array): void {
   const bits = ((filter.length - 1) * 8) >>> 0;
   const probes = filter[filter.length - 1];
   for (let i = 0; i < hashes.length; i++) {

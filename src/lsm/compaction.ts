@@ -48,7 +48,7 @@ export interface Compaction {
 }
 
 /** Determines which values a compaction may drop as expired. */
-export interface Expired {
+export interface ExpiryCutoff {
   /** Values that expire at or before this time have expired. 0 means none has. */
   readonly timeMs: number;
   /** Records at or below this sequence number may be visible to a snapshot, and are kept. */
@@ -58,7 +58,7 @@ export interface Expired {
 export function chooseCompaction(
   version: Version,
   options: StoreSettings,
-  expired: Expired,
+  expired: ExpiryCutoff,
 ): Compaction | null {
   const choice =
     options.compaction === 'levelled'
@@ -103,7 +103,11 @@ export function chooseForDeadSpot(
 }
 
 /** Merges all tables into one run. Null if that would gain nothing. */
-export function compactAll(version: Version, options: StoreSettings, { timeMs }: Expired): Compaction | null {
+export function compactAll(
+  version: Version,
+  options: StoreSettings,
+  { timeMs }: ExpiryCutoff,
+): Compaction | null {
   const { runs } = version;
   const [only] = runs;
   if (only === undefined || (runs.length === 1 && isClean(only, timeMs))) return null;
@@ -122,7 +126,7 @@ export function debtBytes(version: Version, options: StoreSettings): number {
   if (options.compaction !== 'levelled') return 0;
   let debt = 0;
   for (const run of version.runs) {
-    if (run.level > 0) debt += Math.max(0, run.sizeBytes - limitOf(run.level, options));
+    if (run.level > 0) debt += Math.max(0, run.sizeBytes - levelBytesLimit(run.level, options));
   }
   return debt;
 }
@@ -133,7 +137,7 @@ export function pendingRuns(version: Version, { compaction }: StoreSettings): nu
   return compaction === 'levelled' ? runs.filter(({ level }) => level === 0).length : runs.length;
 }
 
-function limitOf(level: number, { levelBytes, levelGrowth }: StoreSettings): number {
+function levelBytesLimit(level: number, { levelBytes, levelGrowth }: StoreSettings): number {
   return levelBytes * levelGrowth ** (level - 1);
 }
 
@@ -142,7 +146,7 @@ function chooseLevelled(version: Version, options: StoreSettings): Compaction | 
   const newest = runs.filter(({ level }) => level === 0);
   const due = runs
     .filter(({ level }) => level > 0 && level < LEVELS - 1)
-    .map((run) => ({ run, score: run.sizeBytes / limitOf(run.level, options) }));
+    .map((run) => ({ run, score: run.sizeBytes / levelBytesLimit(run.level, options) }));
   const [first] = newest;
   if (first !== undefined) due.push({ run: first, score: newest.length / options.mergeAtTables });
   due.sort((a, b) => b.score - a.score);
@@ -228,7 +232,7 @@ function chooseTiered(all: readonly Run[], options: StoreSettings): Compaction |
  * Picks a table in which many values have an expiry time, and all those times have passed. The rewrite drops these values,
  * so no table is picked twice.
  */
-function chooseExpired(runs: readonly Run[], { timeMs, heldSequence }: Expired): Compaction | null {
+function chooseExpired(runs: readonly Run[], { timeMs, heldSequence }: ExpiryCutoff): Compaction | null {
   if (timeMs === 0) return null;
   for (const [at, { tables }] of runs.entries()) {
     for (const table of tables) {

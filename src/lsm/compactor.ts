@@ -11,7 +11,13 @@ import { isReadError } from '../base/read_error.ts';
 import { isShortage } from '../base/shortage.ts';
 import type { Timer } from '../io/clock.ts';
 import type { BackgroundHost } from './background_host.ts';
-import { type Compaction, chooseCompaction, chooseDrop, compactAll, type Expired } from './compaction.ts';
+import {
+  type Compaction,
+  chooseCompaction,
+  chooseDrop,
+  compactAll,
+  type ExpiryCutoff,
+} from './compaction.ts';
 import type { Reclaimer } from './reclaimer.ts';
 import { ALL_VISIBLE } from './record.ts';
 import { type Build, startBuild } from './run_build.ts';
@@ -153,7 +159,7 @@ export class Compactor {
   }
 
   /** Which values count as expired. It uses the time stored in the tables, because no crash can roll that time back. */
-  #expiredIn(version: Version): Expired {
+  #expiredIn(version: Version): ExpiryCutoff {
     const { expiry } = this.#options;
     if (expiry === null) return { timeMs: 0, heldSequence: 0 };
     const snapshots = this.#host.snapshots();
@@ -167,7 +173,7 @@ export class Compactor {
     }
   }
 
-  #start(choice: Compaction, { timeMs }: Expired, waiters: readonly Done[]): void {
+  #start(choice: Compaction, { timeMs }: ExpiryCutoff, waiters: readonly Done[]): void {
     this.#isBusy = true;
     this.#waitedFor = waiters;
     const { inputs, below } = choice;

@@ -25,6 +25,6 @@ export interface Expiry {
 }
 
 /** An expiry that drops nothing, for records received from another replica. */
-export function keepingAll(rule: ExpiryRule | null): Expiry | null {
+export function expiryThatDropsNothing(rule: ExpiryRule | null): Expiry | null {
   return rule === null ? null : { rule, timeMs: 0 };
 }

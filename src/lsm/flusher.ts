@@ -10,11 +10,11 @@ import { isShortage } from '../base/shortage.ts';
 import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import type { BackgroundHost } from './background_host.ts';
-import { keepingAll } from './expiry.ts';
-import type { Immutable, Memtables } from './memtables.ts';
+import { expiryThatDropsNothing } from './expiry.ts';
+import type { ImmutableMemtable, Memtables } from './memtables.ts';
 import type { Cursor } from './record.ts';
 import { Retention } from './retention.ts';
-import { type Build, SteppedRun, startBuild } from './run_build.ts';
+import { type Build, SameThreadBuild, startBuild } from './run_build.ts';
 import type { StoreSettings } from './store_options.ts';
 import type { TableReader } from './table_reader.ts';
 import type { TableSet } from './table_set.ts';
@@ -24,7 +24,7 @@ const NOTHING_BELOW = { mayHold: () => false };
 type Done = (error: Error | null) => void;
 
 /** A raft snapshot that will replace the store's contents. */
-interface Incoming {
+interface PendingSnapshotInstall {
   readonly index: Index;
   readonly records: Cursor;
   readonly done: Done;
@@ -47,7 +47,7 @@ export class Flusher {
   #retry: Timer | null = null;
   /** The error while a flush waits for disk space, otherwise null. */
   outOfSpace: Error | null = null;
-  #incoming: Incoming | null = null;
+  #incoming: PendingSnapshotInstall | null = null;
   #waiters: { readonly index: Index; readonly done: Done }[] = [];
   /** Flushes, and the table bytes they wrote, since the store was opened. */
   flushes = 0;
@@ -104,7 +104,7 @@ export class Flusher {
     for (const done of waiters) done(error);
   }
 
-  #flush({ memtable, coveredIndex }: Immutable): void {
+  #flush({ memtable, coveredIndex }: ImmutableMemtable): void {
     this.#isBusy = true;
     if (memtable.isEmpty) {
       // The entries wrote nothing, so only the flushed index advances.
@@ -151,14 +151,14 @@ export class Flusher {
     for (const { done } of ready) done(null);
   }
 
-  #replaceAll({ index, records, done }: Incoming): void {
+  #replaceAll({ index, records, done }: PendingSnapshotInstall): void {
     this.#isBusy = true;
     const memtables = this.#memtables;
     const retention = new Retention({
       snapshots: [],
       tombstones: [],
       below: NOTHING_BELOW,
-      expiry: keepingAll(this.#settings.expiry),
+      expiry: expiryThatDropsNothing(this.#settings.expiry),
     });
     const onBuilt = (built: readonly TableReader[]): void => {
       assert(memtables.appliedIndex <= index, 'nothing is applied while a snapshot is installed', { index });
@@ -183,7 +183,9 @@ export class Flusher {
     };
     const job = { nextNumber: this.#tables.nextNumber, isUrgent: this.#host.isUrgent };
     const input = { records, retention };
-    this.#build = new SteppedRun(this.#settings, job, input, (outcome) => this.#onBuilt(outcome, onBuilt));
+    this.#build = new SameThreadBuild(this.#settings, job, input, (outcome) =>
+      this.#onBuilt(outcome, onBuilt),
+    );
   }
 
   #onBuilt(outcome: Outcome<TableReader[]>, onBuilt: (readers: readonly TableReader[]) => void): void {

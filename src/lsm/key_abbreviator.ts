@@ -6,7 +6,7 @@
  * The bytes, minus their last two bits, are read as a non-negative float. Such floats sort like their bit patterns, so one
  * comparison is enough.
  */
-import { compareBytes, sharedBytes } from '../codec/bytes.ts';
+import { commonPrefixLength, compareBytes } from '../codec/bytes.ts';
 
 /** An abbreviated key is read as a float. Shifting it right by this many bits keeps it finite and below 2. */
 const BITS_LEFT_OUT = 2;
@@ -23,7 +23,7 @@ const LOW_WORD = 1 - HIGH_WORD;
  * nearly all keys share a much longer prefix. Otherwise one outlier, such as the state machine's time key, would give all
  * other keys the same abbreviation.
  */
-export function typicalEnds(
+export function keysForCommonPrefix(
   lowest: Uint8Array,
   highest: Uint8Array,
   samples: readonly Uint8Array[],
@@ -32,8 +32,8 @@ export function typicalEnds(
   const few = sorted.length >> 3;
   if (few === 0) return [lowest, highest];
   const [low, high] = [sorted[few], sorted[sorted.length - 1 - few]];
-  const shared = sharedBytes(low, high);
-  if (shared < sharedBytes(lowest, highest) + ABBREV_BYTES / 2 || shared === high.length)
+  const shared = commonPrefixLength(low, high);
+  if (shared < commonPrefixLength(lowest, highest) + ABBREV_BYTES / 2 || shared === high.length)
     return [lowest, highest];
   // Shorten the prefix by two bytes, so that keys just outside the samples still get distinct abbreviations.
   return [low.subarray(0, shared - 2), high];
@@ -69,8 +69,8 @@ export class KeyAbbreviator {
       high = (bytes[at] << 24) | (bytes[at + 1] << 16) | (bytes[at + 2] << 8) | bytes[at + 3];
       low = (bytes[at + 4] << 24) | (bytes[at + 5] << 16) | (bytes[at + 6] << 8) | bytes[at + 7];
     } else {
-      high = word(bytes, at, end);
-      low = word(bytes, at + ABBREV_BYTES / 2, end);
+      high = readPaddedWord(bytes, at, end);
+      low = readPaddedWord(bytes, at + ABBREV_BYTES / 2, end);
     }
     words[HIGH_WORD] = high >>> BITS_LEFT_OUT;
     words[LOW_WORD] = (high << (32 - BITS_LEFT_OUT)) | (low >>> BITS_LEFT_OUT);
@@ -78,7 +78,7 @@ export class KeyAbbreviator {
   }
 }
 
-function word(bytes: Uint8Array, from: number, end: number): number {
+function readPaddedWord(bytes: Uint8Array, from: number, end: number): number {
   let result = 0;
   for (let at = from; at < from + ABBREV_BYTES / 2; at++) result = (result << 8) | (at < end ? bytes[at] : 0);
   return result;

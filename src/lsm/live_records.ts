@@ -41,7 +41,7 @@ export class LiveRecords implements Cursor {
 }
 
 /** Gives all records of a cursor of puts the same sequence number. */
-export class RecordsAt implements Cursor {
+export class FixedSequenceCursor implements Cursor {
   readonly #records: Cursor;
   readonly kind = RecordKind.Put;
   readonly sequence: Index;

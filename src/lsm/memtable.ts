@@ -14,7 +14,7 @@ import { assert } from '../base/assert.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import { KeyAbbreviator, typicalEnds } from './key_abbreviator.ts';
+import { KeyAbbreviator, keysForCommonPrefix } from './key_abbreviator.ts';
 import { MemtableFilter } from './memtable_filter.ts';
 import { MemtableRanges } from './memtable_ranges.ts';
 import { NodeIndex, type NodeKeys } from './node_index.ts';
@@ -369,7 +369,9 @@ export class Memtable implements NodeKeys {
     this.#nextFit = this.entries + Math.ceil(this.entries / 4);
     const step = Math.ceil(this.#samples.length / SAMPLES);
     const samples = this.#samples.filter((_node, at) => at % step === 0).map((node) => this.keyAt(node));
-    if (!this.#abbrevs.adapt(...typicalEnds(this.keyAt(this.after(0)), this.keyAt(this.#tail), samples)))
+    if (
+      !this.#abbrevs.adapt(...keysForCommonPrefix(this.keyAt(this.after(0)), this.keyAt(this.#tail), samples))
+    )
       return;
     this.#index.renew(this.#abbrevAt);
     this.#tailAbbrev = this.#abbrevAt(this.#tail);

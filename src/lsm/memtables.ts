@@ -28,7 +28,7 @@ const CHECKED_RECORDS_MAX = size('empty-range-check-records', 4096, 2);
 /** How many keys a range deletion is assumed to remove. Nobody counts the real number. */
 const DELETED_KEYS = 64;
 
-export interface Immutable {
+export interface ImmutableMemtable {
   readonly memtable: Memtable;
   /** The last log index that the tables will cover once this memtable is flushed. */
   readonly coveredIndex: Index;
@@ -43,7 +43,7 @@ export interface ReadMoment {
 }
 
 /** A key range `[from, to)` in which a reader found no live key, and the number of dead keys that it skipped there. */
-export interface FoundEmpty {
+export interface FoundEmptyRange {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
   readonly keys: number;
@@ -56,7 +56,7 @@ export class Memtables {
   #spare: Memtable | null = null;
   /** True if nothing has been written since the last call of `rest`. */
   #isAtRest = false;
-  #immutables: Immutable[] = [];
+  #immutables: ImmutableMemtable[] = [];
   #appliedIndex: Index;
   #closedIndex: Index;
   writtenBytes = 0;
@@ -89,7 +89,7 @@ export class Memtables {
     return this.#immutables.length;
   }
 
-  get oldest(): Immutable | undefined {
+  get oldest(): ImmutableMemtable | undefined {
     return this.#immutables[0];
   }
 
@@ -160,7 +160,7 @@ export class Memtables {
   }
 
   /** Records a range that a reader found empty at the given moment, unless a value has been written into it since. */
-  noteEmpty({ from, to, keys }: FoundEmpty, { writes, end }: ReadMoment, of: ReadValues): void {
+  noteEmpty({ from, to, keys }: FoundEmptyRange, { writes, end }: ReadMoment, of: ReadValues): void {
     if (writes < this.#activeSince) return;
     const checkedMax = Math.min(CHECKED_RECORDS_MAX.value, keys);
     if (writes < this.#writes && this.#active.mayHaveNewValue(end, from, to, checkedMax)) return;

@@ -9,11 +9,11 @@ import { assert } from '../base/assert.ts';
 import type { Outcome } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
 import type { BackgroundHost } from './background_host.ts';
-import { keepingAll } from './expiry.ts';
-import { RecordsAt } from './live_records.ts';
+import { expiryThatDropsNothing } from './expiry.ts';
+import { FixedSequenceCursor } from './live_records.ts';
 import type { Cursor } from './record.ts';
 import { Retention } from './retention.ts';
-import { type Build, SteppedRun } from './run_build.ts';
+import { type Build, SameThreadBuild } from './run_build.ts';
 import type { StoreSettings } from './store_options.ts';
 import { isWithin, type KeySpan } from './table.ts';
 import type { TableSet } from './table_set.ts';
@@ -83,11 +83,11 @@ export class RangeRepair {
       snapshots: [],
       tombstones: [{ gte: low, lt: end, sequence: index }],
       below: ANYTHING_BELOW,
-      expiry: keepingAll(this.#settings.expiry),
+      expiry: expiryThatDropsNothing(this.#settings.expiry),
     });
     const job = { nextNumber: this.#tables.nextNumber, isUrgent: this.#host.isUrgent };
-    const input = { records: new RecordsAt(records, index), retention };
-    const build = new SteppedRun(this.#settings, job, input, (outcome) => {
+    const input = { records: new FixedSequenceCursor(records, index), retention };
+    const build = new SameThreadBuild(this.#settings, job, input, (outcome) => {
       this.#build = null;
       if (!outcome.ok) {
         build.discard();

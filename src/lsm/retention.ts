@@ -15,7 +15,7 @@ import { type RangeTombstone, RangeTombstones } from './range_tombstones.ts';
 import { ALL_VISIBLE, type Cursor, RecordKind } from './record.ts';
 
 /** The runs that are older than a merge's inputs. */
-export interface Below {
+export interface OlderRuns {
   /** Whether an older run may hold a key in `[gte, lt)`. If `lt` is null, only `gte` is tested. */
   mayHold(gte: Uint8Array, lt: Uint8Array | null): boolean;
 }
@@ -23,7 +23,7 @@ export interface Below {
 export interface RetentionOptions {
   readonly snapshots: readonly Index[];
   readonly tombstones: readonly RangeTombstone[];
-  readonly below: Below;
+  readonly below: OlderRuns;
   /** Null if the store has no expiry rule. */
   readonly expiry: Expiry | null;
 }
@@ -31,7 +31,7 @@ export interface RetentionOptions {
 export class Retention {
   readonly #snapshots: readonly Index[];
   readonly #covers: RangeTombstones | null;
-  readonly #below: Below;
+  readonly #below: OlderRuns;
   readonly #expiry: Expiry | null;
   /** When the last value passed to `kindKept` expires, or 0 for never. */
   expiresAtMs = 0;

@@ -16,7 +16,7 @@ import { RunWriter } from './run_writer.ts';
 import { tablePath } from './store_files.ts';
 import type { StoreSettings } from './store_options.ts';
 import type { KeySpan, Table } from './table.ts';
-import { openTableInSteps, type TableReader, type TableReading } from './table_reader.ts';
+import { openTableInSteps, type TableReader, type TableReadOptions } from './table_reader.ts';
 
 export interface RunBuildJob {
   readonly nextNumber: () => number;
@@ -53,22 +53,22 @@ const SPARE_NUMBERS = 64;
  * @throws CorruptionError if an input table could not be opened.
  */
 export function startBuild(options: StoreSettings, job: FlushOrMerge, done: Done): Build {
-  if (options.runBuilder !== null) return new OrderedRun(options, options.runBuilder, job, done);
+  if (options.runBuilder !== null) return new OtherThreadBuild(options, options.runBuilder, job, done);
   const { source, snapshots, timeMs } = job;
   const context = { snapshots, timeMs, below: job.below.map(({ tables }) => tables) };
   const rule = options.expiry;
   const input = isMemtable(source) ? flushInput(source, context, rule) : mergeInput(source, context, rule);
-  return new SteppedRun(options, job, input, done);
+  return new SameThreadBuild(options, job, input, done);
 }
 
-export class SteppedRun implements Build {
+export class SameThreadBuild implements Build {
   readonly #options: StoreSettings;
   readonly #job: RunBuildJob;
   readonly #writer: RunWriter;
   readonly #done: Done;
   readonly #losses: number;
   #steps: Generator<AppendFile | null, void> | null = null;
-  #opening: Opening | null = null;
+  #opening: NewTableOpener | null = null;
   #stopped = false;
   steps = 0;
 
@@ -117,7 +117,12 @@ export class SteppedRun implements Build {
   #finish(): void {
     const { numbers } = this.#writer;
     if (numbers.length === 0) rarely('a merge leaves nothing');
-    this.#opening = new Opening(this.#options, this.#job, { numbers, losses: this.#losses }, this.#done);
+    this.#opening = new NewTableOpener(
+      this.#options,
+      this.#job,
+      { numbers, losses: this.#losses },
+      this.#done,
+    );
   }
 
   #fail(error: unknown): void {
@@ -127,11 +132,11 @@ export class SteppedRun implements Build {
 }
 
 /** A flush or compaction whose tables are written by another thread. */
-class OrderedRun implements Build {
+class OtherThreadBuild implements Build {
   readonly #options: StoreSettings;
   readonly #numbers: BuildOrder['numbers'];
   readonly #started: StartedBuild;
-  #opening: Opening | null = null;
+  #opening: NewTableOpener | null = null;
   #isBuilt = false;
 
   constructor(options: StoreSettings, builder: RunBuilder, job: FlushOrMerge, done: Done) {
@@ -161,7 +166,8 @@ class OrderedRun implements Build {
     const { losses } = options.names;
     this.#started = builder.build(order, (outcome) => {
       this.#isBuilt = true;
-      if (outcome.ok) this.#opening = new Opening(options, job, { numbers: outcome.value, losses }, done);
+      if (outcome.ok)
+        this.#opening = new NewTableOpener(options, job, { numbers: outcome.value, losses }, done);
       else done(outcome);
     });
   }
@@ -194,7 +200,7 @@ interface NewTables {
  * Syncs the names of new tables and opens them. It takes one step per turn, because loading a large index takes
  * milliseconds.
  */
-class Opening {
+class NewTableOpener {
   readonly #options: StoreSettings;
   readonly #job: RunBuildJob;
   readonly #numbers: readonly number[];
@@ -235,7 +241,7 @@ class Opening {
     }
     try {
       const unreadable = damagedTables === 'quarantine' ? 'damage' : 'error';
-      const reading: TableReading = { cache: blockCache, compressions, unreadable };
+      const reading: TableReadOptions = { cache: blockCache, compressions, unreadable };
       this.#steps ??= openTableInSteps(disk, tablePath(directory, number), number, reading);
       const { done, value } = this.#steps.next();
       if (done === true) {

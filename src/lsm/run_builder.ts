@@ -51,7 +51,7 @@ export interface BuilderParts {
 }
 
 /** Executes a build order on the builder's thread. */
-export class OrderedBuild {
+export class BuildOrderExecution {
   readonly writer: RunWriter;
   readonly #readers: TableReader[] = [];
 

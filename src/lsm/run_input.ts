@@ -7,7 +7,7 @@ import { MemtableCursor } from './memtable_cursor.ts';
 import { MergeCursor } from './merge_cursor.ts';
 import type { RangeTombstone } from './range_tombstones.ts';
 import type { Cursor } from './record.ts';
-import { type Below, Retention } from './retention.ts';
+import { type OlderRuns, Retention } from './retention.ts';
 import { type ReadableTable, RunCursor } from './run_cursor.ts';
 import { firstEndingAfter, type KeySpan } from './table.ts';
 
@@ -51,11 +51,11 @@ function retentionOf(
   rule: ExpiryRule | null,
 ): Retention {
   const expiry = rule === null ? null : { rule, timeMs };
-  return new Retention({ snapshots, tombstones, below: belowOf(below), expiry });
+  return new Retention({ snapshots, tombstones, below: olderRunsFromSpans(below), expiry });
 }
 
 /** Uses only the tables' key ranges, without reading them. */
-function belowOf(runs: readonly (readonly KeySpan[])[]): Below {
+function olderRunsFromSpans(runs: readonly (readonly KeySpan[])[]): OlderRuns {
   return {
     mayHold: (gte, lt) => {
       for (const tables of runs) {

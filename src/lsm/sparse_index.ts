@@ -5,7 +5,7 @@
  *
  * Equal-length keys that differ in six bytes cost 14 bytes per block.
  */
-import { sharedBytes } from '../codec/bytes.ts';
+import { commonPrefixLength } from '../codec/bytes.ts';
 import type { VarintReader } from '../codec/varint.ts';
 
 const WORD_BYTES = 4;
@@ -38,7 +38,7 @@ export class SparseIndex {
     { anchorBytes, dataBytes }: { readonly anchorBytes: number; readonly dataBytes: number },
   ) {
     this.blocks = blocks;
-    this.share = sharedBytes(minKey, maxKey);
+    this.share = commonPrefixLength(minKey, maxKey);
     this.#prefix = maxKey.slice(0, this.share);
     this.#rests = new Uint8Array(Math.max(0, anchorBytes - blocks * (this.share + 2)));
     this.#restStarts = new Uint32Array(blocks + 1);

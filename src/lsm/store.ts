@@ -35,7 +35,7 @@ import {
 import { findInRuns, iteratorSources } from './store_reads.ts';
 import { statisticsOf } from './store_statistics.ts';
 import type { KeySpan, Table } from './table.ts';
-import { closeOpened, type OpenedTable, openTables, type TableSet } from './table_set.ts';
+import { closeOpenedTables, type OpenedTable, openTables, type TableSet } from './table_set.ts';
 import { ValuePlace } from './value_place.ts';
 
 export type { RepairPlace } from './range_repair.ts';
@@ -95,7 +95,7 @@ export class Store implements StoreEvents {
     const { disk, directory, clock } = options;
     let opened: readonly OpenedTable[] = [];
     const fail = (error: unknown): void => {
-      closeOpened(opened);
+      closeOpenedTables(opened);
       clock.later(() => done({ ok: false, error: toError(error) }));
     };
     try {

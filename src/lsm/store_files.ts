@@ -31,7 +31,7 @@ export function readState(disk: Disk, directory: string): ManifestState {
   const path = `${directory}/${CURRENT}`;
   if (!disk.exists(path)) {
     // `CURRENT` is written before the first table and before the manifest has any content.
-    const witness = disk.list(directory).find((name) => provesUse(disk, directory, name));
+    const witness = disk.list(directory).find((name) => provesStoreWasUsed(disk, directory, name));
     if (witness !== undefined) throw new CorruptionError(path, 0, `it is missing beside ${witness}`);
     return EMPTY_STATE;
   }
@@ -46,7 +46,7 @@ export function readState(disk: Disk, directory: string): ManifestState {
 const EMPTY_MANIFEST_BYTES_MAX = 32;
 
 /** Whether this file proves that the store was used, as opposed to interrupted during its creation. */
-function provesUse(disk: Disk, directory: string, name: string): boolean {
+function provesStoreWasUsed(disk: Disk, directory: string, name: string): boolean {
   if (name.startsWith('table-')) return true;
   const number = /^manifest-(\d+)$/.exec(name)?.[1];
   if (number === undefined) return false;

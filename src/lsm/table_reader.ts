@@ -46,7 +46,7 @@ export class TableReader {
   readonly #cache: BlockCache | null;
 
   /** Takes ownership of the file. */
-  constructor(file: TableFile, number: number, parts: TableParts, { cache, compressions }: TableReading) {
+  constructor(file: TableFile, number: number, parts: TableParts, { cache, compressions }: TableReadOptions) {
     const { footer, properties, ranges, filter, index } = parts;
     this.#file = file;
     this.#cache = cache;
@@ -290,7 +290,7 @@ function boundsOf(
   return { low: starts.sort(compareBytes)[0], end: ends.sort(compareBytes)[ends.length - 1] };
 }
 
-export interface TableReading {
+export interface TableReadOptions {
   /** Caches the blocks of point reads. */
   readonly cache: BlockCache | null;
   /** The available compressions. A table that uses another can be verified, but its blocks cannot be read. */
@@ -298,14 +298,14 @@ export interface TableReading {
   readonly unreadable?: Unreadable;
 }
 
-const PLAIN_READING: TableReading = { cache: null, compressions: [] };
+const PLAIN_READING: TableReadOptions = { cache: null, compressions: [] };
 
 /** @throws CorruptionError, also when the file is missing; DiskError */
 export function openTable(
   disk: Disk,
   path: string,
   number: number,
-  reading: TableReading = PLAIN_READING,
+  reading: TableReadOptions = PLAIN_READING,
 ): TableReader {
   const steps = openTableInSteps(disk, path, number, reading);
   for (;;) {
@@ -319,7 +319,7 @@ export function* openTableInSteps(
   disk: Disk,
   path: string,
   number: number,
-  reading: TableReading,
+  reading: TableReadOptions,
 ): Generator<void, TableReader> {
   if (!disk.exists(path)) throw new CorruptionError(path, 0, 'a table that the manifest lists is missing');
   const file = TableFile.open(disk, path, reading.unreadable ?? 'error');

@@ -19,7 +19,7 @@ import { type OpenedFiles, tablePath } from './store_files.ts';
 import type { StoreSettings } from './store_options.ts';
 import { Table, type TableIdentity } from './table.ts';
 import { openTable, type TableReader } from './table_reader.ts';
-import { type Placed, Version } from './version.ts';
+import { type PlacedTable, Version } from './version.ts';
 
 export interface VersionChange {
   /** The new flushed index, or null to keep the current one. */
@@ -138,7 +138,7 @@ export class TableSet {
 
   #install({ flushedIndex, built, level, run, removed, moved }: VersionChange): void {
     const dropped = new Set(removed);
-    const placed: Placed[] = this.#version.placed().filter(({ table }) => !dropped.has(table));
+    const placed: PlacedTable[] = this.#version.placed().filter(({ table }) => !dropped.has(table));
     for (const reader of built) {
       placed.push({ level, run, table: new Table(reader, reader, this.#onTableUnused) });
     }
@@ -176,20 +176,20 @@ export function openTables(settings: StoreSettings, state: ManifestState): Opene
   try {
     for (const { number, level, run, low, end } of state.tables) {
       const identity = { number, path: tablePath(settings.directory, number), low, end };
-      opened.push({ level, run, identity, result: openAs(settings, identity) });
+      opened.push({ level, run, identity, result: openListedTable(settings, identity) });
     }
     return opened;
   } catch (error) {
-    closeOpened(opened);
+    closeOpenedTables(opened);
     throw error;
   }
 }
 
-export function closeOpened(opened: readonly OpenedTable[]): void {
+export function closeOpenedTables(opened: readonly OpenedTable[]): void {
   for (const { result } of opened) if (!(result instanceof Error)) result.close();
 }
 
-function openAs(
+function openListedTable(
   { disk, damagedTables, blockCache, compressions }: StoreSettings,
   { number, path, low, end }: TableIdentity,
 ): TableReader | CorruptionError {

@@ -6,7 +6,7 @@
  * level is one run, older than all levels above it. A newer run always has the newer version of a key.
  */
 import { assert } from '../base/assert.ts';
-import { compareAfterPrefix, compareBytes, sharedBytes } from '../codec/bytes.ts';
+import { commonPrefixLength, compareAfterPrefix, compareBytes } from '../codec/bytes.ts';
 import { firstEndingAfter, type Table } from './table.ts';
 
 export class Run {
@@ -32,7 +32,7 @@ export class Run {
       }
     }
     this.sizeBytes = bytes;
-    this.#share = sharedBytes(tables[0].low, tables[tables.length - 1].end);
+    this.#share = commonPrefixLength(tables[0].low, tables[tables.length - 1].end);
   }
 
   /** The only table that can hold the key, or null. */
@@ -41,7 +41,7 @@ export class Run {
     // The Bloom filter rejects a key faster than two comparisons would.
     if (tables.length === 1 && tables[0].damage === null) return tables[0];
     const share = this.#share;
-    if (sharedBytes(tables[0].low, key) < share) return null;
+    if (commonPrefixLength(tables[0].low, key) < share) return null;
     let low = 0;
     let high = tables.length;
     while (low < high) {
@@ -64,7 +64,7 @@ export class Run {
   }
 }
 
-export interface Placed {
+export interface PlacedTable {
   readonly level: number;
   readonly run: number;
   readonly table: Table;
@@ -81,8 +81,8 @@ export class Version {
     for (const run of runs) for (const table of run.tables) table.hold();
   }
 
-  static of(placed: readonly Placed[]): Version {
-    const groups = new Map<string, Placed[]>();
+  static of(placed: readonly PlacedTable[]): Version {
+    const groups = new Map<string, PlacedTable[]>();
     for (const one of placed) {
       const name = one.level === 0 ? `0 ${one.run}` : `${one.level}`;
       const group = groups.get(name);
@@ -96,7 +96,7 @@ export class Version {
     return new Version(runs.sort((a, b) => a.level - b.level || b.number - a.number));
   }
 
-  placed(): Placed[] {
+  placed(): PlacedTable[] {
     return this.runs.flatMap(({ level, number, tables }) =>
       tables.map((table) => ({ level, run: number, table })),
     );

@@ -16,16 +16,16 @@ const REFUSED = {
 } as const;
 
 /** Parses the command nested in a READ, TXN or SESSION DO. `words` begins with the nested command's name. */
-export function parseCarried(
+export function parseNestedCommand(
   carrier: Carrier,
   words: readonly Uint8Array[],
   context: CommandContext,
 ): ClientCommand {
-  return refuseCarried(carrier, words[0]) ?? makeCommand(words[0], words.slice(1), context);
+  return refuseNestedVerb(carrier, words[0]) ?? makeCommand(words[0], words.slice(1), context);
 }
 
 /** Returns an error if this command may not be nested in `carrier`, judging by its name alone. Otherwise null. */
-export function refuseCarried(carrier: Carrier, verb: Uint8Array): Invalid | null {
+export function refuseNestedVerb(carrier: Carrier, verb: Uint8Array): Invalid | null {
   if (!REFUSED[carrier].some((word) => isWord(verb, word))) return null;
   const name = printable(verb).toLowerCase();
   switch (carrier) {

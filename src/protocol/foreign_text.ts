@@ -5,7 +5,7 @@
  * Any web page can make a browser post a body of its choice to a local port. So nothing after a line of HTTP is ever
  * executed.
  */
-import { utf16Of } from '../codec/text_encoding.ts';
+import { detectUtf16 } from '../codec/text_encoding.ts';
 import { fatal, type Invalid, invalid, isWord, printable } from './arguments.ts';
 
 const SPACE = 0x20;
@@ -15,10 +15,10 @@ const VERSION_BYTES_MAX = 16;
 const VERB_BYTES_MAX = 16;
 
 /** Returns an error if the line is HTTP or UTF-16, or has a tab or no-break space after its verb. Otherwise null. */
-export function refuseForeign(line: Uint8Array): Invalid | null {
+export function refuseForeignInput(line: Uint8Array): Invalid | null {
   if (isHttp(line)) return { ...fatal('this port does not speak HTTP'), isHttp: true };
-  const encoding = utf16Of(line);
-  if (encoding === null) return hasOtherBlank(verbOf(line)) ? refuseBlanks(verbOf(line)) : null;
+  const encoding = detectUtf16(line);
+  if (encoding === null) return hasTabOrNoBreakSpace(verbOf(line)) ? refuseBlanks(verbOf(line)) : null;
   return fatal(
     `this is ${encoding} text, and commands are UTF-8: ` +
       `save the file as UTF-8, or convert it (iconv -f ${encoding} -t UTF-8)`,
@@ -42,7 +42,7 @@ function verbOf(line: Uint8Array): Uint8Array {
 }
 
 /** Whether the start of the word has a tab or a UTF-8 no-break space. */
-function hasOtherBlank(word: Uint8Array): boolean {
+function hasTabOrNoBreakSpace(word: Uint8Array): boolean {
   return word
     .subarray(0, VERB_BYTES_MAX)
     .some((byte, at) => byte === 0x09 || (byte === 0xa0 && word[at - 1] === 0xc2));

@@ -27,7 +27,7 @@ const NO_EFFECT = {
   parse: (_none, _context, verb) => say(verb.toLowerCase(), OK),
 } as const satisfies Description;
 
-function atOnce(name: NodeCommandName, access: Access, least = 0, most = least): Description {
+function immediateCommand(name: NodeCommandName, access: Access, least = 0, most = least): Description {
   return { ...access, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'node', name, args }) };
 }
 
@@ -41,8 +41,8 @@ export const NODE_COMMANDS = commandsOnly({
     help: ['LOAD|EXISTS|FLUSH [argument...]', 'The scripts that this node knows'],
     ...family('connection', {
       LOAD: task('script|load', SCRIPTING, 1),
-      EXISTS: atOnce('script|exists', SCRIPTING, 1, ANY),
-      FLUSH: atOnce('script|flush', SCRIPTING, 0, 1),
+      EXISTS: immediateCommand('script|exists', SCRIPTING, 1, ANY),
+      FLUSH: immediateCommand('script|flush', SCRIPTING, 0, 1),
     }),
   },
   ERRORS: {
@@ -79,14 +79,14 @@ export const NODE_COMMANDS = commandsOnly({
     group: 'connection',
     help: ['subcommand [argument...]', 'The connections of this node'],
     ...family('connection', {
-      ID: atOnce('client|id', OWN),
-      GETNAME: atOnce('client|getname', OWN),
-      SETNAME: atOnce('client|setname', OWN, 1),
-      SETINFO: atOnce('client|setinfo', OWN, 2),
-      INFO: atOnce('client|info', OWN),
-      LIST: atOnce('client|list', OTHER_CLIENTS, 0, ANY),
-      KILL: atOnce('client|kill', OTHER_CLIENTS, 1, PATTERNS_MAX),
-      'NO-EVICT': atOnce('client|no-evict', OTHER_CLIENTS, 1),
+      ID: immediateCommand('client|id', OWN),
+      GETNAME: immediateCommand('client|getname', OWN),
+      SETNAME: immediateCommand('client|setname', OWN, 1),
+      SETINFO: immediateCommand('client|setinfo', OWN, 2),
+      INFO: immediateCommand('client|info', OWN),
+      LIST: immediateCommand('client|list', OTHER_CLIENTS, 0, ANY),
+      KILL: immediateCommand('client|kill', OTHER_CLIENTS, 1, PATTERNS_MAX),
+      'NO-EVICT': immediateCommand('client|no-evict', OTHER_CLIENTS, 1),
     }),
   },
   RESET: {
@@ -100,18 +100,18 @@ export const NODE_COMMANDS = commandsOnly({
     group: 'replication',
     help: ['subcommand [argument...]', 'The cluster as one shard of a Redis Cluster'],
     ...family('connection', {
-      SLOTS: atOnce('cluster|slots', PLAIN),
-      SHARDS: atOnce('cluster|shards', PLAIN),
-      NODES: atOnce('cluster|nodes', PLAIN),
-      INFO: atOnce('cluster|info', PLAIN),
-      KEYSLOT: atOnce('cluster|keyslot', PLAIN, 1),
-      MYID: atOnce('cluster|myid', PLAIN),
+      SLOTS: immediateCommand('cluster|slots', PLAIN),
+      SHARDS: immediateCommand('cluster|shards', PLAIN),
+      NODES: immediateCommand('cluster|nodes', PLAIN),
+      INFO: immediateCommand('cluster|info', PLAIN),
+      KEYSLOT: immediateCommand('cluster|keyslot', PLAIN, 1),
+      MYID: immediateCommand('cluster|myid', PLAIN),
     }),
   },
   WAIT: {
     group: 'replication',
     help: ['replicas ms', 'How many followers hold each acknowledged write at least'],
-    ...atOnce('wait', OWN, 2),
+    ...immediateCommand('wait', OWN, 2),
   },
   READONLY: { ...NO_EFFECT, help: ['', 'Changes nothing; every node serves reads'] },
   READWRITE: { ...NO_EFFECT, help: ['', 'Changes nothing; every node takes writes'] },
@@ -119,28 +119,28 @@ export const NODE_COMMANDS = commandsOnly({
   INFO: {
     group: 'server',
     help: ['[section...]', 'The state of this node'],
-    ...atOnce('info', { access: 'admin', categories: ['dangerous'] }, 0, ANY),
+    ...immediateCommand('info', { access: 'admin', categories: ['dangerous'] }, 0, ANY),
   },
   ROLE: {
     group: 'server',
     help: ['', 'This node as a master, and the others as its replicas'],
-    ...atOnce('role', fast(ADMIN)),
+    ...immediateCommand('role', fast(ADMIN)),
   },
   SLOWLOG: {
     group: 'server',
     help: ['GET|LEN|RESET [count]', 'The latest slow commands of this node'],
     ...family('admin', {
-      GET: atOnce('slowlog|get', ADMIN, 0, 1),
-      LEN: atOnce('slowlog|len', ADMIN),
-      RESET: atOnce('slowlog|reset', ADMIN),
+      GET: immediateCommand('slowlog|get', ADMIN, 0, 1),
+      LEN: immediateCommand('slowlog|len', ADMIN),
+      RESET: immediateCommand('slowlog|reset', ADMIN),
     }),
   },
   CONFIG: {
     group: 'server',
     help: ['GET|SET argument...', 'Settings of this node'],
     ...family('admin', {
-      GET: atOnce('config|get', ADMIN, 1, PATTERNS_MAX),
-      SET: atOnce('config|set', ADMIN, 2, ANY),
+      GET: immediateCommand('config|get', ADMIN, 1, PATTERNS_MAX),
+      SET: immediateCommand('config|set', ADMIN, 2, ANY),
     }),
   },
   ACL: {
@@ -152,10 +152,10 @@ export const NODE_COMMANDS = commandsOnly({
       GETUSER: task('acl|getuser', ADMIN, 1),
       LIST: task('acl|list', ADMIN),
       USERS: task('acl|users', ADMIN),
-      LOG: atOnce('acl|log', ADMIN, 0, 1),
-      WHOAMI: atOnce('acl|whoami', PLAIN),
-      CAT: atOnce('acl|cat', PLAIN, 0, 1),
-      GENPASS: atOnce('acl|genpass', PLAIN, 0, 1),
+      LOG: immediateCommand('acl|log', ADMIN, 0, 1),
+      WHOAMI: immediateCommand('acl|whoami', PLAIN),
+      CAT: immediateCommand('acl|cat', PLAIN, 0, 1),
+      GENPASS: immediateCommand('acl|genpass', PLAIN, 0, 1),
     }),
   },
   MERGE: { group: 'server', help: ['', 'Merges the tables of this node'], ...task('merge', ADMIN) },
@@ -169,7 +169,11 @@ export const NODE_COMMANDS = commandsOnly({
       DIGEST: task('backup|digest', ADMIN, 3),
     }),
   },
-  TIME: { group: 'server', help: ['', 'The wall clock of this node'], ...atOnce('time', fast(PLAIN)) },
+  TIME: {
+    group: 'server',
+    help: ['', 'The wall clock of this node'],
+    ...immediateCommand('time', fast(PLAIN)),
+  },
   COMMAND: {
     group: 'server',
     help: ['[INFO|COUNT|DOCS|GETKEYS] [argument...]', 'Describes commands'],

@@ -12,7 +12,7 @@ import {
   TIME_MS_MAX,
 } from '../kv/request.ts';
 import { type Invalid, integerIn, invalid, isInvalid, isWord, printable, syntaxError } from './arguments.ts';
-import { parseCarried } from './carried.ts';
+import { parseNestedCommand } from './carried.ts';
 import type { CommandContext } from './command.ts';
 import { type ClientCommand, nameOf } from './command.ts';
 import { ANY, commandsOnly, fast } from './entry.ts';
@@ -57,16 +57,16 @@ function read(args: readonly Uint8Array[], context: CommandContext): ClientComma
   if (isInvalid(parsed)) return parsed;
   if (parsed.rest.length === 0) return syntaxError('READ', undefined);
   const { terms } = parsed;
-  const command = parseCarried('READ', parsed.rest, context);
+  const command = parseNestedCommand('READ', parsed.rest, context);
   if (command.verb === 'invalid') return command;
-  if (command.verb === 'scan-on') return { ...command, request: keepTo(terms, command.request) };
+  if (command.verb === 'scan-on') return { ...command, request: withConsistency(terms, command.request) };
   if (command.verb === 'ask' && !isWrite(command.request))
-    return { ...command, request: keepTo(terms, command.request) };
+    return { ...command, request: withConsistency(terms, command.request) };
   return invalid(`READ takes a read, not '${nameOf(command)}'`);
 }
 
 /** A copy of the read with this consistency level. */
-export function keepTo<R extends Read>(terms: ReadTerms, request: R): R {
+export function withConsistency<R extends Read>(terms: ReadTerms, request: R): R {
   // A feed's answer already includes its revision.
   const isPlain = request.type === 'feed' && terms.consistency === 'stale';
   return { ...request, terms: isPlain ? { ...terms, answer: 'plain' } : terms };

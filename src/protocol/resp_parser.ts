@@ -66,7 +66,7 @@ export class RespParser {
     if (this.#elements < 0) {
       const count = this.#readHeader(STAR);
       if (count === INCOMPLETE) return 'incomplete';
-      if (count === MALFORMED || count > ELEMENTS_MAX) return broken('invalid multibulk length');
+      if (count === MALFORMED || count > ELEMENTS_MAX) return protocolError('invalid multibulk length');
       if (count <= 0) return 'nothing';
       this.#begin(count);
     }
@@ -107,7 +107,8 @@ export class RespParser {
     if (this.#bulk < 0) {
       const length = this.#readHeader(DOLLAR);
       if (length === INCOMPLETE) return 'incomplete';
-      if (length === MALFORMED || length < 0 || length > BULK_BYTES_MAX) return broken('invalid bulk length');
+      if (length === MALFORMED || length < 0 || length > BULK_BYTES_MAX)
+        return protocolError('invalid bulk length');
       this.#checkLength(length);
       if (this.#error !== null) {
         this.#skip = length + 2;
@@ -119,7 +120,7 @@ export class RespParser {
     if (!input.has(this.#bulk + 2)) return 'incomplete';
     const { buffer, at: start } = input;
     const end = start + this.#bulk;
-    if (buffer[end] !== CR || buffer[end + 1] !== LF) return broken('a bulk does not end in CRLF');
+    if (buffer[end] !== CR || buffer[end + 1] !== LF) return protocolError('a bulk does not end in CRLF');
     input.at = end + 2;
     this.#argBytes += this.#bulk;
     this.#bulk = -1;
@@ -191,7 +192,7 @@ function parseNumber(bytes: Uint8Array, start: number, end: number): number {
   return value;
 }
 
-function broken(what: string): ClientCommand {
+function protocolError(what: string): ClientCommand {
   return fatal(`Protocol error: ${what}`);
 }
 

@@ -3,7 +3,7 @@
 import { isOnceWrite } from '../kv/operation.ts';
 import { TIME_MS_MAX } from '../kv/request.ts';
 import { integerIn, invalid, isWord, printable, syntaxError, wrongCount } from './arguments.ts';
-import { parseCarried } from './carried.ts';
+import { parseNestedCommand } from './carried.ts';
 import type { CommandContext } from './command.ts';
 import { ask, type ClientCommand, nameOf } from './command.ts';
 import { ANY, commandsOnly } from './entry.ts';
@@ -27,20 +27,20 @@ function session(args: readonly Uint8Array[], context: CommandContext): ClientCo
   if (isWord(subcommand, 'OPEN')) return open(args.slice(1));
   if (isWord(subcommand, 'CLOSE')) {
     if (args.length !== 2) return wrongCount('SESSION CLOSE');
-    const number = positive(id);
+    const number = parsePositiveInteger(id);
     return number === null ? badNumber('session', id) : ask({ type: 'session-close', session: number });
   }
   if (!isWord(subcommand, 'DO')) return invalid(`unknown subcommand '${printable(subcommand)}'`);
   return args.length < 4
     ? wrongCount('SESSION DO')
-    : once(id, args[2], parseCarried('SESSION DO', args.slice(3), context));
+    : once(id, args[2], parseNestedCommand('SESSION DO', args.slice(3), context));
 }
 
 /** Wraps a command that follows `SESSION DO id number`. */
 export function once(id: Uint8Array, count: Uint8Array, command: ClientCommand): ClientCommand {
-  const session = positive(id);
+  const session = parsePositiveInteger(id);
   if (session === null) return badNumber('session', id);
-  const number = positive(count);
+  const number = parsePositiveInteger(count);
   if (number === null) return badNumber('number', count);
   if (command.verb === 'invalid') return command;
   if (command.verb === 'exec') return { verb: 'exec', once: { session, number } };
@@ -64,7 +64,7 @@ function open(args: readonly Uint8Array[]): ClientCommand {
   return ask({ type: 'session-open', idleMs });
 }
 
-function positive(word: Uint8Array): number | null {
+function parsePositiveInteger(word: Uint8Array): number | null {
   return integerIn(word, 1, Number.MAX_SAFE_INTEGER);
 }
 

@@ -7,11 +7,11 @@
  */
 import { concatBytes } from '../codec/bytes.ts';
 import { fatal, invalid, isWord, tooManyWords, unwatched, WORDS_MAX, wrongCount } from './arguments.ts';
-import { refuseCarried } from './carried.ts';
+import { refuseNestedVerb } from './carried.ts';
 import type { ClientInput, Reading } from './client_input.ts';
 import type { ClientCommand, CommandContext, TextForm } from './command.ts';
 import { makeCommand, understand } from './command_table.ts';
-import { refuseForeign } from './foreign_text.ts';
+import { refuseForeignInput } from './foreign_text.ts';
 import { joinSmallPieces } from './pieces.ts';
 import { once } from './session_commands.ts';
 import { cutPhrases, takesArgument } from './text_phrases.ts';
@@ -64,7 +64,7 @@ export class TextParser {
     if (this.#skippedBytes > 0) return refusal;
     const line = concatBytes([...this.#pieces, this.#input.buffer.subarray(this.#input.at)]);
     if (line.every((byte) => byte === SPACE || byte === CR)) return null;
-    return refuseForeign(line) ?? refusal;
+    return refuseForeignInput(line) ?? refusal;
   }
 
   #keep(bytes: Uint8Array): void {
@@ -105,7 +105,7 @@ export class TextParser {
     if (length > this.#context.lineBytes) return this.#lineTooLong(length);
     const whole = length === line.length ? line : line.subarray(0, length);
     const command = this.#parse(whole, 'alone');
-    return command?.verb === 'invalid' ? (refuseForeign(whole) ?? command) : command;
+    return command?.verb === 'invalid' ? (refuseForeignInput(whole) ?? command) : command;
   }
 
   #lineTooLong(bytes: number): ClientCommand {
@@ -116,7 +116,7 @@ export class TextParser {
   #parse(line: Uint8Array, place: 'alone' | 'carried'): ClientCommand | null {
     const verbEnd = line.indexOf(SPACE);
     const verb = verbEnd < 0 ? line : line.subarray(0, verbEnd);
-    const refused = place === 'carried' ? refuseCarried('SESSION DO', verb) : null;
+    const refused = place === 'carried' ? refuseNestedVerb('SESSION DO', verb) : null;
     if (refused !== null) return refused;
     if (verbEnd < 0) return makeCommand(line, NO_ARGUMENTS, this.#context);
     if (verbEnd === 0) {

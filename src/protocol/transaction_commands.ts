@@ -23,7 +23,7 @@ import {
   printable,
   syntaxError,
 } from './arguments.ts';
-import { parseCarried } from './carried.ts';
+import { parseNestedCommand } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
 import { ANY, commandsOnly, fast, onlyKeys } from './entry.ts';
 
@@ -78,7 +78,7 @@ export const TRANSACTION_COMMANDS = commandsOnly({
 });
 
 function transaction(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
-  const parse: ParseCommand = (carried) => parseCarried('TXN', carried, context);
+  const parse: ParseCommand = (carried) => parseNestedCommand('TXN', carried, context);
   const words = new Words(args);
   const guards = words.takeWord('IF') ? parseGuards(words, context) : [];
   if (!Array.isArray(guards)) return guards;
@@ -100,7 +100,7 @@ export function tooManyCommands(size: number): Invalid {
 }
 
 /** The command's request, if it reads or writes named keys and has no consistency level of its own. */
-function pointOf(command: ClientCommand): Point | null {
+function pointRequestOf(command: ClientCommand): Point | null {
   if (command.verb !== 'ask' || !isPoint(command.request)) return null;
   return 'terms' in command.request ? null : command.request;
 }
@@ -180,7 +180,7 @@ function parseCommands(words: Words, parse: ParseCommand): Point[] | Invalid {
     if (command === null) return invalid(`'TXN' ends within a command of ${count} words`);
     const parsed = parse(command);
     if (isInvalid(parsed)) return parsed;
-    const point = pointOf(parsed);
+    const point = pointRequestOf(parsed);
     if (point === null) return invalid(`${printable(command[0])} is not allowed in a transaction`);
     points.push(point);
   }

@@ -74,7 +74,7 @@ export class Follower {
     const core = this.#core;
     // The leader caps the commit index at our acknowledged index, so our log matches up to it.
     if (message.commitIndex > core.log.lastIndex)
-      throw lostLog(from, message.commitIndex, core.log.lastIndex);
+      throw lostLogError(from, message.commitIndex, core.log.lastIndex);
     core.advanceCommit(message.commitIndex);
     const { round, sentAtMs } = message;
     core.send(from, { type: 'heartbeat-reply', term: core.term, round, sentAtMs });
@@ -211,7 +211,7 @@ export class Follower {
 }
 
 /** This node lacks entries that it acknowledged, so its disk was wiped or replaced, or has lost data. */
-function lostLog(leader: NodeId, acknowledged: Index, last: Index): EnvelopeError {
+function lostLogError(leader: NodeId, acknowledged: Index, last: Index): EnvelopeError {
   return new EnvelopeError(
     'REFUSED',
     `node ${leader} leads and has heard from this node that it holds entries up to ${acknowledged}, but its log ends at ` +

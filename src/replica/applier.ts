@@ -41,14 +41,14 @@ const TURN_BYTES = size('apply-turn-bytes', 1024 * 1024, 128);
 /** How many entries are read from the log at once. After a write stall, the unapplied ones must be read again. */
 const READ_ENTRIES = size('apply-read-entries', 128, 2);
 
-interface Unfinished {
+interface SuspendedEntry {
   readonly entry: Entry;
   readonly slices: Slices<Result | null>;
 }
 
 export class Applier {
   readonly #options: ApplierOptions;
-  #suspended: Unfinished | null = null;
+  #suspended: SuspendedEntry | null = null;
   /** The bytes and the estimated cost of the entries applied in this event-loop turn. */
   #bytes = 0;
   #cost = 0;
@@ -153,7 +153,7 @@ export class Applier {
     return result;
   }
 
-  #resume(): Unfinished | null {
+  #resume(): SuspendedEntry | null {
     const unfinished = this.#suspended;
     if (unfinished === null) return null;
     this.#suspended = null;

@@ -93,7 +93,7 @@ export class Forecast {
       const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
       const entries = log.entries(fork.index + 1, until + 1, READ_BYTES);
       if (entries.length === 0) return LEADER_REFETCHING;
-      const steps = applyShare(fork, entries);
+      const steps = applyToFork(fork, entries);
       if (steps !== 'left-to-store') yield steps;
       else {
         // The fork may hold a partly applied entry.
@@ -121,7 +121,7 @@ export class Forecast {
 }
 
 /** Applies entries to the fork and returns the cost, or `left-to-store` if one is too large or slow for a fork. */
-function applyShare(fork: Fork, entries: readonly Entry[]): number | 'left-to-store' {
+function applyToFork(fork: Fork, entries: readonly Entry[]): number | 'left-to-store' {
   let steps = 0;
   for (const { kind, index, payload } of entries) {
     if (fork.bytes > FORK_BYTES.value || payload.length > ENTRY_BYTES_MAX) return 'left-to-store';

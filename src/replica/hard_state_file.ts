@@ -107,7 +107,7 @@ export class HardStateFile {
       }
       if (newest === null) options.assertMayBeNew?.();
       // Write a record even before the first vote, so that lost files can be distinguished from a new node.
-      renew(options, copies, newest ?? { term: 0, vote: null, generation: 1 }, done);
+      rewriteBothCopies(options, copies, newest ?? { term: 0, vote: null, generation: 1 }, done);
     } catch (error) {
       done({ ok: false, error: toError(error) });
     }
@@ -193,7 +193,7 @@ export class HardStateFile {
 }
 
 /** Replaces each copy with a file of one record, then opens both for appending. */
-function renew(
+function rewriteBothCopies(
   options: HardStateOptions,
   copies: readonly Copy[],
   state: Newest,

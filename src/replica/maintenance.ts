@@ -17,7 +17,7 @@ import { LogRetention } from './log_retention.ts';
 import type { Proposals } from './proposals.ts';
 import { BEING_REBUILT, DIVERGED } from './refusal.ts';
 import { DivergenceRepair } from './repair/divergence_repair.ts';
-import { DamageReport, dropCovered } from './repair/log_damage.ts';
+import { DamageReport, dropFlushedDamagedEntries } from './repair/log_damage.ts';
 import { StateComparison } from './repair/state_comparison.ts';
 import { TableRepair } from './repair/table_repair.ts';
 import type { ReplicaOptions } from './replica_options.ts';
@@ -174,7 +174,7 @@ export class Maintenance {
   reportDamage(nowMs: number): void {
     const { raft, replica } = this.#options;
     const { log, store } = replica;
-    if (log.firstDamaged <= store.flushedIndex) dropCovered(log, store);
+    if (log.firstDamaged <= store.flushedIndex) dropFlushedDamagedEntries(log, store);
     this.#damageReport.review(raft.refetchStatus, log, nowMs);
   }
 
@@ -323,7 +323,7 @@ export class Maintenance {
       return;
     }
     proposals.onSnapshot(index);
-    dropCovered(log, store);
+    dropFlushedDamagedEntries(log, store);
     planTurn();
   }
 

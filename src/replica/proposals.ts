@@ -77,13 +77,13 @@ export class Proposals {
   /** Whether the entry, which is about to be applied, was proposed by this node. */
   holds({ index, term }: Entry): boolean {
     const oldest = this.#queue.first;
-    return oldest !== null && nextOf(oldest) === index && oldest.term === term;
+    return oldest !== null && firstUndecidedIndex(oldest) === index && oldest.term === term;
   }
 
   /** @param result The entry's result. Required if `holds(entry)` is true. */
   onApplied(entry: Entry, result: Result | null): void {
     const oldest = this.#queue.first;
-    if (oldest === null || nextOf(oldest) !== entry.index) return;
+    if (oldest === null || firstUndecidedIndex(oldest) !== entry.index) return;
     if (this.holds(entry)) {
       assert(result !== null, 'the state machine returns a requested result');
       if (entry.index === oldest.last) this.onCommitted(oldest);
@@ -99,7 +99,8 @@ export class Proposals {
   /** Answers the proposals up to `index` with `unknown`: a snapshot does not show whether they committed. */
   onSnapshot(index: Index): void {
     const queue = this.#queue;
-    while (queue.first !== null && nextOf(queue.first) <= index) this.#decide(queue.first, SUPERSEDED);
+    while (queue.first !== null && firstUndecidedIndex(queue.first) <= index)
+      this.#decide(queue.first, SUPERSEDED);
   }
 
   expire(nowMs: number): void {
@@ -118,13 +119,13 @@ export class Proposals {
   /** Gives the next entry of the oldest proposal its result. */
   #decide(oldest: Proposal, result: Result): void {
     oldest.results.push(result);
-    if (nextOf(oldest) <= oldest.last) return;
+    if (firstUndecidedIndex(oldest) <= oldest.last) return;
     this.#queue.shift();
     this.#answer(oldest, oldest.refusal);
   }
 
   #giveUp(proposal: Proposal, why: Result): void {
-    while (nextOf(proposal) <= proposal.last) proposal.results.push(why);
+    while (firstUndecidedIndex(proposal) <= proposal.last) proposal.results.push(why);
     this.#answer(proposal, proposal.refusal);
   }
 
@@ -135,6 +136,6 @@ export class Proposals {
 }
 
 /** Index of the proposal's first entry without a result. */
-function nextOf({ first, results }: Proposal): Index {
+function firstUndecidedIndex({ first, results }: Proposal): Index {
   return first + results.length;
 }

@@ -10,7 +10,7 @@ import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import { TurnShare } from '../io/turn_share.ts';
 import type { SteppedRead } from '../kv/long_reads.ts';
-import { answersValues, isCollectionScan, isLongRead, itemsAsked, operationOf } from '../kv/operation.ts';
+import { answersValues, isCollectionScan, isLongRead, maxItemsOfScan, operationOf } from '../kv/operation.ts';
 import type { PointRead, Read } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
@@ -106,7 +106,7 @@ export class ReadRuns {
         this.#share.run(() => this.#waiting.delete(run) && this.#continue(run, results.length));
         return;
       }
-      if (this.#longReads >= LONG_READS.value && gathers(read)) {
+      if (this.#longReads >= LONG_READS.value && mayBuildLargeReply(read)) {
         if (this.#queued.size >= QUEUED_MAX) {
           results.push(TOO_MANY);
           continue;
@@ -145,7 +145,7 @@ export class ReadRuns {
 
   #step(run: ReadRun, read: SteppedRead): void {
     const { clock, refusal } = this.#options;
-    const places = gathers(run.reads[run.results.length]) ? 1 : 0;
+    const places = mayBuildLargeReply(run.reads[run.results.length]) ? 1 : 0;
     this.#longReads += places;
     run.cancel = () => read.cancel();
     this.#waiting.add(run);
@@ -215,8 +215,8 @@ export class ReadRuns {
   }
 }
 
-function gathers(read: Read): boolean {
-  if (isCollectionScan(read)) return itemsAsked(read) > TURN_RECORDS.value;
+function mayBuildLargeReply(read: Read): boolean {
+  if (isCollectionScan(read)) return maxItemsOfScan(read) > TURN_RECORDS.value;
   if (read.type === 'get-many') return read.keys.length > TURN_RECORDS.value;
   return read.type === 'keys' || (read.type === 'range' && read.limit > TURN_RECORDS.value);
 }

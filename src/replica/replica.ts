@@ -20,7 +20,7 @@ import type { Timer } from '../io/clock.ts';
 import { isAdministration, isWrite } from '../kv/operation.ts';
 import { type Administration, type Evaluated, isEvaluated, type Read, type Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
-import { type Caller, outcomeOfOne, type Run, type RunDone } from '../kv/run.ts';
+import { type Caller, type Run, type RunDone, singleRequestOutcome } from '../kv/run.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -35,7 +35,7 @@ import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
 import { Proposals } from './proposals.ts';
 import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, LEADER_REFETCHING, NOT_LEADER } from './refusal.ts';
-import { checkFit } from './repair/log_damage.ts';
+import { checkLogContinuesTables } from './repair/log_damage.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { ReplicaWrites } from './replica_writes.ts';
@@ -81,7 +81,7 @@ export class Replica {
   constructor(options: ReplicaOptions) {
     const { log, store, hardState, clock, stateMachine, timing } = options;
     this.#options = options;
-    checkFit(log, store);
+    checkLogContinuesTables(log, store);
     const known = configurationIfReadable(stateMachine, options.founders, store);
     const raft = new Raft({
       ...options,
@@ -247,7 +247,8 @@ export class Replica {
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
   execute(run: Run, done: RunDone, caller: Caller | null = null): void {
     const [first] = run;
-    if (isAdministration(first)) this.administer(first, (result) => done(outcomeOfOne(first, result)));
+    if (isAdministration(first))
+      this.administer(first, (result) => done(singleRequestOutcome(first, result)));
     // Return the error as each request's result. A refusal would make the router wait for another leader.
     else if (this.#disks.blocks(first)) done({ results: run.map(() => LEADER_DISK_HUNG), refusal: null });
     else if (isEvaluated(first)) this.#writes.scripts.add(run as readonly Evaluated[], done, caller);

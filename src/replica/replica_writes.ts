@@ -13,7 +13,7 @@ import { CALLER_GONE, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalR
 import type { ReplicaOptions } from './replica_options.ts';
 import { ScriptQueue } from './script_queue.ts';
 
-interface Parts {
+interface ReplicaWritesParts {
   readonly raft: Raft;
   readonly proposals: Proposals;
   readonly time: GroupTime;
@@ -27,9 +27,9 @@ interface Parts {
 export class ReplicaWrites {
   readonly scripts: ScriptQueue;
   readonly #options: ReplicaOptions;
-  readonly #parts: Parts;
+  readonly #parts: ReplicaWritesParts;
 
-  constructor(options: ReplicaOptions, parts: Parts) {
+  constructor(options: ReplicaOptions, parts: ReplicaWritesParts) {
     this.#options = options;
     this.#parts = parts;
     this.scripts = new ScriptQueue({

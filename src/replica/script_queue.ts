@@ -14,7 +14,7 @@ import type { Timer } from '../io/clock.ts';
 import { type Effects, resultOfEffects } from '../kv/evaluation.ts';
 import type { Evaluated, Write } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
-import { answerBytes, type Caller, outcomeOfOne, type RunDone, type RunOutcome } from '../kv/run.ts';
+import { answerBytes, type Caller, type RunDone, type RunOutcome, singleRequestOutcome } from '../kv/run.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import { entryTimeOf } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
@@ -45,7 +45,7 @@ interface Job {
 }
 
 /** The evaluation in progress, and the log position that it is based on. */
-interface Running {
+interface RunningEvaluation {
   readonly work: Work<Effects | Result>;
   readonly term: Term;
   readonly lastIndex: Index;
@@ -66,7 +66,7 @@ export class ScriptQueue {
   readonly #jobs = new Queue<Job>();
   /** Callbacks that propose the writes held back by a running script. */
   readonly #held = new Queue<() => void>();
-  #running: Running | null = null;
+  #running: RunningEvaluation | null = null;
   #isPlanned = false;
   #pause: Timer | null = null;
   #slices = 0;
@@ -206,7 +206,7 @@ export class ScriptQueue {
     const { run, outcomes } = job;
     const at = job.count++;
     const effects = 'type' in evaluated ? evaluated : (upgradeRefusal?.(evaluated.write) ?? evaluated);
-    if ('type' in effects) outcomes.set(at, outcomeOfOne(run[at], effects));
+    if ('type' in effects) outcomes.set(at, singleRequestOutcome(run[at], effects));
     else {
       job.bytes += answerBytes(effects.result);
       propose(effects.write, timeMs, (outcome) =>

@@ -10,10 +10,10 @@ import type { Reply } from '../protocol/reply.ts';
 import type { Share } from './budget.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices } from './lua.ts';
 import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
-import { ScriptCalls, type ScriptSetting } from './script_calls.ts';
+import { ScriptCalls, type ScriptEnvironment } from './script_calls.ts';
 import { textOf } from './values.ts';
 
-export interface InterpreterOptions extends ScriptSetting {
+export interface InterpreterOptions extends ScriptEnvironment {
   readonly runner?: LuaRunner | undefined;
   /** For `math.random`; below 2^32. */
   readonly drawSeed: () => number;

@@ -115,7 +115,7 @@ function* runJob(job: LuaJob, call: Call, share: Share | null): Work<LuaEnding> 
     const result = resultOfValue(
       share === null
         ? entered.run(compiled, keys, args)
-        : yield* whileRunning(script, entered.runInSlices(compiled, keys, args)),
+        : yield* whileOwningSandbox(script, entered.runInSlices(compiled, keys, args)),
     );
     return answerBytes(result) > ANSWER_BYTES_MAX
       ? { end: 'failed', result: answerTooLong(), steps: budget.steps }
@@ -131,7 +131,7 @@ function* runJob(job: LuaJob, call: Call, share: Share | null): Work<LuaEnding> 
 }
 
 /** @throws TooLongInPlace when the script has lost the sandbox during a pause. */
-function* whileRunning(script: Running, work: Work<Value>): Work<Value> {
+function* whileOwningSandbox(script: Running, work: Work<Value>): Work<Value> {
   while (running === script) {
     const next = work.next();
     if (next.done === true) return next.value;

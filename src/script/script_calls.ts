@@ -18,7 +18,7 @@ import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/r
 import { unknownCursor } from '../protocol/scan_cursor.ts';
 import { type CursorMemory, ScriptCursors } from './script_cursors.ts';
 
-export interface ScriptSetting {
+export interface ScriptEnvironment {
   readonly commands: Commands;
   readonly limits: ProtocolLimits;
   readonly cursors: () => CursorMemory;
@@ -30,13 +30,13 @@ export class ScriptCalls {
   readonly cursors: ScriptCursors;
   /** The source of randomness for commands such as RANDOMKEY. */
   readonly #random: () => number;
-  readonly #setting: ScriptSetting;
+  readonly #setting: ScriptEnvironment;
   readonly #store: ScriptStore;
   readonly #mode: Script['mode'];
   readonly #rights: Rights | null;
   #bucket: string;
 
-  constructor(script: Script, store: ScriptStore, setting: ScriptSetting, seed: number) {
+  constructor(script: Script, store: ScriptStore, setting: ScriptEnvironment, seed: number) {
     const { bucket, mode, rules } = script;
     this.cursors = new ScriptCursors(script, setting.cursors);
     // A different seed keeps this independent of `math.random`.

@@ -10,7 +10,7 @@ import { foundingConfiguration } from '../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import type { MessageEncoder } from '../replica/message_codec.ts';
-import { dropCovered, fenceForgotten } from '../replica/repair/log_damage.ts';
+import { dropFlushedDamagedEntries, fenceIfEntriesLost } from '../replica/repair/log_damage.ts';
 import { Replica } from '../replica/replica.ts';
 import { encodeSnapshotMessage } from '../replica/transfer/codec.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, finishInstall } from '../replica/transfer/snapshots.ts';
@@ -45,9 +45,9 @@ export function hostGroup(parts: GroupParts, shared: SharedParts): HostedGroup {
   const groupLog = log.group(group);
   const directory = directoryOf(options.directory, group);
   store.onFailure = onFailure;
-  fenceForgotten(groupLog, hardState.initial, logger);
+  fenceIfEntriesLost(groupLog, hardState.initial, logger);
   finishInstall(options.disk, directory, store, groupLog);
-  dropCovered(groupLog, store);
+  dropFlushedDamagedEntries(groupLog, store);
   log.flush();
   const stateMachine = new StateMachine(
     store,

@@ -59,12 +59,17 @@ export function receivedError(sent: SentError): EnvelopeError {
       return new CorruptionError(
         path,
         offset,
-        withoutHead(message, `corruption in ${path} at offset ${offset}: `),
+        withoutPrefix(message, `corruption in ${path} at offset ${offset}: `),
       );
     }
     case 'disk': {
       const { operation, path, errno, message } = sent;
-      return new DiskError(operation, path, errno, withoutHead(message, `${operation} ${path}: ${errno}: `));
+      return new DiskError(
+        operation,
+        path,
+        errno,
+        withoutPrefix(message, `${operation} ${path}: ${errno}: `),
+      );
     }
     case 'other':
       return new EnvelopeError(sent.code, sent.message);
@@ -72,6 +77,6 @@ export function receivedError(sent: SentError): EnvelopeError {
 }
 
 /** Removes the prefix that the error's constructor adds again. */
-function withoutHead(message: string, head: string): string {
+function withoutPrefix(message: string, head: string): string {
   return message.startsWith(head) ? message.slice(head.length) : message;
 }

@@ -9,7 +9,7 @@ import { nodeCompressions } from '../io/node/compression.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { setImmediate } from '../io/node/timers.ts';
 import { storedExpiry } from '../kv/stored_expiry.ts';
-import { OrderedBuild } from '../lsm/run_builder.ts';
+import { BuildOrderExecution } from '../lsm/run_builder.ts';
 import {
   type BuildMessage,
   type BuildReply,
@@ -39,7 +39,7 @@ class Work {
   readonly #message: BuildMessage;
   readonly #isFlush: boolean;
   #turns = 0;
-  #build: OrderedBuild | null = null;
+  #build: BuildOrderExecution | null = null;
   #steps: Generator<AppendFile | null, void> | null = null;
 
   constructor(message: BuildMessage) {
@@ -49,7 +49,7 @@ class Work {
     this.ballast = source.type === 'memtable' ? new ArrayBuffer(source.memtable.buffer.byteLength) : null;
     if (this.#isFlush) flushes++;
     this.#guarded(() => {
-      const build = new OrderedBuild(disk, message.order, PARTS);
+      const build = new BuildOrderExecution(disk, message.order, PARTS);
       this.#build = build;
       this.#steps = build.writer.steps();
       this.#step();

@@ -103,7 +103,8 @@ export class Arena {
     if (end > ARENA_WORDS_MAX) throw new RangeError('an index has 4 GiB at most');
     const { memory } = this;
     const pages = Math.ceil(Math.min(ARENA_WORDS_MAX, end * 1.5) / PAGE_WORDS);
-    const buffer = memory === null ? new ArrayBuffer(pages * PAGE_BYTES) : grown(memory, end, pages);
+    const buffer =
+      memory === null ? new ArrayBuffer(pages * PAGE_BYTES) : growSharedMemory(memory, end, pages);
     if (memory === null) new Int32Array(buffer).set(this.words);
     this.words = new Int32Array(buffer);
     this.floats = new Float32Array(buffer);
@@ -111,7 +112,7 @@ export class Arena {
   }
 }
 
-function grown(memory: SharedMemory, end: number, pages: number): SharedArrayBuffer {
+function growSharedMemory(memory: SharedMemory, end: number, pages: number): SharedArrayBuffer {
   // `grow(0)` lets this thread see the pages that another thread has added.
   const present = memory.grow(0);
   if (present * PAGE_WORDS < end) memory.grow(pages - present);

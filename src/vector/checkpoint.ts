@@ -28,7 +28,7 @@ const CHUNKS_PER_SYNC = 2;
 /** Identifies a checkpoint: sequence number and history checksum where the index began, then at its last change. */
 export type Stamp = readonly [base: number, baseChain: number, built: number, chain: number];
 
-export interface CheckpointOrder {
+export interface CheckpointWriteOptions {
   readonly disk: Disk;
   readonly clock: Pick<Clock, 'later'>;
   readonly path: string;
@@ -39,7 +39,10 @@ export interface CheckpointOrder {
 }
 
 /** Returns a function that cancels the write. `done` is not called after that. */
-export function writeCheckpoint(order: CheckpointOrder, done: (error: Error | null) => void): () => void {
+export function writeCheckpoint(
+  order: CheckpointWriteOptions,
+  done: (error: Error | null) => void,
+): () => void {
   const { disk, clock, path } = order;
   const fresh = `${path}.new`;
   const chunks = chunksOf(order);
@@ -83,7 +86,7 @@ export function writeCheckpoint(order: CheckpointOrder, done: (error: Error | nu
   return end;
 }
 
-function* chunksOf({ arena, end, stamp }: CheckpointOrder): Generator<Uint8Array, Uint8Array> {
+function* chunksOf({ arena, end, stamp }: CheckpointWriteOptions): Generator<Uint8Array, Uint8Array> {
   const header = new Uint8Array(Float64Array.of(FORMAT, end - arena.start, ...stamp).buffer);
   let crc = crc32(header);
   yield header;

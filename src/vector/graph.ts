@@ -26,8 +26,8 @@ import {
   State,
   sequenceOf,
   unitFactor,
-  writeHead,
   writeName,
+  writeRecordHeader,
 } from './graph_layout.ts';
 import type { GraphSearch } from './graph_walk.ts';
 import { SCALE } from './kernel.ts';
@@ -228,14 +228,14 @@ export class Graph implements Structure<GraphTask> {
     if (change.type === 'add') {
       const level = drawLevel(change.name, arena.spec.links);
       arena.reserve(linksAt(arena, record, level + 1) + NAME_WORDS_MAX);
-      writeHead(arena, record, 0, level, change.sequence);
+      writeRecordHeader(arena, record, 0, level, change.sequence);
       writeName(arena, record, change.name);
       encode(arena, record, change.vector);
     } else {
       const node = this.#find(change.target);
       assert(node !== 0, 'a removal follows its addition', { target: change.target });
       arena.reserve(record + REMOVAL_WORDS);
-      writeHead(arena, record, Flag.Removal, 0, change.sequence);
+      writeRecordHeader(arena, record, Flag.Removal, 0, change.sequence);
       arena.words[record + OTHER] = node;
     }
     this.#end = nextRecord(arena, record);

@@ -63,7 +63,7 @@ export function* pick(arena: Arena, lane: Lane, { from, nodes }: GraphPick): Ste
       entry = yield* walk.search(entry, level, level > top ? 1 : effort);
       if (level > top) continue;
       yield* walk.scan(from, node, level);
-      keepDiverse(arena, lane, node, level, links);
+      pickDiverseNeighbours(arena, lane, node, level, links);
       for (const neighbour of neighboursOf(arena, node, level)) edges.push(node, neighbour, level);
     }
     // Note any existing node with an identical encoded vector. `settle` then attaches this node to it, without links.
@@ -102,7 +102,13 @@ export function* settle(arena: Arena, lane: Lane, { from, end }: GraphSettle): S
 }
 
 /** Algorithm 4 of the HNSW paper: a candidate in the beam becomes a link unless it is nearer to an earlier link than to the node. */
-function keepDiverse(arena: Arena, lane: Lane, node: number, level: number, countMax: number): void {
+function pickDiverseNeighbours(
+  arena: Arena,
+  lane: Lane,
+  node: number,
+  level: number,
+  countMax: number,
+): void {
   const { words, kernel } = arena;
   const { beam } = lane;
   const links = linksAt(arena, node, level);
@@ -154,7 +160,7 @@ function link(arena: Arena, lane: Lane, node: number, to: number, level: number)
   lane.beam.reset(max + 1);
   for (let at = 0; at < max; at++) lane.beam.add(words[ranks + at], words[links + at]);
   lane.beam.add(kernel.rank(node, to), to);
-  keepDiverse(arena, lane, node, level, max);
+  pickDiverseNeighbours(arena, lane, node, level, max);
 }
 
 /**

@@ -37,7 +37,7 @@ export const REMOVAL_WORDS = 3;
 export const NAME_WORDS_MAX = 12;
 const TWO_TO_32 = 2 ** 32;
 
-export function writeHead(
+export function writeRecordHeader(
   { words }: Arena,
   record: number,
   flags: number,

@@ -7,7 +7,7 @@ import { assert } from '../base/assert.ts';
 import type { Arena } from './arena.ts';
 import { scramble } from './floats.ts';
 import { encodedWords, type IvfEncode, writePoint } from './ivf_encode.ts';
-import { IvfLayout, type IvfOrder, State, TWO_TO_32 } from './ivf_layout.ts';
+import { IvfLayout, type IvfTaskBase, State, TWO_TO_32 } from './ivf_layout.ts';
 import { append, markRemoved } from './ivf_lists.ts';
 import { type IvfSearch, ivfSearchWork } from './ivf_search.ts';
 import { type IvfAssign, type IvfTrain, LAST_ROUND } from './ivf_train.ts';
@@ -26,7 +26,7 @@ const APPEND_WORK = 1000;
 const REMOVAL_WORK = 2500;
 
 /** A change that waits to be applied. `target` is the sequence number of the vector to remove, or 0 to add one. */
-interface Pending {
+interface PendingIvfChange {
   readonly sequence: number;
   readonly target: number;
 }
@@ -121,7 +121,7 @@ export class Ivf implements Structure<IvfTask> {
     return this.arena.words[this.arena.start + word];
   }
 
-  #order(end: number): IvfOrder {
+  #order(end: number): IvfTaskBase {
     return { baseSize: this.#history.baseSize, end };
   }
 
@@ -169,7 +169,7 @@ export class Ivf implements Structure<IvfTask> {
   *#buildBatch(size: number, last: number, parts: number): Build<IvfTask> {
     const { dimensions } = this.arena.spec;
     const share = Math.max(BATCH_UNIT, Math.ceil(size / parts));
-    const changes: Pending[] = [];
+    const changes: PendingIvfChange[] = [];
     const shares: { sequences: number[]; vectors: Float32Array }[] = [];
     let additions = 0;
     yield* this.#read(size, last, (change) => {
@@ -190,7 +190,7 @@ export class Ivf implements Structure<IvfTask> {
   }
 
   /** Applies the changes in order. Each element of `outcomes` is one task's result: up to `share` encoded vectors. */
-  *#apply(changes: readonly Pending[], outcomes: readonly Numbers[], share: number): Build<IvfTask> {
+  *#apply(changes: readonly PendingIvfChange[], outcomes: readonly Numbers[], share: number): Build<IvfTask> {
     const { arena } = this;
     const length = encodedWords(this.#layout);
     let [additions, work] = [0, 0];

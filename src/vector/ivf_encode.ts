@@ -10,13 +10,13 @@
 import { type Arena, LIST_WORDS } from './arena.ts';
 import { bytesOf } from './floats.ts';
 import { distanceWork, unitFactor } from './graph_layout.ts';
-import { CODEWORDS, Group, IvfLayout, type IvfOrder, TWO_TO_32 } from './ivf_layout.ts';
+import { CODEWORDS, Group, IvfLayout, type IvfTaskBase, TWO_TO_32 } from './ivf_layout.ts';
 import { CODE } from './kernel.ts';
 import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
 
 /** A task that encodes vectors, each in the layout `Encoded`. It writes only to its own scratch space. */
-export interface IvfEncode extends IvfOrder {
+export interface IvfEncode extends IvfTaskBase {
   readonly type: 'ivf-encode';
   readonly sequences: readonly number[];
   /** The vectors, concatenated. */

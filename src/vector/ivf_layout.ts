@@ -51,7 +51,7 @@ const SAMPLES_PER_LIST_MIN = 16;
 const SAMPLES_PER_LIST_MAX = 48;
 
 /** Fields common to all IVF tasks. `baseSize` determines the layout. */
-export interface IvfOrder {
+export interface IvfTaskBase {
   readonly baseSize: number;
   readonly end: number;
 }

@@ -9,7 +9,7 @@ import { ENTRY_MAX, ivfKernel, type SumTiles } from './ivf_kernel.ts';
 import {
   CODEWORDS,
   IvfLayout,
-  type IvfOrder,
+  type IvfTaskBase,
   List,
   SLOT_WORDS,
   Slot,
@@ -20,7 +20,7 @@ import { CODE, distanceOf, rankOf } from './kernel.ts';
 import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
 
-export interface IvfSearch extends IvfOrder {
+export interface IvfSearch extends IvfTaskBase {
   readonly type: 'ivf-search';
   readonly query: Float32Array;
   readonly effort: number;
@@ -41,11 +41,11 @@ const LIST_SPAN = 65_536;
  * How many vectors to scan. At effort 100 that is a third of 100,000 vectors, a fifth of a million, or a ninth of 10
  * million.
  */
-function budgetOf(additions: number, effort: number): number {
+function vectorsToScan(additions: number, effort: number): number {
   return (effort * Math.sqrt(additions * Math.sqrt(additions))) / 16;
 }
 
-function slotWork({ arena, codeBytes }: IvfLayout): number {
+function nanosPerScannedVector({ arena, codeBytes }: IvfLayout): number {
   return 6 + (arena.memory === null ? 3 * codeBytes : codeBytes >> 2);
 }
 
@@ -57,7 +57,7 @@ export function ivfSearchWork(layout: IvfLayout, additions: number, effort: numb
   return (
     100 * layout.arena.spec.dimensions +
     layout.listCount * (100 + distanceWork(layout.arena)) +
-    Math.min(additions, budgetOf(additions, effort)) * slotWork(layout) +
+    Math.min(additions, vectorsToScan(additions, effort)) * nanosPerScannedVector(layout) +
     Math.min(additions, 8 * effort) * estimateWork(layout)
   );
 }
@@ -72,7 +72,7 @@ export function* searchIvf(arena: Arena, lane: Lane, task: IvfSearch): Steps {
   const lists = yield* rankLists(layout, lane, point);
   const scan = new Scan(layout, lane, point, task.loaded);
   beam.reset(effort);
-  let budget = budgetOf(additions, effort);
+  let budget = vectorsToScan(additions, effort);
   for (let at = 0; at < lists.length && (budget > 0 || beam.size < effort); at++) {
     const rank = Math.floor(lists[at] / LIST_SPAN);
     const centroid = layout.centroidAt(lists[at] - rank * LIST_SPAN);
@@ -174,7 +174,7 @@ class Scan {
       this.#estimate(slot, layout.codeAt(block, place), listTerm);
       limit = this.#limit() - listTerm;
     }
-    this.#lane.work += count * slotWork(layout);
+    this.#lane.work += count * nanosPerScannedVector(layout);
   }
 
   /** The distance that a new candidate must beat. Infinite while the candidate list has room (its limit reads as NaN). */

@@ -5,20 +5,20 @@
 import type { Arena } from './arena.ts';
 import { scramble } from './floats.ts';
 import { nearestCentroid, nearestCodeword, rankGroups, toDirection } from './ivf_encode.ts';
-import { CODEWORDS, Group, IvfLayout, type IvfOrder } from './ivf_layout.ts';
+import { CODEWORDS, Group, IvfLayout, type IvfTaskBase } from './ivf_layout.ts';
 import { CODE } from './kernel.ts';
 import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
 
 /** A task that finds the nearest centroid for its share of the samples, and stores it in each sample's first word. */
-export interface IvfAssign extends IvfOrder {
+export interface IvfAssign extends IvfTaskBase {
   readonly type: 'ivf-assign';
   readonly part: number;
   readonly parts: number;
 }
 
 /** A training round. Round 0 seeds the centroids, later rounds move them, and `LAST_ROUND` trains the codebook. */
-export interface IvfTrain extends IvfOrder {
+export interface IvfTrain extends IvfTaskBase {
   readonly type: 'ivf-train';
   readonly round: number;
 }

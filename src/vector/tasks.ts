@@ -16,7 +16,7 @@ import type { History, Numbers, Steps, Structure } from './structure.ts';
 
 export type Task = GraphTask | IvfTask;
 
-export function structureIn(arena: Arena, history: History): Structure<Task> {
+export function createIndexStructure(arena: Arena, history: History): Structure<Task> {
   return arena.spec.quantization === 'pq' ? new Ivf(arena, history) : new Graph(arena, history);
 }
 
@@ -49,7 +49,7 @@ interface Job {
   readonly done: (outcome: Numbers) => void;
 }
 
-interface Line {
+interface LaneQueue {
   readonly lane: Lane;
   readonly jobs: Queue<Job>;
   current: { readonly job: Job; readonly steps: Steps } | null;
@@ -57,7 +57,7 @@ interface Line {
 
 /** The tasks of one thread. Search tasks and build tasks alternate, so that neither kind waits long for the other. */
 export class TaskQueue {
-  readonly #lines: readonly Line[];
+  readonly #lines: readonly LaneQueue[];
 
   /** @param thread 0 for the thread that owns the indexes. */
   constructor(thread: number) {

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { allows, leavesOf } from '../../src/access/command_rules.ts';
-import { applyRules, changeUser, problemWith, shownUser, type User } from '../../src/access/user.ts';
+import { allows, leafCommands } from '../../src/access/command_rules.ts';
+import { applyRules, changeUser, ruleProblem, shownUser, type User } from '../../src/access/user.ts';
 import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';
@@ -20,7 +20,7 @@ function recorded(path: string): Categories {
 
 const REDIS = recorded('../redis/categories.txt');
 const FORMER = recorded('former_categories.txt');
-const LEAVES = leavesOf(COMMAND_TABLE);
+const LEAVES = leafCommands(COMMAND_TABLE);
 const TODAY: Categories = new Map(LEAVES.map(({ name, categories }) => [name, categories]));
 const EARLIER_LEAVES = LEAVES.filter(({ name }) => FORMER.has(name));
 
@@ -119,7 +119,7 @@ describe('a stored user', () => {
 describe('ACL SETUSER', () => {
   it('accepts the name of every Redis command and category', () => {
     const names = [...REDIS].flatMap(([name, categories]) => [name, ...categories.map((one) => `@${one}`)]);
-    expect([...new Set(names)].filter((name) => problemWith(`-${name}`, COMMAND_TABLE) !== null)).toEqual([]);
+    expect([...new Set(names)].filter((name) => ruleProblem(`-${name}`, COMMAND_TABLE) !== null)).toEqual([]);
   });
 
   it.each([

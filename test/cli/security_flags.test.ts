@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { exposureOf, networkOf } from '../../src/cli/node_security.ts';
+import { describeExposure, networkOf } from '../../src/cli/node_security.ts';
 import { securityOf } from '../../src/cli/security_flags.ts';
 import { silentLogger } from '../../src/io/logger.ts';
 import type { Node } from '../../src/server/node.ts';
@@ -49,11 +49,15 @@ describe('the security options', () => {
 
   it('warn about missing protection when a node listens beyond loopback', () => {
     const node = (needsLogin: boolean) => ({ needsLogin, replica: { isAlone: false } }) as Node;
-    expect(exposureOf('localhost', node(false), {})).toBeNull();
-    expect(exposureOf('0.0.0.0', node(false), {})).toContain(
+    expect(describeExposure('localhost', node(false), {})).toBeNull();
+    expect(describeExposure('0.0.0.0', node(false), {})).toContain(
       'needs no password, can pose as a node, may talk without TLS',
     );
-    expect(exposureOf('0.0.0.0', node(true), { clientsNeed: 'tls' })).toContain('port can pose as a node:');
-    expect(exposureOf('0.0.0.0', node(true), { clientsNeed: 'tls', peersNeed: 'certificate' })).toBeNull();
+    expect(describeExposure('0.0.0.0', node(true), { clientsNeed: 'tls' })).toContain(
+      'port can pose as a node:',
+    );
+    expect(
+      describeExposure('0.0.0.0', node(true), { clientsNeed: 'tls', peersNeed: 'certificate' }),
+    ).toBeNull();
   });
 });

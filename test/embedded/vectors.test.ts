@@ -315,7 +315,12 @@ describe('the checkpoint file of a vector index', () => {
     expect(new Set(files).size).toBe(1);
   });
 
-  it.each(['whole', 'damaged', 'cut', 'foreign'])('that is %s still lets a search give right answers', async (state) => {
+  it.each([
+    'whole',
+    'damaged',
+    'cut',
+    'foreign',
+  ])('that is %s still lets a search give right answers', async (state) => {
     const path = join(root, 'a/vectors-1');
     const items = itemsOf(1100);
     await filled(items);

@@ -176,7 +176,10 @@ describe('verification of the files other than the log and the tables', () => {
 describe('tables without a log, or a log without tables,', () => {
   const opened = (): Promise<unknown> => open(directory, { segmentBytes: 4096 }).then((db) => db.close());
 
-  it.each(['is gone', 'is empty'])('count as damage when the log %s, and opening creates no new log', async (how) => {
+  it.each([
+    'is gone',
+    'is empty',
+  ])('count as damage when the log %s, and opening creates no new log', async (how) => {
     rmSync(`${directory}/log`, { recursive: true });
     if (how === 'is empty') mkdirSync(`${directory}/log`);
     const missing = {

@@ -91,13 +91,16 @@ describe('errors of the real disk', () => {
     expect(message).toBe(`rename ${path}: ENOENT: to ${root}/to: no such file or directory`);
   });
 
-  it.skipIf(process.platform !== 'linux')('leave the append position unchanged when the device is full', () => {
-    const file = disk.openAppend('/dev/full', 0);
-    const error = caught(() => file.append(Uint8Array.of(1, 2, 3)));
-    expect([error.errno, error.operation, error.path]).toEqual(['ENOSPC', 'append', '/dev/full']);
-    expect(file.position).toBe(0);
-    file.close();
-  });
+  it.skipIf(process.platform !== 'linux')(
+    'leave the append position unchanged when the device is full',
+    () => {
+      const file = disk.openAppend('/dev/full', 0);
+      const error = caught(() => file.append(Uint8Array.of(1, 2, 3)));
+      expect([error.errno, error.operation, error.path]).toEqual(['ENOSPC', 'append', '/dev/full']);
+      expect(file.position).toBe(0);
+      file.close();
+    },
+  );
 
   it.skipIf(process.platform === 'win32')(
     'leave the position unchanged after a partial append, and no file after a partial preallocation',

@@ -1,5 +1,5 @@
 /** A kind from outside `src`. A tally is a list that only grows: the head holds its length, and each item is a member record. */
-import { memberKey, newCollectionId, numberIn, pack } from '../../src/kv/collections.ts';
+import { leadingVarint, memberKey, newCollectionId, pack } from '../../src/kv/collections.ts';
 import { bytes, number, ofKey } from '../../src/kv/field_codecs.ts';
 import { NEVER } from '../../src/kv/stored_value.ts';
 import { checkKeys, integerIn, NOT_AN_INTEGER } from '../../src/protocol/arguments.ts';
@@ -32,7 +32,7 @@ const push = entry('tally-push', {
   fields: { ...ofKey, value: bytes },
   run(keys, { bucket, key, value }) {
     const found = keys.findValue(bucket, key, tag);
-    const length = numberIn(found?.value ?? null);
+    const length = leadingVarint(found?.value ?? null);
     const collection = found?.collection ?? newCollectionId(keys.cells);
     keys.cells.put(memberKey(collection, pack([length])), value);
     keys.put(bucket, key, pack([length + 1]), found?.expiresAtMs ?? NEVER, { tag, collection });
@@ -67,7 +67,7 @@ export const TALLY: Kind = {
     tag,
     name: 'tally',
     revision: 0,
-    size: (_keys, _key, found) => numberIn(found.value),
+    size: (_keys, _key, found) => leadingVarint(found.value),
     encoding: () => 'raw',
     copy: 'a tally cannot be copied',
   },

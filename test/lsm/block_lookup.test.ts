@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../src/base/errors.ts';
-import { compareBytes, sharedBytes, utf8 } from '../../src/codec/bytes.ts';
+import { commonPrefixLength, compareBytes, utf8 } from '../../src/codec/bytes.ts';
 import { BlockLookup } from '../../src/lsm/block_lookup.ts';
 import { BlockReader } from '../../src/lsm/block_reader.ts';
 import { hintsIn, restartsIn } from '../../src/lsm/block_trailer.ts';
@@ -47,7 +47,7 @@ function find(bytes: Uint8Array, key: Uint8Array, visible: number, known: number
 
 /** Length of the prefix that the key shares with all items. */
 function knownOf(items: readonly Item[], key: Uint8Array): number {
-  return Math.min(...items.map((item) => sharedBytes(item.key, key)));
+  return Math.min(...items.map((item) => commonPrefixLength(item.key, key)));
 }
 
 /** A small alphabet and a long common prefix make keys collide often, so that they have several versions. */

@@ -5,8 +5,8 @@ import type { SimRandom } from '../../sim/env/random.ts';
 import {
   checkDirectory,
   checkFields,
-  checkLongWork,
   checkObject,
+  checkSignalAndProgress,
   describeValue,
 } from '../../src/base/arguments.ts';
 import {
@@ -125,13 +125,13 @@ function tryArguments(): void {
   const { aborted, throwIfAborted, addEventListener, removeEventListener } = signal;
   const parts = { aborted, throwIfAborted, addEventListener, removeEventListener };
   const without = (name: keyof typeof parts): object => ({ ...parts, [name]: undefined });
-  for (const good of [{}, { signal }, { signal: parts, onProgress: () => {} }]) checkLongWork(good);
+  for (const good of [{}, { signal }, { signal: parts, onProgress: () => {} }]) checkSignalAndProgress(good);
   for (const wrong of [null, 5, {}, ...Object.keys(parts).map((name) => without(name as keyof typeof parts))])
     expectInvalid(
-      () => checkLongWork({ signal: wrong }),
+      () => checkSignalAndProgress({ signal: wrong }),
       `signal is an AbortSignal, not ${describeValue(wrong)}`,
     );
-  expectInvalid(() => checkLongWork({ onProgress: 5 }), 'onProgress is a function, not 5');
+  expectInvalid(() => checkSignalAndProgress({ onProgress: 5 }), 'onProgress is a function, not 5');
   checkDirectory('/a');
   for (const wrong of ['', 'a\0b', 5])
     expectInvalid(

@@ -3,7 +3,13 @@ import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import { it } from 'vitest';
 import type { SimRandom } from '../../sim/env/random.ts';
-import { compareBytes, concatBytes, copyRange, copyWords, sharedBytes } from '../../src/codec/bytes.ts';
+import {
+  commonPrefixLength,
+  compareBytes,
+  concatBytes,
+  copyRange,
+  copyWords,
+} from '../../src/codec/bytes.ts';
 import { crc32Range } from '../../src/codec/crc32_range.ts';
 import { FRAME_HEADER_BYTES, FrameError, FrameReader, writeFrame } from '../../src/codec/frame.ts';
 import { decodeText, UTF8_MARK } from '../../src/codec/text_encoding.ts';
@@ -105,7 +111,7 @@ function tryComparison(random: SimRandom): string | null {
   const a = drawBytes(random, 20);
   const b = random.chance(500) ? drawBytes(random, 20) : concatBytes([a, drawBytes(random, 3)]);
   if (Math.sign(compareBytes(a, b)) !== Buffer.compare(a, b)) return `${a} and ${b} are in the wrong order`;
-  const shared = sharedBytes(a, b);
+  const shared = commonPrefixLength(a, b);
   const isShared = Buffer.compare(a.subarray(0, shared), b.subarray(0, shared)) === 0;
   const isAll = shared === Math.min(a.length, b.length) || a[shared] !== b[shared];
   return isShared && isAll ? null : `${a} and ${b} do not have ${shared} bytes in common`;

@@ -72,7 +72,10 @@ describe('a script on the main thread', () => {
     expect(() => finish(paused)).toThrow(TooLongInPlace);
   });
 
-  it.each(['', 'pcall(error) '])('is aborted when it raises an error that pcall can catch only on a worker thread: %j', (before) => {
+  it.each([
+    '',
+    'pcall(error) ',
+  ])('is aborted when it raises an error that pcall can catch only on a worker thread: %j', (before) => {
     const failing = jobOf(`${before}return pcall(unpack, {}, 2^31, 2^31 + 1)`);
     expect(() => finish(inSlices({}, failing))).toThrow(TooLongInPlace);
     expect(runLua(failing, () => OK).end).toBe('returned');

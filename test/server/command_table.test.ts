@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { Draws } from '../../sim/spec/draws.ts';
 import { STORE_COMMANDS } from '../../sim/spec/store_commands.ts';
-import { leavesOf } from '../../src/access/command_rules.ts';
+import { leafCommands } from '../../src/access/command_rules.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/kinds/index.ts';
 import { isPoint, isWrite, keysOf } from '../../src/kv/operation.ts';
@@ -84,7 +84,7 @@ describe('the command table', () => {
   it('has no command that the manual lacks', () => {
     const manual = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8');
     expect(
-      leavesOf(COMMAND_TABLE)
+      leafCommands(COMMAND_TABLE)
         .map(({ verb }) => verb)
         .filter((verb) => !new RegExp(`\`${verb}[ \`]`).test(manual)),
     ).toEqual([]);

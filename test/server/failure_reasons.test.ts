@@ -4,7 +4,9 @@ import { errorResult, FAILURES, failure, type Reason, type Result } from '../../
 import { decodeResult, encodeResult } from '../../src/kv/result_codec.ts';
 
 describe('the reason of a failure', () => {
-  it.each(Object.keys(FAILURES) as Reason[])('%s is recovered by decoding, although it is not encoded as a field', (reason) => {
+  it.each(
+    Object.keys(FAILURES) as Reason[],
+  )('%s is recovered by decoding, although it is not encoded as a field', (reason) => {
     expect(encodeResult(failure(reason))).toEqual(['error', ...FAILURES[reason]]);
     const list: Result = { type: 'list', items: [failure(reason)] };
     expect(decodeResult(encodeResult(list))).toEqual(list);

@@ -49,7 +49,10 @@ describe('the kernels', () => {
     );
   });
 
-  it.each([0, 2 ** 29])('estimate the cosine of 8-bit vectors stored at memory offset %i (in words)', (offset) => {
+  it.each([
+    0,
+    2 ** 29,
+  ])('estimate the cosine of 8-bit vectors stored at memory offset %i (in words)', (offset) => {
     const draw = clustered('estimate', 300);
     const [a, b] = [draw(), draw()];
     expect(measured({ ...DEFAULT_SPEC, dimensions: 300 }, 'simd', a, b, offset)).toBeCloseTo(

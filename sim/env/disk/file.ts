@@ -21,7 +21,7 @@ export const SECTOR_BYTES = 512;
 const CAPACITY_MIN_BYTES = 256;
 
 /** The bytes [start, end) as of the start of a sync. The copy is null while the file still holds the same bytes. */
-interface FlyingRange {
+interface SyncingRange {
   readonly start: number;
   readonly end: number;
   bytes: Uint8Array | null;
@@ -32,7 +32,7 @@ export type LostSync = 'forgotten' | 'ghosts' | 'reverted';
 
 /** A running sync, with the data that was unsynced when it started. */
 export interface Flight {
-  readonly ranges: readonly FlyingRange[];
+  readonly ranges: readonly SyncingRange[];
   readonly size: number;
   /** The file's smallest size since the previous sync started. Durable bytes beyond it were truncated. */
   lowSize: number;
@@ -142,7 +142,7 @@ export class SimFile {
   }
 
   startSync(): Flight {
-    const ranges: FlyingRange[] = [];
+    const ranges: SyncingRange[] = [];
     for (const { start, end } of this.#dirty) {
       ranges.push({ start, end, bytes: null });
       if (end > this.#flyingEnd) this.#flyingEnd = end;

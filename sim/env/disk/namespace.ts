@@ -43,7 +43,7 @@ interface DirectoryRename {
  * realistic because directories are journalled: a file system that loses a journal write fails all syncs until it is
  * remounted.
  */
-interface DirectoryMaking {
+interface DirectoryCreation {
   readonly order: number;
   readonly parent: Directory;
   readonly made: Directory;
@@ -68,7 +68,7 @@ export class SimNamespace {
   /** The pending directory renames, oldest first. */
   #renames: DirectoryRename[] = [];
   /** The pending directory creations, oldest first. */
-  #makings: DirectoryMaking[] = [];
+  #makings: DirectoryCreation[] = [];
   #operations = 0;
 
   constructor() {
@@ -202,7 +202,7 @@ export class SimNamespace {
       ({ parent, order, isForgotten }) => parent !== directory || order >= before || isForgotten,
     );
     this.#makings = this.#makings.filter(({ parent, order }) => parent !== directory || order >= before);
-    this.#pending = rest.filter((operation) => !landed.some((later) => settles(later, operation)));
+    this.#pending = rest.filter((operation) => !landed.some((later) => supersedes(later, operation)));
   }
 
   failSync(directory: Directory, before: number): void {
@@ -328,7 +328,7 @@ function touches(operation: NameOperation, directory: Directory): boolean {
 }
 
 /** True if `later` overrides a name that `earlier` also changes. */
-function settles(later: NameOperation, earlier: NameOperation): boolean {
+function supersedes(later: NameOperation, earlier: NameOperation): boolean {
   if (later.order < earlier.order) return false;
   return later.changes.some((a) =>
     earlier.changes.some((b) => a.directory === b.directory && a.name === b.name),

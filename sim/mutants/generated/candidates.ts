@@ -7,8 +7,8 @@ import { EQUIVALENT, type Equivalent } from '../equivalent.ts';
 import { cached, stateOf } from './cache.ts';
 import { drawMutants } from './draw.ts';
 import { fileOfName, type GeneratedMutant, generateMutants } from './generate.ts';
-import { rigReach } from './reach.ts';
-import { soundOf } from './soundness.ts';
+import { simulatorCoverage } from './reach.ts';
+import { keepRealisticMutants } from './soundness.ts';
 
 /** Files that get no bugs: the simulator does not run `io/node`, and it relies on assertions and coverage marks. */
 const LEFT_OUT = /^src\/(io\/node\/|base\/(assert|rare)\.ts$)/;
@@ -20,14 +20,14 @@ export function readSource(file: string): string {
 export function drawFromSources(count: number, draw: string): Promise<readonly GeneratedMutant[]> {
   const generator = stateOf(['sim/mutants/generated']);
   return cached(`draw-${encodeURIComponent(draw)}-${count}-${generator}.json`, async () => {
-    const reach = await rigReach();
+    const reach = await simulatorCoverage();
     const files = Object.keys(reach).filter((file) => !LEFT_OUT.test(file));
     const mutants = files.sort().flatMap((file) => generateMutants(file, readSource(file)));
     return drawMutants(mutants, {
       count,
       draw,
       isReached: ({ file, region }) => reach[file][region] > 0,
-      sound: (tried) => soundOf(tried, readSource),
+      sound: (tried) => keepRealisticMutants(tried, readSource),
     });
   });
 }

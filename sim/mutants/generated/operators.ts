@@ -54,7 +54,7 @@ export function changesOf(source: Source): Change[] {
     if (source.text.slice(start, end) !== replacement) changes.push({ operator, start, end, replacement });
   };
   walk(source.tree, (node, around) => {
-    if (isSilent(node)) return false;
+    if (onlyReports(node)) return false;
     offerFor(node, around, source, offer);
     return true;
   });
@@ -62,7 +62,7 @@ export function changesOf(source: Source): Change[] {
 }
 
 /** Whether the node only reports, like an assertion, a mark or a log call. */
-function isSilent(node: AnyNode): boolean {
+function onlyReports(node: AnyNode): boolean {
   switch (node.type) {
     case 'ImportDeclaration':
     case 'ThrowStatement':
@@ -70,25 +70,28 @@ function isSilent(node: AnyNode): boolean {
     case 'NewExpression':
       return node.callee.type === 'Identifier' && node.callee.name.endsWith('Error');
     case 'CallExpression':
-      return isSilentCall(node);
+      return isReportingCall(node);
     case 'ExpressionStatement':
-      return isSilent(node.expression);
+      return onlyReports(node.expression);
     case 'BlockStatement':
-      return node.body.length > 0 && node.body.every(isSilentStep);
+      return node.body.length > 0 && node.body.every(isReportingStatement);
     case 'IfStatement':
-      return isSilentStep(node.consequent) && (node.alternate == null || isSilentStep(node.alternate));
+      return (
+        isReportingStatement(node.consequent) &&
+        (node.alternate == null || isReportingStatement(node.alternate))
+      );
     default:
       return false;
   }
 }
 
 /** Whether a statement under a condition only reports, like an assertion or a log call. A throw does more. */
-function isSilentStep(node: AnyNode): boolean {
+function isReportingStatement(node: AnyNode): boolean {
   if (node.type === 'ThrowStatement') return false;
-  return isSilent(node);
+  return onlyReports(node);
 }
 
-function isSilentCall({ callee }: CallExpression): boolean {
+function isReportingCall({ callee }: CallExpression): boolean {
   if (callee.type === 'Identifier') return SILENT_FUNCTIONS.has(callee.name) || callee.name === 'log';
   if (callee.type !== 'MemberExpression') return false;
   const { property } = callee;
@@ -210,7 +213,7 @@ function neighboursOf(text: string, value: unknown, exact: number): string[] {
 /** Offers a mutation that returns before the last two statements. Another operator deletes only the last one. */
 function offerEarlyReturn(statements: readonly AnyNode[], offer: Offer): void {
   const steps = statements.filter(
-    (statement) => !isSilent(statement) && statement.type !== 'FunctionDeclaration',
+    (statement) => !onlyReports(statement) && statement.type !== 'FunctionDeclaration',
   );
   const start = steps.at(-2)?.start;
   if (start !== undefined && steps.length > 2) offer('early-return', { start, end: start }, 'return; ');

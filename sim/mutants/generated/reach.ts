@@ -7,7 +7,7 @@ import { parseSource } from './syntax.ts';
 import { type TestReach, TestTree } from './test_tree.ts';
 
 /** How often a few seeds enter each region of each source that the simulator runs. */
-export function rigReach(): Promise<Counts> {
+export function simulatorCoverage(): Promise<Counts> {
   return cached('rig.json', async () => {
     const instrumented = await bundle('sim/mutants/generated/reach_worker.ts', {
       filter: /\.ts$/,

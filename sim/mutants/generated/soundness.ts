@@ -20,7 +20,7 @@ const OPTIONS = [
 const ERROR = /^(src\/[^(]+)\(\d+,\d+\): error/gm;
 
 /** Keeps the order of the mutants. */
-export function soundOf(
+export function keepRealisticMutants(
   mutants: readonly GeneratedMutant[],
   readSource: (file: string) => string,
 ): GeneratedMutant[] {

@@ -16,7 +16,7 @@ export interface Verdict {
 }
 
 /** The simulator missed the bug, and the tests have not run yet. */
-export function isForTests({ killedBy, tests }: Verdict): boolean {
+export function needsTestRun({ killedBy, tests }: Verdict): boolean {
   return killedBy === null && tests === null;
 }
 

@@ -46,8 +46,8 @@ export interface Weather {
 
 /** Draws a trial's fault and workload rates: either general ones, or ones tuned to a rare kind of bug. */
 export function drawWeather(random: SimRandom): Weather {
-  const any = drawAny(random);
-  const quiet = quietened(any);
+  const any = drawGeneralWeather(random);
+  const quiet = withFewWrites(any);
   switch (
     random.pick([
       'any',
@@ -127,7 +127,7 @@ export function drawWeather(random: SimRandom): Weather {
  */
 export function drawReaders(random: SimRandom): Weather {
   return {
-    ...quietened(drawAny(random)),
+    ...withFewWrites(drawGeneralWeather(random)),
     stormTimeouts: 10,
     founders: [3, 5],
     delaysUs: [1000, TIMEOUT_US >> 3],
@@ -143,7 +143,7 @@ export function drawReaders(random: SimRandom): Weather {
 /** An isolated leader accepts writes that never commit. It then receives the others' committed entries in small steps. */
 export function drawGrownApart(random: SimRandom): Weather {
   return {
-    ...quietened(drawAny(random)),
+    ...withFewWrites(drawGeneralWeather(random)),
     stormTimeouts: 20,
     founders: [3, 5],
     flow: drawSmallFlow(random.fork('flow')),
@@ -169,7 +169,7 @@ function drawSmallFlow(random: SimRandom): FlowLimits {
   };
 }
 
-function drawAny(random: SimRandom): Weather {
+function drawGeneralWeather(random: SimRandom): Weather {
   const flows = random.fork('flow');
   return {
     flow: flows.chance(500) ? DEFAULT_FLOW : drawSmallFlow(flows),
@@ -198,7 +198,7 @@ function drawAny(random: SimRandom): Weather {
 }
 
 /** Few writes keep the logs similar, so that any node can win an election. */
-function quietened(any: Weather): Weather {
+function withFewWrites(any: Weather): Weather {
   return {
     ...any,
     proposePermille: 5,

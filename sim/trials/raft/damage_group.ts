@@ -12,7 +12,7 @@ import { DEFAULT_FLOW } from '../../../src/raft/flow.ts';
 import type { Message, NodeId } from '../../../src/raft/message.ts';
 import type { HardState } from '../../../src/raft/output.ts';
 import { Raft } from '../../../src/raft/raft.ts';
-import { fenceForgotten } from '../../../src/replica/repair/log_damage.ts';
+import { fenceIfEntriesLost } from '../../../src/replica/repair/log_damage.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimDisk } from '../../env/disk.ts';
 import { SimProcess } from '../../env/process.ts';
@@ -138,7 +138,7 @@ export class DamageGroup {
     node.isUp = true;
     this.openLog(node, (log) => {
       const groupLog = log.group(GROUP);
-      fenceForgotten(groupLog, node.hardState, LOGGER);
+      fenceIfEntriesLost(groupLog, node.hardState, LOGGER);
       log.flush();
       node.log = log;
       node.groupLog = groupLog;

@@ -13,7 +13,7 @@
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { type Entry, EntryKind } from '../../../src/log/entry.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { rotEntry, rotName } from '../storage/log_rot.ts';
+import { rotEntry, rotHeader } from '../storage/log_rot.ts';
 import { ELECTION_TIMEOUT_MS, US_PER_MS } from './core_weather.ts';
 import { DamageGroup, type DamageNode } from './damage_group.ts';
 
@@ -71,7 +71,7 @@ function countWithout(states: readonly NodeState[], index: number): number {
 }
 
 /** Whether a majority is up and knows which entries it had, so that the group need not wait for the other nodes. */
-function areEnoughSure(states: readonly NodeState[]): boolean {
+function majorityKnowsItsLog(states: readonly NodeState[]): boolean {
   return 2 * states.filter((state) => state !== null && state.forgets !== true).length > states.length;
 }
 
@@ -105,7 +105,7 @@ export function tryLattice({ states, terms, links = 'all' }: Lattice, random: Si
     const { length, damaged, forgets = false } = state;
     group.write(node, forgets ? entries : entries.slice(0, length), lastTerm);
     for (const index of damaged) rotEntry(node.disk, index);
-    if (forgets) for (const { index } of entries.slice(length).reverse()) rotName(node.disk, index);
+    if (forgets) for (const { index } of entries.slice(length).reverse()) rotHeader(node.disk, index);
   }
   const running = group.nodes.filter((_node, at) => states[at] !== null);
   if (links === 'of-the-longest') cutAroundLongest(group, running, states);
@@ -118,7 +118,7 @@ export function tryLattice({ states, terms, links = 'all' }: Lattice, random: Si
     checkNothingIsDropped(running, states, entries);
     return 'waiting';
   }
-  if (!serves && !areEnoughSure(states)) return 'waiting';
+  if (!serves && !majorityKnowsItsLog(states)) return 'waiting';
   if (!serves) throw new Error('the group does not serve, although nothing is missing');
   checkContent(running, entries, expected.recovered);
   const held = Math.max(0, ...states.map((state) => state?.length ?? 0));

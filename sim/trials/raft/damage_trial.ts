@@ -26,11 +26,11 @@ export function tryDamage(random: SimRandom, mark?: Mark): string | null {
   return (
     runTrial(random, mark, ['short-append', 'low-probe'], () =>
       new DamageTrial(random.fork('storm')).run(),
-    ) ?? runTrial(random, mark, [], () => tryPoint(random.fork('lattice')))
+    ) ?? runTrial(random, mark, [], () => tryRandomLogStates(random.fork('lattice')))
   );
 }
 
-function tryPoint(random: SimRandom): void {
+function tryRandomLogStates(random: SimRandom): void {
   const states = nodeStates(ENTRIES);
   const nodes = random.pick([3, 5]);
   const terms = random.pick([
@@ -39,7 +39,7 @@ function tryPoint(random: SimRandom): void {
     [1, 2, 3],
   ]);
   if (random.fork('sole').chance(SOLE_PERMILLE)) {
-    tryLattice({ states: soleStates(nodes, random), terms, links: 'of-the-longest' }, random);
+    tryLattice({ states: statesWithOneDamagedCopy(nodes, random), terms, links: 'of-the-longest' }, random);
     return;
   }
   const drawn = Array.from({ length: nodes }, () => random.pick(states));
@@ -52,7 +52,7 @@ function tryPoint(random: SimRandom): void {
 }
 
 /** Only one node has the last entries, and they are damaged there, so no peer can resend them. */
-function soleStates(nodes: number, random: SimRandom): NodeState[] {
+function statesWithOneDamagedCopy(nodes: number, random: SimRandom): NodeState[] {
   const others = random.below(ENTRIES);
   const length = random.between(others + 1, ENTRIES);
   const damaged = new Set([random.between(others + 1, length)]);

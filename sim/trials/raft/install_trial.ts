@@ -17,7 +17,10 @@ import { Log } from '../../../src/log/log.ts';
 import { Store, type StoreOptions } from '../../../src/lsm/store.ts';
 import { Applier } from '../../../src/replica/applier.ts';
 import { Proposals } from '../../../src/replica/proposals.ts';
-import { checkFit, dropCovered } from '../../../src/replica/repair/log_damage.ts';
+import {
+  checkLogContinuesTables,
+  dropFlushedDamagedEntries,
+} from '../../../src/replica/repair/log_damage.ts';
 import { RangeSource } from '../../../src/replica/transfer/range_source.ts';
 import { readSnapshotIdentity } from '../../../src/replica/transfer/snapshot_file.ts';
 import { finishInstall, Snapshots, snapshotPath } from '../../../src/replica/transfer/snapshots.ts';
@@ -61,7 +64,7 @@ export function tryInstalls(random: SimRandom, mark?: Mark): string | null {
   });
 }
 
-interface Live {
+interface OpenComponents {
   readonly store: Store;
   readonly log: Log;
   readonly group: GroupLog;
@@ -157,19 +160,19 @@ class InstallTrial {
   }
 
   /** Starts the components in the same order as a real node. */
-  #open(): Live {
+  #open(): OpenComponents {
     const { process, disk } = this.#machine;
     const source = this.#openStore(SOURCE);
     const store = this.#openStore(`${NODE}/store`);
     const options = { directory: `${NODE}/log`, segmentBytes: 1 << 12, cacheBytes: 1 << 12 };
     const log = this.#mustOpen<Log>((seams, done) => Log.open({ ...seams, ...options }, done));
     const group = log.group(GROUP);
-    let live: Live | null = null;
+    let live: OpenComponents | null = null;
     process.run(() => {
       finishInstall(disk.attach(process), NODE, store, group);
-      dropCovered(group, store);
+      dropFlushedDamagedEntries(group, store);
       log.flush();
-      checkFit(group, store);
+      checkLogContinuesTables(group, store);
       const raft = { commitIndex: store.appliedIndex };
       const snapshots = this.#makeSnapshots(store, group, source, () => live);
       const machine = new StateMachine(store);
@@ -203,7 +206,12 @@ class InstallTrial {
     return live;
   }
 
-  #makeSnapshots(store: Store, group: GroupLog, source: Store, liveOf: () => Live | null): Snapshots {
+  #makeSnapshots(
+    store: Store,
+    group: GroupLog,
+    source: Store,
+    liveOf: () => OpenComponents | null,
+  ): Snapshots {
     const { process, disk, clock } = this.#machine;
     const given = new RangeSource({
       firstIndex: () => source.appliedIndex + 1,
@@ -257,7 +265,7 @@ class InstallTrial {
   }
 
   /** Mirrors `Raft.restore` and the steps that a replica takes with it. */
-  #onInstalled(live: Live | null, index: Index, term: Term): void {
+  #onInstalled(live: OpenComponents | null, index: Index, term: Term): void {
     if (live === null) return;
     const { group, log, machine, raft, store } = live;
     // Another leader may meanwhile have sent the entries that this one had compacted.
@@ -268,7 +276,7 @@ class InstallTrial {
     raft.commitIndex = Math.max(raft.commitIndex, index);
     machine.reload();
     this.#isRestored = true;
-    dropCovered(group, store);
+    dropFlushedDamagedEntries(group, store);
     log.flush();
     this.#planTurn(live);
     if (this.#random.chance(800)) this.#offer(live);
@@ -283,19 +291,19 @@ class InstallTrial {
     this.#powerFailsAtUs = this.#machine.scheduler.nowUs + random.between(1, STRIKE_US_MAX);
   }
 
-  #round(live: Live): void {
+  #round(live: OpenComponents): void {
     const random = this.#random;
     for (let count = random.between(0, BATCH_MAX); count > 0; count--) this.#commit();
     this.#applyAtSource(live);
     if (random.chance(this.#appendPermilleOf(live))) this.#deliver(live, random.between(1, 2 * BATCH_MAX));
     if (random.chance(800)) live.source.flush(() => {});
-    if (random.chance(100)) live.store.flush(() => dropCovered(live.group, live.store));
+    if (random.chance(100)) live.store.flush(() => dropFlushedDamagedEntries(live.group, live.store));
     if (random.chance(this.#offerPermille)) this.#offer(live);
     this.#turn(live);
   }
 
   /** A node that needs a snapshot gets no entries, unless a new leader with a longer log takes over. */
-  #appendPermilleOf({ snapshots }: Live): number {
+  #appendPermilleOf({ snapshots }: OpenComponents): number {
     if (snapshots.isInstalling) return 900;
     return snapshots.isBusy ? this.#appendPermille / 8 : this.#appendPermille;
   }
@@ -315,7 +323,7 @@ class InstallTrial {
     this.#states.push(state);
   }
 
-  #applyAtSource({ source, sourceMachine }: Live): void {
+  #applyAtSource({ source, sourceMachine }: OpenComponents): void {
     while (source.appliedIndex < this.#entries.length && source.writable) {
       const index = source.appliedIndex + 1;
       sourceMachine.apply(index, encodeWrite(this.#entries[index - 1], index), 'not-wanted');
@@ -323,7 +331,7 @@ class InstallTrial {
   }
 
   /** Appends more entries and advances the commit index. */
-  #deliver({ group, log, raft }: Live, count: number): void {
+  #deliver({ group, log, raft }: OpenComponents, count: number): void {
     const last = Math.min(group.lastIndex + count, this.#entries.length);
     for (let index = group.lastIndex + 1; index <= last; index++) {
       const payload = encodeWrite(this.#entries[index - 1], index);
@@ -333,13 +341,13 @@ class InstallTrial {
     raft.commitIndex = Math.max(raft.commitIndex, this.#random.between(raft.commitIndex, group.lastIndex));
   }
 
-  #offer({ source, snapshots, raft }: Live): void {
+  #offer({ source, snapshots, raft }: OpenComponents): void {
     if (source.flushedIndex <= raft.commitIndex) return;
     this.#offered = source.flushedIndex;
     snapshots.onOffer(LEADER, source.flushedIndex);
   }
 
-  #planTurn(live: Live | null): void {
+  #planTurn(live: OpenComponents | null): void {
     if (this.#isTurnPlanned || live === null) return;
     this.#isTurnPlanned = true;
     this.#machine.clock.later(() => {
@@ -348,12 +356,12 @@ class InstallTrial {
     });
   }
 
-  #turn({ snapshots, raft, applier }: Live): void {
+  #turn({ snapshots, raft, applier }: OpenComponents): void {
     snapshots.onCommitted(raft.commitIndex, this.#offered);
     applier.apply();
   }
 
-  #check({ store, machine, copy }: Live): void {
+  #check({ store, machine, copy }: OpenComponents): void {
     const { appliedIndex } = store;
     if (appliedIndex < this.#applied)
       throw new Error(`entry ${this.#applied} was applied, and now it is ${appliedIndex}`);
@@ -381,7 +389,7 @@ class InstallTrial {
       throw new Error(`only the file could tell where a log begins behind entry ${store.flushedIndex}`);
   }
 
-  #settle(live: Live): void {
+  #settle(live: OpenComponents): void {
     const { process, scheduler } = this.#machine;
     const left = this.#entries.length - live.store.appliedIndex;
     const end = scheduler.nowUs + CALM_US + left * this.#roundUsMax;

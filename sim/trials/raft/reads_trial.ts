@@ -38,7 +38,7 @@ export function tryReads(random: SimRandom, mark?: Mark): string | null {
 }
 
 /** A read index request. */
-interface Question {
+interface ReadIndexRequest {
   readonly id: number;
   /** The commit index at the time of the request. */
   readonly committed: Index;
@@ -57,7 +57,7 @@ class ReadsTrial {
   #known: Index = 0;
   #leader: number | null = 1;
   /** The unanswered requests, oldest first. They are answered in order. */
-  #questions: Question[] = [];
+  #questions: ReadIndexRequest[] = [];
   #vouched: Index = 0;
   #answers: ReadState[] = [];
   #isTurnPlanned = false;

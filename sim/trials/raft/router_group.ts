@@ -20,7 +20,7 @@ const OPEN = errorResult('unknown', 'not decided in time');
 /** A client's identity. A client has one batch ("run") of requests in flight at a time. */
 export type Client = object;
 
-interface Asked {
+interface TrackedRequest {
   readonly node: number;
   readonly client: Client;
   readonly isWrite: boolean;
@@ -28,7 +28,7 @@ interface Asked {
   isExecuted: boolean;
 }
 
-interface Taken {
+interface AcceptedRequest {
   readonly id: number;
   readonly done: (result: Result) => void;
 }
@@ -37,10 +37,10 @@ interface FakeNode {
   /** The pending actions for its accepted requests, oldest first. */
   readonly pending: Set<() => void>;
   believed: number | null;
-  taken: Taken[];
+  taken: AcceptedRequest[];
 }
 
-export class UnansweredGroup {
+export class FakeRaftGroup {
   readonly #random: SimRandom;
   readonly #scheduler: Scheduler;
   readonly #delayUsMax: number;
@@ -49,7 +49,7 @@ export class UnansweredGroup {
   /** The share of reads that hit corrupt data on the answering node. */
   readonly #rotPermille: number;
   readonly #nodes: FakeNode[];
-  readonly #asked = new Map<number, Asked>();
+  readonly #asked = new Map<number, TrackedRequest>();
   readonly #lastOfClient = new Map<Client, number>();
   /** The revisions that each client's answered reads have seen. */
   readonly #seenByClient = new Map<Client, { readonly id: number; readonly revision: number }[]>();
@@ -216,7 +216,7 @@ export class UnansweredGroup {
     });
   }
 
-  #executeUpTo(node: FakeNode, last: Taken): void {
+  #executeUpTo(node: FakeNode, last: AcceptedRequest): void {
     const at = node.taken.indexOf(last);
     if (at < 0) return;
     for (const taken of node.taken.splice(0, at + 1)) {
@@ -261,7 +261,7 @@ export class UnansweredGroup {
     });
   }
 
-  #of(id: number): Asked {
+  #of(id: number): TrackedRequest {
     const asked = this.#asked.get(id);
     if (asked === undefined) throw new Error(`nobody asked for ${id}`);
     return asked;

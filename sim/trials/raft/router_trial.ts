@@ -20,7 +20,7 @@ import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { Scheduler } from '../../env/scheduler.ts';
 import { type Mark, runTrial } from '../trial.ts';
-import { UnansweredGroup } from './router_group.ts';
+import { FakeRaftGroup } from './router_group.ts';
 import { RouterLinks } from './router_links.ts';
 
 const TRIALS = 6;
@@ -78,7 +78,7 @@ class RouterTrial {
   readonly #random: SimRandom;
   readonly #scheduler = new Scheduler();
   readonly #nodes: RouterNode[];
-  readonly #group: UnansweredGroup;
+  readonly #group: FakeRaftGroup;
   readonly #links: RouterLinks;
   /** The random stream for graceful stops. */
   readonly #leaving: SimRandom;
@@ -134,7 +134,7 @@ class RouterTrial {
       this.#lostGoodbyePermille = 0;
       this.#impatientPermille = 0;
     }
-    this.#group = new UnansweredGroup(
+    this.#group = new FakeRaftGroup(
       NODES,
       random.fork('group'),
       this.#scheduler,
@@ -337,7 +337,7 @@ class RouterTrial {
     if (result.type === 'error')
       this.#group.onAnswered(id, result.code === 'unavailable' ? 'refused' : 'open');
     else {
-      const [said, revision] = saidBy(result);
+      const [said, revision] = decodeResult(result);
       if (said !== id) throw new Error(`request ${id} gets another's answer: ${JSON.stringify(result)}`);
       this.#group.onAnswered(id, 'done');
       if (!isWrite) this.#group.onRead(id, revision);
@@ -351,7 +351,7 @@ class RouterTrial {
 }
 
 /** The id of the request that a result answers and, for a read, the number of writes that it saw. */
-function saidBy(result: Result): number[] {
+function decodeResult(result: Result): number[] {
   if (result.type === 'count') return [result.count];
   return result.type === 'value' && result.value !== null
     ? fromUtf8(result.value).split('@').map(Number)

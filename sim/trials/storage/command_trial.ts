@@ -48,7 +48,7 @@ export function tryTime(random: SimRandom): string | null {
   return new CommandTrial(random, new TimeWorkload(random)).run();
 }
 
-interface Live {
+interface OpenComponents {
   readonly store: Store;
   /** The store as the state machine sees it. */
   readonly reads: FailingReads;
@@ -115,21 +115,21 @@ class CommandTrial {
     return START_MS + this.#elapsedMs + this.#offsetMs;
   }
 
-  #liveOn(store: Store): Live {
+  #liveOn(store: Store): OpenComponents {
     const reads = new FailingReads(store);
     const digest = new StateDigest(this.#windowEntries);
     return { store, reads, digest, machine: new StateMachine(reads, this.#journal, 'throw', digest) };
   }
 
   /** Applies the entries that the tables do not cover. */
-  #replay(live: Live): void {
+  #replay(live: OpenComponents): void {
     for (let index = live.store.flushedIndex + 1; index <= this.#entries.length; index++)
       this.#apply(live, index, 'not-wanted');
     this.#checkDigests(live);
     this.#readAll(live);
   }
 
-  #round(live: Live): void {
+  #round(live: OpenComponents): void {
     const random = this.#random;
     this.#elapsedMs += random.below(ROUND_MS_MAX);
     if (random.chance(200)) this.#offsetMs = random.pick(CLOCKS);
@@ -147,7 +147,7 @@ class CommandTrial {
     if (random.chance(200)) live.store.flush(() => {});
   }
 
-  #append(live: Live, write: Write): void {
+  #append(live: OpenComponents, write: Write): void {
     // From protocol revision 6 on, drops and ticks may erase ranges.
     const revision = this.#random.pick([5, 6]);
     const index = this.#entries.push(encodeWrite(write, this.#wallMs, () => revision).slice());
@@ -161,7 +161,11 @@ class CommandTrial {
   }
 
   /** Rolls back a failed entry in the same order as `src/replica/applier.ts`. */
-  #apply({ store, reads, machine }: Live, index: number, result: 'wanted' | 'not-wanted'): Result | null {
+  #apply(
+    { store, reads, machine }: OpenComponents,
+    index: number,
+    result: 'wanted' | 'not-wanted',
+  ): Result | null {
     if (this.#random.chance(FAILING_PERMILLE)) reads.failNext(this.#random.below(READS_BEFORE_MAX));
     try {
       return machine.apply(index, this.#entries[index - 1].slice(), result);
@@ -183,11 +187,11 @@ class CommandTrial {
   }
 
   /** @param wallMs The reader's clock, or 0 for a stale read. */
-  #read({ machine }: Live, read: PointRead, wallMs: number): void {
+  #read({ machine }: OpenComponents, read: PointRead, wallMs: number): void {
     this.#compare(read.type, machine.read(read, wallMs), this.#model.read(read));
   }
 
-  #readAsLeader(live: Live): void {
+  #readAsLeader(live: OpenComponents): void {
     const { buckets, keys } = this.#workload;
     const get = { type: 'get', bucket: this.#random.pick(buckets), key: this.#random.pick(keys) } as const;
     const held = this.#model.find(get);
@@ -198,7 +202,7 @@ class CommandTrial {
     this.#read(live, get, this.#wallMs);
   }
 
-  #readAll(live: Live): void {
+  #readAll(live: OpenComponents): void {
     for (const bucket of this.#workload.buckets) {
       for (const key of this.#workload.keys) {
         this.#read(live, { type: 'get', bucket, key }, 0);
@@ -208,7 +212,7 @@ class CommandTrial {
     }
   }
 
-  #readFeed({ machine }: Live): void {
+  #readFeed({ machine }: OpenComponents): void {
     const [since, revision, limit] = [this.#since, this.#entries.length, this.#random.pick([1, 3, 100])];
     const read = { type: 'feed', bucket: this.#workload.buckets[0], since, prefix: EMPTY, limit } as const;
     const page = machine.readLong(read, 0);
@@ -226,7 +230,7 @@ class CommandTrial {
   }
 
   /** Closes the sessions and sweeps. The store must then hold no dead key and no session. */
-  #checkLeftovers(live: Live): void {
+  #checkLeftovers(live: OpenComponents): void {
     const { store, machine } = live;
     for (const { id } of this.#workload.sessions) {
       if (!store.writable) return;
@@ -252,7 +256,7 @@ class CommandTrial {
     }
   }
 
-  #checkDigests({ digest }: Live): void {
+  #checkDigests({ digest }: OpenComponents): void {
     const problem = this.#digests.review(digest);
     if (problem !== null) throw new Error(problem);
   }

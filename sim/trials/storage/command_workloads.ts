@@ -2,7 +2,7 @@
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { OnceWrite, Read, Write } from '../../../src/kv/request.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { drawPoint, drawWords, meaningOf } from '../../spec/connection_commands.ts';
+import { drawKeyCommand, drawWords, meaningOf } from '../../spec/connection_commands.ts';
 import { ALL_KEYS, Draws } from '../../spec/draws.ts';
 import { bind, isRead } from '../../spec/meaning.ts';
 import type { ReferenceModel } from '../../spec/model.ts';
@@ -55,7 +55,7 @@ export class CommandWorkload implements Workload {
   #drawCommand(model: ReferenceModel, wallMs: number): Write | Read {
     const [bucket] = this.buckets;
     for (;;) {
-      const words = this.#random.chance(400) ? drawWords('TXN', this.#draws) : drawPoint(this.#draws);
+      const words = this.#random.chance(400) ? drawWords('TXN', this.#draws) : drawKeyCommand(this.#draws);
       const resolved = words.map((word) => resolveFromModel(word, model, bucket, wallMs));
       const meaning = meaningOf(resolved, 'resp');
       if ('type' in meaning) return bind(meaning, bucket);

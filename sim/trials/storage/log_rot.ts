@@ -43,7 +43,7 @@ export function rotEntry(disk: SimDisk, index: number): boolean {
 }
 
 /** As `rotEntry`, but corrupts the header, so the entry's index and term are lost too. */
-export function rotName(disk: SimDisk, index: number): void {
+export function rotHeader(disk: SimDisk, index: number): void {
   // Callers must go from the last entry to the first, because a damaged header hides the records after it.
   const record = recordsIn(disk).findLast((one) => one.kind === RecordKind.Entry && one.index === index);
   if (record !== undefined) disk.flipByte(record.path, record.offset + RECORD_HEADER_BYTES - 1);
@@ -59,7 +59,7 @@ export function rotLog(
   random: SimRandom,
   durableIndex: number = Number.POSITIVE_INFINITY,
 ): boolean {
-  const places = durablePlaces(disk, durableIndex);
+  const places = durableExtents(disk, durableIndex);
   let done = false;
   for (let left = random.between(1, 3); left > 0 && places.length > 0; left--) {
     const { path, limit } = random.pick(places);
@@ -76,7 +76,7 @@ export function rotLog(
 
 /** Zeroes the last whole sectors that are known to be durable. The log then knows that it lost entries, not which. */
 export function loseTail(disk: SimDisk, random: SimRandom): void {
-  const last = durablePlaces(disk).at(-1);
+  const last = durableExtents(disk).at(-1);
   if (last !== undefined && last.limit > 0) {
     const from = Math.max(0, last.limit - 1 - random.below(TAIL_SECTORS * SECTOR_BYTES));
     loseBetween(disk, last.path, from, last.limit);
@@ -85,7 +85,7 @@ export function loseTail(disk: SimDisk, random: SimRandom): void {
 
 /** Corrupts one of the last few entries that are known to be durable. */
 export function rotLateEntry(disk: SimDisk, random: SimRandom): void {
-  const last = durablePlaces(disk).at(-1);
+  const last = durableExtents(disk).at(-1);
   const entries = recordsIn(disk).filter(
     ({ path, kind, offset, payloadBytes }) =>
       path === last?.path && kind === RecordKind.Entry && offset < last.limit && payloadBytes > 0,
@@ -96,7 +96,7 @@ export function rotLateEntry(disk: SimDisk, random: SimRandom): void {
 }
 
 /** How far each segment is known to have been durable. */
-function durablePlaces(
+function durableExtents(
   disk: SimDisk,
   durableIndex: number = Number.POSITIVE_INFINITY,
 ): { readonly path: string; readonly limit: number }[] {

@@ -32,7 +32,7 @@ const GROUP = 1;
 const DIRECTORY = '/log';
 
 /** An entry that the log has held since its last start. `prevTerm` is its predecessor's, and `word` names its payload. */
-interface Known {
+interface KnownEntry {
   readonly prevTerm: number;
   readonly word: number;
 }
@@ -60,7 +60,7 @@ class LogTrial {
   /** Entries up to this index were compacted, so they are committed and never replaced. */
   #compacted = 0;
   /** By index and term. */
-  #known = new Map<string, Known>();
+  #known = new Map<string, KnownEntry>();
   /** In some trials, compaction waits until the whole log has been replaced once, which leaves stale segments. */
   #mayCompact: boolean;
   #term = 1;
@@ -136,7 +136,7 @@ class LogTrial {
       throw new Error(`entry ${durable} was durable, but the log ends at ${lastIndex}`);
     if (firstIndex > this.#compacted + 1)
       throw new Error(`entry ${this.#compacted + 1} is needed, but the log starts at ${firstIndex}`);
-    const found = new Map<string, Known>();
+    const found = new Map<string, KnownEntry>();
     for (let index = firstIndex; index <= lastIndex; index++) {
       const entry = group.entry(index);
       found.set(nameOf(entry), this.#checkEntry(group, entry));
@@ -144,7 +144,7 @@ class LogTrial {
     this.#known = found;
   }
 
-  #checkEntry(group: GroupLog, entry: Entry): Known {
+  #checkEntry(group: GroupLog, entry: Entry): KnownEntry {
     const { index, payload } = entry;
     const known = this.#known.get(nameOf(entry));
     const word = new DataView(payload.buffer, payload.byteOffset).getUint32(0);

@@ -6,12 +6,12 @@
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Point } from '../../../src/kv/request.ts';
 import { type Answer, isRefusal, refused } from '../../spec/answer.ts';
-import { drawPoint, meaningOf } from '../../spec/connection_commands.ts';
+import { drawKeyCommand, meaningOf } from '../../spec/connection_commands.ts';
 import { Draws } from '../../spec/draws.ts';
 import { bind, isPoint } from '../../spec/meaning.ts';
 import { type ModelStep, ReferenceModel } from '../../spec/model.ts';
 import { isReadVerb, ModelRights } from '../../spec/rights.ts';
-import { CALLS_SCRIPT, scriptForm } from '../../spec/scripts.ts';
+import { CALLS_SCRIPT, expectedFromScript } from '../../spec/scripts.ts';
 import { patternOf } from '../../spec/store_commands.ts';
 import { anyOf } from '../explorer/judge.ts';
 import type { Caller } from './caller.ts';
@@ -93,7 +93,7 @@ class AccessTest {
   /** Draws a command, usually a permitted one. Otherwise few transactions would be permitted. */
   #draw(): Call {
     for (;;) {
-      const words = drawPoint(this.#draws);
+      const words = drawKeyCommand(this.#draws);
       const meaning = meaningOf(words, 'resp');
       if (words.some((word) => LEFT_OUT.test(word)) || !isPoint(meaning)) continue;
       const call = { words, point: bind(meaning, this.#bucket) as Point };
@@ -171,7 +171,7 @@ class AccessTest {
       (call) => this.#may(call) && (!verb.endsWith('_RO') || isReadVerb(call.words[0])),
     );
     this.#user.expect([verb, source, '0', ...calls.flatMap(counted)], (actual) =>
-      scriptForm(isAllowed ? this.#do(calls) : DENIED, actual),
+      expectedFromScript(isAllowed ? this.#do(calls) : DENIED, actual),
     );
   }
 
@@ -197,7 +197,7 @@ class AccessTest {
     ]);
     const form = (actual: Answer): Answer => {
       const isDrawn = read.type === 'random-key' && Array.isArray(right) && Array.isArray(actual);
-      return scriptForm(isDrawn ? right.with(-1, anyOf(right.at(-1), actual.at(-1))) : right, actual);
+      return expectedFromScript(isDrawn ? right.with(-1, anyOf(right.at(-1), actual.at(-1))) : right, actual);
     };
     if (way === 'alone') user.expect(words, (actual) => (form([actual]) as Answer[])[0]);
     else if (way === 'script')

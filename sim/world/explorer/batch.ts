@@ -1,7 +1,7 @@
 /** Draws an explorer's next pipeline: a few commands, or a transaction with its watches. */
 
 import type { SimRandom } from '../../env/random.ts';
-import { drawPoint, drawWords, type ExplorerVerb, VERBS } from '../../spec/connection_commands.ts';
+import { drawKeyCommand, drawWords, type ExplorerVerb, VERBS } from '../../spec/connection_commands.ts';
 import { Draws } from '../../spec/draws.ts';
 import { drawMistake } from '../../spec/mistakes.ts';
 import type { Dialect } from '../clients/dialect.ts';
@@ -80,10 +80,10 @@ function drawTransaction(random: SimRandom, draw: Draw): Sent[] {
   if (random.chance(500))
     batch.push(draw((draws) => (draws.chance(100) ? ['WATCH'] : drawWords('WATCH', draws))));
   // This command may write a watched key.
-  if (random.chance(300)) batch.push(draw(drawPoint));
+  if (random.chance(300)) batch.push(draw(drawKeyCommand));
   batch.push(draw(() => ['MULTI']));
   for (let count = random.between(0, 4); count > 0; count--) {
-    const words = random.chance(200) ? drawAny : random.chance(50) ? drawMistake : drawPoint;
+    const words = random.chance(200) ? drawAny : random.chance(50) ? drawMistake : drawKeyCommand;
     batch.push(draw(words));
   }
   const inSession = ['SESSION', 'DO', '<session>', '<number+1>', 'EXEC'];

@@ -15,11 +15,11 @@ import {
   sameAnswer,
 } from '../../spec/answer.ts';
 import { type AnyMeaning, meaningOf, type Terms } from '../../spec/connection_commands.ts';
-import { bind, isPoint, isRead, isSaid, says as saying } from '../../spec/meaning.ts';
+import { bind, isImmediateAnswer, isPoint, isRead, says as saying } from '../../spec/meaning.ts';
 import { isMistake } from '../../spec/mistakes.ts';
 import type { ModelStep } from '../../spec/model.ts';
 import { placeholderIn, resolveFromModel } from '../../spec/placeholders.ts';
-import { scriptForm } from '../../spec/scripts.ts';
+import { expectedFromScript } from '../../spec/scripts.ts';
 import { patternOf } from '../../spec/store_commands.ts';
 import type { Dialect } from '../clients/dialect.ts';
 import type { OwnBuckets } from './buckets.ts';
@@ -181,7 +181,7 @@ export class Conversation {
       (meaning.does === 'exec' || (meaning.does === 'once' && isExecIn(meaning.carried)));
     const isOfQueue = 'does' in meaning && ['multi', 'discard'].includes(meaning.does);
     if (this.#queue !== null && !isExec && !isOfQueue) return says(this.#enqueue(this.#queue, meaning));
-    if (isSaid(meaning)) return says(meaning.says);
+    if (isImmediateAnswer(meaning)) return says(meaning.says);
     if ('does' in meaning) return this.#do(meaning, as);
     const request = bind(meaning, this.#bucket);
     if (isRead(request))
@@ -226,12 +226,12 @@ export class Conversation {
       }
       case 'read': {
         const { carried, terms } = meaning;
-        const step = isSaid(carried) ? says(null) : this.#stepOf(carried, as);
+        const step = isImmediateAnswer(carried) ? says(null) : this.#stepOf(carried, as);
         return step.type === 'read' ? { ...step, terms } : says(refused('READ takes a read'));
       }
       case 'script': {
         const steps = meaning.calls.map((call) => bind(call, this.#bucket) as Point);
-        return { type: 'evaluated', watched: [], steps, form: scriptForm };
+        return { type: 'evaluated', watched: [], steps, form: expectedFromScript };
       }
       case 'hello':
         return { type: 'hello', protocol: meaning.protocol };
@@ -241,7 +241,7 @@ export class Conversation {
   }
 
   #once({ session, number, carried }: Extract<AnyMeaning, { does: 'once' }>, as: Dialect): Step {
-    const step = isSaid(carried) ? says(null) : this.#stepOf(carried, as);
+    const step = isImmediateAnswer(carried) ? says(null) : this.#stepOf(carried, as);
     if (step.type === 'says' && isExecIn(carried)) return step;
     const isOnce = step.type === 'write' && !step.meantFor(null).type.startsWith('session-');
     if (!isOnce) return says(refused('SESSION DO takes a write'));
@@ -302,7 +302,7 @@ export class Conversation {
       return 'QUEUED';
     }
     this.#isBroken = true;
-    if (isSaid(meaning) && isRefusal(meaning.says)) return meaning.says;
+    if (isImmediateAnswer(meaning) && isRefusal(meaning.says)) return meaning.says;
     if ('does' in meaning && (meaning.does === 'read' || meaning.does === 'once')) {
       const { does, carried } = meaning;
       if (does === 'read' && !this.#isRead(carried)) return refused('READ takes a read');
@@ -314,7 +314,7 @@ export class Conversation {
   /** Returns null if a transaction may not contain the command. */
   #queuedOf(meaning: AnyMeaning): Queued | null {
     const bucket = this.#queuedBucket;
-    if (isSaid(meaning)) return isRefusal(meaning.says) ? null : meaning;
+    if (isImmediateAnswer(meaning)) return isRefusal(meaning.says) ? null : meaning;
     if ('type' in meaning) {
       const step = bind(meaning, bucket);
       return /^(feed|transaction|session-)/.test(step.type)
@@ -334,7 +334,7 @@ export class Conversation {
     if (meaning.does !== 'script') return null;
     return {
       step: { type: 'calls', steps: meaning.calls.map((call) => bind(call, bucket) as Point) },
-      form: () => scriptForm,
+      form: () => expectedFromScript,
     };
   }
 
@@ -344,12 +344,12 @@ export class Conversation {
   }
 
   #isRead(meaning: AnyMeaning): boolean {
-    if (isSaid(meaning)) return false;
+    if (isImmediateAnswer(meaning)) return false;
     return 'does' in meaning ? meaning.does === 'scan' : isRead(bind(meaning, this.#bucket));
   }
 
   #isOnceWrite(meaning: AnyMeaning): boolean {
-    if (isSaid(meaning) || 'does' in meaning) return false;
+    if (isImmediateAnswer(meaning) || 'does' in meaning) return false;
     const request = bind(meaning, this.#bucket);
     return !isRead(request) && !request.type.startsWith('session-');
   }

@@ -19,7 +19,7 @@ import { resultOf, type Steps } from './steps.ts';
 import type { Target } from './target.ts';
 
 /** The pinned state of an open store. */
-export interface HeldState extends LogPart {
+export interface PinnedStoreState extends LogPart {
   readonly tablesDirectory: string;
   readonly tables: readonly TableEntry[];
   readonly release: () => void;
@@ -56,10 +56,14 @@ export interface LiveCopy {
 }
 
 /** Fills and commits the target. On failure it discards the target and throws. Always releases the state. */
-export function* copyLive(state: HeldState, target: Target, options: LiveCopyOptions): Steps<LiveCopy> {
+export function* copyLive(
+  state: PinnedStoreState,
+  target: Target,
+  options: LiveCopyOptions,
+): Steps<LiveCopy> {
   try {
     yield* target.begin();
-    const copy = yield* new Copying(state, target, options).run();
+    const copy = yield* new LiveCopier(state, target, options).run();
     yield* target.commit();
     return copy;
   } catch (error) {
@@ -70,8 +74,8 @@ export function* copyLive(state: HeldState, target: Target, options: LiveCopyOpt
   }
 }
 
-class Copying {
-  readonly #state: HeldState;
+class LiveCopier {
+  readonly #state: PinnedStoreState;
   readonly #directory: string;
   readonly #options: LiveCopyOptions;
   #linked = 0;
@@ -80,7 +84,7 @@ class Copying {
   #checkedBytes = 0;
   #totalBytes = 0;
 
-  constructor(state: HeldState, target: Target, options: LiveCopyOptions) {
+  constructor(state: PinnedStoreState, target: Target, options: LiveCopyOptions) {
     this.#state = state;
     this.#directory = target.partial;
     this.#options = options;

@@ -52,7 +52,7 @@ type Operation = TimedOptions & { readonly key: Data; readonly sublevel?: object
   );
 
 /** The state of an open database. */
-interface Opened {
+interface OpenState {
   readonly database: Database;
   readonly bucket: Bucket<Data, Data>;
   readonly readers: Readers;
@@ -83,7 +83,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
   readonly #place: string | Database;
   readonly #bucket: string;
   readonly #turns = new Turns();
-  #opened: Opened | null = null;
+  #opened: OpenState | null = null;
 
   /**
    * @param place A directory to open, or an open store. An open store stays open when this database closes.
@@ -277,7 +277,7 @@ export class EnvelopeLevel<KDefault = string, VDefault = string> extends Abstrac
   }
 
   /** @throws LevelError */
-  #open(): Opened {
+  #open(): OpenState {
     if (this.#opened === null) throw new LevelError('LEVEL_DATABASE_NOT_OPEN', 'Database is not open');
     return this.#opened;
   }

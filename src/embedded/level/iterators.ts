@@ -164,22 +164,22 @@ export class EnvelopeValueIterator<TDatabase, K, V> extends AbstractValueIterato
   }
 }
 
-interface Walking {
+interface HasWalk {
   readonly walk: Walk<unknown>;
 }
 
 /** The methods that `abstract-level` requires of an iterator. */
 const PRIVATE_METHODS = {
-  _next(this: Walking): Promise<unknown> {
+  _next(this: HasWalk): Promise<unknown> {
     return this.walk.next();
   },
-  _nextv(this: Walking, size: number): Promise<unknown[]> {
+  _nextv(this: HasWalk, size: number): Promise<unknown[]> {
     return this.walk.nextv(size);
   },
-  _seek(this: Walking, target: Data): void {
+  _seek(this: HasWalk, target: Data): void {
     this.walk.seek(target);
   },
-  async _close(this: Walking): Promise<void> {
+  async _close(this: HasWalk): Promise<void> {
     this.walk.close();
   },
 };

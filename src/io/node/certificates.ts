@@ -113,16 +113,16 @@ function rank(chain: readonly X509Certificate[]): number {
 }
 
 function expiryOf(chain: readonly X509Certificate[]): number {
-  return Math.min(...chain.map(({ validTo }) => timeOf(validTo)));
+  return Math.min(...chain.map(({ validTo }) => parseCertificateDate(validTo)));
 }
 
 function dateProblem({ validFrom, validTo }: X509Certificate): string | null {
-  if (wallMs() >= timeOf(validTo)) return `expired on ${validTo}`;
-  return wallMs() < timeOf(validFrom) ? `is not valid before ${validFrom}` : null;
+  if (wallMs() >= parseCertificateDate(validTo)) return `expired on ${validTo}`;
+  return wallMs() < parseCertificateDate(validFrom) ? `is not valid before ${validFrom}` : null;
 }
 
 /** @param date As OpenSSL prints it: `Mar  1 12:00:00 2027 GMT`. */
-function timeOf(date: string): number {
+function parseCertificateDate(date: string): number {
   // biome-ignore lint/style/noRestrictedGlobals: parsing reads no clock, so a faked Date does no harm
   return Date.parse(date);
 }

@@ -28,14 +28,17 @@ const CHUNK_BYTES_MIN = 64;
 const SMALL_BLOCK_BYTES = 8192;
 
 /** A chunk size that holds the whole output. */
-function chunkFor(bytes: number): number {
+function chunkSizeFor(bytes: number): number {
   return Math.max(CHUNK_BYTES_MIN, bytes + CHUNK_BYTES_MIN);
 }
 
 /** Wraps a zlib function so that it produces exactly the expected length, or throws. */
 function exactly(decompress: NonNullable<Zstd['zstdDecompressSync']>): Compression['decompress'] {
   return (packed, length) => {
-    const bytes = decompress(packed, { maxOutputLength: Math.max(1, length), chunkSize: chunkFor(length) });
+    const bytes = decompress(packed, {
+      maxOutputLength: Math.max(1, length),
+      chunkSize: chunkSizeFor(length),
+    });
     if (bytes.length !== length) throw new RangeError(`${bytes.length} bytes come out of it, not ${length}`);
     return bytes;
   };
@@ -49,7 +52,7 @@ const deflate: Compression = {
       level: DEFLATE_LEVEL,
       windowBits: bytes.length <= SMALL_BLOCK_BYTES ? 13 : 15,
       memLevel: bytes.length <= SMALL_BLOCK_BYTES ? 6 : 8,
-      chunkSize: chunkFor(bytes.length),
+      chunkSize: chunkSizeFor(bytes.length),
     }),
   decompress: exactly(inflateRawSync),
 };
@@ -63,7 +66,7 @@ const brotli: Compression = {
         [constants.BROTLI_PARAM_QUALITY]: BROTLI_QUALITY,
         [constants.BROTLI_PARAM_SIZE_HINT]: bytes.length,
       },
-      chunkSize: chunkFor(bytes.length),
+      chunkSize: chunkSizeFor(bytes.length),
     }),
   decompress: exactly(brotliDecompressSync),
 };
@@ -74,7 +77,7 @@ function zstdOf({ zstdCompressSync, zstdDecompressSync }: Zstd): Compression[] {
     {
       id: 3,
       name: 'zstd',
-      compress: (bytes) => zstdCompressSync(bytes, { chunkSize: chunkFor(bytes.length) }),
+      compress: (bytes) => zstdCompressSync(bytes, { chunkSize: chunkSizeFor(bytes.length) }),
       decompress: exactly(zstdDecompressSync),
     },
   ];

@@ -111,7 +111,7 @@ export class DirectoryLock {
  * @throws EnvelopeError `LOCKED`, naming the holder, or DiskError.
  */
 export function lockDirectory(directory: string, path = `${directory}/LOCK`): DirectoryLock {
-  if (IS_WINDOWS) return new DirectoryLock(directory, path, openAlone(directory, path));
+  if (IS_WINDOWS) return new DirectoryLock(directory, path, openExclusively(directory, path));
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const fd = tryCreate(path);
     if (fd !== null) return new DirectoryLock(directory, path, fd);
@@ -137,7 +137,7 @@ export function lockToRead(directory: string): () => void {
 }
 
 /** Opens the file exclusively on Windows. Other processes then cannot even read the holder's name. */
-function openAlone(directory: string, path: string): number {
+function openExclusively(directory: string, path: string): number {
   try {
     return openSync(path, constants.O_RDWR | constants.O_CREAT | UV_FS_O_EXLOCK);
   } catch (error) {
@@ -154,7 +154,7 @@ function tryCreate(path: string): number | null {
   const draft = `${path}.${randomBytes(6).toString('hex')}`;
   const fd = attempt('lock', path, () => openSync(draft, 'wx+'));
   try {
-    attempt('lock', path, () => lockAndName(fd));
+    attempt('lock', path, () => lockAndWriteHolder(fd));
     linkSync(draft, path);
     return fd;
   } catch (error) {
@@ -178,14 +178,14 @@ function tryCreateWithoutLink(path: string): number | null {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return null;
     throw toDiskError('lock', path, error);
   }
-  const isLocked = attempt('lock', path, () => lockAndName(fd));
+  const isLocked = attempt('lock', path, () => lockAndWriteHolder(fd));
   if (isLocked && whichFile(path, fd) === 'own') return fd;
   closeSync(fd);
   return null;
 }
 
 /** Returns false if another process has locked the file. */
-function lockAndName(fd: number): boolean {
+function lockAndWriteHolder(fd: number): boolean {
   const answer = tryFlock(fd);
   if (answer === 'busy') return false;
   writeFileSync(fd, holderText(answer === 'taken' ? 'flock' : 'file'));

@@ -17,7 +17,7 @@ export interface Holder {
 }
 
 export function holderText(kind: Holder['kind']): string {
-  return `${process.pid} ${processState(process.pid)?.startedAt ?? ''} ${kind} ${ownPlace()}\n`;
+  return `${process.pid} ${processState(process.pid)?.startedAt ?? ''} ${kind} ${ownHostAndNamespace()}\n`;
 }
 
 export function parseHolder(text: string): Holder | null {
@@ -34,13 +34,13 @@ export function parseHolder(text: string): Holder | null {
 
 /** Whether the holder is on this host and in this PID namespace. */
 export function isLocalHolder({ place }: Holder): boolean {
-  return place === ownPlace();
+  return place === ownHostAndNamespace();
 }
 
 export function describeHolder(holder: Holder | null): string {
   if (holder === null) return 'another process';
   const { pid, place } = holder;
-  if (place === null || place === ownPlace()) return `process ${pid}`;
+  if (place === null || place === ownHostAndNamespace()) return `process ${pid}`;
   return `process ${pid} of another container or machine, on host ${place.split(' ')[0]}`;
 }
 
@@ -82,7 +82,7 @@ function isOpenTwice(fd: number): boolean {
   }
 }
 
-function ownPlace(): string {
+function ownHostAndNamespace(): string {
   return `${hostname().replaceAll(/\s/g, '_')} ${pidNamespace()}`;
 }
 

@@ -22,18 +22,18 @@ export function removeFile(path: string, pool: PoolShare): void {
   } finally {
     if (fd !== null) {
       removed.push({ fd, pool });
-      if (removed.size === 1) closeFirst();
+      if (removed.size === 1) closeOldestRemoved();
     }
   }
 }
 
-function closeFirst(): void {
+function closeOldestRemoved(): void {
   const { first } = removed;
   first?.pool.run(
     (ended) => close(first.fd, ended),
     () => {
       removed.shift();
-      closeFirst();
+      closeOldestRemoved();
     },
   );
 }

@@ -115,7 +115,7 @@ export class NodeTls {
 
   #handshake(socket: Socket, done: Accepted): void {
     const { handshakeMs = HANDSHAKE_MS, handshakesMax = HANDSHAKES_MAX } = this.#options;
-    const ends = endsOf(socket);
+    const ends = endpointsKey(socket);
     const timeout = setTimeout(() => this.#refuse(socket, 'the handshake takes too long'), handshakeMs);
     const startNext = (): void => {
       for (const next of this.#waiting) {
@@ -148,7 +148,7 @@ export class NodeTls {
 
   #onSecure(socket: TLSSocket): void {
     const certificate = socket.getPeerCertificate();
-    const done = this.#running.get(endsOf(socket));
+    const done = this.#running.get(endpointsKey(socket));
     if (done === undefined || certificate === null) socket.destroy();
     else if (certificate.raw === undefined) done(socket, { name: null, isNode: false });
     else if (socket.authorized) done(socket, this.#identityOf(certificate));
@@ -178,12 +178,12 @@ function contextOptions(credentials: Credentials): SecureContextOptions {
 
 /**
  * The peer's address. Node reports a failed handshake only after closing the TLS socket, which has lost its address by then.
- * The underlying socket, `_parent`, still has it cached from the call to `endsOf`.
+ * The underlying socket, `_parent`, still has it cached from the call to `endpointsKey`.
  */
 function addressOf(socket: Socket & { _parent?: Socket | null }): string {
   return socket.remoteAddress ?? socket._parent?.remoteAddress ?? 'unknown';
 }
 
-function endsOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+function endpointsKey({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return [remoteAddress, remotePort, localAddress, localPort].join(' ');
 }

@@ -22,17 +22,17 @@ import { jsonGet } from './json_path.ts';
 
 declare module '../../kv/request.ts' {
   interface PointReads {
-    'json-get': OfPath;
+    'json-get': KeyAndPath;
   }
   interface PointWrites {
-    'json-set': OfPath & { readonly json: string };
-    'json-delete': OfPath;
+    'json-set': KeyAndPath & { readonly json: string };
+    'json-delete': KeyAndPath;
     /** `by` is a JSON number. */
-    'json-add': OfPath & { readonly by: string };
+    'json-add': KeyAndPath & { readonly by: string };
   }
 }
 
-interface OfPath extends OfKey {
+interface KeyAndPath extends OfKey {
   readonly path: string;
 }
 
@@ -50,7 +50,7 @@ export const JSON_DOCUMENT = {
           ...READS,
           help: ['key path', 'A part of a JSON value'],
           args: [2, 2],
-          parse: withPath((place) => ({ type: 'json-get', ...place })),
+          parse: pathCommandParser((place) => ({ type: 'json-get', ...place })),
         },
       },
       is: 'point-read',
@@ -87,7 +87,7 @@ export const JSON_DOCUMENT = {
           ...WRITES,
           help: ['key path', 'Deletes a part of a JSON value'],
           args: [2, 2],
-          parse: withPath((place) => ({ type: 'json-delete', ...place })),
+          parse: pathCommandParser((place) => ({ type: 'json-delete', ...place })),
         },
       },
       is: 'point-write',
@@ -105,7 +105,7 @@ export const JSON_DOCUMENT = {
           ...WRITES,
           help: ['key path n', 'Adds to a number in a JSON value'],
           args: [3, 3],
-          parse: withPath((place, by) => ({ type: 'json-add', ...place, by: fromUtf8(by) })),
+          parse: pathCommandParser((place, by) => ({ type: 'json-add', ...place, by: fromUtf8(by) })),
         },
       },
       is: 'point-write',
@@ -122,7 +122,7 @@ export const JSON_DOCUMENT = {
 } satisfies Kind;
 
 /** The parser of `key path [operand]`. */
-function withPath(request: (place: OfPath, operand: Uint8Array) => Point): Description['parse'] {
+function pathCommandParser(request: (place: KeyAndPath, operand: Uint8Array) => Point): Description['parse'] {
   return ([key, bytes, operand], context) => {
     const path = strictUtf8(bytes);
     if (path === null) return badPath();

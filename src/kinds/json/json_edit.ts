@@ -25,7 +25,7 @@ const CHUNK_CUTS = 2048;
  */
 export function* jsonSet(document: Edit, path: string, json: string): Work<Edit> {
   if (document.type === 'error') return document;
-  if ((yield* scanWithin(json, [])) === null) return failed('invalid JSON value');
+  if ((yield* scanWithDepthLimit(json, [])) === null) return failed('invalid JSON value');
   const value = yield* compact(json);
   const steps = yield* parsePath(path);
   if (steps === null) return invalidPath(path);
@@ -34,7 +34,7 @@ export function* jsonSet(document: Edit, path: string, json: string): Work<Edit>
   if (document.type === 'absent')
     return failed("there is no such key: set all of it first, with the path '$'");
   const { text } = document;
-  const scan = yield* scanWithin(text, steps);
+  const scan = yield* scanWithDepthLimit(text, steps);
   if (scan === null) return failed('invalid JSON');
   const { part, parent } = scan;
   if (part !== null) return replaced(text, part, value);
@@ -52,7 +52,7 @@ export function* jsonDelete(document: Edit, path: string): Work<Edit | null> {
   const steps = yield* parsePath(path);
   if (steps === null) return invalidPath(path);
   if (steps.length === 0) return failed('a whole value is deleted with DEL');
-  const scan = yield* scanWithin(document.text, steps);
+  const scan = yield* scanWithDepthLimit(document.text, steps);
   if (scan === null) return failed('invalid JSON');
   if (scan.part === null || scan.parent === null) return null;
   return { type: 'document', text: yield* without(document.text, scan.parent.cuts) };
@@ -65,7 +65,7 @@ export function* jsonAdd(document: Edit, path: string, by: string): Work<Edit> {
   if (steps === null) return invalidPath(path);
   if (!isNumber(by)) return failed('increment is not a number');
   const { text } = document;
-  const scan = yield* scanWithin(text, steps);
+  const scan = yield* scanWithDepthLimit(text, steps);
   if (scan === null) return failed('invalid JSON');
   const { part } = scan;
   if (part === null) return failed('field not found');
@@ -76,7 +76,7 @@ export function* jsonAdd(document: Edit, path: string, by: string): Work<Edit> {
 }
 
 /** Returns null if the text is not JSON, or is nested too deeply. */
-function* scanWithin(text: string, steps: readonly Step[]): Work<Scan | null> {
+function* scanWithDepthLimit(text: string, steps: readonly Step[]): Work<Scan | null> {
   const scan = yield* scanJson(text, steps);
   return scan !== null && scan.depth <= DEPTH_MAX ? scan : null;
 }

@@ -4,7 +4,7 @@ import { compareBytes, utf8 } from '../../codec/bytes.ts';
 import * as field from '../../kv/field_codecs.ts';
 import { bucketOf, prefixRange, userRange } from '../../kv/key_space.ts';
 import type { KeyValueIterator } from '../../kv/key_value_store.ts';
-import type { Gatherer } from '../../kv/long_reads.ts';
+import type { KeyCollector } from '../../kv/long_reads.ts';
 import { Walk } from '../../kv/long_reads.ts';
 import { DEFAULT_BUCKET, SYSTEM_BUCKET } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
@@ -115,7 +115,7 @@ function parseFlush([how]: readonly Uint8Array[], { bucket }: CommandContext, ve
   return ask(verb === 'FLUSHALL' ? { type: 'drop-all' } : { type: 'drop-bucket', bucket });
 }
 
-class Count implements Gatherer {
+class Count implements KeyCollector {
   readonly #bucket: string;
   #count = 0;
 
@@ -138,7 +138,7 @@ class Count implements Gatherer {
 }
 
 /** Skips to the next bucket as soon as it has found one live key. */
-class BucketNames implements Gatherer {
+class BucketNames implements KeyCollector {
   readonly #names = new Set([DEFAULT_BUCKET]);
   readonly #visibility: Visibility;
 
@@ -165,7 +165,7 @@ class BucketNames implements Gatherer {
   }
 }
 
-class Census implements Gatherer {
+class Census implements KeyCollector {
   readonly #counts = new Map<string, [keys: number, expiring: number]>();
   #bucket = '';
   /** The first store key after the bucket being counted. */

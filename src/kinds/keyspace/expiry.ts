@@ -62,14 +62,14 @@ export const EXPIRY = [
   }),
   entry('expiry', {
     commands: {
-      TTL: { ...readsExpiry('now', 's'), help: ['key', 'Seconds until a key expires'] },
-      PTTL: { ...readsExpiry('now', 'ms'), help: ['key', 'Milliseconds until a key expires'] },
+      TTL: { ...expiryReadCommand('now', 's'), help: ['key', 'Seconds until a key expires'] },
+      PTTL: { ...expiryReadCommand('now', 'ms'), help: ['key', 'Milliseconds until a key expires'] },
       EXPIRETIME: {
-        ...readsExpiry('epoch', 's'),
+        ...expiryReadCommand('epoch', 's'),
         help: ['key', 'When a key expires, in seconds since 1970'],
       },
       PEXPIRETIME: {
-        ...readsExpiry('epoch', 'ms'),
+        ...expiryReadCommand('epoch', 'ms'),
         help: ['key', 'When a key expires, in milliseconds since 1970'],
       },
     },
@@ -134,7 +134,7 @@ function expire(keys: LiveKeys, write: RequestOf<'expire'>): Result {
   return ONE;
 }
 
-function readsExpiry(from: 'now' | 'epoch', unit: 's' | 'ms'): Omit<Documented, 'help'> {
+function expiryReadCommand(from: 'now' | 'epoch', unit: 's' | 'ms'): Omit<Documented, 'help'> {
   const parse = oneKey((key, bucket) => ({ type: 'expiry', bucket, key, from, unit }));
   return { ...fast(readsKey('expiry', 'keyspace')), args: [1, 1], parse };
 }

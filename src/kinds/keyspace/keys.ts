@@ -1,7 +1,7 @@
 /** Commands on named keys of any kind. They ask the value's `ValueKind` for whatever differs between kinds. */
 
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
-import { NO_VALUE, OK, ONE, tooMuchMet, ZERO } from '../../kv/answers.ts';
+import { NO_VALUE, OK, ONE, tooManyBytesRead, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { kindOfValue } from '../../kv/kind.ts';
@@ -196,7 +196,7 @@ function* countExisting(keys: LiveKeys, bucket: string, names: readonly Uint8Arr
   let count = 0;
   const refusal = yield* eachKey(keys, names, (key) => {
     if (keys.find(bucket, key) !== null) count++;
-    return keys.touchedBytes > bytesMax ? tooMuchMet() : null;
+    return keys.touchedBytes > bytesMax ? tooManyBytesRead() : null;
   });
   return refusal ?? { type: 'count', count };
 }
@@ -206,7 +206,7 @@ function* revisionsOf(keys: LiveKeys, bucket: string, names: readonly Uint8Array
   const items: Result[] = [];
   const refusal = yield* eachKey(keys, names, (key) => {
     items.push({ type: 'count', count: keys.find(bucket, key)?.revision ?? 0 });
-    return keys.touchedBytes > bytesMax ? tooMuchMet() : null;
+    return keys.touchedBytes > bytesMax ? tooManyBytesRead() : null;
   });
   return refusal ?? { type: 'list', items };
 }

@@ -5,7 +5,7 @@
 
 import { fractions } from '../../base/fractions.ts';
 import { size } from '../../base/sizes.ts';
-import { sharedBytes } from '../../codec/bytes.ts';
+import { commonPrefixLength } from '../../codec/bytes.ts';
 import type { LongRead } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 
@@ -39,7 +39,7 @@ export function* drawKey({
     const [first] = keys;
     const [, last] = next === null ? [] : valuesIn(yield { ...range, limit: 1, order: 'descending' });
     if (!first || !last) return { type: 'value', value };
-    const at = sharedBytes(first, last);
+    const at = commonPrefixLength(first, last);
     const middle = last.slice(0, at + 1);
     middle[at] = Math.ceil(((first[at] ?? 0) + last[at]) / 2);
     range = below(2) === 0 ? { ...range, to: middle } : { ...range, from: middle };

@@ -6,9 +6,9 @@ import * as field from '../../kv/field_codecs.ts';
 import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/glob.ts';
 import { prefixRange, storeKey } from '../../kv/key_space.ts';
 import { kindOfValue, valueKinds } from '../../kv/kind.ts';
-import type { Gatherer, SteppedRead } from '../../kv/long_reads.ts';
+import type { KeyCollector, SteppedRead } from '../../kv/long_reads.ts';
 import { storeRange, Walk } from '../../kv/long_reads.ts';
-import type { Scanning } from '../../kv/operation.ts';
+import type { ScanContext } from '../../kv/operation.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
@@ -121,11 +121,11 @@ export const SCANS = [
     is: 'key-scan',
     fields: { bucket: field.text, seed: field.number, visible: field.patterns },
     revision: 4,
-    start: (scanning, read) => inTurn(drawKey(read), (page) => startPage(scanning, page)),
+    start: (scanning, read) => chainReads(drawKey(read), (page) => startPage(scanning, page)),
   }),
 ];
 
-function startPage(scanning: Scanning, read: RequestOf<'range'>): SteppedRead {
+function startPage(scanning: ScanContext, read: RequestOf<'range'>): SteppedRead {
   const visibility = new Visibility(read.visible);
   const range = storeRange(read.bucket, visibility.narrow(read.prefix), read.from, read.to);
   return new Walk(scanning, { ...range, reverse: read.order === 'descending' }, visibility, new Page(read));
@@ -232,7 +232,7 @@ function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Inv
   return checkKeys([prefix], context) ?? (matchesAnything(rest) ? { prefix } : { prefix, match });
 }
 
-class KeyNames implements Gatherer {
+class KeyNames implements KeyCollector {
   readonly #match: Glob | null;
   readonly #bucket: string;
   readonly #prefixBytes: number;
@@ -261,7 +261,7 @@ class KeyNames implements Gatherer {
   }
 }
 
-class Page implements Gatherer {
+class Page implements KeyCollector {
   readonly #match: Glob | null;
   readonly #read: RequestOf<'range'>;
   readonly #prefixBytes: number;
@@ -313,7 +313,7 @@ class Page implements Gatherer {
 }
 
 /** Runs several reads as one. Each starts when the one before it has its result. */
-function inTurn<Part>(
+function chainReads<Part>(
   parts: Generator<Part, Result, Result>,
   start: (part: Part) => SteppedRead,
 ): SteppedRead {

@@ -93,35 +93,35 @@ export const GET_AND_SET = [
         ...WRITES,
         help: ['key [options] VALUE value', 'SET with its options first, for lines of text'],
         args: [3, ANY],
-        parse: setOptionsFirst,
+        parse: parseSetOptionsFirst,
         text: { valueAfter: 'VALUE' },
       },
       SETNX: {
         ...fast(WRITES),
         help: ['key value', 'Writes a key that is not there'],
         args: [2, 2],
-        parse: setAnswering,
+        parse: parseSetNxOrGetSet,
         text: { valueAfter: 1 },
       },
       GETSET: {
         ...fast(WRITES),
         help: ['key value', 'Writes a key, and answers its old value'],
         args: [2, 2],
-        parse: setAnswering,
+        parse: parseSetNxOrGetSet,
         text: { valueAfter: 1 },
       },
       SETEX: {
         ...WRITES,
         help: ['key seconds value', 'Writes a key that expires'],
         args: [3, 3],
-        parse: setExpiring,
+        parse: parseSetEx,
         text: { valueAfter: 2 },
       },
       PSETEX: {
         ...WRITES,
         help: ['key ms value', 'Writes a key that expires'],
         args: [3, 3],
-        parse: setExpiring,
+        parse: parseSetEx,
         text: { valueAfter: 2 },
       },
     },
@@ -164,7 +164,7 @@ export const GET_AND_SET = [
         ...fast(WRITES),
         help: ['key [EX s|PX ms|EXAT s|PXAT ms|PERSIST]', 'Reads a key, and changes its expiry'],
         args: [1, ANY],
-        parse: getExpiring,
+        parse: parseGetEx,
       },
     },
     is: 'point-write',
@@ -270,7 +270,7 @@ function setWithOptions(
 }
 
 /** `SETX key [options] VALUE value`: for the text dialect, where a value is the rest of the line. */
-function setOptionsFirst(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+function parseSetOptionsFirst(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   let at = 1;
   while (at < args.length && !isWord(args[at], 'VALUE')) at += takesArgument(args[at]) ? 2 : 1;
   if (at >= args.length) return invalid("'SETX' ends in VALUE and the value");
@@ -315,7 +315,7 @@ function expiryOption(
 }
 
 /** SETEX and PSETEX. */
-function setExpiring(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+function parseSetEx(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   const [key, time, value] = args;
   const { bucket } = context;
   const unit = verb === 'SETEX' ? SECOND : 1;
@@ -330,7 +330,11 @@ function setExpiring(args: readonly Uint8Array[], context: CommandContext, verb:
 }
 
 /** SETNX and GETSET. */
-function setAnswering(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+function parseSetNxOrGetSet(
+  args: readonly Uint8Array[],
+  context: CommandContext,
+  verb: string,
+): ClientCommand {
   const [key, value] = args;
   const { bucket } = context;
   const answer = verb === 'SETNX' ? 'flag' : 'old';
@@ -343,7 +347,7 @@ function setAnswering(args: readonly Uint8Array[], context: CommandContext, verb
 }
 
 /** `GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]` */
-function getExpiring(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+function parseGetEx(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [key, first] = args;
   let expiry: Expiry = { type: 'keep' };
   for (let at = 1; at < args.length; at++) {

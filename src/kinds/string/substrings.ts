@@ -82,7 +82,7 @@ export const SUBSTRINGS = [
     answersValues: true,
     run: (keys, { bucket, key, start, end }) => ({
       type: 'value',
-      value: partOf(keys.findValue(bucket, key)?.value ?? EMPTY, start, end),
+      value: substringOf(keys.findValue(bucket, key)?.value ?? EMPTY, start, end),
     }),
   }),
   entry('set-range', {
@@ -117,7 +117,7 @@ function parseGetRange([key, ...ends]: readonly Uint8Array[], context: CommandCo
   return checkKeys([key], context) ?? ask({ type: 'get-range', bucket: context.bucket, key, start, end });
 }
 
-function partOf(value: Uint8Array, start: number, end: number): Uint8Array {
+function substringOf(value: Uint8Array, start: number, end: number): Uint8Array {
   if (start < 0 && start > end) return EMPTY;
   const [first, last] = [start, end].map((at) => (at < 0 ? Math.max(0, value.length + at) : at));
   return new Uint8Array(value.subarray(first, last + 1));

@@ -9,7 +9,7 @@
 import { equalBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { eraseRecords, newCollectionId, numberIn, pack } from '../../kv/collections.ts';
+import { eraseRecords, leadingVarint, newCollectionId, pack } from '../../kv/collections.ts';
 import type { Cells, KeyValueStore, StoreView } from '../../kv/key_value_store.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
@@ -119,7 +119,7 @@ export class Collection {
 
   /** The sequence number at which the named element was added, or 0 if there is no such element. */
   sequenceOf(source: Source, name: Uint8Array): number {
-    return numberIn(source.get(nameKey(this.id, name)));
+    return leadingVarint(source.get(nameKey(this.id, name)));
   }
 
   /** The element that was added at this sequence number, or null if none was or it has been removed since. */

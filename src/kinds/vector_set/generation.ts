@@ -12,7 +12,7 @@ import type { Arena } from '../../vector/arena.ts';
 import { readCheckpoint, type Stamp, writeCheckpoint } from '../../vector/checkpoint.ts';
 import type { VectorSpec } from '../../vector/spec.ts';
 import type { Build, Numbers, Steps, Structure } from '../../vector/structure.ts';
-import { structureIn, type Task } from '../../vector/tasks.ts';
+import { createIndexStructure, type Task } from '../../vector/tasks.ts';
 import type { VectorWorkers } from '../../vector/workers.ts';
 import type { Collection } from './collection.ts';
 import { StoredHistory } from './stored_history.ts';
@@ -156,7 +156,7 @@ export class Generation {
       logger.log('warn', 'vector-checkpoint-ignored', { path, why: verdict });
       arena = newArena();
     }
-    this.structure = structureIn(arena, this.history);
+    this.structure = createIndexStructure(arena, this.history);
     this.#savedChanges = this.structure.builtChanges;
   }
 

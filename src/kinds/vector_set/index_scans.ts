@@ -63,7 +63,7 @@ function* search(
     floatsOf(read.query),
     // For a user with hidden keys, never give up early: a short result would reveal how many hidden keys are near.
     read.visible === undefined ? read : { ...read, filterEffort: 0 },
-    acceptsOf(reading, bucket, read),
+    candidateFilterOf(reading, bucket, read),
   );
   yield* nearest.run();
   // Keys that existed before the index and are not indexed yet are searched by a scan.
@@ -95,7 +95,7 @@ function* search(
 }
 
 /** A key that has expired, or whose bucket was dropped, stays in the collection until it is swept. */
-function acceptsOf(reading: Reading, bucket: string, { filter, visible }: IndexSearch): Accepts {
+function candidateFilterOf(reading: Reading, bucket: string, { filter, visible }: IndexSearch): Accepts {
   const visibility = new Visibility(visible);
   const matches = filter === null ? () => true : matcherOf(reading, filter);
   return ({ name, attributes }) => {

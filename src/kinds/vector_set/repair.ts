@@ -9,8 +9,8 @@ import {
   eraseUncounted,
   keysIn,
   lastIdKey,
+  leadingVarint,
   loadCatalogue,
-  numberIn,
   ownerKey,
   pack,
   saveCatalogue,
@@ -54,7 +54,7 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Repair
   const kept: Collection[] = [];
   const withoutSettings: Uint8Array[] = [];
   for (const [id, key] of owners) {
-    const set = recount(store, id);
+    const set = rebuildHeader(store, id);
     if (set === null) {
       store.delete(key);
       continue;
@@ -81,7 +81,7 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Repair
   for (const collection of kept) collection.save(store);
   store.put(
     lastIdKey,
-    pack([kept.reduce((last, { id }) => Math.max(last, id), numberIn(store.get(lastIdKey)))]),
+    pack([kept.reduce((last, { id }) => Math.max(last, id), leadingVarint(store.get(lastIdKey)))]),
   );
   saveCatalogue(store, { sets, indexes });
   return { sets, withoutSettings };
@@ -103,7 +103,7 @@ function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Ar
     gte: ownerKey(userRange.gte),
     lt: ownerKey(userRange.lt),
   })) {
-    const [id, key] = [numberIn(value), record.subarray(2)];
+    const [id, key] = [leadingVarint(value), record.subarray(2)];
     store.delete(record);
     if (owners.has(id) || store.has(key)) continue;
     store.put(key, encodeWithHead({ tag: VECTOR_SET_TAG, collection: id }, EMPTY, revision, NEVER));
@@ -113,7 +113,7 @@ function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Ar
 }
 
 /** Rebuilds a set's header from its live records; null if there are none. If a name repeats, the newest record wins. */
-function recount(store: KeyValueStore, id: number): Collection | null {
+function rebuildHeader(store: KeyValueStore, id: number): Collection | null {
   const old = Collection.find(store, id);
   let set: Collection | null = null;
   for (const [key, value] of recordsIn(store, { ...liveRange(id, 0), reverse: true })) {
@@ -134,7 +134,7 @@ function recount(store: KeyValueStore, id: number): Collection | null {
   }
   if (set === null) return null;
   for (const [key, value] of recordsIn(store, nameRange(id, EMPTY, null))) {
-    const live = set.liveAt(store, numberIn(value));
+    const live = set.liveAt(store, leadingVarint(value));
     if (live === null || !equalBytes(live.name, nameIn(key))) store.delete(key);
   }
   set.inputDimensions = old?.inputDimensions ?? 0;

@@ -6,12 +6,12 @@ import { METRICS, type Metric, QUANTIZATIONS, type Quantization } from '../../ve
 export const SET_SIZE_MAX = 20_000_000;
 export const INDEXES_MAX = 256;
 
-export interface OfSet {
+export interface VectorSetRef {
   readonly bucket: string;
   readonly key: Uint8Array;
 }
 
-export interface OfElement extends OfSet {
+export interface VectorElementRef extends VectorSetRef {
   readonly name: Uint8Array;
 }
 
@@ -39,17 +39,17 @@ export type VectorWrite =
       readonly type: 'vector-add';
       readonly elements: readonly Element[];
       readonly reduce?: number | undefined;
-    } & OfSet &
+    } & VectorSetRef &
       Settings)
-  | ({ readonly type: 'vector-remove' } & OfElement)
-  | ({ readonly type: 'vector-set-attributes'; readonly attributes: Uint8Array } & OfElement);
+  | ({ readonly type: 'vector-remove' } & VectorElementRef)
+  | ({ readonly type: 'vector-set-attributes'; readonly attributes: Uint8Array } & VectorElementRef);
 
 export type VectorRead =
-  | ({ readonly type: 'vector-set'; readonly aspect: 'size' | 'dimensions' } & OfSet)
+  | ({ readonly type: 'vector-set'; readonly aspect: 'size' | 'dimensions' } & VectorSetRef)
   | ({
       readonly type: 'vector-element';
       readonly aspect: 'exists' | 'attributes' | 'vector' | 'raw';
-    } & OfElement);
+    } & VectorElementRef);
 
 export interface SearchTerms {
   readonly count: number;
@@ -71,19 +71,19 @@ export type SetScan =
       /** The maximum distance of a result. The distance is 1 minus the score, or the score itself for `l2`. */
       readonly epsilon: number | null;
       readonly answer: 'names' | 'scores' | 'attributes' | 'both';
-    } & OfSet &
+    } & VectorSetRef &
       SearchTerms)
-  | ({ readonly type: 'vector-info' } & OfSet)
-  | ({ readonly type: 'vector-links'; readonly answer: 'names' | 'scores' } & OfElement)
+  | ({ readonly type: 'vector-info' } & VectorSetRef)
+  | ({ readonly type: 'vector-links'; readonly answer: 'names' | 'scores' } & VectorElementRef)
   /** A null `count` asks for one name, not in a list. A negative one allows repeats. */
-  | ({ readonly type: 'vector-random'; readonly count: number | null; readonly seed: number } & OfSet)
+  | ({ readonly type: 'vector-random'; readonly count: number | null; readonly seed: number } & VectorSetRef)
   /** Lists the element names in `[from, to)`. */
   | ({
       readonly type: 'vector-range';
       readonly from: Uint8Array;
       readonly to: Uint8Array | null;
       readonly limit: number;
-    } & OfSet);
+    } & VectorSetRef);
 
 export type IndexWrite =
   | ({

@@ -124,13 +124,13 @@ export const SET_COMMANDS = [
         ...READS,
         help: ['key', 'Counts the elements of a vector set'],
         args: [1, 1],
-        parse: ofSet('size'),
+        parse: setAspectParser('size'),
       },
       VDIM: {
         ...READS,
         help: ['key', 'The dimensions of a vector set'],
         args: [1, 1],
-        parse: ofSet('dimensions'),
+        parse: setAspectParser('dimensions'),
       },
     },
     ...READ,
@@ -142,19 +142,19 @@ export const SET_COMMANDS = [
         ...READS,
         help: ['key element [RAW]', 'The vector of an element'],
         args: [2, 3],
-        parse: ofElement('vector'),
+        parse: elementAspectParser('vector'),
       },
       VGETATTR: {
         ...READS,
         help: ['key element', 'The attributes of an element'],
         args: [2, 2],
-        parse: ofElement('attributes'),
+        parse: elementAspectParser('attributes'),
       },
       VISMEMBER: {
         ...READS,
         help: ['key element', 'Whether a vector set has an element'],
         args: [2, 2],
-        parse: ofElement('exists'),
+        parse: elementAspectParser('exists'),
       },
     },
     ...READ,
@@ -228,11 +228,11 @@ export const SET_COMMANDS = [
   }),
 ];
 
-function ofSet(aspect: 'size' | 'dimensions'): Description['parse'] {
+function setAspectParser(aspect: 'size' | 'dimensions'): Description['parse'] {
   return parser((args) => ({ type: 'vector-set', ...args.set(), aspect }));
 }
 
-function ofElement(aspect: 'vector' | 'attributes' | 'exists'): Description['parse'] {
+function elementAspectParser(aspect: 'vector' | 'attributes' | 'exists'): Description['parse'] {
   return parser((args) => ({
     type: 'vector-element',
     ...args.set(),

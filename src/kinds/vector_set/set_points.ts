@@ -63,7 +63,7 @@ export function readSet(keys: LiveKeys, read: VectorRead): Result {
   const vector = floatsOf(element.vector);
   if (read.aspect === 'vector')
     return { type: 'list', items: Array.from(vector, (value) => ({ type: 'double', value })) };
-  return { type: 'list', items: rawItems(vector, set.spec.quantization) };
+  return { type: 'list', items: rawEmbeddingItems(vector, set.spec.quantization) };
 }
 
 /** For MEMORY USAGE: counts the stored vectors only, not names, attributes or the index. */
@@ -73,7 +73,7 @@ export function vectorBytes(keys: LiveKeys, key: OfKey): number {
 }
 
 /** The reply to VEMB RAW: the format, the normalized components, the norm, and for `int8` the value that 127 stands for. */
-function rawItems(vector: Float32Array, quantization: Quantization): Result[] {
+function rawEmbeddingItems(vector: Float32Array, quantization: Quantization): Result[] {
   const length = Math.fround(lengthOf(vector));
   const unit = vector.map((value) => value / (length || 1));
   const items = (word: string, value: Uint8Array): Result[] => [

@@ -66,7 +66,7 @@ export function matcherOf(reading: Reading, filter: string): (json: Uint8Array) 
   };
 }
 
-export function byAttributes(reading: Reading, filter: string | null): Accepts {
+export function attributeFilter(reading: Reading, filter: string | null): Accepts {
   const matches = filter === null ? null : matcherOf(reading, filter);
   return matches && (({ attributes }) => matches(attributes));
 }
@@ -120,7 +120,7 @@ function* search(reading: Reading, set: Collection, read: Of<'vector-search'>): 
     return errorResult('invalid', `invalid COUNT: a search returns at most ${COUNT_MAX} elements`);
   const terms = count === read.count ? read : { ...read, count };
   const query = mustReduce ? reduce(lendFloats(given), dimensions) : floatsOf(given);
-  const hits = yield* new Search(reading, set, query, terms, byAttributes(reading, read.filter)).run();
+  const hits = yield* new Search(reading, set, query, terms, attributeFilter(reading, read.filter)).run();
   const { epsilon } = read;
   const gapOf = (hit: Hit): number =>
     metric === 'l2' ? redisScore(metric, hit) : 1 - redisScore(metric, hit);

@@ -5,12 +5,12 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { sharedBytes } from '../../codec/bytes.ts';
+import { commonPrefixLength } from '../../codec/bytes.ts';
 import { OK } from '../../kv/answers.ts';
 import { keyAfter, keysIn } from '../../kv/collections.ts';
 import { bucketPrefix, prefixRange, storeKey } from '../../kv/key_space.ts';
 import type { Follower, FollowerHost } from '../../kv/kind.ts';
-import type { Applying } from '../../kv/operation.ts';
+import type { ApplyContext } from '../../kv/operation.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import { decodeStored } from '../../kv/stored_value.ts';
@@ -178,7 +178,7 @@ export class VectorUpkeep implements Follower {
 }
 
 /** Executes VINDEX CREATE and VINDEX DROP. */
-export function defineIndex({ store }: Applying, write: IndexWrite): Result {
+export function defineIndex({ store }: ApplyContext, write: IndexWrite): Result {
   const upkeep = store.followers.find((follower) => follower instanceof VectorUpkeep);
   assert(upkeep !== undefined, 'the state machine follows vector indexes');
   return upkeep.define(write);
@@ -200,5 +200,5 @@ function covers(index: IndexDefinition, key: Uint8Array): boolean {
     start = storeKey(index.bucket, index.prefix);
     starts.set(index, start);
   }
-  return sharedBytes(start, key) === start.length;
+  return commonPrefixLength(start, key) === start.length;
 }

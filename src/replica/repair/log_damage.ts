@@ -20,7 +20,7 @@ const REPORT_MS = 10_000;
  * Call first at startup. If the log may have lost unidentified entries, appends a fence record, which the caller must flush.
  * The saved `term` is at least that of any entry that this node acknowledged.
  */
-export function fenceForgotten(log: GroupLog, { term }: HardState, logger: Logger): void {
+export function fenceIfEntriesLost(log: GroupLog, { term }: HardState, logger: Logger): void {
   if (!log.isOpen) return;
   rarely('a log has forgotten entries and is fenced off');
   const fenceTerm = Math.max(term, log.lastTerm);
@@ -29,7 +29,7 @@ export function fenceForgotten(log: GroupLog, { term }: HardState, logger: Logge
 }
 
 /** Compacts away damaged entries that tables cover. A follower that needs them gets a snapshot. */
-export function dropCovered(log: GroupLog, store: Pick<Store, 'flushedIndex'>): void {
+export function dropFlushedDamagedEntries(log: GroupLog, store: Pick<Store, 'flushedIndex'>): void {
   let highest: Index = 0;
   for (let index = log.firstDamaged; index <= store.flushedIndex; index = log.damagedFrom(index + 1)) {
     highest = index;
@@ -40,7 +40,7 @@ export function dropCovered(log: GroupLog, store: Pick<Store, 'flushedIndex'>): 
 }
 
 /** @throws CorruptionError when some entries are neither in the tables nor in the log. */
-export function checkFit(
+export function checkLogContinuesTables(
   log: Pick<GroupLog, 'firstIndex' | 'lastIndex'>,
   { flushedIndex }: Pick<Store, 'flushedIndex'>,
 ): void {

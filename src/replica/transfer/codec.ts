@@ -177,7 +177,7 @@ export function packRecords(records: Cursor, bytesMax: number): Uint8Array {
     if (records.kind === RecordKind.Tombstone) continue;
     const { key, sequence, value } = records;
     const end = at + key.length + value.length + 3 * VARINT_BYTES_MAX;
-    if (end > target.length) target = grown(target, at, end);
+    if (end > target.length) target = copyToLargerBuffer(target, at, end);
     at = writeVarint(target, at, key.length);
     target.set(key, at);
     at = writeVarint(target, at + key.length, sequence);
@@ -188,7 +188,7 @@ export function packRecords(records: Cursor, bytesMax: number): Uint8Array {
   return target.subarray(0, at);
 }
 
-function grown(bytes: Uint8Array, used: number, size: number): Uint8Array {
+function copyToLargerBuffer(bytes: Uint8Array, used: number, size: number): Uint8Array {
   const larger = new Uint8Array(size);
   larger.set(bytes.subarray(0, used));
   return larger;

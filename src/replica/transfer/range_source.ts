@@ -35,7 +35,7 @@ export interface RangeSourceOptions {
   readonly idleMs: number;
 }
 
-interface Held {
+interface HeldSnapshot {
   readonly request: number;
   /** The peer fetches all keys. */
   readonly isWhole: boolean;
@@ -50,7 +50,7 @@ const EARLIER_REQUEST = -1;
 
 export class RangeSource {
   readonly #options: RangeSourceOptions;
-  readonly #held = new Map<NodeId, Held>();
+  readonly #held = new Map<NodeId, HeldSnapshot>();
   #timer: Timer | null = null;
 
   constructor(options: RangeSourceOptions) {

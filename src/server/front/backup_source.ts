@@ -71,7 +71,7 @@ export class BackupSource {
     // Do an empty linearizable read, which waits until this replica has applied every acknowledged write.
     group.replica.read([{ type: 'revisions', bucket: SYSTEM_BUCKET, keys: [] }], ({ refusal }) => {
       if (refusal !== null) end(plainAnswer(refusal));
-      else if (!isSound(group)) end(UNSOUND);
+      else if (!hasIntactTables(group)) end(UNSOUND);
       else group.store.flush(hold);
     });
   }
@@ -126,7 +126,7 @@ export class BackupSource {
     const backup = this.#backups.get(client);
     if (backup === undefined) return NOT_OPEN;
     if (client.rights?.seesAll !== true) return FORBIDDEN;
-    if (!isSound(backup.group)) return UNSOUND;
+    if (!hasIntactTables(backup.group)) return UNSOUND;
     backup.idle?.cancel();
     backup.idle = this.#options.clock.after(IDLE_MS, () => this.close(client));
     try {
@@ -148,7 +148,7 @@ export class BackupSource {
   }
 }
 
-function isSound({ replica, store }: HostedGroup): boolean {
+function hasIntactTables({ replica, store }: HostedGroup): boolean {
   return (
     !replica.isInstalling && !replica.maintenance.tableRepair.mustRebuild && store.quarantined.length === 0
   );

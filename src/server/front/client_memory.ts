@@ -12,7 +12,7 @@ import { isWrite } from '../../kv/operation.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { answerBytes, type Run } from '../../kv/run.ts';
 
-export interface Holder {
+export interface MemoryHolder {
   readonly heldBytes: number;
   /** The value of `heldBytes` when this connection was last added to the total. */
   countedBytes: number;
@@ -40,10 +40,14 @@ export class ClientMemory {
   #bytes = 0;
   #reviewAtMs = 0;
   #logAtMs = 0;
-  readonly #holders: () => Iterable<Holder>;
+  readonly #holders: () => Iterable<MemoryHolder>;
   readonly #seams: { readonly clock: Clock; readonly logger: Logger };
 
-  constructor(bytesMax: number, holders: () => Iterable<Holder>, seams: { clock: Clock; logger: Logger }) {
+  constructor(
+    bytesMax: number,
+    holders: () => Iterable<MemoryHolder>,
+    seams: { clock: Clock; logger: Logger },
+  ) {
     this.bytesMax = bytesMax;
     this.#holders = holders;
     this.#seams = seams;
@@ -63,7 +67,7 @@ export class ClientMemory {
   }
 
   /** Recounts one connection. This may evict any connection. */
-  update(holder: Holder): void {
+  update(holder: MemoryHolder): void {
     this.#count(holder);
     if (this.isFull) this.#review();
   }
@@ -80,7 +84,7 @@ export class ClientMemory {
     });
   }
 
-  #count(holder: Holder): void {
+  #count(holder: MemoryHolder): void {
     const { heldBytes } = holder;
     this.#bytes += heldBytes - holder.countedBytes;
     holder.countedBytes = heldBytes;

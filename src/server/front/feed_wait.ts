@@ -37,7 +37,7 @@ export class FeedWaits {
     const { router, store } = client.group;
     const { appliedIndex } = store;
     const onResults = (results: readonly Result[]): void => {
-      const since = emptyFeedThrough(results[0]);
+      const since = revisionOfEmptyFeed(results[0]);
       if (since === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
         wait.done(results);
         return;
@@ -66,7 +66,7 @@ export class FeedWaits {
 }
 
 /** Returns the revision that an empty feed has reached, or null if the result has changes or is an error. */
-function emptyFeedThrough(result: Result): number | null {
+function revisionOfEmptyFeed(result: Result): number | null {
   if (result.type !== 'list') return null;
   const [through, changes] = result.items;
   if (through?.type !== 'count' || changes?.type !== 'list') return null;

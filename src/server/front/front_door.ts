@@ -15,7 +15,7 @@ import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import { BackupSource } from './backup_source.ts';
-import { ClientMemory, type Holder } from './client_memory.ts';
+import { ClientMemory, type MemoryHolder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
 import { CommandStatistics } from './command_statistics.ts';
 import { CursorTable } from './cursor_table.ts';
@@ -69,7 +69,7 @@ export class FrontDoor {
   readonly scripts = new ScriptCache();
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. */
-  readonly clients = new Map<ClientState, Holder & { end(): void }>();
+  readonly clients = new Map<ClientState, MemoryHolder & { end(): void }>();
   readonly startedAtMs: number;
   /** Totals since the node started. */
   readonly counts = {

@@ -41,19 +41,19 @@ export class ScriptChecks {
   /** For transactions, which cannot wait. A script over this turn's budget is not checked, and fails only when it runs. */
   checkAtOnce(source: Uint8Array): Result | null {
     if (source.length > IN_PLACE_SOURCE_BYTES || !this.#takeShare(source)) return null;
-    return errorOf(runLua(jobOf(source), noCall));
+    return errorOf(runLua(jobOf(source), throwOnCommandCall));
   }
 
   *#check(source: Uint8Array, done: (error: Result | null) => void): Work<void> {
     const { runner = SAME_THREAD } = this.#options;
     if (source.length > IN_PLACE_SOURCE_BYTES) {
-      done(errorOf(yield* runner.run(jobOf(source), noCall)));
+      done(errorOf(yield* runner.run(jobOf(source), throwOnCommandCall)));
       return;
     }
     if (!this.#isLoaded) yield* loadLua();
     this.#isLoaded = true;
     while (!this.#takeShare(source)) yield 'wait';
-    done(errorOf(runLua(jobOf(source), noCall)));
+    done(errorOf(runLua(jobOf(source), throwOnCommandCall)));
   }
 
   /** Returns false if this turn's budget is used up. */
@@ -93,6 +93,6 @@ function errorOf({ end, result }: LuaEnding): Result | null {
   return end === 'failed' ? result : null;
 }
 
-function noCall(): never {
+function throwOnCommandCall(): never {
   throw new TypeError('compiling calls no command');
 }

@@ -48,7 +48,7 @@ function logIn(
   });
 }
 
-interface Claim {
+interface LoginAttempt {
   readonly name: string;
   readonly password: Uint8Array;
   readonly remote: string;
@@ -58,7 +58,7 @@ interface Claim {
 /** Calls `done` with the login, or with null for a wrong password. A delay after a wrong password slows down guessing. */
 export function checkPassword(
   door: FrontDoor,
-  { name, password, remote, isAbandoned }: Claim,
+  { name, password, remote, isAbandoned }: LoginAttempt,
   done: (login: Login | null) => void,
 ): void {
   const { users, passwords } = door;
@@ -111,18 +111,18 @@ export const hello: TaskHandler = (args, client, door, done) => {
   else auth(asked.login, client, door, greet);
 };
 
-interface Greeting {
+interface HelloArguments {
   protocol?: Protocol;
   login?: readonly Uint8Array[];
   name?: string;
 }
 
-function parseHello([version, ...options]: readonly Uint8Array[]): Greeting | Reply {
+function parseHello([version, ...options]: readonly Uint8Array[]): HelloArguments | Reply {
   if (version === undefined) return {};
   const protocol = integerIn(version, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   if (protocol === null) return errorReply('Protocol version is not an integer or out of range');
   if (protocol !== 2 && protocol !== 3) return codedReply('NOPROTO', 'unsupported protocol version');
-  const greeting: Greeting = { protocol };
+  const greeting: HelloArguments = { protocol };
   for (let at = 0; at < options.length; at++) {
     if (isWord(options[at], 'AUTH') && at + 2 < options.length)
       greeting.login = [options[++at], options[++at]];

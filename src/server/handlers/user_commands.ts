@@ -1,6 +1,6 @@
 /** The ACL commands. The session confirms the users with the leader before it runs any of these tasks. */
 import type { AccessEntry } from '../../access/access_log.ts';
-import { leavesOf } from '../../access/command_rules.ts';
+import { leafCommands } from '../../access/command_rules.ts';
 import { CATEGORIES } from '../../access/redis_names.ts';
 import {
   bucketRules,
@@ -74,7 +74,7 @@ export const USER_HANDLERS = {
     const category = printable(word).toLowerCase();
     if (!CATEGORIES.includes(category)) return errorReply(`Unknown category '${printable(word)}'`);
     return replyOf(
-      leavesOf(commands).flatMap(({ name, categories }) => (categories.includes(category) ? [name] : [])),
+      leafCommands(commands).flatMap(({ name, categories }) => (categories.includes(category) ? [name] : [])),
     );
   },
   'acl|genpass': ([word], _client, { node }) => {

@@ -6,7 +6,7 @@ import { crc32 } from '../../codec/crc32.ts';
 import type { Address } from '../../io/network.ts';
 import type { NodeId } from '../../raft/message.ts';
 
-export interface Founded {
+export interface NodeWithFounders {
   readonly id: NodeId;
   readonly address: string;
   /** Comma-separated addresses, or empty if unknown. */
@@ -14,7 +14,7 @@ export interface Founded {
 }
 
 /** Explains why two nodes of different clusters refuse each other. Both nodes produce the same text. */
-export function describeOtherGroup(...nodes: readonly [Founded, Founded]): string {
+export function describeClusterMismatch(...nodes: readonly [NodeWithFounders, NodeWithFounders]): string {
   const [a, b] = nodes.toSorted((one, other) => (one.address < other.address ? -1 : 1));
   const who = `node ${a.id} at ${describeStored(a.address)} and node ${b.id} at ${describeStored(b.address)}`;
   const advice = 'start all nodes with the same addresses in the same order';

@@ -12,7 +12,7 @@
 import { Decoder } from '@msgpack/msgpack';
 import { EnvelopeError } from '../../base/errors.ts';
 import { writeFrame, writeFrameInParts } from '../../codec/frame.ts';
-import { holdsLongBytes, lendPacked, packInParts } from '../../codec/message_pack.ts';
+import { holdsLongBytes, packInParts, packIntoSharedBuffer } from '../../codec/message_pack.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -111,7 +111,7 @@ export type PeerFrame =
 const decoder = new Decoder();
 
 export function encodePeerFrame(frame: PeerFrame): Uint8Array {
-  return writeFrame(lendPacked(fieldsOf(frame)));
+  return writeFrame(packIntoSharedBuffer(fieldsOf(frame)));
 }
 
 /**
@@ -119,7 +119,9 @@ export function encodePeerFrame(frame: PeerFrame): Uint8Array {
  */
 export function encodePeerFrameInParts(frame: PeerFrame): Uint8Array[] {
   const fields = fieldsOf(frame);
-  return holdsLongBytes(fields) ? writeFrameInParts(packInParts(fields)) : [writeFrame(lendPacked(fields))];
+  return holdsLongBytes(fields)
+    ? writeFrameInParts(packInParts(fields))
+    : [writeFrame(packIntoSharedBuffer(fields))];
 }
 
 /** @throws EnvelopeError `FORMAT` when the body is not a peer frame. */

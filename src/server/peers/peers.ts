@@ -12,9 +12,9 @@ import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
-import type { EarlierMember, Response } from '../routing/run_frames.ts';
+import type { OutdatedMember, Response } from '../routing/run_frames.ts';
 import { SecretExchange } from '../security.ts';
-import { clusterChecksum, describeOtherGroup } from './founders.ts';
+import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
 import type { Refusal } from './peer_acceptor.ts';
@@ -93,8 +93,8 @@ export class Peers {
   }
 
   /** The member with the oldest protocol revision, or null if none is older than this node. */
-  earliestMember(): EarlierMember | null {
-    let earliest = null as EarlierMember | null;
+  earliestMember(): OutdatedMember | null {
+    let earliest = null as OutdatedMember | null;
     for (const [id, { main }] of this.#links) {
       const revision = main.lastRevision;
       if (revision !== null && revision < (earliest?.revision ?? PEER_REVISION)) earliest = { id, revision };
@@ -150,10 +150,10 @@ export class Peers {
     const { id } = this.#options;
     if (cluster !== this.cluster) {
       const self = { id, address: this.#address, founders: this.#founders };
-      return forNow(describeOtherGroup(self, { id: from, address, founders }));
+      return temporaryRefusal(describeClusterMismatch(self, { id: from, address, founders }));
     }
     if (to !== id) {
-      return forNow(
+      return temporaryRefusal(
         `node ${from} checks for node ${to} at the address of node ${id}: one of the two has moved`,
       );
     }
@@ -171,13 +171,14 @@ export class Peers {
       return { why: 'its identity is being written down', holds: 'for-a-moment' };
     }
     const { lastId } = this.#firstGroup.replica.raft.configuration;
-    if (member === undefined && (from < 1 || from === id)) return forNow(`node ${from} is not a member`);
+    if (member === undefined && (from < 1 || from === id))
+      return temporaryRefusal(`node ${from} is not a member`);
     // This node needs a link to respond, and may not know the member or its new address yet.
     if (member !== undefined || from > lastId) this.#follow(from, address);
     // A removed member is admitted while its link exists, so that it can learn of its removal.
     if (member === undefined && !this.#links.has(from)) {
       const advice = 'stop it; it can join anew with an empty directory (--join, --clear)';
-      return forNow(`node ${from} was removed from the group: ${advice}`);
+      return temporaryRefusal(`node ${from} was removed from the group: ${advice}`);
     }
     return null;
   }
@@ -310,6 +311,6 @@ export class Peers {
   }
 }
 
-function forNow(why: string): Refusal {
+function temporaryRefusal(why: string): Refusal {
   return { why, holds: 'for-now' };
 }

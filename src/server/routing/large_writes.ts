@@ -28,7 +28,7 @@ export interface LargeWrite {
   readonly refuse: (why: Result) => void;
 }
 
-interface Waiting extends LargeWrite {
+interface QueuedLargeWrite extends LargeWrite {
   readonly bytes: number;
   /** True if the write could not start at once and had to queue. */
   readonly hasWaited: boolean;
@@ -38,7 +38,7 @@ interface Waiting extends LargeWrite {
 export class LargeWrites {
   readonly #clock: Clock;
   readonly #waitMs: number;
-  readonly #waiting = new Queue<Waiting>();
+  readonly #waiting = new Queue<QueuedLargeWrite>();
   #inFlightBytes = 0;
   #timer: Timer | null = null;
 

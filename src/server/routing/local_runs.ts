@@ -3,7 +3,7 @@ import { isWrite } from '../../kv/operation.ts';
 import type { Run, RunDone } from '../../kv/run.ts';
 import { PEER_REVISION } from '../peers/peer_protocol.ts';
 import { LargeWrites } from './large_writes.ts';
-import { knownAt, type Requester, STOPPING } from './router_job.ts';
+import { prefixUnderstoodBy, type Requester, STOPPING } from './router_job.ts';
 import type { RouterOptions } from './router_options.ts';
 import { upgradeRefusal } from './run_frames.ts';
 
@@ -24,7 +24,7 @@ export class LocalRuns {
     const earliest = isWrite(run[0]) ? earliestMember() : null;
     const refused = upgradeRefusal(run[0], earliest);
     if (refused !== null) done({ results: [refused], refusal: null });
-    else replica.execute(knownAt(earliest?.revision ?? PEER_REVISION, run), done, requester);
+    else replica.execute(prefixUnderstoodBy(earliest?.revision ?? PEER_REVISION, run), done, requester);
   }
 
   /** A run that this node cannot execute returns to the peer. It is never forwarded again, so runs cannot loop. */

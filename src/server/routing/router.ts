@@ -30,9 +30,9 @@ import {
   isStaleRead,
   isWriting,
   type Job,
-  knownAt,
   LOST,
   NO_LEADER,
+  prefixUnderstoodBy,
   type Requester,
   STOPPING,
 } from './router_job.ts';
@@ -230,7 +230,7 @@ export class Router {
   /** Returns false if the job was neither sent nor answered. */
   #forward(job: Job, leader: NodeId): boolean {
     const { revisionOf, earliestMember } = this.#options;
-    const run = knownAt(revisionOf(leader), job.run);
+    const run = prefixUnderstoodBy(revisionOf(leader), job.run);
     if (run.length === 0) {
       const refused = upgradeRefusal(job.run[0], earliestMember());
       if (refused !== null) this.#finish(job, [refused]);

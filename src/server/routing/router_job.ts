@@ -51,7 +51,7 @@ export interface Job {
 }
 
 /** Returns the batch's requests up to the first one that a node of this protocol revision does not understand. */
-export function knownAt(revision: number, run: Run): Run {
+export function prefixUnderstoodBy(revision: number, run: Run): Run {
   const at = revision >= PEER_REVISION ? -1 : run.findIndex((request) => revisionNeeded(request) > revision);
   return at < 0 ? run : run.slice(0, at);
 }

@@ -5,7 +5,7 @@ import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
-import type { EarlierMember } from './run_frames.ts';
+import type { OutdatedMember } from './run_frames.ts';
 
 export type RoutedReplica = Pick<Replica, 'isLeader' | 'isAlone' | 'leader' | 'servesReads' | 'execute'>;
 
@@ -22,7 +22,7 @@ export interface RouterOptions {
   /** The protocol revision that the peer announced on the current connection, or 0 before that. */
   readonly revisionOf: (peer: NodeId) => number;
   /** The member with the oldest protocol revision, or null if none is older than this node. */
-  readonly earliestMember: () => EarlierMember | null;
+  readonly earliestMember: () => OutdatedMember | null;
   /** Probes a deposed leader. If it does not respond soon, the owner calls `onPeerDown`. */
   readonly doubt: (peer: NodeId) => void;
 }

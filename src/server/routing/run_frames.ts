@@ -10,20 +10,20 @@ import type { Request } from '../../kv/request.ts';
 import { decodeRequest, encodeRequest } from '../../kv/request_codec.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { decodeResult, encodeResult } from '../../kv/result_codec.ts';
-import { outcomeOfOne, type Run, type RunOutcome, valueBytes } from '../../kv/run.ts';
+import { type Run, type RunOutcome, singleRequestOutcome, valueBytes } from '../../kv/run.ts';
 import type { GroupId } from '../../log/entry.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 
 /** The first protocol revision in which one frame can carry several requests. */
 export const RUNS_REVISION = 3;
 
-export interface EarlierMember {
+export interface OutdatedMember {
   readonly id: number;
   readonly revision: number;
 }
 
 /** Returns an error if the member is too old to understand the request, otherwise null. */
-export function upgradeRefusal(request: Request, member: EarlierMember | null): Result | null {
+export function upgradeRefusal(request: Request, member: OutdatedMember | null): Result | null {
   if (member === null || revisionNeeded(request) <= member.revision) return null;
   return errorResult(
     'invalid',
@@ -86,7 +86,7 @@ export function responsesTo({ kind, group, id }: Question, { results, refusal }:
  * @throws EnvelopeError `FORMAT`
  */
 export function outcomeOf(frame: Response, run: Run): RunOutcome {
-  if (frame.kind === 'response') return outcomeOfOne(run[0], decodeResult(frame.result));
+  if (frame.kind === 'response') return singleRequestOutcome(run[0], decodeResult(frame.result));
   const { results, refusal, isLast } = frame;
   const isMalformed = isLast ? results.length === 0 && refusal === null : results.length === run.length;
   if (isMalformed || results.length > run.length) {

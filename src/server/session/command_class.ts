@@ -4,7 +4,7 @@ import {
   isCollectionScan,
   isPoint,
   isWrite,
-  itemsAsked,
+  maxItemsOfScan,
   answersValues as requestAnswersValues,
 } from '../../kv/operation.ts';
 import { bytesOfFields, type Request } from '../../kv/request.ts';
@@ -38,7 +38,7 @@ export function classOf(command: ClientCommand): CommandClass {
 function classOfRequest(request: Request): CommandClass {
   if (request.type === 'session-write') return classOfRequest(request.write);
   if (isPoint(request)) return isWrite(request) ? 'write' : 'read';
-  if (isCollectionScan(request)) return itemsAsked(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
+  if (isCollectionScan(request)) return maxItemsOfScan(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
   return request.type === 'transaction' ? 'write' : 'alone';
 }
 

@@ -9,7 +9,7 @@ import { DEFAULT_BUCKET, type Request } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { answer, type Dialect } from '../../protocol/answer.ts';
 import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
-import { formatTerms, keepTo } from '../../protocol/read_terms.ts';
+import { formatTerms, withConsistency } from '../../protocol/read_terms.ts';
 import {
   codedReply,
   errorReply,
@@ -26,7 +26,7 @@ import type { FrontDoor } from '../front/front_door.ts';
 import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
 import { reportsRevision } from './pending_run.ts';
-import { type Queued, requestOf, TransactionQueue } from './transaction_queue.ts';
+import { type QueuedCommand, requestOf, TransactionQueue } from './transaction_queue.ts';
 
 type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
@@ -100,7 +100,7 @@ export class Conversation {
       request.terms !== undefined
     )
       return request;
-    return keepTo(client.terms, request);
+    return withConsistency(client.terms, request);
   }
 
   /** Whether this node's copy of the users is recent enough to check the command's rights. */
@@ -263,7 +263,7 @@ export class Conversation {
   }
 
   /** Undoes a queued SELECT, and returns the queued commands. */
-  #endTransaction(): readonly Queued[] {
+  #endTransaction(): readonly QueuedCommand[] {
     const queue = this.#transaction;
     const { parser } = this.#client;
     this.#transaction = null;

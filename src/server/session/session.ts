@@ -22,7 +22,7 @@ import { plainAnswer } from '../../protocol/answer.ts';
 import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { failureReply, type Reply } from '../../protocol/reply.ts';
-import { ALLOWANCE_BYTES, type Holder } from '../front/client_memory.ts';
+import { ALLOWANCE_BYTES, type MemoryHolder } from '../front/client_memory.ts';
 import { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
@@ -43,7 +43,7 @@ const TASK_NOT_STARTED = failureReply('unavailable', 'the node is stopping');
 const TASK_INTERRUPTED = failureReply('unknown', 'unknown outcome: the node stops before this is done');
 const RIGHTS_CHANGED = errorResult('unavailable', 'the user was changed during the read: ask again');
 
-export class Session implements ConnectionHandler, Holder {
+export class Session implements ConnectionHandler, MemoryHolder {
   countedBytes = 0;
   readonly #connection: Connection;
   readonly #door: FrontDoor;

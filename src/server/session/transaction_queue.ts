@@ -15,7 +15,7 @@ import {
 import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../protocol/command.ts';
 import { errorReply, OK, QUEUED, type Reply } from '../../protocol/reply.ts';
 
-export interface Queued {
+export interface QueuedCommand {
   readonly command: ClientCommand;
   readonly used: readonly FoundCommand[];
 }
@@ -29,7 +29,7 @@ const LISTED_BYTES = 48;
 
 export class TransactionQueue {
   readonly watched: Guard[] = [];
-  readonly commands: Queued[] = [];
+  readonly commands: QueuedCommand[] = [];
   /** The bucket in use at MULTI, or null before MULTI. */
   bucketBefore: string | null = null;
   /** A command was refused, so EXEC will fail. */
@@ -74,7 +74,7 @@ export class TransactionQueue {
     const refusal = this.#count(
       bytesOfFields(command) + (command.verb === 'node' ? NODE_ANSWER_BYTES : LISTED_BYTES * listed),
     );
-    if (refusal === null) this.commands.push({ command: detached(command) as ClientCommand, used });
+    if (refusal === null) this.commands.push({ command: deepCopy(command) as ClientCommand, used });
     return refusal ?? QUEUED;
   }
 
@@ -108,9 +108,9 @@ export function requestOf(
 }
 
 /** Makes a deep copy. A small command is a view of a network chunk, and must not keep the whole chunk alive while queued. */
-function detached(part: unknown): unknown {
+function deepCopy(part: unknown): unknown {
   if (part instanceof Uint8Array) return part.slice();
-  if (Array.isArray(part)) return part.map(detached);
+  if (Array.isArray(part)) return part.map(deepCopy);
   if (typeof part !== 'object' || part === null) return part;
-  return Object.fromEntries(Object.entries(part).map(([name, field]) => [name, detached(field)]));
+  return Object.fromEntries(Object.entries(part).map(([name, field]) => [name, deepCopy(field)]));
 }

@@ -3,7 +3,7 @@
  * unchanged, because RESP may hold binary values. Known binary formats are refused by name.
  */
 import { EnvelopeError } from '../../base/errors.ts';
-import { UTF8_MARK, type Utf16, utf16Of } from '../../codec/text_encoding.ts';
+import { detectUtf16, UTF8_MARK, type Utf16 } from '../../codec/text_encoding.ts';
 
 /** How many leading bytes it takes to recognize any of the file signatures below. */
 const HEAD_BYTES = 6;
@@ -50,7 +50,7 @@ function decoderFor(head: Buffer): Decode {
   for (const [signature, what] of SIGNATURES) {
     if (start.startsWith(signature)) throw new EnvelopeError('ENCODING', `the input is ${what}`);
   }
-  const encoding = utf16Of(head);
+  const encoding = detectUtf16(head);
   return encoding === null ? (chunk) => chunk ?? Buffer.alloc(0) : utf16Decoder(encoding);
 }
 

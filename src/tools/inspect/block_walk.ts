@@ -7,7 +7,7 @@
 import { crc32 } from '../../codec/crc32.ts';
 import { crc32Range } from '../../codec/crc32_range.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { countsOf, HINT_BYTES, hintsIn } from '../../lsm/block_trailer.ts';
+import { HINT_BYTES, hintsIn, packTrailerCounts } from '../../lsm/block_trailer.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { RecordKind } from '../../lsm/record.ts';
 import { CRC_BYTES, placeSeed } from '../../lsm/table_format.ts';
@@ -63,15 +63,15 @@ function blockLengthAt(bytes: Uint8Array, offset: number, end: number, table: nu
   for (let restarts = 1; restarts <= records; restarts++) {
     const hintsAt = recordsEnd + 4 * restarts;
     const found =
-      lengthWith(bytes, offset, hintsAt, end, countsOf(restarts, records), seed) ??
-      lengthWith(bytes, offset, hintsAt, end, countsOf(restarts, 0), seed);
+      lengthIfTrailerMatches(bytes, offset, hintsAt, end, packTrailerCounts(restarts, records), seed) ??
+      lengthIfTrailerMatches(bytes, offset, hintsAt, end, packTrailerCounts(restarts, 0), seed);
     if (found !== null) return found;
   }
   return null;
 }
 
 /** Returns the block's length if its trailer has these counts and its checksum matches. */
-function lengthWith(
+function lengthIfTrailerMatches(
   bytes: Uint8Array,
   offset: number,
   hintsAt: number,

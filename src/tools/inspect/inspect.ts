@@ -24,7 +24,7 @@ import {
 import { inspectTable } from './inspect_table.ts';
 import type { InspectOptions, Item } from './item.ts';
 import { damaged } from './item.ts';
-import { readAround, readWhole, withFile } from './read_around.ts';
+import { readDespiteBadSectors, readWhole, withFile } from './read_around.ts';
 import { openParts } from './table_parts.ts';
 
 /** "ELSG" and "EHST" start a file; "ETBL" ends one. */
@@ -106,10 +106,10 @@ function kindByName(name: string): Kind | null {
 
 function kindByMagic(file: ReadFile): Kind {
   if (file.size >= 4) {
-    const first = readUint32(readAround(file, 0, 4), 0);
+    const first = readUint32(readDespiteBadSectors(file, 0, 4), 0);
     if (first === SEGMENT_MAGIC) return { type: 'segment', number: null };
     if (first === VOTE_MAGIC) return { type: 'votes' };
-    if (readUint32(readAround(file, file.size - 4, 4), 0) === TABLE_MAGIC)
+    if (readUint32(readDespiteBadSectors(file, file.size - 4, 4), 0) === TABLE_MAGIC)
       return { type: 'table', number: null };
   }
   throw new EnvelopeError(

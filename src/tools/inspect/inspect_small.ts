@@ -12,7 +12,12 @@ import { readVotes } from '../../replica/hard_state_file.ts';
 import { RecordUnpacker } from '../../replica/transfer/codec.ts';
 import { FrameKind } from '../../replica/transfer/snapshot_file.ts';
 import { damageAt, damaged, type Fields, type InspectOptions, type Item, part, record } from './item.ts';
-import { agreeingIn, BROKEN_DIVERGED_MARK, BROKEN_IDENTITY, identityIn } from './mark_files.ts';
+import {
+  BROKEN_DIVERGED_MARK,
+  BROKEN_IDENTITY,
+  decodeAgreeingNodes,
+  decodeIdentityFile,
+} from './mark_files.ts';
 
 /** @param number The manifest's number, on which its checksums depend. See `docs/formats/manifest.md`. */
 export function* inspectManifest(path: string, bytes: Uint8Array, number: number): Generator<Item> {
@@ -76,13 +81,13 @@ export function* inspectVotes(path: string, bytes: Uint8Array): Generator<Item> 
 /** @param member The node id from the file's name. */
 export function* inspectIdentity(path: string, bytes: Uint8Array, member: number): Generator<Item> {
   yield part('file', 0, { path, kind: 'identity-of-member', bytes: bytes.length });
-  const identity = identityIn(bytes, member);
+  const identity = decodeIdentityFile(bytes, member);
   yield identity === null ? damageAt(0, BROKEN_IDENTITY) : part('identity', 0, { node: member, identity });
 }
 
 export function* inspectDiverged(path: string, bytes: Uint8Array): Generator<Item> {
   yield part('file', 0, { path, kind: 'odd-one-out', bytes: bytes.length });
-  const agreeing = agreeingIn(bytes);
+  const agreeing = decodeAgreeingNodes(bytes);
   yield agreeing === null
     ? damageAt(0, BROKEN_DIVERGED_MARK)
     : part('odd', 0, { agreeing: agreeing.map((node) => ({ node })) });

@@ -10,13 +10,13 @@ export const BROKEN_DIVERGED_MARK =
   'the mark of the odd one out is not intact: it counts, but not whom it names';
 
 /** Decodes the file `identity-N`. Returns null if it is damaged or belongs to another member. */
-export function identityIn(bytes: Uint8Array, member: number): number | null {
+export function decodeIdentityFile(bytes: Uint8Array, member: number): number | null {
   const [found, identity, ...more] = numbersIn(bytes) ?? [];
   return found === member && identity !== undefined && more.length === 0 ? identity : null;
 }
 
 /** Decodes the file `odd`: the nodes whose states agree. Returns null if it is damaged. */
-export function agreeingIn(bytes: Uint8Array): readonly number[] | null {
+export function decodeAgreeingNodes(bytes: Uint8Array): readonly number[] | null {
   const [count, ...nodes] = numbersIn(bytes) ?? [];
   return count === nodes.length ? nodes : null;
 }

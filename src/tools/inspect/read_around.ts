@@ -9,7 +9,7 @@ const SECTOR_BYTES = 512;
  * Reads a range into a new buffer, with zeros in place of unreadable sectors.
  * @throws DiskError other than `EIO`
  */
-export function readAround(file: ReadFile, offset: number, length: number): Uint8Array {
+export function readDespiteBadSectors(file: ReadFile, offset: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   readPart(file, offset, bytes);
   return bytes;
@@ -40,7 +40,7 @@ export function withFile<T>(disk: Disk, path: string, use: (file: ReadFile) => T
 }
 
 export function readWhole(disk: Disk, path: string): Uint8Array {
-  return withFile(disk, path, (file) => readAround(file, 0, file.size));
+  return withFile(disk, path, (file) => readDespiteBadSectors(file, 0, file.size));
 }
 
 export function sizeOf(disk: Disk, path: string): number {

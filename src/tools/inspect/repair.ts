@@ -82,7 +82,7 @@ export function* repairStore(
   if (!isStore(disk, directory)) throw new EnvelopeError('USAGE', `${directory} holds no store`);
   try {
     yield* target.begin();
-    const repair = yield* new Repairing(disk, directory, target.partial, options).run();
+    const repair = yield* new StoreRepairer(disk, directory, target.partial, options).run();
     yield* target.commit();
     return repair;
   } catch (error) {
@@ -97,7 +97,7 @@ interface Start {
   readonly flushedIndex: Index;
 }
 
-class Repairing {
+class StoreRepairer {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #partial: string;
@@ -162,7 +162,7 @@ class Repairing {
       const what = 'it does not go with the tables and the log that are there';
       return this.#startWithout(there, new CorruptionError(`${directory}/CURRENT`, 0, what), log);
     } catch (error) {
-      return this.#startWithout(there, damageIn(error), log);
+      return this.#startWithout(there, asCorruption(error), log);
     }
   }
 
@@ -382,7 +382,7 @@ function describeEntries(from: Index, to: Index | null): string {
 }
 
 /** Treats an I/O error as corruption, and rethrows any other error. */
-function damageIn(error: unknown): CorruptionError {
+function asCorruption(error: unknown): CorruptionError {
   if (error instanceof CorruptionError) return error;
   if (error instanceof DiskError && error.errno === 'EIO') {
     return new CorruptionError(error.path, 0, `it cannot be read: ${error.message}`);

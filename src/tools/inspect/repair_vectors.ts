@@ -4,7 +4,7 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import { repairVectorSets } from '../../kinds/vector_set/repair.ts';
 import { userKeyOf } from '../../kv/key_space.ts';
-import { LiveRecords, RecordsAt } from '../../lsm/live_records.ts';
+import { FixedSequenceCursor, LiveRecords } from '../../lsm/live_records.ts';
 import type { Cursor } from '../../lsm/record.ts';
 import { Store, type StoreOptions } from '../../lsm/store.ts';
 import type { StoreIterator } from '../../lsm/store_iterator.ts';
@@ -36,7 +36,7 @@ export function* repairVectors<T>(
         `the vector set ${JSON.stringify(`${bucket}/${fromUtf8(key)}`)} has lost its settings, and has the default ones`,
       );
     iterator = store.iterator();
-    return yield* rewrite(new RecordsAt(new LiveRecords(iterator), flushedIndex));
+    return yield* rewrite(new FixedSequenceCursor(new LiveRecords(iterator), flushedIndex));
   } finally {
     iterator?.close();
     store.close();

@@ -17,7 +17,7 @@ import {
   segmentPath,
 } from '../../log/segment_header.ts';
 import { SegmentScan } from '../../log/segment_scan.ts';
-import { readAround, readWhole, withFile } from './read_around.ts';
+import { readDespiteBadSectors, readWhole, withFile } from './read_around.ts';
 
 /** An entry that jumps further ahead than this cannot belong to the same log. */
 const GAP_MAX = 1 << 24;
@@ -239,7 +239,10 @@ class Salvage {
   #headerOf(number: number): { readonly previousEnd: number } | null {
     const path = this.#path(number);
     return withFile(this.#disk, path, (file) => {
-      return readSegmentHeader(path, readAround(file, 0, Math.min(file.size, SEGMENT_HEADER_BYTES)));
+      return readSegmentHeader(
+        path,
+        readDespiteBadSectors(file, 0, Math.min(file.size, SEGMENT_HEADER_BYTES)),
+      );
     });
   }
 

@@ -21,7 +21,7 @@ import {
   placeSeed,
 } from '../../lsm/table_format.ts';
 import { packedLengthAt, walkBlocks } from './block_walk.ts';
-import { readAround } from './read_around.ts';
+import { readDespiteBadSectors } from './read_around.ts';
 
 /** A decoded section with its offset, or its damage. */
 export type Part<T> =
@@ -129,7 +129,7 @@ export class TableParts {
   *#foundBlocks(): Generator<BlockPart> {
     const end = this.footer.ok ? this.footer.value.filterOffset : this.sizeBytes;
     // Read a copy, because the caller may pause between blocks.
-    const bytes = readAround(this.#file, 0, this.sizeBytes);
+    const bytes = readDespiteBadSectors(this.#file, 0, this.sizeBytes);
     let at = 0;
     for (const { offset, length } of walkBlocks(bytes, end, this.number)) {
       if (offset > at) yield this.#gap(at, offset);
@@ -143,7 +143,7 @@ export class TableParts {
   /** Walks from block to block. After damage it tries every offset, for blocks up to `SEARCHED_BYTES_MAX`. */
   *#foundPackedBlocks(): Generator<BlockPart> {
     const end = this.footer.ok ? this.footer.value.filterOffset : 0;
-    const bytes = readAround(this.#file, 0, end);
+    const bytes = readDespiteBadSectors(this.#file, 0, end);
     let gapFrom: number | null = null;
     for (let at = 0; at < end; ) {
       const limit = gapFrom === null ? end : Math.min(end, at + SEARCHED_BYTES_MAX);
@@ -178,7 +178,7 @@ export class TableParts {
 
   #block(offset: number, length: number, lastKey: Uint8Array | null): BlockPart {
     const place = this.placeOf(offset);
-    const bytes = readAround(this.#file, offset, length);
+    const bytes = readDespiteBadSectors(this.#file, offset, length);
     try {
       verifyBlock(bytes, place);
       const contents = this.isPacked ? unpackBlock(bytes, this.#compression(), place) : bytes;
@@ -205,14 +205,20 @@ export class TableParts {
     const offset = size - FOOTER_BYTES;
     return attempt(Math.max(0, offset), () => {
       if (offset < 0) throw new CorruptionError(path, 0, `a table of ${size} bytes is too short`);
-      return decodeFooter(readAround(this.#file, offset, FOOTER_BYTES), path, offset, this.number);
+      return decodeFooter(readDespiteBadSectors(this.#file, offset, FOOTER_BYTES), path, offset, this.number);
     });
   }
 
   #section<T>(start: number, end: number, what: string, decode: (bytes: Uint8Array) => T): Part<T> {
     return attempt(start, () => {
       return decode(
-        openSection(readAround(this.#file, start, end - start), this.path, this.number, start, what),
+        openSection(
+          readDespiteBadSectors(this.#file, start, end - start),
+          this.path,
+          this.number,
+          start,
+          what,
+        ),
       );
     });
   }
@@ -261,7 +267,7 @@ function attempt<T>(offset: number, read: () => T): Part<T> {
 /** Reads the table's number from its footer, unverified. The footer's checksum catches a wrong one later. */
 function numberInFooter(file: ReadFile): number {
   if (file.size < FOOTER_BYTES) return 0;
-  const footer = readAround(file, file.size - FOOTER_BYTES, FOOTER_BYTES);
+  const footer = readDespiteBadSectors(file, file.size - FOOTER_BYTES, FOOTER_BYTES);
   return readUint32(footer, TABLE_BYTES_AT) + 2 ** 32 * readUint32(footer, TABLE_BYTES_AT + 4);
 }
 

@@ -10,7 +10,7 @@ import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import { isSystemEntry, LIST, storeFiles } from '../../embedded/backup/paths.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
-import { assertJoined, assertNoLog, holdsLog } from '../../log/log_presence.ts';
+import { assertLogContinuesTables, assertNoLog, holdsLog } from '../../log/log_presence.ts';
 import { recoverLog } from '../../log/recovery.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
@@ -19,7 +19,7 @@ import { damageInVotes } from '../../replica/hard_state_file.ts';
 import { causeOf } from './item.ts';
 import { sizeOf } from './read_around.ts';
 import { missingFiles } from './verify_list.ts';
-import { findingIn } from './verify_small.ts';
+import { checkSmallFile } from './verify_small.ts';
 
 export interface Damage {
   readonly path: string;
@@ -126,7 +126,9 @@ class Verifier {
       const [group] = groups.values();
       if (groups.size === 1 && this.#flushedIndex !== null && !this.#isNode()) {
         const { firstIndex } = group;
-        this.#guard(null, () => assertJoined(this.#directory, this.#flushedIndex ?? 0, firstIndex));
+        this.#guard(null, () =>
+          assertLogContinuesTables(this.#directory, this.#flushedIndex ?? 0, firstIndex),
+        );
       }
       return records;
     } catch (error) {
@@ -161,7 +163,7 @@ class Verifier {
     this.#unknown.push(...unknown.map((name) => `${directory}/${name}`));
     const others = files.filter((name) => !name.includes('/') && !name.startsWith('vote-'));
     for (const name of this.#disk.exists(`${directory}/${LIST}`) ? [...others, LIST] : others) {
-      const finding = findingIn(this.#disk, directory, name);
+      const finding = checkSmallFile(this.#disk, directory, name);
       if (finding?.type === 'damage') this.#note(finding.error, null);
       else if (finding?.type === 'unfinished') this.#leftovers.push(`${directory}/${name}`);
     }

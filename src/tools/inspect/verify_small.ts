@@ -12,8 +12,13 @@ import { LIST } from '../../embedded/backup/paths.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { FrameKind } from '../../replica/transfer/snapshot_file.ts';
-import { agreeingIn, BROKEN_DIVERGED_MARK, BROKEN_IDENTITY, identityIn } from './mark_files.ts';
-import { readAround, withFile } from './read_around.ts';
+import {
+  BROKEN_DIVERGED_MARK,
+  BROKEN_IDENTITY,
+  decodeAgreeingNodes,
+  decodeIdentityFile,
+} from './mark_files.ts';
+import { readDespiteBadSectors, withFile } from './read_around.ts';
 
 /** A longer identity or marker file counts as damaged without being read. */
 const SMALL_BYTES_MAX = 64 * 1024;
@@ -30,7 +35,7 @@ export type Finding =
  * @param name A top-level file other than the vote files.
  * @throws DiskError
  */
-export function findingIn(disk: Disk, directory: string, name: string): Finding | null {
+export function checkSmallFile(disk: Disk, directory: string, name: string): Finding | null {
   return withFile(disk, `${directory}/${name}`, (file) => {
     if (name === 'snapshot' || name === 'mend') return checkFetched(file);
     const member = /^identity-(\d+)$/.exec(name)?.[1];
@@ -43,13 +48,13 @@ export function findingIn(disk: Disk, directory: string, name: string): Finding 
 
 function checkIdentity(file: ReadFile, member: number): Finding | null {
   const bytes = readSmall(file);
-  if (bytes !== null && identityIn(bytes, member) !== null) return null;
+  if (bytes !== null && decodeIdentityFile(bytes, member) !== null) return null;
   return damage(file, 0, BROKEN_IDENTITY);
 }
 
 function checkDiverged(file: ReadFile): Finding | null {
   const bytes = readSmall(file);
-  return bytes !== null && agreeingIn(bytes) !== null ? null : damage(file, 0, BROKEN_DIVERGED_MARK);
+  return bytes !== null && decodeAgreeingNodes(bytes) !== null ? null : damage(file, 0, BROKEN_DIVERGED_MARK);
 }
 
 function checkJson(file: ReadFile, name: string): Finding | null {
@@ -79,13 +84,13 @@ function checkList(disk: Disk, directory: string): Finding | null {
 
 /** Checks a fetched file frame by frame. A file without an end frame is unfinished, not damaged. */
 function checkFetched(file: ReadFile): Finding | null {
-  const hasEnd = endsWithEnd(file);
+  const hasEnd = hasEndFrame(file);
   let checksum = 0;
   for (let at = 0; at < file.size; ) {
     const body = frameAt(file, at);
     const end = at + FRAME_HEADER_BYTES + (body?.length ?? 0);
     if (body === null) {
-      if (!hasEnd && !isFollowed(file, at)) return { type: 'unfinished' };
+      if (!hasEnd && !hasIntactFrameAfter(file, at)) return { type: 'unfinished' };
       return damage(file, at, 'a frame of what was fetched is not intact');
     }
     if ((at === 0) !== (body[0] === FrameKind.Head)) return damage(file, at, 'a frame is not in its place');
@@ -100,31 +105,31 @@ function checkFetched(file: ReadFile): Finding | null {
   return { type: 'unfinished' };
 }
 
-function endsWithEnd(file: ReadFile): boolean {
+function hasEndFrame(file: ReadFile): boolean {
   const at = file.size - FRAME_HEADER_BYTES - END_BODY_BYTES;
   const body = at < 0 ? null : frameAt(file, at);
   return body !== null && body.length === END_BODY_BYTES && body[0] === FrameKind.End;
 }
 
 /** Whether an intact frame follows the damaged one at `at`. If so, the damage is not a torn tail. */
-function isFollowed(file: ReadFile, at: number): boolean {
+function hasIntactFrameAfter(file: ReadFile, at: number): boolean {
   if (at + FRAME_HEADER_BYTES > file.size) return false;
-  const next = at + FRAME_HEADER_BYTES + readUint32(readAround(file, at, FRAME_HEADER_BYTES), 0);
+  const next = at + FRAME_HEADER_BYTES + readUint32(readDespiteBadSectors(file, at, FRAME_HEADER_BYTES), 0);
   return frameAt(file, next) !== null;
 }
 
 /** Returns a copy of the frame's body, or null if the frame is damaged. */
 function frameAt(file: ReadFile, at: number): Uint8Array | null {
   if (at + FRAME_HEADER_BYTES > file.size) return null;
-  const header = readAround(file, at, FRAME_HEADER_BYTES);
+  const header = readDespiteBadSectors(file, at, FRAME_HEADER_BYTES);
   const length = readUint32(header, 0);
   if (length === 0 || at + FRAME_HEADER_BYTES + length > file.size) return null;
-  const body = readAround(file, at + FRAME_HEADER_BYTES, length);
+  const body = readDespiteBadSectors(file, at + FRAME_HEADER_BYTES, length);
   return crc32(body) >>> 0 === readUint32(header, 4) ? body : null;
 }
 
 function readSmall(file: ReadFile): Uint8Array | null {
-  return file.size > SMALL_BYTES_MAX ? null : readAround(file, 0, file.size);
+  return file.size > SMALL_BYTES_MAX ? null : readDespiteBadSectors(file, 0, file.size);
 }
 
 function damage(file: ReadFile, offset: number, what: string): Finding {

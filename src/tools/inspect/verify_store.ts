@@ -1,6 +1,6 @@
 /** The public `verifyStore`: runs `verify` on the real disk without blocking the event loop. */
 import { existsSync } from 'node:fs';
-import { checkDirectory, checkFields, checkLongWork, checkObject } from '../../base/arguments.ts';
+import { checkDirectory, checkFields, checkObject, checkSignalAndProgress } from '../../base/arguments.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import type { Signal } from '../../base/node_types.ts';
 import { assertComplete } from '../../embedded/backup/paths.ts';
@@ -33,7 +33,7 @@ export async function verifyStore(directory: string, options: VerifyOptions = {}
   checkObject('options are', options);
   checkFields('verifyStore', options, OPTIONS);
   const { signal, onProgress } = options;
-  checkLongWork(options);
+  checkSignalAndProgress(options);
   const disk = new NodeDisk({ reads: 'pread' });
   assertComplete(disk, directory);
   if (!existsSync(directory) || !isStore(disk, directory)) {

@@ -49,10 +49,10 @@ export interface Fetched {
 
 /** Fetches a backup and renames it into place. On an error the fetched tables are kept for the next call. */
 export function fetchBackup(target: Target, options: FetchOptions): Steps<Fetched> {
-  return new Fetching(target, options).run();
+  return new BackupFetcher(target, options).run();
 }
 
-class Fetching {
+class BackupFetcher {
   readonly #target: Target;
   readonly #options: FetchOptions;
   readonly #remote: RemoteTables;

@@ -45,7 +45,7 @@ export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 
 export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
   const { disk, member } = options;
   const { partial } = target;
-  if (readList(disk, backup) === null || isNodeDirectory(disk, backup)) throw notOfCluster();
+  if (readList(disk, backup) === null || isNodeDirectory(disk, backup)) throw notClusterBackupError();
   const members =
     member?.peers.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })) ?? [];
   if (members.length > MEMBERS_MAX)
@@ -90,7 +90,7 @@ function* replaceMembers(
   const { disk } = options;
   const { flushedIndex, nextFile: number, tables } = readState(disk, `${directory}/tables`);
   if ((recoverLog(disk, `${directory}/log`).groups.get(GROUP)?.lastIndex ?? 0) > flushedIndex)
-    throw notOfCluster();
+    throw notClusterBackupError();
   const index = flushedIndex + 1;
   const path = tablePath(`${directory}/tables`, number);
   yield* writeFile(disk, path, (file) => {
@@ -119,7 +119,7 @@ function* writeFile(disk: Disk, path: string, fill: (file: AppendFile) => void):
   }
 }
 
-function notOfCluster(): Error {
+function notClusterBackupError(): Error {
   return new EnvelopeError(
     'USAGE',
     '--peers and --as server take what envelopedb backup --from has made: restore this one without them',

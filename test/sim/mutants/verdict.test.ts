@@ -3,9 +3,9 @@ import { readSource } from '../../../sim/mutants/generated/candidates.ts';
 import { type GeneratedMutant, generateMutants } from '../../../sim/mutants/generated/generate.ts';
 import { type TestReach, TestTree } from '../../../sim/mutants/generated/test_tree.ts';
 import {
-  isForTests,
   judgeBySimulator,
   judgeByTests,
+  needsTestRun,
   type Verdict,
 } from '../../../sim/mutants/generated/verdict.ts';
 import { Hunter, type HuntLimits } from '../../../sim/mutants/runner.ts';
@@ -37,7 +37,7 @@ describe('a generated bug', () => {
     const after = 'if (!(addresses.some((other) => isSameAddress(other, value)))) {';
     const mutant = mutantOf('src/base/address.ts', after);
     const left = await judgeAlone(mutant, LIMITS);
-    expect(isForTests(left)).toBe(true);
+    expect(needsTestRun(left)).toBe(true);
 
     const test = { test: 'test/base/address.test.ts', ms: 1000 };
     const judge = (reach: readonly TestReach[]) => judgeByTests(mutant, left, { tree, reach, seconds: 30 });

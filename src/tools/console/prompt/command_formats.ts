@@ -70,7 +70,7 @@ export function formatterOf(words: Words, queued: readonly Words[] = []): Format
 }
 
 /** Applies `format` to a non-empty array whose length is a multiple of `rowItems`. */
-function ofItems(format: (items: Items, width: number) => string[], rowItems = 1): Formatter {
+function arrayFormatter(format: (items: Items, width: number) => string[], rowItems = 1): Formatter {
   return (reply, width) => {
     const items = itemsOf(reply);
     return items.length > 0 && items.length % rowItems === 0
@@ -80,11 +80,11 @@ function ofItems(format: (items: Items, width: number) => string[], rowItems = 1
 }
 
 function listOf(format: Formatter): Formatter {
-  return ofItems((items, width) => numbered(items, width, format));
+  return arrayFormatter((items, width) => numbered(items, width, format));
 }
 
 function tuple(formats: readonly Formatter[]): Formatter {
-  return ofItems((items, width) =>
+  return arrayFormatter((items, width) =>
     numbered(items, width, (item, rest, at) => (formats[at] ?? formatReply)(item, rest)),
   );
 }
@@ -95,7 +95,7 @@ const report: Formatter = (reply, width) => {
   return text?.trimEnd().split(/\r?\n/).map(escapeText) ?? formatReply(reply, width);
 };
 
-const vector = ofItems((items, width) => {
+const vector = arrayFormatter((items, width) => {
   const lines = [''];
   appendNumbers(lines, items.map(component), '', width);
   return lines;
@@ -122,7 +122,7 @@ const search: Formatter = (reply, width) =>
   hits(itemsOf(itemsOf(reply)[0]).length === 2 ? [quoted, score] : [quoted, score, brief])(reply, width);
 
 function pairs(formatValue: Formatter, formatName: (name: ClientReply) => string): Formatter {
-  return ofItems((items, width) => {
+  return arrayFormatter((items, width) => {
     const rows = rowsOf(items, 2);
     const names = rows.map(([name]) => formatName(name));
     const cells = columnWidth(names);

@@ -1,6 +1,6 @@
 /** Cuts piped input into lines as it arrives. It drops byte order marks and keeps a last line that has no end. */
 import { concatBytes, equalBytes } from '../../../codec/bytes.ts';
-import { UTF8_MARK, utf8Of, utf16Of } from '../../../codec/text_encoding.ts';
+import { detectUtf16, UTF8_MARK, utf8Of } from '../../../codec/text_encoding.ts';
 
 const LF = 0x0a;
 
@@ -30,7 +30,7 @@ async function* asUtf8(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Ar
   for await (const chunk of input) {
     held.push(chunk);
     if (head.length < 2) head = concatBytes(held);
-    if (head.length >= 2 && utf16Of(head) === null) yield* held.splice(0);
+    if (head.length >= 2 && detectUtf16(head) === null) yield* held.splice(0);
   }
   yield utf8Of(concatBytes(held));
 }

@@ -166,7 +166,7 @@ export class VectorsScreen implements Screen {
       at + NEARBY_ROWS,
     )) {
       const ask = bucket === undefined ? cluster.ask : cluster.inBucket(bucket);
-      fields.set(id, await ask(...info).then(fieldsOf, keepRefusal));
+      fields.set(id, await ask(...info).then(fieldsOf, entryErrorOrRethrow));
     }
     this.#fields = fields;
   }
@@ -189,7 +189,7 @@ export class VectorsScreen implements Screen {
 }
 
 /** Returns an error that affects only one entry, such as a dropped or forbidden one. Rethrows any other. */
-function keepRefusal(error: unknown): Error {
+function entryErrorOrRethrow(error: unknown): Error {
   if (!(error instanceof ClientError)) throw error;
   if (['no-permission', 'wrong-type'].includes(reasonOf(error.message)) || error.message.includes('no such'))
     return error;
