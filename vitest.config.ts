@@ -22,7 +22,7 @@ const ISOLATED = [
   'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors}.test.ts',
 ];
 
-const LONG = /small_draw|test\/package\/|clients\.test|sim\/(commands|world|trials\/trials)\./;
+const LONG = /small_draw|profiles\.test|test\/package\/|clients\.test|sim\/(commands|world|trials\/trials)\./;
 
 /** A long file that starts last leaves the other core idle. */
 class LongFirst extends BaseSequencer {
@@ -31,6 +31,12 @@ class LongFirst extends BaseSequencer {
       (a, b) => Number(LONG.test(b.moduleId)) - Number(LONG.test(a.moduleId)),
     );
   }
+}
+
+/** These limits only catch hangs, so they leave room for a machine that is several times slower than usual. */
+function timeouts(ms: number): { testTimeout: number; hookTimeout: number } {
+  const limit = process.env.ENVELOPEDB_LONG_TESTS === '1' ? 3_600_000 : ms;
+  return { testTimeout: limit, hookTimeout: limit };
 }
 
 export default defineConfig({
@@ -46,12 +52,15 @@ export default defineConfig({
         },
       },
       { extends: true, test: { name: 'isolated', include: ISOLATED } },
-      { extends: true, test: { name: 'slow', include: SLOW, exclude: TIMED } },
-      { extends: true, test: { name: 'timed', include: TIMED } },
+      { extends: true, test: { name: 'slow', include: SLOW, exclude: TIMED, ...timeouts(300_000) } },
+      {
+        extends: true,
+        test: { name: 'timed', include: TIMED, fileParallelism: false, ...timeouts(300_000) },
+      },
     ],
     // Two cores are the smallest machine that the whole run must fit.
     maxWorkers: 2,
     sequence: { sequencer: LongFirst },
-    testTimeout: process.env.ENVELOPEDB_LONG_TESTS === '1' ? 3_600_000 : 30_000,
+    ...timeouts(90_000),
   },
 });

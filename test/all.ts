@@ -62,7 +62,7 @@ const quick: readonly Step[] = [
 ];
 const rest: readonly Step[] = [
   vitest('slow tests', ['--project', 'slow']),
-  vitest('tests of timing', ['--project', 'timed', '--maxWorkers', '1']),
+  vitest('tests of timing', ['--project', 'timed']),
   // About 200 seeds reach every mark.
   simulation(QUICK_SEEDS + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),
 ];

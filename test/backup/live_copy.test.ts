@@ -129,7 +129,7 @@ for (const tables of ['link', 'copy'] as const) {
       }
       expect(absent).toBeGreaterThan(10);
       expect(whole).toBeGreaterThanOrEqual(1);
-    }, 120_000);
+    });
 
     it('fails and leaves nothing when any one operation fails', () => {
       let failures = 0;
@@ -159,7 +159,7 @@ for (const tables of ['link', 'copy'] as const) {
         expect(contentsOf(engine)['b/k01']).toBe('goes on');
       }
       expect(failures).toBeGreaterThan(10);
-    }, 120_000);
+    });
 
     it('stops at any step with the given reason, and leaves no files or open handles', () => {
       const started = begin(`stopped ${tables}`, 60);

@@ -75,4 +75,4 @@ it('does not keep a program alive that ends without closing it', async () => {
     console.log('ended');`;
   const args = ['--import', 'tsx', '--input-type=module', '-e', program, temporaryDirectory()];
   expect((await promisify(execFile)(process.execPath, args, { timeout: 50_000 })).stdout).toBe('ended\n');
-}, 60_000);
+});

@@ -172,7 +172,7 @@ describe('a repaired store', () => {
       expect(unbounded).toBeGreaterThan(10);
       const all = certain + narrow + unbounded;
       expect(unbounded).toBeLessThan(all / 2);
-    }, 300_000);
+    });
 
   it('is correct outside the reported losses when several places are damaged', () => {
     let { rig, expected, before } = start();
@@ -193,7 +193,7 @@ describe('a repaired store', () => {
       restoreFiles(rig, before);
     }
     expect(differences).toBeGreaterThan(5);
-  }, 300_000);
+  });
 
   for (const [kind, begin] of [
     ['plain', start],
@@ -368,7 +368,7 @@ describe('a repaired store', () => {
     }
     expect(absent).toBeGreaterThan(10);
     expect(whole).toBeGreaterThanOrEqual(1);
-  }, 120_000);
+  });
 
   it('has vote files if it is made for a standalone server', () => {
     const { rig, expected } = start();

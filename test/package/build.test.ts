@@ -13,7 +13,7 @@ function run(...args: string[]): void {
 beforeAll(() => {
   run('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json');
   run('scripts/strip_marks.mjs');
-}, 120_000);
+});
 
 describe('the built package', () => {
   it('has a file and types for each entry point and command in package.json', () => {
@@ -53,7 +53,7 @@ describe('the installed package', () => {
   beforeAll(() => {
     consumer = new Consumer();
     consumer.install('@types/node');
-  }, 120_000);
+  });
 
   afterAll(() => consumer.remove());
 
@@ -80,14 +80,14 @@ describe('the installed package', () => {
       console.log(failure, events > 100);`,
     );
     expect(printed).toBe('null true\n');
-  }, 120_000);
+  });
 
   it('runs the counter service of docs/simulation.md and prints the documented output', () => {
     const page = readFileSync(join(ROOT, 'docs/simulation.md'), 'utf8');
     const program = /```js\n(import \{ runLab \}.*?)```\n/s.exec(page)?.[1] ?? '';
     const printed = /\$ node counter\.mjs\n([^`]*)```/.exec(page)?.[1] ?? 'nothing is said to be printed';
     expect(consumer.run('counter.mjs', program)).toBe(printed);
-  }, 60_000);
+  });
 
   it('checks histories as docs/histories.md says', () => {
     const page = readFileSync(join(ROOT, 'docs/histories.md'), 'utf8');
@@ -96,7 +96,7 @@ describe('the installed package', () => {
     const { code } = transformSync(example, { loader: 'ts', format: 'esm', target: 'node20' });
     const told = code.replace(/^stream\.finish\(\)\.type;/m, 'console.log(stream.finish().type);');
     expect(consumer.run('history.js', told)).toBe('linearizable\n');
-  }, 60_000);
+  });
 
   it('works as a Level database when abstract-level is installed', () => {
     consumer.install('abstract-level');
@@ -130,7 +130,7 @@ describe('the installed package', () => {
     }
     const packages = 'external' as const;
     expect(consumer.runBundled('whole', program('{}'), { format: 'esm', packages })).toBe('2000\n');
-  }, 60_000);
+  });
 
   it.each([
     'README.md',
@@ -153,7 +153,7 @@ describe('the installed package', () => {
       consumer.run(`example${at}.js`, code);
     }
     consumer.check(sources);
-  }, 60_000);
+  });
 
   it('runs the examples of docs/vectors.md, with word counts standing in for the embedding model', () => {
     const [first, typed] = [
@@ -174,7 +174,7 @@ describe('the installed package', () => {
     consumer.check({
       'films.ts': `${typed}// @ts-expect-error\nawait films.add({ id: 'x', vector: [1, 0] });`,
     });
-  }, 60_000);
+  });
 
   it("has types that depend on no other types, not even Node's", () => {
     consumer.check(
@@ -196,7 +196,7 @@ describe('the installed package', () => {
       await db.compact({ signal: 5 });
       export { bytes };`;
     consumer.check({ 'node.ts': withNode });
-  }, 60_000);
+  });
 
   it('has types that reject wrong arguments to its entry points', () => {
     consumer.check({
@@ -216,5 +216,5 @@ describe('the installed package', () => {
       await level.put('a', 'text');
       console.log(score, bytes, stats.levels, runSeed('1', { stormMs: 1 }).failure);`,
     });
-  }, 60_000);
+  });
 });

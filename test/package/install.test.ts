@@ -69,7 +69,7 @@ beforeAll(() => {
     join(repository, 'package.json'),
     JSON.stringify({ ...manifest, devDependencies: {} }, null, 2),
   );
-}, 60_000);
+});
 
 afterAll(() => rmSync(root, { recursive: true }), 60_000);
 
@@ -98,7 +98,7 @@ describe('the package with install scripts blocked', () => {
     const source = join(repository, 'src/embedded/encoding.ts');
     writeFileSync(source, readFileSync(source, 'utf8').replace('JSON.parse(text)', '({ score: 7 })'));
     expect(run(project, 'node', 'program.js')).toBe('7 1\n');
-  }, 120_000);
+  });
 
   it('stops cleanly on a signal that arrives while it compiles its sources', () => {
     rmSync(join(repository, 'dist'), { recursive: true, force: true });
@@ -123,7 +123,7 @@ describe('the package with install scripts blocked', () => {
       killSignal: 'SIGKILL',
     });
     expect([status, stderr]).toEqual([0, expect.stringContaining('stopping cause=SIGTERM')]);
-  }, 120_000);
+  });
 
   it('runs from a release, which contains no sources and needs no build tools', () => {
     const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
@@ -156,7 +156,7 @@ describe('the package with install scripts blocked', () => {
     ]);
     expect(readdirSync(join(project, 'node_modules'))).toContain('@msgpack');
     expect(readdirSync(join(project, 'node_modules'))).not.toContain('@swc');
-  }, 120_000);
+  });
 });
 
 describe('the commands of the Dockerfile build a working program', () => {

@@ -76,4 +76,4 @@ it('an offline backup restores the data of the stopped nodes, in place and at ot
   }
   await startAll(elsewhere);
   for (const port of elsewhere.ports) expect(await read(elsewhere, port)).toEqual(kept);
-}, 120_000);
+});

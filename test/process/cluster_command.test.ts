@@ -55,7 +55,7 @@ describe('a cluster that cannot start all its nodes', () => {
     expect([code, stdout]).toEqual([1, '']);
     expect(stderr).toContain(`the node on port ${port + 2} ended (code 1) before the cluster was there`);
     data = join(data, 'data');
-  }, 60_000);
+  });
 });
 
 describe('the nodes of a cluster exit', () => {
@@ -94,7 +94,7 @@ describe('the nodes of a cluster exit', () => {
     const child = await serve(process.execPath, ['scripts/run.mjs', 'src/cli/main.ts', 'cluster']);
     child.kill('SIGKILL');
     await expectEnd();
-  }, 90_000);
+  });
 
   // npm passes SIGTERM to a shell that may not forward it, and npm cannot forward SIGKILL.
   it.runIf(NPM).each(['SIGTERM', 'SIGKILL'] as const)(

@@ -39,7 +39,7 @@ describe('commands over sockets', () => {
     cluster = await ProcessCluster.start();
     await cluster.leader();
     clients = await Promise.all(cluster.ports.map((port) => cluster.connect(port)));
-  }, 60_000);
+  });
 
   afterAll(async () => {
     for (const client of clients) client.close();
@@ -193,5 +193,5 @@ describe('commands over sockets', () => {
     if (survivor === undefined) throw new Error('three clients');
     expect(await ask(survivor, 'GET once')).toBe(String(writers.length * each));
     await Promise.all(writers.map((writer) => writer.close()));
-  }, 60_000);
+  });
 });

@@ -86,4 +86,4 @@ it('damaged tables are repaired from another node, and all reads stay correct me
   await mended(running, harmed);
   await checkAll(running, harmed, 'stale');
   expect(running.log).not.toContain('cannot go on');
-}, 120_000);
+});

@@ -31,4 +31,4 @@ it('all nodes report a node whose --peers differ, in the log, INFO and the membe
   expect(list).toMatch(/^peer-unreachable since .*: 3 at /m);
   // The log has the details that an operator needs for a bug report.
   expect(running.log).toMatch(/^\S+ info starting version=\d+\.\d+\.\d+/);
-}, 90_000);
+});

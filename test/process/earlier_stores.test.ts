@@ -94,7 +94,7 @@ it.each([
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
 
-describe('a store written by commit 86155f7', { timeout: 120_000 }, () => {
+describe('a store written by commit 86155f7', () => {
   /** Makes this version rewrite the users and all tables, then restarts the node from them. */
   async function rewrite(running: ProcessCluster, client: Client): Promise<Client> {
     await expectAnswers(client, [

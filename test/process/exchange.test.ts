@@ -19,7 +19,7 @@ beforeAll(async () => {
   cluster.start(cluster.ports[0]);
   path = join(cluster.directory, 'file');
   await eventually('the node', 60_000, () => cluster.info(cluster.ports[0]));
-}, 70_000);
+});
 
 afterAll(() => cluster.stop());
 
@@ -57,7 +57,7 @@ it('keeps bytes and expiry through both formats, up to the limits', async () => 
   await load('first', original);
   await load('second', await dump('first'));
   expect((await dump('second', 'redis')).equals(original)).toBe(true);
-}, 120_000);
+});
 
 it('keeps vector sets through both formats, and replaces the key', async () => {
   const element = (name: string, rest: string) =>
@@ -132,4 +132,4 @@ it('imports objects from the command line, and exports quietly into a closed pip
   const child = startCli(['export', ...flagsFor('own')]);
   child.stdout.destroy();
   expect(await Promise.all([text(child.stderr), once(child, 'close')])).toEqual(['', [0, null]]);
-}, 120_000);
+});

@@ -68,7 +68,7 @@ it('a server exits with a distinct status when a sync fails permanently, and res
   // The second write was never acknowledged, so it may or may not have been applied.
   expect(['1', '2']).toContain(fromUtf8((await again.get('a')) ?? new Uint8Array(0)));
   again.close();
-}, 60_000);
+});
 
 it('a server waits when a sync reports a full disk, and resumes by itself', async () => {
   const client = await start();
@@ -90,4 +90,4 @@ it('a server waits when a sync reports a full disk, and resumes by itself', asyn
   );
   client.close();
   other.close();
-}, 60_000);
+});

@@ -44,4 +44,4 @@ it('--join --clear keeps the directory while the node is still a member, and emp
   expect(value === null ? null : fromUtf8(value)).toBe('1');
   reader.close();
   client.close();
-}, 120_000);
+});

@@ -25,4 +25,4 @@ it('a node joins a leaderless group as soon as the group elects a leader', async
   await eventually('the new node among the voters', 40_000, async () => {
     return (await running.info(first))?.get('voters') === '1 2 3 4' ? true : null;
   });
-}, 120_000);
+});

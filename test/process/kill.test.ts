@@ -98,7 +98,7 @@ describe('a cluster of real processes', () => {
     await running.leader();
     await running.allAnswer();
     for (const port of running.ports) expect(await missing(running, port, acknowledged)).toEqual([]);
-  }, 120_000);
+  });
 
   it('shuts down cleanly on SIGTERM and finds its data at the next start', async () => {
     const running = await ProcessCluster.start();
@@ -113,5 +113,5 @@ describe('a cluster of real processes', () => {
     await running.leader();
     await running.allAnswer();
     for (const port of running.ports) expect(await missing(running, port, ['kept'])).toEqual([]);
-  }, 60_000);
+  });
 });

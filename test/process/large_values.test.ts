@@ -11,13 +11,14 @@ let cluster: ProcessCluster;
 
 beforeAll(async () => {
   cluster = await startWatched();
-}, 60_000);
+});
 
 afterAll(() => cluster.stop());
 
-it.each(['the leader', 'followers'])('values of 16 MiB through %s cause no election and no lost connection', {
-  timeout: 120_000,
-}, async (way) => {
+it.each([
+  'the leader',
+  'followers',
+])('values of 16 MiB through %s cause no election and no lost connection', async (way) => {
   await inOneTerm(cluster, async (leader) => {
     const ports = cluster.ports.filter((port) => (port === leader) === (way === 'the leader'));
     const clients = await Promise.all(CLIENTS.map((at) => cluster.connect(ports[at % ports.length])));

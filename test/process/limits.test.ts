@@ -11,7 +11,7 @@ let buckets = 0;
 
 beforeAll(async () => {
   cluster = await startWatched();
-}, 60_000);
+});
 
 afterAll(async () => await cluster?.stop());
 
@@ -35,15 +35,13 @@ async function run({ pipelines, errors }: LimitCase, role: 'leader' | 'follower'
   });
 }
 
-describe.each(LIMIT_CASES)('$name', { timeout: 180_000 }, (limitCase) => {
+describe.each(LIMIT_CASES)('$name', (limitCase) => {
   it('cause no election when sent to the leader', async () => await run(limitCase, 'leader'));
   if (limitCase.isForwarded)
     it('cause no election when sent through a follower', async () => await run(limitCase, 'follower'));
 });
 
-it('no command causes an election, even at the maximum argument count or length', {
-  timeout: 180_000,
-}, async () => {
+it('no command causes an election, even at the maximum argument count or length', async () => {
   const commands = COMMAND_TABLE.all.flatMap((command) => command.subcommands?.all ?? [command]);
   // The words are arbitrary, so most commands refuse them. Only an error about the cluster fails the test.
   const errors = /^(?!.*(unknown outcome|no leader|overloaded))/s;

@@ -73,7 +73,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
   await fresh.allAnswer();
   const [right, , wrong] = await Promise.all(fresh.ports.map((port) => fresh.info(port)));
   expect([wrong?.get('leader'), wrong?.get('cluster') === right?.get('cluster')]).toEqual(['none', false]);
-}, 180_000);
+});
 
 it('a backup respects its rate limit, resumes, fetches only new data, and works through a pipe', async () => {
   const server = await ProcessCluster.prepare(['--table-bytes', '100kB'], 1);
@@ -109,7 +109,7 @@ it('a backup respects its rate limit, resumes, fetches only new data, and works 
   expect(db.bucket('default').get('k399')).toHaveLength(10_240);
   await db.close();
   expect(readdirSync(directory).sort()).toEqual(['a', `node-${ports[0]}`, 'store']);
-}, 120_000);
+});
 
 it('backups that differ in only one value restore to different clusters', async () => {
   const place = await ProcessCluster.prepare();

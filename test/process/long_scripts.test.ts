@@ -32,7 +32,7 @@ async function withoutElection(task: () => Promise<void>): Promise<void> {
 
 beforeAll(async () => {
   cluster = await startWatched();
-}, 60_000);
+});
 
 afterAll(async () => await cluster.stop());
 
@@ -46,18 +46,18 @@ it.each([
   ["return #cjson.decode('[' .. ('[1],'):rep(30000) .. '1]')", { value: 30_001 }],
   ["return #('x'):rep(4096):rep(8192)", { value: 32 * 1024 * 1024 }],
   ["local n = 0 for i = 1, 30 do n = n + #redis.call('keys', 'k*') end return n", { value: 150_000 }],
-])('no election happens during %s', { timeout: 60_000 }, async (source, reply) => {
+])('no election happens during %s', async (source, reply) => {
   await withoutElection(async () => expect(await client.command('EVAL', source, '0')).toMatchObject(reply));
 });
 
-it('no election happens while the longest scripts are loaded', { timeout: 60_000 }, async () => {
+it('no election happens while the longest scripts are loaded', async () => {
   await withoutElection(async () => {
     const loads = [1, 2, 3, 4].map((n) => client.command('SCRIPT', 'LOAD', `${LONGEST}--${n}`));
     for (const reply of await Promise.all(loads)) expect(reply).toMatchObject({ type: 'bulk' });
   });
 });
 
-it('no election happens during a transaction with scans and FLUSHDB', { timeout: 60_000 }, async () => {
+it('no election happens during a transaction with scans and FLUSHDB', async () => {
   await withoutElection(async () => {
     const scans = Array.from({ length: 30 }, () => ['DBSIZE']);
     const replies = [['MULTI'], ...scans, ['FLUSHDB'], ['EXEC']].map((words) => client.command(...words));

@@ -44,4 +44,4 @@ it('a founding node that lost its data stops with an error that says what to do,
   expect(value === null ? null : fromUtf8(value)).toBe('2');
   reader.close();
   client.close();
-}, 120_000);
+});

@@ -88,5 +88,5 @@ describe('a cluster of processes', () => {
     for (const writer of writers) writer.stop();
     await Promise.all(done);
     expect(writers.flatMap(({ failures }) => failures)).toEqual([]);
-  }, 90_000);
+  });
 });

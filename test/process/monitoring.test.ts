@@ -138,7 +138,7 @@ it('metrics count the commands sent and show killed nodes', async () => {
       expect.arrayContaining(['leader-lost', 'peer-unreachable']),
     ),
   );
-}, 120_000);
+});
 
 it('the admin port requires TLS and a user, except for health probes', async () => {
   const authority = await makeAuthority();
@@ -176,7 +176,7 @@ it('the admin port requires TLS and a user, except for health probes', async () 
       await get(port, '/livez', { method: 'POST' }),
     ].map(([code]) => code),
   ).toEqual([200, 404, 405]);
-}, 60_000);
+});
 
 it.skipIf(!hasPromtool)(
   'Prometheus accepts the metrics, alerts and dashboard, and they are consistent with each other',

@@ -135,7 +135,7 @@ it('a resumed leader returns no outdated value, at any read level', async () => 
   // The test is meaningful only if the other nodes made progress and the paused node answers again.
   expect(during).toBeGreaterThan(before + 20);
   for (const kind of KINDS) expect(answered[kind]).toBeGreaterThan(50);
-}, 40_000);
+});
 
 it('a suspended leader does not stall clients of other nodes, even for requests sent during the pause', async () => {
   const running = await ProcessCluster.start();
@@ -172,4 +172,4 @@ it('a suspended leader does not stall clients of other nodes, even for requests 
   await Promise.all(writing);
   // About 1.5 s on an idle machine. A request that is never resolved would wait for the full timeout of 10 s.
   expect(longestMs).toBeLessThan(6000);
-}, 60_000);
+});

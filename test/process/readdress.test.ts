@@ -80,4 +80,4 @@ it('a readdressed cluster keeps all its data and accepts a new node', async () =
   expect((await running.info(five))?.get('cluster')).not.toBe(oldCluster);
   reader.close();
   client.close();
-}, 240_000);
+});

@@ -96,4 +96,4 @@ it('a replaced node is rebuilt from a snapshot while clients write, and then has
     }
   }
   client.close();
-}, 60_000);
+});

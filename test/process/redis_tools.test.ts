@@ -66,5 +66,5 @@ describe.skipIf(!isThere)("Redis' tools", () => {
     expect(await shell(lines[9].replace(/--cert.*\.key/, ''), cwd)).toBe(
       'ERR a client certificate is required',
     );
-  }, 60_000);
+  });
 });

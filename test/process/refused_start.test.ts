@@ -44,7 +44,7 @@ it('a node exits when its tables are ahead of its log, or its log is missing', a
   rmSync(log, { recursive: true, force: true });
   cpSync(`${log}-before`, log, { recursive: true });
   await refusedWith('log records are missing, its last segments maybe');
-}, 120_000);
+});
 
 it('a node refuses to open an embedded store, and says how to convert it', async () => {
   const running = await ProcessCluster.prepare();
@@ -61,4 +61,4 @@ it('a node refuses to open an embedded store, and says how to convert it', async
     'it is an embedded store, of which envelopedb repair --as server makes a server',
   );
   expect(readdirSync(directory)).toEqual(before);
-}, 60_000);
+});

@@ -105,7 +105,7 @@ describe('a rolling restart', () => {
     }
     expect(counted.sort((a, b) => a - b)).toEqual([3, 4, 5, 6, 7, 8]);
     for (const client of clients) client.close();
-  }, 60_000);
+  });
 
   it('does not leave a client hanging if it connects while a node stops', async () => {
     const running = await ProcessCluster.start();
@@ -145,7 +145,7 @@ describe('a rolling restart', () => {
     }
     expect(lost).toEqual([]);
     expect(told).toBeGreaterThan(3);
-  }, 90_000);
+  });
 
   it.each([
     ['fails no operation of a client that goes on to the next node', ProcessCluster.program],

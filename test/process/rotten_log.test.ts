@@ -69,4 +69,4 @@ it('a follower refetches its damaged log entries, and then serves all the data',
     expect(value === null ? null : fromUtf8(value)).toBe(valueAt(n));
   }
   reader.close();
-}, 60_000);
+});

@@ -216,5 +216,5 @@ describe('a cluster', () => {
       cluster.start(third);
       await logged(why);
     }
-  }, 180_000);
+  });
 });

@@ -94,7 +94,7 @@ async function writeUntilReplaced(via: number, sick: number, value = 'v'): Promi
   return longestMs;
 }
 
-describe.runIf(canPreload)('a hung or slow disk', { timeout: 120_000 }, () => {
+describe.runIf(canPreload)('a hung or slow disk', () => {
   beforeAll(() => {
     library = mkdtempSync(join(tmpdir(), 'envelopedb-sick-disk-'));
     const source = fileURLToPath(new URL('./sick_disk.c', import.meta.url));

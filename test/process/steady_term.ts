@@ -10,7 +10,7 @@ import { eventually, ProcessCluster } from './cluster.ts';
 
 const WATCH = new URL('long_turns.mjs', import.meta.url).href;
 const OPTIONS = process.env.ENVELOPEDB_DEFAULT_TIMEOUTS === '1' ? [] : ['--election-timeout-ms', '4000'];
-const TURN_MS_MAX = 1500;
+const TURN_MS_MAX = 1000;
 
 export async function startWatched(): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.prepare(OPTIONS);

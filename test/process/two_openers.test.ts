@@ -106,7 +106,7 @@ describe.skipIf(!isolated)('in two containers', () => {
       start('container', MAIN, 'server', '--data', root, '--port', String(port));
     await server(first).hear('node-started');
     expect(await server(second).hear('in use', 'node-started')).toContain(`is in use by ${ELSEWHERE}`);
-  }, 60_000);
+  });
 
   it('the second of two embedded stores is refused, until the first is killed', async () => {
     const first = start('container', HOLDER, root);
@@ -119,7 +119,7 @@ describe.skipIf(!isolated)('in two containers', () => {
     const store = await eventually('the end of the first', 20_000, async () => await openUnlessLocked(root));
     expect(store.bucket().get('a')).toBe('kept');
     await store.close();
-  }, 60_000);
+  });
 
   it('without koffi, the first store stops writing once the second has taken over the directory', async () => {
     const first = start('container', HOLDER, root, 'without-koffi');
@@ -137,7 +137,7 @@ describe.skipIf(!isolated)('in two containers', () => {
     const store = await open(root);
     expect(['a', 'b', 'c'].map((key) => store.bucket().get(key))).toEqual(['kept', undefined, 'kept']);
     await store.close();
-  }, 60_000);
+  });
 });
 
 it('a killed process leaves no lock behind, even if its child process survives', async () => {
@@ -153,4 +153,4 @@ it('a killed process leaves no lock behind, even if its child process survives',
   } finally {
     process.kill(child, 'SIGKILL');
   }
-}, 60_000);
+});

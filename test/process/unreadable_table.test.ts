@@ -41,4 +41,4 @@ it('a running node repairs a table that has become unreadable', async () => {
     expect(value === null ? null : fromUtf8(value)).toBe('v'.repeat(200));
   }
   client.close();
-}, 120_000);
+});

@@ -22,7 +22,7 @@ beforeAll(async () => {
   ]);
   await cluster.leader();
   await cluster.allAnswer();
-}, 60_000);
+});
 
 afterAll(() => cluster.stop());
 
@@ -46,7 +46,7 @@ it('answers the example commands of docs/vectors.md as documented', async () => 
       name === undefined ? /^(\+OK|:1)/ : new RegExp(`^\\*1\r\n.*\n${name}\r`, 's'),
     );
   }
-}, 60_000);
+});
 
 it('a node that is killed while indexing and catches up by snapshot builds the same graph', async () => {
   const leader = await cluster.leader();
@@ -84,4 +84,4 @@ it('a node that is killed while indexing and catches up by snapshot builds the s
       queries.flatMap((query, at) => nearest('cosine', items, query).filter((id) => some[at].includes(id)))
         .length,
     ).toBeGreaterThan(185);
-}, 120_000);
+});

@@ -22,7 +22,6 @@ do sleep 0.1; done`;
 
 it.runIf(hasNamespaces).for(['0.0.0.0', '::'])(
   'a server on %s tells cluster clients the address that they dialled',
-  { timeout: 60_000 },
   async (host, { onTestFinished }) => {
     const directory = mkdtempSync(join(tmpdir(), 'envelopedb-wildcard-'));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

@@ -14,7 +14,7 @@ const LONG = "string.gsub('a', '.', function() for i = 1, 40000 do end end) ";
 const GATED = `${LONG} local n = redis.call('get', 'n') redis.call('ping', 'gate') redis.call('set', 'n', n + 1) return n + 1`;
 
 // From the sources, each start of the thread takes seconds on a busy machine.
-describe('a long script', { timeout: 120_000 }, () => {
+describe('a long script', () => {
   const thread = new ThreadLuaRunner();
   let rig: ServerRig;
   let leader: number;

@@ -75,7 +75,7 @@ describe('a campaign', () => {
     const { events, marks } = runSeed('1', { stormMs: OPTIONS.stormMs, trials: 'none' });
     expect(summary).toMatchObject({ ok: true, events });
     expect(Object.keys(summary.marks)).toEqual(marks);
-  }, 60_000);
+  });
 
   it('reports progress after a seed once the reporting interval has passed', async () => {
     const shown: string[] = [];
@@ -90,7 +90,7 @@ describe('a campaign', () => {
     expect(shown[0]).toMatch(/^1\/2 seeds, \d+ events, \d+ s simulated \(\d+ s\/s\), \d+ marks, 0 failed\n$/);
     expect(shown[1]).toContain(`2/2 seeds, ${summary.events} events, `);
     expect(shown[1]).toContain(`, ${marks} marks, 0 failed`);
-  }, 60_000);
+  });
 
   it('returns the results so far when it is stopped', async () => {
     let nowMs = 0;

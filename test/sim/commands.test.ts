@@ -95,7 +95,7 @@ describe('one seed on the command line', () => {
     expect(hash).toBeDefined();
     expect(twice.stdout).toContain(`${hash}\nthe second run has the same hash\n`);
     expect([once.status, twice.status]).toEqual([0, 0]);
-  }, 120_000);
+  });
 
   it('writes a history that can be checked separately, even an incorrect history', () => {
     const history = join(directory, 'history.jsonl');
@@ -106,7 +106,7 @@ describe('one seed on the command line', () => {
     expect(checked.status).toBe(0);
     expect(sim('replay', EXAMPLE, ...UNASKED, '--history', history).status).toBe(1);
     expect(sim('check', history, '--order', 'program').status).toBe(1);
-  }, 240_000);
+  });
 });
 
 describe('files that a command reads', () => {
@@ -142,7 +142,7 @@ describe('planted bugs', () => {
     );
     expect(sim('replay', out, ...UNASKED).status).toBe(1);
     expect(sim('replay', out).status).toBe(0);
-  }, 120_000);
+  });
 
   it('produce the output shown in docs/simulation.md', () => {
     const page = readFileSync('docs/simulation.md', 'utf8');
@@ -153,7 +153,7 @@ describe('planted bugs', () => {
     const parts = told.split('...\n');
     expect(parts.length).toBe(2);
     for (const part of parts) expect(stdout).toContain(part);
-  }, 60_000);
+  });
 });
 
 describe('a targeted trial that fails', () => {
@@ -167,7 +167,7 @@ describe('a targeted trial that fails', () => {
       'again with its seed alone: npm run sim -- --seed 1 --storm-ms 200 --mutant memtable-used-under-iterator',
     );
     expect(status).toBe(1);
-  }, 120_000);
+  });
 });
 
 describe('the command line', () => {
@@ -183,7 +183,7 @@ describe('the command line', () => {
       expect(stderr).toMatch(/^sim: /);
       expect(stderr).not.toMatch(/^ +at /m);
     }
-  }, 60_000);
+  });
 });
 
 describe('the store of failing seeds', () => {
@@ -240,5 +240,5 @@ describe('the store of failing seeds', () => {
     // Seed 1 runs with both storm lengths, and neither run fails.
     expect(summary).toMatchObject({ ok: true, seeds: 2 });
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual([]);
-  }, 60_000);
+  });
 });

@@ -22,4 +22,4 @@ it('the compiled simulator reports source files and lines when it fails in a wor
   } finally {
     rmSync(file, { force: true });
   }
-}, 60_000);
+});

@@ -39,7 +39,7 @@ describe('the history of a long run', () => {
       expect(long[of]).toBeLessThan(long.operations / 10);
       expect(long[of]).toBeLessThan(400);
     }
-  }, 120_000);
+  });
 
   it('is kept whole in a short run, for reports', () => {
     const { operations, heldMax, objectsMax } = run('3', 20_000);

@@ -81,12 +81,12 @@ describe('the counter of the documentation', () => {
   it('prints the documented output', () => {
     expect(printed).toContain('was answered, and behind it');
     expect(run(program)).toBe(printed);
-  }, 60_000);
+  });
 
   it('passes when it answers after the sync', () => {
     const fixed = program
       .replace(/^ +connection\.write\(answer\);.*\n/m, '')
       .replace('file.sync(() => {});', 'file.sync(() => connection.write(answer));');
     expect(run(fixed)).not.toContain('was answered, and behind it');
-  }, 60_000);
+  });
 });

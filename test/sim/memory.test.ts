@@ -26,5 +26,5 @@ describe('memory', () => {
     await new Promise((resolve) => setImmediate(resolve));
     collect();
     expect(worlds.filter((world) => world.deref() !== undefined)).toHaveLength(0);
-  }, 120_000);
+  });
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { PROFILES } from '../../sim/world/profiles/all.ts';
 import { encodeScenario, parseScenario } from '../../sim/world/scenario.ts';
 import { recordSeed, runScenario, runSeed } from '../../sim/world/world.ts';
-import { limitMs, runs } from '../long.ts';
+import { runs } from '../long.ts';
 
 /** The coverage marks that each profile exists to reach. */
 const MARKS: Readonly<Record<string, readonly string[]>> = {
@@ -50,7 +50,7 @@ const SEEDS_MIN = runs(5);
 const SEEDS_MAX = 80;
 
 describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {
-  it('passes all checks and reaches its coverage marks', { timeout: limitMs(180_000) }, () => {
+  it('passes all checks and reaches its coverage marks', () => {
     const missing = new Set(MARKS[name]);
     for (let seed = 1; seed <= SEEDS_MIN || (missing.size > 0 && seed <= SEEDS_MAX); seed++) {
       const { failure, marks } = runSeed(`${seed}/${name}`, { stormMs });

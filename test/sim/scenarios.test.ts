@@ -49,7 +49,7 @@ describe('a saved scenario fails with its planted bug', () => {
   it.each([
     ['reads_of_a_follower_ask_the_leader', 'reads-of-a-follower-unasked', 'linearizability'],
     ['overtaken_writes_stay_refused', 'writes-behind-a-refused-one', 'wrong answer'],
-  ])('%s with %s', { timeout: 120_000 }, (file, bug, check) => {
+  ])('%s with %s', (file, bug, check) => {
     const args = ['--import', 'tsx', 'sim/main.ts', 'replay', `${SCENARIOS}/${file}.json`, '--mutant', bug];
     const { status, stdout } = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
     expect(stdout).toContain(`FAILED: ${check}`);

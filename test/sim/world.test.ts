@@ -19,7 +19,7 @@ describe('the simulated world', () => {
       expect(first.failure).toBeNull();
       expect(first.events).toBeGreaterThan(100);
     }
-  }, 120_000);
+  });
 
   it('runs different seeds differently', () => {
     const hashes = new Set(
@@ -55,7 +55,7 @@ describe('planted bugs', () => {
   for (const name of ['vote-never-synced', 'early-acknowledgement', 'stale-log-vote']) {
     it(`like ${name} are found`, async () => {
       expect(await hunt(name, 'all')).toMatchObject({ found: true });
-    }, 120_000);
+    });
   }
 
   // The general world must find these without profiles and trials.
@@ -65,6 +65,6 @@ describe('planted bugs', () => {
   ] as const) {
     it(`like ${name} are found by cluster runs alone`, async () => {
       expect(await hunt(name, 'none')).toMatchObject({ found: true, check });
-    }, 120_000);
+    });
   }
 });

@@ -41,7 +41,7 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
       onEnd: (end: () => unknown) => endings.push(end),
       ...(isSecure && { ca, caFile, login: LOGIN }),
     };
-  }, 60_000);
+  });
 
   afterAll(async () => {
     await Promise.allSettled(endings.reverse().map(async (end) => end()));
@@ -51,7 +51,7 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
     const job = await CLIENTS[name](target);
     jobs.set(name, job);
     expect([await job(), await job()]).toEqual([1, 2]);
-  }, 90_000);
+  });
 
   describe('while the killed node is down', () => {
     beforeAll(async () => {
@@ -64,7 +64,7 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
     beforeAll(async () => {
       cluster.start(port);
       await cluster.allAnswer();
-    }, 60_000);
+    });
     it.each(NAMES.filter((name) => !name.includes('cluster')))('%s continues', goesOn);
   });
 });

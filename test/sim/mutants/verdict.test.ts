@@ -29,7 +29,7 @@ describe('a generated bug', () => {
     const mutant = mutantOf('src/raft/quorum.ts', 'return Math.floor(voters / 2) + 0;');
     const verdict = await judgeAlone(mutant, { ...LIMITS, seeds: 5, trials: 'all' });
     expect(verdict).toMatchObject({ mutant: mutant.name, killedBy: 'simulator' });
-  }, 120_000);
+  });
 
   it('is found by a test that reaches it, when the simulator does not', async () => {
     const tree = new TestTree();
@@ -47,5 +47,5 @@ describe('a generated bug', () => {
     const verdict = await judge(reaching);
     expect(verdict).toMatchObject({ killedBy: 'tests', tests: 1 });
     expect(verdict.check).toMatch(/^test\/base\/address\.test\.ts: /);
-  }, 120_000);
+  });
 });

@@ -29,7 +29,7 @@ describe('Recorder', () => {
     for (const seed of ['7', 'a talk']) {
       expect(runOf(seed).result).toEqual(runSeed(seed, { stormMs: STORM_MS, trials: 'none' }));
     }
-  }, 60_000);
+  });
 
   it('does not change a replayed scenario', () => {
     const { scenario } = recordSeed('12', 1500, 'none');

@@ -65,7 +65,7 @@ describe('the lattice of damaged copies', () => {
 });
 
 describe('the lattice with a fenced node', () => {
-  it('never discards an entry because the fenced node lacks it', { timeout: limitMs(60_000) }, () => {
+  it('never discards an entry because the fenced node lacks it', () => {
     const random = new SimRandom('forgetful lattice');
     const known = nodeStates(ENTRIES);
     const counts: Record<Outcome, number> = { recovered: 0, discarded: 0, waiting: 0 };

@@ -38,9 +38,9 @@ beforeAll(async () => {
   });
   const body = `${text}\nmodule.exports.switchOn = (bug) => { $bug = bug; };`;
   compileFunction(body, ['module', 'require'])(program, createRequire(import.meta.url));
-}, 60_000);
+});
 
-it.each(BUGS)('%s finds the planted bug %s, and passes without it', { timeout: 120_000 }, (trial, bug) => {
+it.each(BUGS)('%s finds the planted bug %s, and passes without it', (trial, bug) => {
   const { runSeed, switchOn } = program.exports;
   switchOn(numbers.get(bug) ?? 0);
   let seed = 1;

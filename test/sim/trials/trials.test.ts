@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { TRIALS } from '../../../sim/trials/all.ts';
-import { limitMs, runs } from '../../long.ts';
+import { runs } from '../../long.ts';
 
 describe.each(TRIALS)('the $name', ({ run }) => {
-  it('passes with every seed', { timeout: limitMs(60_000) }, () => {
+  it('passes with every seed', () => {
     for (let seed = 0; seed < runs(25); seed++)
       expect(
         run(new SimRandom(`${seed}`), () => {}),
