@@ -1,21 +1,22 @@
 /** `npm run bench -- scale`: how the cost of SET and GET grows with keys, values, connections and nodes, one at a time. */
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { count, UsageError } from '../sim/cli/arguments.ts';
 import { DataSet } from './data_set.ts';
 import { withLoad } from './load.ts';
 import { writePlot } from './plot.ts';
-import { cellsOf, type Figures, measure, measureScript, TITLES } from './rounds.ts';
-import { memoryBytes, type Server, startCluster } from './servers.ts';
+import { cellsOf, type Figures, measureInTurns, measureScript, type Row, TITLES } from './rounds.ts';
+import { memoryBytes, processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 
-const USAGE = `Usage: npm run bench -- scale [keys] [values] [connections] [nodes] [idle] [--seconds 2] [--plots DIRECTORY]
+const USAGE = `Usage: npm run bench -- scale [keys] [values] [connections] [nodes] [idle] [--rounds 5] [--seconds 2] [--plots DIRECTORY]
 
   idle               the memory that an idle connection takes
-  --seconds S        of each row
+  --seconds S        of each row in each round
   --plots DIRECTORY  write a plot of each dimension there
 
-All of them take some minutes, 6 GB of disk, and more than 10,256 open files for a process.
+All of them take a quarter of an hour, 6 GB of disk, and more than 10,256 open files for a process.
 `;
 
 const USUAL = { keys: 10_000, values: 100, connections: 50, nodes: 3 };
@@ -27,6 +28,9 @@ const STEPS = {
   nodes: [1, 3, 5, 7],
 };
 type Dimension = keyof typeof STEPS;
+type Setting = typeof USUAL;
+/** All clusters run at once, so that their rows can alternate. Rare heartbeats keep the waiting ones nearly idle. */
+const FLAGS = ['--heartbeat-ms', '500', '--election-timeout-ms', '3000'];
 /** Caps the total size of the values, so runs with long values use fewer keys. */
 const VALUES_BYTES_MAX = 64 * 1024 * 1024;
 const IDLE_CONNECTIONS = 10_000;
@@ -41,7 +45,12 @@ export async function benchScale(args: readonly string[]): Promise<void> {
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,
-    options: { seconds: { type: 'string' }, plots: { type: 'string' }, help: { type: 'boolean' } },
+    options: {
+      rounds: { type: 'string' },
+      seconds: { type: 'string' },
+      plots: { type: 'string' },
+      help: { type: 'boolean' },
+    },
   });
   if (values.help === true) {
     process.stdout.write(USAGE);
@@ -51,41 +60,74 @@ export async function benchScale(args: readonly string[]): Promise<void> {
   const known = [...Object.keys(STEPS), 'idle'];
   const unknown = positionals.find((name) => !known.includes(name));
   if (unknown !== undefined) throw new UsageError(`'${unknown}' is none of ${known.join(', ')}`);
-  for (const name of positionals.length > 0 ? positionals : known) {
-    if (name === 'idle') await measureIdle();
-    else await report(name, await measureAlong(name as Dimension, seconds), values.plots);
+  const chosen = positionals.length > 0 ? positionals : known;
+  if (chosen.includes('idle')) await measureIdle();
+  const dimensions = chosen.filter((name): name is Dimension => name !== 'idle');
+  const settingsOf = (dimension: Dimension): Setting[] =>
+    STEPS[dimension].map((step) => ({ ...USUAL, [dimension]: step }));
+  const figures = await measureAll(
+    dimensions.flatMap(settingsOf),
+    count(values.rounds, 'rounds', 5, 1),
+    seconds,
+  );
+  for (const dimension of dimensions) {
+    const points = settingsOf(dimension).map((setting) => ({
+      name: setting[dimension].toLocaleString('en-US'),
+      set: figures[nameOf('SET', setting)],
+      get: figures[nameOf('GET', setting)],
+    }));
+    await report(dimension, points, values.plots);
   }
 }
 
-async function measureAlong(dimension: Dimension, seconds: number): Promise<Point[]> {
-  const points: Point[] = [];
-  let cluster: Server | undefined;
-  let filled = 0;
+function nameOf(verb: string, { keys, values, connections, nodes }: Setting): string {
+  return `${verb}, ${keys} keys, ${values} bytes, ${connections} connections, ${nodes} nodes`;
+}
+
+/** Measures all settings in turns, each only once even if it is listed twice. Returns the figures by `nameOf`. */
+async function measureAll(
+  settings: readonly Setting[],
+  rounds: number,
+  seconds: number,
+): Promise<Record<string, Figures>> {
+  const clusters = new Map<string, Server>();
+  const rows = new Map<string, Row>();
   try {
-    for (const step of STEPS[dimension]) {
-      process.stderr.write(`${dimension}: ${step}\n`);
-      const setting = { ...USUAL, [dimension]: step };
+    for (const setting of settings) {
       const { keys, values: valueBytes, connections, nodes } = setting;
-      if (cluster?.ports.length !== nodes) {
-        await cluster?.stop();
-        cluster = await startCluster(nodes);
-        await warmUp(cluster);
-      }
-      const keysMax = dimension === 'values' ? VALUES_BYTES_MAX / valueBytes : keys;
+      const keysMax = valueBytes === USUAL.values ? keys : VALUES_BYTES_MAX / valueBytes;
       const data = new DataSet({ keys: Math.min(keys, keysMax), valueBytes });
-      await data.fill(cluster.ports[0], filled);
-      if (dimension === 'keys') filled = keys;
-      const server = cluster;
-      await withLoad([server.ports[0]], connections, async (load) => {
-        const set = await measure(server, () => load.run(data.sets(), seconds));
-        const get = await measure(server, () => load.run(data.gets(), seconds));
-        points.push({ name: step.toLocaleString('en-US'), set, get });
-      });
+      const contents = `${keys} keys of ${valueBytes} bytes on ${nodes} nodes`;
+      const server = clusters.get(contents) ?? (await startCluster(nodes, FLAGS));
+      if (!clusters.has(contents)) {
+        clusters.set(contents, server);
+        process.stderr.write(`loading ${contents}\n`);
+        await warmUp(server);
+        await data.fill(server.ports[0]);
+        await waitUntilIdle(server);
+      }
+      for (const [verb, script] of Object.entries({ SET: data.sets(), GET: data.gets() })) {
+        const name = nameOf(verb, setting);
+        const run = () =>
+          measureScript(server, script, { connections, seconds }).finally(() => waitUntilIdle(server));
+        rows.set(name, { name, run });
+      }
     }
+    const figures = rows.size === 0 ? [] : await measureInTurns([...rows.values()], rounds);
+    return Object.fromEntries([...rows.keys()].map((name, at) => [name, figures[at]]));
   } finally {
-    await cluster?.stop();
+    for (const cluster of clusters.values()) await cluster.stop();
   }
-  return points;
+}
+
+/** Waits until the nodes use under a tenth of a core, so that their compactions do not slow the next row. */
+async function waitUntilIdle({ pids }: Server): Promise<void> {
+  const usedUs = (): number => pids.reduce((sum, pid) => sum + processorUs(pid), 0);
+  for (let isBusy = true; isBusy; ) {
+    const before = usedUs();
+    await sleep(300);
+    isBusy = usedUs() - before > 30_000;
+  }
 }
 
 /** Runs long enough for the JIT compiler to finish. */
