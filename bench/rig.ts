@@ -10,6 +10,7 @@ import { count, UsageError } from '../sim/cli/arguments.ts';
 import { bundle, planting } from '../sim/cli/compile.ts';
 import type { WorkerAnswer, WorkerOrder } from '../sim/cli/worker.ts';
 import { findMutant } from '../sim/mutants/find.ts';
+import { MUTANTS } from '../sim/mutants/index.ts';
 import type { Mutant } from '../sim/mutants/mutant.ts';
 import { Hunter, type Hunt as MutantHunt } from '../sim/mutants/runner.ts';
 import { ROOT } from '../sim/root.ts';
@@ -23,42 +24,8 @@ const USAGE = `Usage: npm run bench -- rig [BUG ...] [--against DIRECTORY] [--se
   --seconds S          after which a hunt is given up; 60 unless said otherwise
 `;
 
-/** A random sample of the bugs that can also be planted in earlier checkouts. Names with a colon are generated bugs. */
-const BUGS = [
-  'table-name-not-synced',
-  'deletes-not-digested',
-  'promoted-along',
-  'copy-lets-go-of-the-log',
-  'carried-out-where-answered',
-  'old-heartbeat-promises',
-  'damaged-copy-counted',
-  'replaced-from-the-first',
-  'copied-table-not-synced',
-  'transfer-never-given-up',
-  'backup/live_copy:995992',
-  'base/arguments:1ce327',
-  'client/reply_reader:cedfa4',
-  'codec/frame:8e38cd',
-  'embedded/scan:b3afcb',
-  'kv/json_path:53f6ce',
-  'log/log:c8354a',
-  'lsm/compaction:c9d373',
-  'raft/raft:cd6c8b',
-  'server/node:09b0a1',
-  'backup/live_copy:b67777',
-  'base/queue:0ee80f',
-  'codec/crc32_range:21aa16',
-  'embedded/database_statistics:aefa0b',
-  'log/segment_scan:5c1b8a',
-  'lsm/range_mending:5313fb',
-  'protocol/read_terms:1d4a5e',
-  'replica/hard_state_file:cecc9b',
-  'server/transaction_queue:aeaf93',
-  'backup/steps:ed0a3d',
-  'codec/frame:71ce17',
-  'embedded/engine:538ee1',
-  'kv/json_edit:b154dd',
-] as const;
+/** A sample from all layers. Generated bugs are left out, because their names change with the sources. */
+const BUGS = MUTANTS.filter((_mutant, at) => at % 9 === 0).map(({ name }) => name);
 const STORM_MS = 20_000;
 
 type Hunt = Pick<MutantHunt, 'found' | 'seeds'>;
