@@ -30,16 +30,17 @@ export type ConnectionMeaning =
       readonly carried: AnyMeaning;
     }
   | { readonly does: 'scan'; readonly cursor: string; readonly pattern: string; readonly limit: number }
-  | { readonly does: 'script'; readonly calls: readonly Point[] }
+  | { readonly does: 'script'; readonly calls: readonly Point[]; readonly verbs: readonly string[] }
   | { readonly does: 'hello'; readonly protocol: number };
 
 export type AnyMeaning = Meaning | ConnectionMeaning;
 
 const VECTOR_PROFILE = 'the vectors profile sends it, from sim/spec/vectors';
 const ACCESS_PROFILE = 'the access profile sends it, to a cluster of its own';
+const LOGIN = 'explorers send it only in a login, see sim/world/explorer/login.ts';
 const OF_NODE = 'it is about the node, not about what is stored; test/server has it';
 
-/** The commands that the simulator's random clients ("explorers") never send, each with the reason. */
+/** The commands that the simulator's random clients ("explorers") do not draw at random, each with the reason. */
 export const LEFT_OUT = {
   ERRORS: 'it changes how failures begin, and nothing else; test/server has it',
   QUIT: 'it ends the connection; test/server has it',
@@ -48,8 +49,8 @@ export const LEFT_OUT = {
   SLOWLOG: OF_NODE,
   BACKUP: 'the backup profile sends it',
   FLUSHALL: ACCESS_PROFILE,
-  AUTH: ACCESS_PROFILE,
-  ACL: ACCESS_PROFILE,
+  AUTH: LOGIN,
+  ACL: LOGIN,
   RESET: ACCESS_PROFILE,
   SCRIPT: ACCESS_PROFILE,
   EVALSHA: ACCESS_PROFILE,
@@ -158,16 +159,21 @@ function drawSteps(draws: Draws): string[] {
   return draws.some(() => drawKeyCommand(draws)).flatMap((words) => [String(words.length), ...words]);
 }
 
+/** Splits a list of commands, each preceded by its word count. */
+function splitSteps([count, ...words]: readonly string[]): string[][] {
+  return count === undefined
+    ? []
+    : [words.slice(0, Number(count)), ...splitSteps(words.slice(Number(count)))];
+}
+
 /** @param words The words after THEN or ELSE. */
 function stepsOf(words: readonly string[]): Point[] | Meaning {
   const points: Point[] = [];
-  for (let at = 0; at < words.length; ) {
-    const count = Number(words[at]);
-    const meaning = meaningOf(words.slice(at + 1, at + 1 + count), 'resp');
+  for (const step of splitSteps(words)) {
+    const meaning = meaningOf(step, 'resp');
     if (isImmediateAnswer(meaning)) return meaning;
     if (!isPoint(meaning)) return says(refused('is not allowed in a transaction'));
     points.push(meaning);
-    at += 1 + count;
   }
   return points;
 }
@@ -218,16 +224,18 @@ const CONNECTION_COMMANDS = {
   EVAL: command(['any revision', 'any revision many'], ['a list', 'not an integer'], {
     draw: (draws) => {
       for (;;) {
-        // Each command in the script names a key, so its log entry can be found by bucket. The commands use RESP syntax.
+        // The first call reads a key, so the bucket identifies the script's log entry. Calls use the RESP syntax.
         const words = drawSteps(draws);
         const sample = words.map((word) => (word.startsWith('<') ? '1' : word));
         if (Array.isArray(stepsOf(sample)) && !words.some((word) => /^<(ms|seconds)/.test(word)))
-          return [CALLS_SCRIPT, '0', ...words];
+          return [CALLS_SCRIPT, '0', '2', 'EXISTS', draws.key(), ...words];
       }
     },
     means: ([, , ...words]) => {
       const calls = stepsOf(words);
-      return Array.isArray(calls) ? { does: 'script', calls } : calls;
+      return Array.isArray(calls)
+        ? { does: 'script', calls, verbs: splitSteps(words).map(([verb]) => verb) }
+        : calls;
     },
   }),
   HELLO: command(['', 'many'], ['a list'], {

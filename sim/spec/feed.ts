@@ -5,6 +5,7 @@
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { LongRead } from '../../src/kv/request.ts';
 import type { Answer } from './answer.ts';
+import { matchesGlob } from './glob.ts';
 import type { ReferenceModel } from './model.ts';
 
 export interface FeedWindow {
@@ -46,7 +47,9 @@ export function feedProblem(
     if (revision < before || revision > through) return `reports revision ${revision} out of order`;
   }
   const prefix = fromUtf8(read.prefix);
-  const cells = new Map([...model.cellsOf(read.bucket)].filter(([key]) => key.startsWith(prefix)));
+  const isShown = (key: string): boolean =>
+    key.startsWith(prefix) && (read.visible?.some((pattern) => matchesGlob(fromUtf8(pattern), key)) ?? true);
+  const cells = new Map([...model.cellsOf(read.bucket)].filter(([key]) => isShown(key)));
   const isThere = (key: string): boolean => {
     const cell = cells.get(key);
     return cell !== undefined && cell.text !== null && cell.expiresAtMs > atMs;
@@ -55,6 +58,8 @@ export function feedProblem(
     if (key === null) {
       if (word !== 'drop' || revision > model.droppedAt(read.bucket))
         return `reports a wrong drop at ${revision}`;
+    } else if (!isShown(key)) {
+      return `reports ${key}, which the prefix or the user's rights exclude`;
     } else if (word === 'delete' ? isThere(key) : word !== 'set' || !isThere(key)) {
       return `wrongly reports '${word}' for ${key}`;
     } else if (word === 'set' && (cells.get(key)?.text !== value || cells.get(key)?.revision !== revision)) {

@@ -39,14 +39,17 @@ export interface Edit {
   readonly ttlMs: number;
 }
 
-/** A command of a transaction or a script. `calls` is a script that runs its steps and returns their answers. */
+/** A command of a transaction or a script. `calls` is a script that runs its steps and returns their answers. `denied` is a call that the user may not make. */
 export type ModelStep =
   | Point
   | Exclude<LongRead, { type: 'feed' }>
   | Extract<Write, { type: 'drop-bucket' }>
+  | { readonly type: 'denied' }
   | { readonly type: 'calls'; readonly steps: readonly ModelStep[] };
 
 interface Session {
+  /** Absent for the default user. */
+  readonly owner: string | undefined;
   readonly idleMs: number;
   expiresAtMs: number;
   last: number;
@@ -96,15 +99,16 @@ export class ReferenceModel {
       case 'tick':
         return 'OK';
       case 'session-open': {
-        const { idleMs } = write;
+        const { idleMs, owner } = write;
         const expiresAtMs = this.#nowMs + idleMs;
-        this.#sessions.set(revision, { idleMs, expiresAtMs, last: 0, answers: new Map() });
+        this.#sessions.set(revision, { owner, idleMs, expiresAtMs, last: 0, answers: new Map() });
         return revision;
       }
       case 'session-close':
-        this.#sessions.delete(write.session);
+        if (this.#sessions.get(write.session)?.owner === write.owner) this.#sessions.delete(write.session);
         return 'OK';
       case 'session-write':
+        if (this.#sessions.get(write.session)?.owner !== write.owner) return refused('is not open');
         return this.#numbered(write.session, write.number, write.write);
       case 'delete-range': {
         const { bucket, from, to } = write;
@@ -180,6 +184,7 @@ export class ReferenceModel {
   }
 
   #step(step: ModelStep): Answer {
+    if (step.type === 'denied') return refused('NOPERM');
     if (step.type === 'calls') return this.run(this.#revision, step.steps);
     if (step.type !== 'drop-bucket') return isRead(step) ? this.read(step) : this.#write(step);
     for (const key of this.keysOf(step.bucket)) this.#remove(step.bucket, key);

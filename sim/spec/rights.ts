@@ -1,76 +1,77 @@
 /** The model of a user's permissions, written from docs/security.md, not from the code. */
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import type { Point } from '../../src/kv/request.ts';
+import type { Guard, Read, Write } from '../../src/kv/request.ts';
 import type { SimRandom } from '../env/random.ts';
 import { matchesGlob } from './glob.ts';
+import { isRead } from './meaning.ts';
 
 const PATTERNS = ['*', '*', 't*', 'ta*', 'n?', '*1', '[jn]*', 't'];
-const READS = /^(GET|GETRANGE|MGET|JGET|STRLEN|TYPE|EXISTS|TOUCH|OBJECT|MEMORY|WATCH)$/;
-/** ACL rules to apply after `+@all`, each with a pattern for the commands that it forbids. */
-const BANS: readonly (readonly [string, RegExp])[] = [
-  ['+get', /^$/],
-  ['-GET -append -object|encoding -feed', /^(GET|APPEND|OBJECT|FEED)$/],
-  ['-@dangerous', /^(KEYS|FLUSHDB|FLUSHALL)$/],
-  ['-@string +get +set', /^(J.*|[GS]ET.+|M[GS]ET.*|INCR.*|DECR.*|APPEND|STRLEN)$/],
-  ['+del -del -memory -mset +mset', /^(DEL|MEMORY)$/],
-];
 
+/** Draws arguments for ACL SETUSER that replace a user's key and bucket rules. @param buckets The choices of patterns. */
+export function drawKeyRules(random: SimRandom, buckets: readonly (readonly string[])[]): string[] {
+  const some = (most: number, ...prefixes: string[]): string[] =>
+    Array.from(
+      { length: random.between(0, most) },
+      () => `${random.pick(prefixes)}~${random.pick(PATTERNS)}`,
+    );
+  const keys = [...some(3, '', '%RW'), ...some(1, '%R'), ...some(1, '%W')];
+  return ['resetkeys', 'allbuckets', ...keys, ...random.pick(buckets).map((pattern) => `bucket:${pattern}`)];
+}
+
+/** The rights to keys and buckets. The caller models the rights to commands. */
 export class ModelRights {
-  /** Arguments for ACL SETUSER that replace all of the user's earlier rules. */
-  readonly rules: readonly string[];
   /** The key and bucket patterns that limit this user's scans. */
   readonly view: { readonly visible: Uint8Array[]; readonly buckets: Uint8Array[] };
   readonly #readable: readonly string[];
   readonly #writable: readonly string[];
   readonly #buckets: readonly string[];
-  readonly #banned: RegExp;
 
-  constructor(random: SimRandom) {
-    const some = (most: number): string[] =>
-      Array.from({ length: random.between(0, most) }, () => random.pick(PATTERNS));
-    const [both, read, written] = [some(3), some(1), some(1)];
-    const [ban, banned] = random.pick(BANS);
-    const buckets = random.pick([null, null, ['default'], ['def*', 'db?'], ['db1']]);
-    this.#readable = [...both, ...read];
-    this.#writable = [...both, ...written];
-    this.#buckets = buckets ?? ['*'];
-    this.#banned = banned;
+  /** @param rules From `drawKeyRules`. Other words are ignored. */
+  constructor(rules: readonly string[]) {
+    const patterns = (prefix: RegExp): string[] =>
+      rules.filter((rule) => prefix.test(rule)).map((rule) => rule.replace(prefix, ''));
+    const buckets = patterns(/^bucket:/);
+    this.#readable = patterns(/^(%RW?)?~/);
+    this.#writable = patterns(/^(%R?W)?~/);
+    this.#buckets = buckets.length > 0 ? buckets : ['*'];
     this.view = { visible: this.#readable.map(utf8), buckets: this.#buckets.map(utf8) };
-    this.rules = [
-      ...`resetkeys allbuckets allcommands ${ban}`.split(' '),
-      ...both.map((pattern) => `${random.pick(['', '%RW'])}~${pattern}`),
-      ...read.map((pattern) => `%R~${pattern}`),
-      ...written.map((pattern) => `%W~${pattern}`),
-      ...(buckets ?? []).map((pattern) => `bucket:${pattern}`),
-    ];
   }
 
   /** @param bucket `*` means all buckets. */
-  mayRun(verb: string, bucket: string): boolean {
-    if (verb.startsWith('FLUSH') && !this.#writable.includes('*')) return false;
-    return !this.#banned.test(verb) && matchesAny(this.#buckets, bucket);
+  mayUse(bucket: string): boolean {
+    return matchesAny(this.#buckets, bucket);
   }
 
-  mayRead(key: string): boolean {
-    return matchesAny(this.#readable, key);
+  mayRead({ bucket, key }: Pick<Guard, 'bucket' | 'key'>): boolean {
+    return this.mayUse(bucket) && matchesAny(this.#readable, fromUtf8(key));
   }
 
-  mayDo([verb, ...args]: readonly string[], point: Point): boolean {
-    const keys = ('keys' in point ? point.keys : [point.key, ...('to' in point ? [point.to] : [])]).map(
-      fromUtf8,
-    );
-    const isBlind = /^(SET|SETX|MSET)$/.test(verb) && !args.some((word) => /^(NX|XX|IFEQ|GET)$/.test(word));
-    const written = isReadVerb(verb) ? [] : keys.slice(verb === 'COPY' ? 1 : 0);
+  may(request: Read | Write): boolean {
+    if (request.type === 'transaction') {
+      const steps = [...request.success, ...request.failure];
+      return request.guards.every((guard) => this.mayRead(guard)) && steps.every((step) => this.may(step));
+    }
+    const isDrop = request.type === 'drop-bucket' || request.type === 'drop-all';
+    if (isDrop)
+      return this.#writable.includes('*') && this.mayUse('bucket' in request ? request.bucket : '*');
+    if (!('bucket' in request)) return true;
+    const { bucket } = request;
+    const keys = 'keys' in request ? request.keys : 'key' in request ? [request.key] : [];
+    const all = request.type === 'rename' || request.type === 'copy' ? [...keys, request.to] : keys;
+    const written = isRead(request) ? [] : all.slice(request.type === 'copy' ? 1 : 0);
     return (
-      this.mayRun(verb, point.bucket) &&
-      (isBlind || keys.every((key) => this.mayRead(key))) &&
-      written.every((key) => matchesAny(this.#writable, key))
+      this.mayUse(bucket) &&
+      (revealsNothing(request) || all.every((key) => this.mayRead({ bucket, key }))) &&
+      written.every((key) => matchesAny(this.#writable, fromUtf8(key)))
     );
   }
 }
 
-export function isReadVerb(verb: string): boolean {
-  return READS.test(verb);
+/** True for an unconditional write whose reply says nothing about the old value. It needs no right to read. */
+function revealsNothing(request: Read | Write): boolean {
+  if (request.type === 'set-many') return request.condition === 'always';
+  if (request.type === 'set-if') return request.condition.type === 'always' && request.answer !== 'old';
+  return request.type === 'set';
 }
 
 function matchesAny(patterns: readonly string[], name: string): boolean {

@@ -23,6 +23,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'a stale read is refused because nothing proves how old it is',
     'a stale read is refused because its revision is not here',
   ],
+  commands: ['an explorer is denied a command'],
   divergence: [
     'a replica has diverged',
     'the leader has diverged',

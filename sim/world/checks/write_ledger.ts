@@ -3,7 +3,7 @@
  * proposed it again. That is allowed only if the first entry can never commit, because another entry was committed at its
  * index or an entry of a later term before it. Otherwise one request could take effect twice.
  */
-import type { Write } from '../../../src/kv/request.ts';
+import { SYSTEM_BUCKET, type Write } from '../../../src/kv/request.ts';
 import { isOfExplorer } from '../explorer/buckets.ts';
 import { bucketsOf } from '../explorer/entry_log.ts';
 
@@ -53,8 +53,8 @@ export class WriteLedger {
 
 /** The name of a write with a unique value, or null for other writes. */
 function nameOf(write: Write): string | null {
-  // Explorers repeat values, and check their own entries.
-  if (bucketsOf(write).some(isOfExplorer)) return null;
+  // Explorers repeat values, and check their own entries. They also change the users.
+  if (bucketsOf(write).some((bucket) => isOfExplorer(bucket) || bucket === SYSTEM_BUCKET)) return null;
   switch (write.type) {
     case 'set':
     case 'set-if':

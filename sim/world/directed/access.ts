@@ -1,19 +1,20 @@
 /**
- * A user whose ACL rules keep changing sends single commands, transactions, scripts, scans and feed requests. Each reply,
- * and the final contents, are checked against the reference model and the model of permissions.
+ * A user's ACL rules keep changing, also between MULTI and EXEC, while it sends commands, scripts and scans. Each reply,
+ * the final contents and ACL LOG are checked. Explorers send many more commands, but never change a logged-in user.
  */
 
 import { utf8 } from '../../../src/codec/bytes.ts';
-import type { Point } from '../../../src/kv/request.ts';
-import { type Answer, isRefusal, refused } from '../../spec/answer.ts';
+import type { Point, Write } from '../../../src/kv/request.ts';
+import { type Answer, describeAnswer, isRefusal, refused } from '../../spec/answer.ts';
 import { drawKeyCommand, meaningOf } from '../../spec/connection_commands.ts';
 import { Draws } from '../../spec/draws.ts';
-import { bind, isPoint } from '../../spec/meaning.ts';
+import { bind, isPoint, isRead } from '../../spec/meaning.ts';
 import { type ModelStep, ReferenceModel } from '../../spec/model.ts';
-import { isReadVerb, ModelRights } from '../../spec/rights.ts';
+import { drawKeyRules, ModelRights } from '../../spec/rights.ts';
 import { CALLS_SCRIPT, expectedFromScript } from '../../spec/scripts.ts';
 import { patternOf } from '../../spec/store_commands.ts';
 import { anyOf } from '../explorer/judge.ts';
+import type { Machine } from '../machine.ts';
 import type { Caller } from './caller.ts';
 import type { DirectedRun } from './directed_run.ts';
 
@@ -22,6 +23,14 @@ const BUCKETS = ['default', 'db1'];
 const DENIED = refused('NOPERM');
 /** Words that involve times or revisions, which the explorers cover. */
 const LEFT_OUT = /^<|^(P?EX|PX|P?SETEX|GETEX|P?TTL|IFREV|REV|GETREV)(?!ISTS)/;
+/** Rules after `+@all`, and the verbs that they forbid. */
+const BANS: readonly (readonly [string, RegExp])[] = [
+  ['+get', /^$/],
+  ['-GET -append -object|encoding', /^(GET|APPEND|OBJECT)$/],
+  ['-@dangerous', /^(KEYS|FLUSHDB|FLUSHALL)$/],
+  ['-@string +get +set', /^(J.*|[GS]ET.+|M[GS]ET.*|INCR.*|DECR.*|APPEND|STRLEN)$/],
+  ['+del -del -memory -mset +mset', /^(DEL|MEMORY)$/],
+];
 
 interface Call {
   readonly words: readonly string[];
@@ -38,7 +47,10 @@ class AccessTest {
   readonly #model = new ReferenceModel();
   readonly #admin: Caller;
   readonly #user: Caller;
-  #rights: ModelRights;
+  #rights = new ModelRights([]);
+  #banned = /^$/;
+  /** The user is connected to this machine. */
+  readonly #machine: Machine;
   #bucket = 'default';
 
   constructor(run: DirectedRun) {
@@ -46,8 +58,9 @@ class AccessTest {
     this.#run = run;
     this.#draws = new Draws(run.random, 'resp');
     this.#admin = run.call(run.random.pick(run.machines));
-    this.#user = run.call(run.random.pick(run.machines));
-    this.#rights = this.#changeRights();
+    this.#machine = run.random.pick(run.machines);
+    this.#user = run.call(this.#machine);
+    this.#changeRights();
   }
 
   run(): void {
@@ -57,12 +70,10 @@ class AccessTest {
       this.#alone,
       this.#multi,
       this.#multi,
-      this.#txn,
       this.#script,
       this.#script,
       this.#scan,
       this.#scan,
-      this.#feed,
       this.#select,
       this.#fill,
     ];
@@ -71,11 +82,7 @@ class AccessTest {
       if (this.#run.random.chance(40)) this.#flush();
       this.#run.random.pick(steps).call(this);
     }
-    const session = String(this.#admin.ask('SESSION', 'OPEN'));
-    this.#admin.expect(['SESSION', 'DO', session, '1', 'DEL', 'none'], 0);
-    this.#user.expect(['SESSION', 'DO', session, '1', 'TXN', 'THEN'], refused('is not open'));
-    this.#user.expect(['SESSION', 'CLOSE', session], 'OK');
-    this.#admin.expect(['SESSION', 'DO', session, '2', 'DEL', 'none'], 0);
+    this.#checkLog();
     this.#user.expect(['RESET'], 'RESET');
     for (const bucket of BUCKETS) {
       this.#user.expect(['USE', bucket], 'OK');
@@ -83,11 +90,40 @@ class AccessTest {
     }
   }
 
-  #changeRights(): ModelRights {
-    this.#rights = new ModelRights(this.#run.random);
-    this.#admin.expect(['ACL', 'SETUSER', 'ann', 'on', '>secret', ...this.#rights.rules], 'OK');
+  #changeRights(): void {
+    const { random } = this.#run;
+    const [bans, banned] = random.pick(BANS);
+    const rules = drawKeyRules(random, [[], [], ['default'], ['def*', 'db?'], ['db1']]);
+    this.#rights = new ModelRights(rules);
+    this.#banned = banned;
+    this.#admin.expect(
+      ['ACL', 'SETUSER', 'ann', 'on', '>secret', 'allcommands', ...bans.split(' '), ...rules],
+      'OK',
+    );
+    // The rules that ACL LIST shows must recreate the same user.
+    const [listed] = this.#admin.ask('ACL', 'LIST') as string[];
+    if (random.chance(500))
+      this.#admin.expect(['ACL', 'SETUSER', 'ann', 'reset', ...listed.split(' ').slice(2)], 'OK');
     this.#run.settle();
-    return this.#rights;
+  }
+
+  /** ACL LOG must count every denial by its reason and object, and list the latest first. */
+  #checkLog(): void {
+    const denials = this.#user.errors.flatMap((text) => {
+      const [, object, reason] = /NOPERM .* the '(.*)' (\w+)/.exec(text) ?? [];
+      return reason === undefined ? [] : [`${reason} ${object} ann`];
+    });
+    const auditor = this.#run.call(this.#machine);
+    const entries = auditor.ask('ACL', 'LOG', '1000') as Answer[][];
+    const logged = entries.flatMap((entry) =>
+      Array<string>(Number(entry[1])).fill(`${entry[3]} ${entry[7]} ${entry[9]}`),
+    );
+    const ids = entries.map((entry) => Number(entry[15])).sort((a, b) => a - b);
+    const isRight = logged[0] === denials.at(-1) && logged.sort().join() === denials.sort().join();
+    if (!isRight || ids.some((id, at) => id !== at))
+      throw new Error(`the denials were ${denials}, and ACL LOG is ${describeAnswer(entries)}`);
+    auditor.expect(['ACL', 'LOG', 'RESET'], 'OK');
+    auditor.expect(['ACL', 'LOG'], []);
   }
 
   /** Draws a command, usually a permitted one. Otherwise few transactions would be permitted. */
@@ -101,7 +137,8 @@ class AccessTest {
     }
   }
 
-  readonly #may = ({ words, point }: Call): boolean => this.#rights.mayDo(words, point);
+  readonly #may = ({ words, point }: Call): boolean =>
+    !this.#banned.test(words[0]) && this.#rights.may(point);
 
   #do(calls: readonly Call[]): Answer {
     return this.#model.run(
@@ -110,23 +147,20 @@ class AccessTest {
     );
   }
 
-  /** The administrator writes some keys, and returns them. */
-  #fill(): string[] {
+  /** The administrator writes some keys. */
+  #fill(): void {
     const pairs = this.#draws.some(() => this.#draws.pair());
     this.#admin.expect(['USE', this.#bucket], 'OK');
     this.#admin.expect(['MSET', ...pairs.flat()], 'OK');
     for (const [key, value] of pairs)
       this.#model.run(1, [{ type: 'set', bucket: this.#bucket, key: utf8(key), value: utf8(value) }]);
-    return [...new Set(pairs.map(([key]) => key))];
   }
 
   #alone(): void {
     const call = this.#draw();
     const right = this.#may(call) ? this.#do([call]) : DENIED;
     const words =
-      isReadVerb(call.words[0]) && this.#run.random.chance(300)
-        ? ['READ', 'LEASE', ...call.words]
-        : call.words;
+      isRead(call.point) && this.#run.random.chance(300) ? ['READ', 'LEASE', ...call.words] : call.words;
     this.#user.expect(words, (actual) =>
       Array.isArray(right)
         ? right[0]
@@ -148,28 +182,13 @@ class AccessTest {
     this.#user.expect(['EXEC'], calls.every(this.#may) ? this.#do(calls) : DENIED);
   }
 
-  #txn(): void {
-    const [key, then, otherwise] = [this.#draws.key(), this.#draw(), this.#draw()];
-    const isThere = this.#model.find({ bucket: this.#bucket, key: utf8(key) }) !== null;
-    const right =
-      this.#rights.mayRead(key) && [then, otherwise].every(this.#may)
-        ? this.#do([isThere ? then : otherwise])
-        : DENIED;
-    this.#user.expect(
-      ['TXN', 'IF', 'EXISTS', key, 'THEN', ...counted(then), 'ELSE', ...counted(otherwise)],
-      isRefusal(right) ? right : [Number(isThere), right],
-    );
-  }
-
   #script(): void {
     const calls = this.#draws.some(() => this.#draw());
     const verb = this.#run.random.pick(['EVAL', 'EVAL', 'EVALSHA', 'EVAL_RO', 'EVALSHA_RO']);
     const source = verb.includes('SHA')
       ? String(this.#user.ask('SCRIPT', 'LOAD', CALLS_SCRIPT))
       : CALLS_SCRIPT;
-    const isAllowed = calls.every(
-      (call) => this.#may(call) && (!verb.endsWith('_RO') || isReadVerb(call.words[0])),
-    );
+    const isAllowed = calls.every((call) => this.#may(call) && (!verb.endsWith('_RO') || isRead(call.point)));
     this.#user.expect([verb, source, '0', ...calls.flatMap(counted)], (actual) =>
       expectedFromScript(isAllowed ? this.#do(calls) : DENIED, actual),
     );
@@ -185,7 +204,7 @@ class AccessTest {
       [['RANDOMKEY'], { type: 'random-key', bucket, seed: 0 }],
       [['LIST', 'BUCKETS'], { type: 'list-buckets' }],
     ]);
-    if (read.type !== 'list-buckets' && !this.#rights.mayRun(words[0], bucket)) {
+    if (read.type !== 'list-buckets' && (this.#banned.test(words[0]) || !this.#rights.mayUse(bucket))) {
       user.expect(words, DENIED);
       return;
     }
@@ -209,33 +228,20 @@ class AccessTest {
     }
   }
 
-  #feed(): void {
-    const [since] = this.#admin.ask('FEED', '$') as Answer[];
-    const seen = this.#fill()
-      .filter((key) => this.#rights.mayRead(key))
-      .sort();
-    this.#user.expect(['FEED', String(since)], (actual) => {
-      if (!this.#rights.mayRun('FEED', this.#bucket)) return DENIED;
-      const keys = Array.isArray(actual) ? actual[1].map(([, , key]: Answer[]) => key).sort() : null;
-      return keys?.join() === seen.join() ? actual : seen;
-    });
-  }
-
   #select(): void {
     const number = this.#run.random.below(BUCKETS.length);
-    const isAllowed = this.#rights.mayRun('SELECT', BUCKETS[number]);
+    const isAllowed = this.#rights.mayUse(BUCKETS[number]);
     this.#user.expect(['SELECT', String(number)], isAllowed ? 'OK' : DENIED);
     if (isAllowed) this.#bucket = BUCKETS[number];
   }
 
   #flush(): void {
-    const [verb, bucket] = this.#run.random.pick([
-      ['FLUSHDB', this.#bucket],
-      ['FLUSHALL', '*'],
+    const [verb, write] = this.#run.random.pick<[string, Write]>([
+      ['FLUSHDB', { type: 'drop-bucket', bucket: this.#bucket }],
+      ['FLUSHALL', { type: 'drop-all' }],
     ]);
-    const write =
-      bucket === '*' ? ({ type: 'drop-all' } as const) : ({ type: 'drop-bucket', bucket } as const);
-    this.#user.expect([verb], this.#rights.mayRun(verb, bucket) ? this.#model.apply(1, 0, write) : DENIED);
+    const isAllowed = !this.#banned.test(verb) && this.#rights.may(write);
+    this.#user.expect([verb], isAllowed ? this.#model.apply(1, 0, write) : DENIED);
   }
 }
 

@@ -8,6 +8,8 @@ type WaitFor = (what: string, isThere: () => boolean) => void;
 export const CLOSED = '!closed';
 
 export class Caller {
+  /** The text of every error reply so far. */
+  readonly errors: string[] = [];
   readonly #client: LineClient;
   readonly #waitFor: WaitFor;
 
@@ -25,6 +27,7 @@ export class Caller {
     const { answers } = this.#client;
     this.#waitFor('an answer', () => answers.length > 0 || this.#client.isClosed);
     const reply = answers.shift();
+    if (reply?.type === 'error') this.errors.push(reply.text);
     return reply === undefined ? CLOSED : answerOfReply(reply);
   }
 

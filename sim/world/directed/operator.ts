@@ -13,6 +13,7 @@ import { type Answer, answerOfReply } from '../../spec/answer.ts';
 import type { Machine } from '../machine.ts';
 import { PORT } from '../members.ts';
 import type { DirectedRun } from './directed_run.ts';
+import { checkStatistics, parseInfo } from './statistics.ts';
 import { connectStrays, STRAY_KEY, STRAY_LIMITS } from './stray_clients.ts';
 
 const NODES = 3;
@@ -53,6 +54,7 @@ class OperatorTest {
     this.#run.advance(ANSWER_MS);
     this.#write();
     this.#expectHealthy('at first');
+    checkStatistics(this.#run, this.#run.random.pick(this.#members));
     this.#maintain();
     this.#meetStrays();
     const harm = (): void => this.#harm();
@@ -291,8 +293,7 @@ class OperatorTest {
   }
 
   #infoOf(machine: Machine): Info {
-    const fields = String(this.#ask(machine, ['INFO'])[0]).matchAll(/^(\w+):(.*)$/gm);
-    return new Map(Array.from(fields, ([, name, value]) => [name, value]));
+    return parseInfo(this.#ask(machine, ['INFO'])[0]);
   }
 
   #waitFor(machine: Machine, what: string, isExpected: (info: Info) => boolean): void {

@@ -1,4 +1,4 @@
-/** Draws an explorer's next pipeline: a few commands, or a transaction with its watches. */
+/** Draws an explorer's next pipeline: a few commands, a login, or a transaction with its watches. */
 
 import type { SimRandom } from '../../env/random.ts';
 import { drawKeyCommand, drawWords, type ExplorerVerb, VERBS } from '../../spec/connection_commands.ts';
@@ -6,7 +6,9 @@ import { Draws } from '../../spec/draws.ts';
 import { drawMistake } from '../../spec/mistakes.ts';
 import type { Dialect } from '../clients/dialect.ts';
 import type { Sent } from './conversation.ts';
+import { drawLogin } from './login.ts';
 
+const LOGIN_PERMILLE = 50;
 const TRANSACTION_PERMILLE = 150;
 const PIPELINE_MAX = 16;
 /** Verbs that are drawn more often, because they create keys or have many outcomes. */
@@ -46,6 +48,7 @@ export function drawBatch(random: SimRandom): Sent[] {
     const as = random.chance(900) ? usual : random.pick<Dialect>(['text', 'resp']);
     return { as, words: words(new Draws(random, as)) };
   };
+  if (random.chance(LOGIN_PERMILLE)) return drawLogin(random).map((words) => draw(() => words));
   if (random.chance(TRANSACTION_PERMILLE)) return drawTransaction(random, draw);
   const count = random.chance(300) ? 1 : random.between(2, PIPELINE_MAX);
   const verb = (): ExplorerVerb => {

@@ -1,8 +1,9 @@
 /**
- * The model of one explorer connection. It takes each command with its reply, tracks the connection's state (bucket,
+ * The model of one explorer connection. It takes each command with its reply, tracks the connection's state (user, bucket,
  * watches, queued commands, read level, cursors), and has the judge check the reply.
  */
 
+import { sometimes } from '../../../src/base/rare.ts';
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Guard, OnceWrite, Point, Read, Write } from '../../../src/kv/request.ts';
@@ -15,7 +16,7 @@ import {
   sameAnswer,
 } from '../../spec/answer.ts';
 import { type AnyMeaning, meaningOf, type Terms } from '../../spec/connection_commands.ts';
-import { bind, isImmediateAnswer, isPoint, isRead, says as saying } from '../../spec/meaning.ts';
+import { type Asked, bind, isImmediateAnswer, isPoint, isRead, says as saying } from '../../spec/meaning.ts';
 import { isMistake } from '../../spec/mistakes.ts';
 import type { ModelStep } from '../../spec/model.ts';
 import { placeholderIn, resolveFromModel } from '../../spec/placeholders.ts';
@@ -24,6 +25,7 @@ import { patternOf } from '../../spec/store_commands.ts';
 import type { Dialect } from '../clients/dialect.ts';
 import type { OwnBuckets } from './buckets.ts';
 import { anyOf, type Form, type Judge, PLAIN, type Watched, type Window } from './judge.ts';
+import { ModelUser } from './login.ts';
 
 /** A command as it was sent. */
 export interface Sent {
@@ -45,6 +47,7 @@ type Step =
       readonly steps: readonly ModelStep[];
       readonly form: Form;
     }
+  | { readonly type: 'denied' }
   | { readonly type: 'hello'; readonly protocol: number }
   | { readonly type: 'watch'; readonly keys: readonly Uint8Array[] };
 
@@ -63,6 +66,9 @@ const NARROW_CURSORS = 2n ** 53n;
 export class Conversation {
   readonly #judge: Judge;
   readonly #buckets: OwnBuckets;
+  /** The user that this connection created last. `#user` is the one logged in, or null for the default user. */
+  #created: ModelUser | null = null;
+  #user: ModelUser | null = null;
   #bucket = 'default';
   #watched: Watched[] = [];
   /** The commands queued since MULTI, or null outside a transaction. */
@@ -128,6 +134,21 @@ export class Conversation {
     }
   }
 
+  /** Takes an AUTH or ACL SETUSER. Returns the expected answer, or null if the user's rights are unknown. */
+  logIn(words: readonly string[]): Answer {
+    if (this.#queue !== null) {
+      this.#isBroken = true;
+      return refused('is not allowed in a transaction');
+    }
+    if (words[0] === 'ACL') this.#created = new ModelUser(words);
+    else if (words[1] !== 'default' && this.#created === null) return null;
+    const isUser = words[0] === 'ACL' ? this.#user !== null : words[1] !== 'default';
+    this.#user = isUser ? this.#created : null;
+    // Numbered cursors belong to a user.
+    this.#cursor = '0';
+    return 'OK';
+  }
+
   /**
    * @param excuse `not done`: the reply is a refusal that a fault explains, and the command was not executed.
    * @returns What is wrong with the reply, or null.
@@ -135,10 +156,20 @@ export class Conversation {
   take({ as, words }: Sent, reply: ClientReply, window: Window, excuse: 'none' | 'not done'): string | null {
     const isWrong = isMistake(words, as);
     const wasQueueing = this.isQueueing;
-    const step = this.#stepOf(isWrong ? saying(REFUSED) : meaningOf(words, as), as);
-    // After a WATCH that failed, EXEC must refuse: a client may have sent it without waiting for the answer.
-    if (isWrong && words[0] === 'WATCH') this.#isBroken = true;
+    const meaning = isWrong ? saying(REFUSED) : meaningOf(words, as);
     const actual = answerOfReply(reply);
+    const isDenied = this.#isDenied(words, meaning);
+    // After a WATCH that failed, EXEC must refuse: a client may have sent it without waiting for the answer.
+    if ((isWrong || isDenied) && (wasQueueing || words[0] === 'WATCH')) this.#isBroken = true;
+    if (isDenied) {
+      sometimes('an explorer is denied a command');
+      // READ and SESSION DO may first refuse the kind of the command in them.
+      const isRight = actual === refused('NOPERM') || ('carried' in meaning && isRefusal(actual));
+      return isRight || excuse === 'not done'
+        ? null
+        : `was answered ${describeAnswer(actual)} without the right`;
+    }
+    const step = this.#stepOf(meaning, as);
     if (wasQueueing && !this.isQueueing && Array.isArray(actual)) this.#bucket = this.#queuedBucket;
     if (excuse === 'not done') {
       if (step.type === 'watch') this.#isBroken = true;
@@ -159,6 +190,10 @@ export class Conversation {
       }
       case 'evaluated':
         return this.#judge.evaluated(step.watched, step.steps, actual, step.form);
+      case 'denied':
+        return actual === refused('NOPERM')
+          ? null
+          : `was answered ${describeAnswer(actual)} without the right`;
       case 'hello':
         return Array.isArray(actual) && actual[actual.indexOf('proto') + 1] === step.protocol
           ? null
@@ -175,6 +210,31 @@ export class Conversation {
     }
   }
 
+  #isDenied(words: readonly string[], meaning: AnyMeaning): boolean {
+    if (this.#user === null || isImmediateAnswer(meaning) || words[0] === 'EVAL') return false;
+    const bucket = this.isQueueing ? this.#queuedBucket : this.#bucket;
+    return !this.#user.mayRun(words) || !this.#user.maySend(meaning, bucket);
+  }
+
+  /** Adds the bucket, and the user's view of a scan or ownership of a session. */
+  #bind(asked: Asked, bucket: string): Read | Write {
+    const request = bind(asked, bucket);
+    if (isRead(request) && !isPoint(asked)) return { ...request, ...this.#user?.view };
+    return request.type.startsWith('session-') ? { ...request, ...this.#owner } : request;
+  }
+
+  get #owner(): { owner?: string } {
+    return this.#user === null ? {} : { owner: this.#user.name };
+  }
+
+  #callsOf({ calls, verbs }: Extract<AnyMeaning, { does: 'script' }>, bucket: string): ModelStep[] {
+    return calls.map((call, at) => {
+      const step = bind(call, bucket) as Point;
+      const isAllowed = this.#user === null || (this.#user.mayRun([verbs[at]]) && this.#user.may(step));
+      return isAllowed ? step : { type: 'denied' };
+    });
+  }
+
   #stepOf(meaning: AnyMeaning, as: Dialect): Step {
     const isExec =
       'does' in meaning &&
@@ -183,7 +243,7 @@ export class Conversation {
     if (this.#queue !== null && !isExec && !isOfQueue) return says(this.#enqueue(this.#queue, meaning));
     if (isImmediateAnswer(meaning)) return says(meaning.says);
     if ('does' in meaning) return this.#do(meaning, as);
-    const request = bind(meaning, this.#bucket);
+    const request = this.#bind(meaning, this.#bucket);
     if (isRead(request))
       return { type: 'read', read: request, terms: this.#terms, form: this.#formOf(request) };
     // In the text protocol, DEL answers OK instead of a count.
@@ -230,7 +290,9 @@ export class Conversation {
         return step.type === 'read' ? { ...step, terms } : says(refused('READ takes a read'));
       }
       case 'script': {
-        const steps = meaning.calls.map((call) => bind(call, this.#bucket) as Point);
+        const steps = this.#callsOf(meaning, this.#bucket);
+        // A script that is denied its first call leaves no entry that names the bucket.
+        if (steps[0].type === 'denied') return { type: 'denied' };
         return { type: 'evaluated', watched: [], steps, form: expectedFromScript };
       }
       case 'hello':
@@ -249,7 +311,13 @@ export class Conversation {
       type: 'write',
       meantFor: (found) => {
         const inner = found?.type === 'session-write' ? found.write : null;
-        return { type: 'session-write', session, number, write: step.meantFor(inner) as OnceWrite };
+        return {
+          type: 'session-write',
+          session,
+          number,
+          write: step.meantFor(inner) as OnceWrite,
+          ...this.#owner,
+        };
       },
       // If the number repeats an earlier command's, the session returns that command's answer.
       form: (right, actual) => (sameAnswer(right, actual) ? actual : step.form(right, actual)),
@@ -261,6 +329,7 @@ export class Conversation {
     if (queue === null) return says(refused('without MULTI'));
     this.#endTransaction();
     if (isBroken) return says(refused('Transaction discarded'));
+    if (watched.some((key) => this.#user?.mayRead(key) === false)) return says(refused('NOPERM'));
     const steps = queue.flatMap((queued) => ('step' in queued ? [queued.step] : []));
     const form: Form = (right, actual) => {
       if (!Array.isArray(right) || right.length !== steps.length || !Array.isArray(actual)) return right;
@@ -316,7 +385,7 @@ export class Conversation {
     const bucket = this.#queuedBucket;
     if (isImmediateAnswer(meaning)) return isRefusal(meaning.says) ? null : meaning;
     if ('type' in meaning) {
-      const step = bind(meaning, bucket);
+      const step = this.#bind(meaning, bucket);
       return /^(feed|transaction|session-)/.test(step.type)
         ? null
         : { step: step as ModelStep, form: () => this.#formOf(step) };
@@ -333,7 +402,7 @@ export class Conversation {
       };
     if (meaning.does !== 'script') return null;
     return {
-      step: { type: 'calls', steps: meaning.calls.map((call) => bind(call, bucket) as Point) },
+      step: { type: 'calls', steps: this.#callsOf(meaning, bucket) },
       form: () => expectedFromScript,
     };
   }
@@ -357,7 +426,7 @@ export class Conversation {
   #scan({ cursor, pattern, limit }: Extract<AnyMeaning, { does: 'scan' }>, bucket: string): Read & ModelStep {
     const from = this.#cursors.get(cursor) ?? keyOfCursor(cursor);
     const of = { bucket, from: utf8(from), to: null, ...patternOf(pattern), limit };
-    return { type: 'range', answer: 'keys', order: 'ascending', ...of };
+    return { type: 'range', answer: 'keys', order: 'ascending', ...of, ...this.#user?.view };
   }
 
   /** The list may also contain the buckets of other clients. */

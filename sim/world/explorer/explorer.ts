@@ -1,5 +1,5 @@
 /**
- * A simulated client that sends every command of `sim/spec`, in either protocol, and checks each reply exactly (`judge.ts`).
+ * A simulated client that sends every command of `sim/spec`, in either protocol and as various users, and checks each reply exactly (`judge.ts`).
  * It sends one batch at a time, to buckets of its own. If the outcome of a batch is unknown, it moves to new buckets.
  *
  * Batches are drawn at random or replayed from a scenario.
@@ -18,6 +18,7 @@ import { ownBuckets } from './buckets.ts';
 import { Conversation, type Sent } from './conversation.ts';
 import type { EntryLog } from './entry_log.ts';
 import { Judge } from './judge.ts';
+import { isOfLogin } from './login.ts';
 import { write } from './writing.ts';
 
 /** Commands as drawn, with their placeholders not yet filled in. */
@@ -59,8 +60,8 @@ const SETUP: readonly Sent[] = [
     words: ['MSET', 'n1', '1', 'n2', '20', 'j1', '{"n":1,"l":[1]}', 'j2', '[1]', 't', 'text', 'tb', 'x'],
   },
 ];
-/** These commands name no key. In a transaction `LANDMARK` precedes them, so that the log entry names the bucket. */
-const NAMING_NO_KEY = /^(SCAN|KEYS|RANGE|DBSIZE|RANDOMKEY|LIST|DROP|FLUSHDB)$/;
+/** These commands may name no key. In a transaction `LANDMARK` precedes them, so that the log entry names the bucket. */
+const NAMING_NO_KEY = /^(SCAN|KEYS|RANGE|DBSIZE|RANDOMKEY|LIST|DROP|FLUSHDB|EVAL)$/;
 const LANDMARK: Sent = { as: 'resp', words: ['EXISTS', 't'] };
 const US_PER_MS = 1000;
 const PATIENCE_MS = 5000;
@@ -210,6 +211,15 @@ export class Explorer {
     if (this.#asked.length === 0) this.#next();
   }
 
+  /** Returns false if the connection's rights are no longer known. */
+  #takeLogin({ words }: Asked, reply: ClientReply): boolean {
+    const expected = this.#conversation.logIn(words);
+    const actual = answerOfReply(reply);
+    if (expected !== null && actual !== expected)
+      this.#options.onWrongAnswer(`${words.join(' ')} was answered ${actual}`);
+    return expected !== null;
+  }
+
   /** Checks a reply. Returns false if the command's outcome is unknown. */
   #take(asked: Asked, reply: ClientReply): boolean {
     const { entries, mayBeDamaged, onMark, onWrongAnswer } = this.#options;
@@ -220,6 +230,7 @@ export class Explorer {
     if (isUnknown(error) || (mayBeDamaged() && isAboutADisk(error))) return false;
     const isNotExecuted =
       isRefused(error) || error.startsWith('ERR too stale') || (mayBeDamaged() && isBlocked(error));
+    if (isOfLogin(asked.words)) return !isNotExecuted && this.#takeLogin(asked, reply);
     const window = { askedAt: asked.askedAt, answeredAt: entries.lastIndex };
     const problem = this.#conversation.take(asked, reply, window, isNotExecuted ? 'not done' : 'none');
     if (problem !== null) onWrongAnswer(`${asked.words.join(' ')} ${problem}`);
