@@ -10,7 +10,7 @@ import { bundle, compiled, planting } from './cli/compile.ts';
 import { ROOT } from './root.ts';
 
 const ENTRY = 'sim/cli/main.ts';
-/** The default command is `run`. */
+/** The commands that accept `--mutant`. A leading option selects the default command, `run`. */
 const TAKES_MUTANT = /^(run|shrink|replay|-.*)$/;
 
 const args = process.argv.slice(2);

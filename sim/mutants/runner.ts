@@ -17,7 +17,7 @@ const HANG_MS = 30_000;
 const USUAL_STORM_MS = 20_000;
 /** A planted bug may also exhaust the memory. */
 export const MEMORY_BYTES_MAX = 4 * 2 ** 30;
-/** A seed that ran for less than this is not blamed for full memory. */
+/** If memory runs out, a seed is blamed only if it has been running for at least this long. */
 const LONG_MS = 5000;
 const LOOK_MS = 1000;
 const NO_BUG = 0;
@@ -27,7 +27,7 @@ export interface HuntLimits {
   /** No new seed starts after this wall time. */
   readonly seconds: number;
   readonly stormMs: number;
-  /** `none` runs only whole clusters. */
+  /** `none` runs only each seed's general cluster simulation, without its profiles and component trials. */
   readonly trials: 'all' | 'none';
   /** Time for shrinking the failing run. Null skips shrinking. */
   readonly shrinkSeconds: number | null;
@@ -158,7 +158,7 @@ async function runUntilFailure(thread: HuntThread, bug: number, limits: HuntLimi
   }
 }
 
-/** The check that failed, or ''. */
+/** Runs one seed. Returns the name of the check that failed, or '' if none did. */
 async function runSeed(thread: HuntThread, seed: number, bug: number, limits: HuntLimits): Promise<string> {
   try {
     const answer = await thread.run(orderOf(seed, bug, limits, null));

@@ -50,7 +50,7 @@ export function switchIn(text: string, mutants: readonly Mutant[], numbers: Map<
   );
 }
 
-/** The text of a span, with a switch inserted in each function body that has bugs. */
+/** Returns a span of the source, with a branch on `$bug` inserted in each function body that has bugs. */
 function write(text: string, { start, end }: Place, bodies: readonly Body[]): string {
   let written = '';
   let at = start;

@@ -13,7 +13,7 @@ import type { Workload } from './clients/workload.ts';
 import type { AtlasMode } from './faults/atlas.ts';
 import { type FaultMix, NO_FAULTS, type Surroundings, type WorldOptions } from './options.ts';
 
-/** The names passed to `maybe` whose rare path a run may take often; see `src/base/rare.ts`. */
+/** The rare code paths that a run may force to be taken often, by their name in `maybe`; see `src/base/rare.ts`. */
 const MAYBES = [
   'slow-script',
   'short-append',
@@ -151,7 +151,7 @@ function drawChanges(
   const runs = random.fork('read runs');
   const readRunPermille = sometimes(runs, 250, 100, 800);
   const drawnTtlPermille = sometimes(expiry, 300, 50, 600);
-  // Expired values make one read of a pipeline take a different path than its neighbours.
+  // Give read pipelines many expiring values: a read of an expired value may wait while the next read does not.
   const ttlPermille = readRunPermille > 0 && runs.chance(500) ? 500 : drawnTtlPermille;
   const drawn = {
     readRunPermille,
@@ -166,7 +166,7 @@ function drawChanges(
     transactionPermille: sometimes(random, 250, 10, 80),
     scanPermille: sometimes(random, 200, 3, 30),
   };
-  // Two reads reveal their order only if one of them covers several keys.
+  // Read pipelines need multi-key reads, because reordering is visible only if one read covers several keys.
   return readRunPermille > 0 && drawn.manyPermille === 0
     ? { ...drawn, manyPermille: MANY_BESIDE_RUNS_PERMILLE }
     : drawn;
@@ -273,9 +273,9 @@ function drawMaybes(random: SimRandom): Record<string, number> {
   const maybes: Record<string, number> = {};
   for (const name of MAYBES) if (random.chance(500)) maybes[name] = random.between(50, 950);
   if (random.fork('slices').chance(500)) maybes['short-slice'] = random.fork('slice').between(50, 950);
-  // Each refusal forces a retry, so a higher rate would crowd out other behaviour.
+  // Keep this rate low: each refusal forces a retry, and retries would crowd out other behaviour.
   if (random.chance(300)) maybes['spurious-refusal'] = random.between(10, 200);
-  // Each transfer makes writers wait for an election.
+  // Keep this rate low: each leadership transfer makes writers wait for an election.
   if (random.chance(300)) maybes['unasked-transfer'] = random.between(2, 40);
   return maybes;
 }

@@ -161,7 +161,7 @@ export class Lifecycle implements NodeControl {
         immutableMemtablesMax: tuning.immutableMemtablesMax,
         stepBytes: tuning.stepBytes,
         scrubBytesPerSecond: tuning.scrubBytesPerSecond,
-        // Short enough to fit into the silences of a workload.
+        // Short enough that idle compaction can start during the clients' pauses.
         reclaimAfterMs: 500,
       },
     };

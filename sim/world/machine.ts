@@ -16,7 +16,7 @@ export interface Machine {
   readonly clock: SimClock;
   readonly process: SimProcess;
   node: Node | null;
-  /** If false, the world's checks ignore this machine. A profile clears it for a node that is no sound member. */
+  /** If false, the world's checks ignore this machine. Profiles clear it for a node that is not a valid member. */
   isChecked: boolean;
 }
 

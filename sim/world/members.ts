@@ -197,7 +197,7 @@ export class Members {
     }
   }
 
-  /** Marks faults that hit during a membership change. */
+  /** Records a coverage mark if the fault hits during a membership change. */
   onFault({ kind }: FaultAction): void {
     if (this.#all === this.#founders || !this.#isChanging) return;
     if (kind === 'crash' || kind === 'kill') sometimes('a node crashes while the members of a world change');

@@ -75,7 +75,7 @@ export interface Surroundings {
   readonly clockDriftPpm: number;
   /** Says whether the nodes' wall clocks agree, apart from drift. */
   readonly wallClocks: 'together' | 'apart';
-  /** If watched, file views are overwritten after their event, and sent buffers must stay unchanged. */
+  /** `watched` detects buffer misuse: file views are overwritten after their event, and sent buffers must not change. */
   readonly ownership: 'watched' | 'trusted';
 }
 
@@ -171,7 +171,7 @@ export const NO_FAULTS: FaultMix = {
   crashAtBootPermille: 0,
 };
 
-/** The plain values are the least unusual ones. The shrinker moves options towards them. */
+/** The baseline tuning, with nothing unusual. The shrinker moves a failing run's options towards it. */
 export const PLAIN_TUNING: Tuning = {
   segmentBytes: 1 << 18,
   cacheBytes: 1 << 18,

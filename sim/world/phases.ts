@@ -32,7 +32,7 @@ const STEADY_FOR_TIMEOUTS = 10;
 /** The time a client needs to switch to another node. */
 const STRAY_MS = 500;
 const SHUT_DOWN_MS = 4000;
-/** A closing connection may linger for a second. */
+/** How long to wait for connections to close. A closing connection may linger for a second. */
 const LINGER_MS = 1500;
 
 export class Phases {
@@ -269,7 +269,7 @@ export class Phases {
     }
   }
 
-  /** Checks that gracefully stopped nodes left no useless files. It relies on the blackout: a start removes some files. */
+  /** Checks that stopped nodes left no useless files. Call it after the blackout: only a restart removes some files. */
   checkFiles(): void {
     for (const { id, disk, node } of this.#world.machines) {
       const { atlas } = this.#world;

@@ -25,7 +25,7 @@ export interface ShrinkOptions {
   readonly check: string;
   /** The limit on candidate runs. */
   readonly runsMax: number;
-  /** The number of noise values to try per candidate. */
+  /** How many runs to try per candidate, each with different random latencies (`Scenario.noise`). */
   readonly noises: number;
   /** Polled before each run; true ends the shrinking. */
   readonly isOver: () => boolean;
@@ -42,7 +42,7 @@ export interface Shrunk {
 
 /** The candidate lengths of the storm after its last event. */
 const AFTERMATH_MS = [200, 1000, 3000] as const;
-/** The first attempt to reproduce the failure tries this many times more noise values. */
+/** The original scenario gets this many times as many tries to reproduce its failure as a candidate does. */
 const FIRST_EFFORT = 10;
 const LONG_EVENTS = 300;
 
@@ -90,7 +90,7 @@ export class Shrinker {
   /** Runs the candidate; one that fails in the same way becomes the best. */
   #attempt(candidate: Scenario, noises = this.#noisesFor(candidate)): boolean {
     for (let i = 0; i < noises && !this.#isOver(); i++) {
-      // The noise that failed last is the likeliest to fail again.
+      // Try the `noise` seed of the last failure first, because it is the likeliest to fail again.
       const noise = i === 0 ? candidate.noise : candidate.noise + i;
       const tried = { ...candidate, noise };
       this.#runs++;
@@ -267,7 +267,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario {
     ...scenario,
     options: { ...before, nodes, spares: before.spares - (isSpare ? 1 : 0) },
     strokes,
-    // Its requests go to another node.
+    // Send the removed node's requests to another node.
     batches: scenario.batches.map((batch) => ({
       ...batch,
       node: batch.node === node ? (node % nodes) + 1 : renumber(batch.node),

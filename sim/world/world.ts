@@ -362,7 +362,7 @@ export class World implements WorldState {
     const nemesis = this.#script === null ? new Nemesis(this) : null;
     nemesis?.start();
     for (const { atUs, ...action } of this.#script?.strokes ?? []) {
-      // The storm of a shrunk scenario may be shorter than it was.
+      // Shrinking may have shortened the run, so skip faults that are scheduled after its end.
       if (atUs < stormMs * US_PER_MS) this.scheduler.at(atUs, () => this.inject(action as FaultAction));
     }
     this.advance(stormMs);

@@ -61,7 +61,7 @@ describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {
     expect([...missing]).toEqual([]);
   });
 
-  it('is saved as a scenario that names it and replays', () => {
+  it('can be saved as a scenario and replayed from it', () => {
     const recorded = recordSeed(`1/${name}`, 20_000);
     const scenario = parseScenario(encodeScenario(recorded.scenario));
     expect(scenario).toMatchObject({ stormMs, options: { profile: name } });

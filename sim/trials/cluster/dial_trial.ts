@@ -43,7 +43,7 @@ export function tryDialling(random: SimRandom, mark?: Mark): string | null {
   });
 }
 
-/** Bytes that are not a valid reply end the stream. */
+/** Checks that the reply reader rejects bytes that are not a valid reply. */
 function tryNoReplies(): void {
   for (const text of BABBLE) {
     const reader = new ReplyReader();
@@ -76,7 +76,7 @@ function tryReplies(random: SimRandom): void {
 
 interface Asked {
   readonly word: string;
-  /** `none`: it never had an effect; `unknown`: it may have had one. */
+  /** What happened to the command. `none`: it had no effect; `unknown`: it may have had one. */
   state: 'asked' | 'done' | 'none' | 'unknown';
 }
 
@@ -132,7 +132,7 @@ class DialTrial {
   #pass(ms: number, isEnough: () => boolean = () => false): void {
     const end = this.#scheduler.nowUs + ms * US_PER_MS;
     while (!isEnough() && this.#failure === null && this.#scheduler.stepUntil(end)) {
-      // Run all events up to that time.
+      // The loop condition runs the events.
     }
     if (this.#failure !== null) throw this.#failure;
   }
@@ -292,7 +292,7 @@ class DialTrial {
     for (const _call of [1, 2]) writer.close(() => closed++);
     write(true);
     this.#pass(PATIENCE_MS, () => closed > 0);
-    // Check the session of the last write. The newest session may come from a late request on an abandoned connection.
+    // Closing must end the last write's session. A newer one may exist, opened by a late request on an old connection.
     if (this.#cluster.sessions.has(this.#cluster.sessionOf.get(last.word) ?? 0))
       throw new Error('a client that is closed leaves its session');
     const unfinished = this.#asked.find(({ state }) => state === 'asked');

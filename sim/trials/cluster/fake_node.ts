@@ -6,7 +6,7 @@ import { concatBytes, fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { Connection } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 
-/** The `ends` moods close the connection before or after the command runs. `denies` refuses to open a session. */
+/** How a fake node may behave. `ends ...` closes the connection at that point; `denies` refuses to open a session. */
 export const MOODS = [
   'serves',
   'serves',
@@ -65,7 +65,7 @@ export class FakeCluster {
     this.#random = random;
   }
 
-  /** Serves a connection, using the node's current mood for each command. */
+  /** Serves a connection. `moodOf` says how the node behaves for each command. */
   serve(connection: Connection, moodOf: () => Mood): void {
     let bytes: Uint8Array = new Uint8Array(0);
     connection.handler = {

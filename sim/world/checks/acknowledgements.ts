@@ -11,7 +11,7 @@ export type FindCommitted = (bucket: string, key: string, value: string) => numb
 
 /** The unique value that identifies a write, or null if the operation has none. */
 export function valueOfWrite({ kind, argument, parts }: Operation): string | null {
-  // The first value of these operations belongs to the operation's key.
+  // A multi-key write is identified by its first value, which is written to `operation.key`.
   if (kind === 'mset' || kind === 'txn' || kind === 'exec') return parts?.[0]?.value ?? null;
   // Increments repeat the same amounts, so they are not unique.
   return kind === 'increment' ? null : argument;

@@ -38,7 +38,7 @@ export class CountingClient {
 
   /** Handles a reply, if one has arrived, and sends the next request to one of `hosts`. */
   step(nowMs: number, hosts: readonly string[]): void {
-    // The first reply is the one to USE.
+    // Skip the first reply, which answers the connection's USE command.
     const [answer] = this.#client?.answers.splice(1).map(answerOfReply) ?? [];
     if (answer !== undefined && !isRefusal(answer)) {
       if (this.#isReading) this.#onRead(Number(answer));

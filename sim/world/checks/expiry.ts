@@ -10,7 +10,7 @@ import { keepsTime } from './kept_time.ts';
 /** Two clocks that each drift by 100 ppm differ by less than this after a few minutes. */
 const SKEW_MS = 100;
 const DRIFT_PPM_MAX = 100;
-/** A storm longer than this adds to the allowed skew. */
+/** If faults are injected for longer than this, clocks drift further apart and the allowed skew grows. */
 const LONG_STORM_MS = 60_000;
 const CLOCK_FAULTS: ReadonlySet<string> = new Set(['drift', 'wall-jump', 'freeze', 'thaw']);
 
@@ -26,7 +26,7 @@ export function expirySkewMsMax(
   const { surroundings, faults } = options;
   const skewMs = SKEW_MS + Math.ceil((2 * DRIFT_PPM_MAX * Math.max(0, stormMs - LONG_STORM_MS)) / 1e6);
   if (keepsTime(options, script)) return skewMs;
-  // Without clock settling, expiry time can lag the wall clocks after restarts, and jump when all nodes restart.
+  // If nodes never accept a forward jump of the wall clock, the time used for expiry can lag after restarts, then jump.
   if (options.tuning.clockSettlingMs === 0) return null;
   const { driftEveryMs, wallJumpEveryMs, freezeEveryMs, frozenLeaderEveryMs } = faults;
   if (surroundings.wallClocks === 'apart' || surroundings.clockDriftPpm > DRIFT_PPM_MAX) return null;
@@ -59,7 +59,7 @@ export class ExpiringWrites {
   }
 
   /**
-   * Records a write whose latest expiry time is known, and ignores other operations. It must have taken effect by
+   * Records an acknowledged write whose latest expiry time is known, and ignores other operations. The write took effect by
    * `returnedAt`.
    */
   add(operation: Operation): void {

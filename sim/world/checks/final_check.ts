@@ -58,7 +58,7 @@ export class FinalCheck {
       if (left !== null) this.#world.fail('wrong answer', left);
     }
     const fateOf = hasSettled ? this.#fateOf : this.#fateInWaiting;
-    // `finish` must see the operations before `narrow` writes their outcomes into them.
+    // Order matters: `history.narrow` fills in unknown outcomes, and `finish` must see the operations unchanged.
     const verdict = historyWatch.finish(scheduler.nowUs, fateOf);
     history.narrow(fateOf);
     const overdue = historyWatch.overdue ?? findOverdue(history.operations());
@@ -107,7 +107,7 @@ export class FinalCheck {
     return findWrite(operation, (...write) => invariants.committedAtUs(...write) ?? 'never');
   };
 
-  /** The same for a cluster that cannot make progress: an uncommitted entry in some log may still commit. */
+  /** The outcome of an unanswered write in a stalled cluster, where an uncommitted entry may still commit. */
   readonly #fateInWaiting = (operation: Operation): number | 'never' | null => {
     const { invariants } = this.#world;
     return findWrite(operation, (...write) => {

@@ -45,7 +45,7 @@ const PAUSE_EVERY_US = 10_000_000;
 const PAUSE_US_MAX = 20_000_000;
 const PIECE_MIN = 24;
 const CUT_STATES_MAX = 20_000;
-/** The search steps that one pass over a kept history may take in total: some seconds of processor time. */
+/** The search budget for checking a history that is kept in full. It amounts to a few seconds of CPU time. */
 export const SEARCH_STEPS_MAX = 8_000_000;
 
 export class HistoryWatch {
@@ -56,7 +56,7 @@ export class HistoryWatch {
   #pauseAtUs = PAUSE_EVERY_US;
   /** Unanswered writes that the log can identify, with the time at which each was abandoned. */
   readonly #open = new Map<Operation, number>();
-  /** Unanswered operations that the log cannot identify, with the same time. */
+  /** Unanswered operations that cannot be recognized in the log, with the time at which each was abandoned. */
   readonly #untraceable = new Map<Operation, number>();
   readonly #vanishing = new Map<number, Vanishing>();
   /** Refused writes, kept for a while to check that they are not committed. */
@@ -68,7 +68,7 @@ export class HistoryWatch {
   #overdue: readonly [write: Operation, read: Operation] | null = null;
   /** The largest number of operations held after a check. */
   peak = 0;
-  /** How often a piece of the history was too hard to discard, by reason. */
+  /** How often the checker had to keep part of the history instead of discarding it, by reason. */
   readonly kept = new Map<string, number>();
 
   constructor({ history, invariants, workload }: HistoryWatchOptions) {
@@ -78,7 +78,7 @@ export class HistoryWatch {
     this.#stream = new HistoryStream({
       ...CHECK_DEFAULTS,
       order: 'program',
-      // A run that discards its history has no second pass to fall back on.
+      // Give up only if the whole history is kept, because only then can it be checked again at the end.
       isOver: () => history.isKept && isSpent(),
       pieceMin: PIECE_MIN,
       cutStatesMax: CUT_STATES_MAX,
@@ -231,7 +231,7 @@ export class HistoryWatch {
   }
 }
 
-/** The operation as a call of unknown outcome, free of its client's program order. */
+/** Converts the operation to a call with an unknown outcome, unordered relative to its client's other calls. */
 function openCall(operation: Operation): Call {
   return { ...toCall(operation), process: -1 - operation.id, return: null, result: { type: 'unknown' } };
 }

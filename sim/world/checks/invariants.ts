@@ -115,15 +115,15 @@ export class Invariants {
   /** A node's monotonic clock, or null if the node is not running. */
   monotonicMsOf: (id: number) => number | null = () => null;
   nowUs: () => number = () => 0;
-  /** A node has become leader. */
+  /** Called when a node becomes leader. */
   onElection: (id: number) => void = () => {};
   /** True if a fault may have damaged the node's disk. */
   mayBeDamaged: (id: number) => boolean = () => false;
-  /** A node has given its vote. */
+  /** Called when a node casts a vote. */
   onVote: (id: number) => void = () => {};
   /** Called when a write first appears in any log. The payload is valid only during the call. */
   onWrite: (index: number, term: number, payload: Uint8Array, write: TimedWrite) => void = () => {};
-  /** A configuration is committed, by this leader. */
+  /** Called when a leader commits a configuration. */
   onConfiguration: (configuration: Configuration, leader: number) => void = () => {};
 
   constructor(nodes: number) {
@@ -250,7 +250,7 @@ export class Invariants {
     if (term < durableTerm || (term === durableTerm && durableVote !== null && vote !== durableVote)) {
       fail('term and vote are kept', { id, durableTerm, durableVote, term, vote });
     }
-    // A fenced node knows that it lost entries, and does not vote or count as if it still had them.
+    // A node that knows it lost entries is fenced: it no longer votes or acknowledges as if it had them.
     if (groupLog.damage.isFenced && this.mayBeDamaged(id)) return;
     const { firstIndex, lastIndex } = groupLog;
     // A restart may finish installing a snapshot that replaces an uncommitted entry. By log matching, the entries after that
@@ -325,7 +325,7 @@ export class Invariants {
     const known = this.#configurationIn(terms, index - 1);
     if (known !== null && subject !== null) {
       const { role, term: current, commitIndex } = subject.replica.raft;
-      // A node that has restarted since the append no longer knows the commit index of that time.
+      // Check only the leader that appended the entry. After a restart, its commit index of that time is lost.
       const isByLeader = role === 'leader' && current === term;
       if (isByLeader && known.index > commitIndex)
         fail('one configuration is changed at a time', { id, index, before: known.index, commitIndex });
@@ -449,7 +449,7 @@ export class Invariants {
 
   #mayHaveVoted(id: number, term: number, candidate: number): boolean {
     const { durableTerm, durableVote } = this.#shadows[id - 1];
-    // A node in a later term may have voted in this one.
+    // A node that has moved on to a later term no longer shows its vote in `term`, so assume that it voted.
     return (durableTerm === term && durableVote === candidate) || durableTerm > term || this.mayBeDamaged(id);
   }
 

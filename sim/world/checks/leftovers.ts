@@ -47,7 +47,7 @@ export function uselessSegments(
   const segments = there.filter((path) => /\/\d{6,}\.log$/.test(path));
   const others = there.filter((path) => !segments.includes(path) && !(isOpen && path.endsWith(SPARE)));
   const sealed = segments.slice(0, -1);
-  // A segment with only markers may follow a needed one.
+  // Only a prefix can be useless: a segment without entries must stay if it follows a needed one.
   const firstNeeded = sealed.findIndex((path) => lastIndexIn(disk, path) >= needed);
   return [...(firstNeeded < 0 ? sealed : sealed.slice(0, firstNeeded)), ...others];
 }

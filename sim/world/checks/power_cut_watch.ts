@@ -10,7 +10,7 @@ import { prematurePromise, WatchedNetwork } from './promises.ts';
 import { compareWithEquals } from './replica_equality.ts';
 
 const US_PER_MS = 1000;
-/** The number of power-cut checks considered shortly after a node starts. */
+/** How many chances for a power-cut check are scheduled shortly after a node starts. */
 const YOUNG_CUTS = 2;
 
 export class PowerCutWatch {
@@ -22,7 +22,7 @@ export class PowerCutWatch {
     this.#random = random;
   }
 
-  /** Plans checks for just after a start, when new writes follow recovered data. */
+  /** Schedules possible checks for just after a start, when the node first appends to its recovered data. */
   considerLater(machine: Machine): void {
     if (this.#world.options.powerCutPermille === 0) return;
     const { syncMsMax, networkDelayMsMax } = this.#world.options.surroundings;
@@ -48,10 +48,10 @@ export class PowerCutWatch {
     });
   }
 
-  /** Runs a power-cut check with the world's probability. */
+  /** Runs a power-cut check with probability `powerCutPermille`. */
   consider(machine: Machine): void {
     const permille = this.#world.options.powerCutPermille;
-    // A scenario always checks, because shrinking changes the draws and could skip the failing moment.
+    // A replay always checks, because shrinking changes the random numbers and could skip the failing moment.
     if (permille === 0 || (!this.#world.isScripted && !this.#random.chance(permille))) return;
     this.attempt(machine);
   }

@@ -1,14 +1,14 @@
 /** An idle cluster sends little more than heartbeats and pings. This check finds needless repeated work. */
 import type { WorldState } from '../state.ts';
 
-/** Pending work ends within this time. */
+/** How long to wait for pending work to finish before measuring idle activity. */
 const SETTLED_MS = 2000;
 const WATCHED_MS = 1000;
-/** Expiry sweeps and compactions may fill some windows, so the check tries this many. */
+/** How many intervals to measure at most. Expiry sweeps and compactions may keep some of them busy. */
 const TIMES = 20;
-/** Pings and their replies, per ordered pair of nodes and window. */
+/** The messages expected per ordered pair of nodes in one measured interval: a ping and its reply. */
 const LOOKS = 2;
-/** Packets may come in pieces. */
+/** Allow this many events per expected message, because a message may arrive in several packets. */
 const SLACK = 3;
 
 export function checkRest(world: WorldState): void {

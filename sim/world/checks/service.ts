@@ -36,7 +36,7 @@ export class Service {
   readonly #random: SimRandom;
   readonly #network: Network;
   readonly #clients = new Map<Machine, CountingClient>();
-  /** The time between two clients' turns. */
+  /** The pause between two requests. The clients send in round-robin order. */
   readonly #paceMs: number;
   /** Within this time, every node must apply a committed entry and answer a request. */
   readonly #delayMs: number;
@@ -57,7 +57,7 @@ export class Service {
     this.#delayMs = timing.electionTimeoutMs + 3 * (tripMs + slowMs);
   }
 
-  /** @param restart Restarts nodes that stopped over a fault from the storm. */
+  /** @param restart Restarts nodes that were stopped by a fault injected earlier. */
   run(boundMs: number, restart: () => void): void {
     if (!this.#settle('after the faults', boundMs, restart)) return;
     if (this.#random.chance(TRANSFER_PERMILLE) && !this.#handOver()) return;
@@ -163,7 +163,7 @@ export class Service {
     while ((this.#commits[1]?.atMs ?? nowMs) < nowMs - this.#delayMs) this.#commits.shift();
     const [oldest] = this.#commits;
     const due = oldest !== undefined && oldest.atMs < nowMs - this.#delayMs ? oldest.index : 0;
-    // Allow several turns, because some requests are reads.
+    // Give each client time for several requests, because only writes count and some requests are reads.
     const servedSinceMs = nowMs - this.#delayMs - 4 * this.#clients.size * this.#paceMs;
     for (const machine of this.#world.inService()) {
       const { id, node } = machine;
@@ -190,7 +190,7 @@ export class Service {
     return leader !== undefined && members.every(isFollower) ? leader : null;
   }
 
-  /** Gives the next client its turn. */
+  /** Lets the next client send a request, if one is due. */
   #ask(nowMs: number): void {
     if (nowMs < this.#nextAskMs) return;
     this.#nextAskMs = nowMs + this.#paceMs;

@@ -42,7 +42,7 @@ export class WriteLedger {
     if (before === undefined || isNumbered) return null;
     const committed = committedTermAt(before.index);
     if (committed !== null && committed !== before.term) return null;
-    // Terms never fall along a log.
+    // Terms never decrease along a log, so the earlier entry cannot commit after an entry of a later term.
     if (commitIndex < before.index && (committedTermAt(commitIndex) ?? 0) > before.term) return null;
     return (
       `the write of ${name} is in entry ${index} of term ${term}, ` +
@@ -51,9 +51,9 @@ export class WriteLedger {
   }
 }
 
-/** The name of a write with a unique value, or null for other writes. */
+/** Identifies a write by its bucket, key and unique value. Returns null if it has no unique value. */
 function nameOf(write: Write): string | null {
-  // Explorers repeat values, and check their own entries. They also change the users.
+  // Skip the explorer clients' writes, including their user changes: they repeat values and are checked separately.
   if (bucketsOf(write).some((bucket) => isOfExplorer(bucket) || bucket === SYSTEM_BUCKET)) return null;
   switch (write.type) {
     case 'set':
@@ -75,7 +75,7 @@ function nameOfWrite(bucket: string, key: string, value: string): string {
   return `${bucket}/${key} ${value.slice(0, VALUE_CHARACTERS_MAX)}`;
 }
 
-/** A value's unique word fits in this many leading characters. */
+/** This many leading characters are enough to tell any two written values apart. */
 const VALUE_CHARACTERS_MAX = 40;
 
 function latin1(bytes: Uint8Array): string {

@@ -35,7 +35,7 @@ export interface SimClientOptions {
   readonly clock: Clock;
   readonly random: SimRandom;
   readonly history: History;
-  /** The JSON values of all clients, by the unique word in their field `v`. */
+  /** The JSON values written by all clients, keyed by the unique string in their field `v`. */
   readonly values: Map<string, string>;
   /** Virtual time in microseconds. */
   readonly nowUs: () => number;
@@ -63,16 +63,16 @@ interface Asked {
   readonly operation: Operation;
   /** The session write to retry until it is answered, or null if the request is not retried. */
   readonly once: OnceWrite | null;
-  /** Whether the reply is only the value's field `v`. */
+  /** Whether the request reads only the field `v` of a JSON value. */
   readonly isField: boolean;
 }
 
 const US_PER_MS = 1000;
-/** Expiry time may run 1 % fast or slow to catch up with the wall clock. */
+/** The clock used for expiry may run 1 % fast or slow while it converges on the wall clock. */
 const CORRECTION = 0.011;
 const SOON_MS_MAX = 20;
 const FINAL_PIPELINE = 10;
-/** The final round also writes, because a cluster that serves reads may still be unable to commit. */
+/** The key written before the final reads, because a cluster that serves reads may still be unable to commit. */
 const FINAL_WRITE = `0/${FINAL_KEY}`;
 
 export class SimClient {
@@ -151,7 +151,7 @@ export class SimClient {
         if (connection === this.#connection) this.#reconnect();
       },
       onClose: () => {
-        // Try nodes in order, so that a node that is down does not send the client back to a removed one.
+        // After a failed connect, try the next node in order. A random pick could keep returning to a removed node.
         if (connection === this.#connection) this.#reconnect(this.#isOpen ? 0 : this.#nextNode);
       },
     });
@@ -234,7 +234,7 @@ export class SimClient {
     });
   }
 
-  /** Runs the task within `msMax`, if the connection is still the same and idle. */
+  /** Runs the task after a random delay of up to `msMax`, if the connection is still the same and idle. */
   #later(msMax: number, task: () => void): void {
     const { clock, random } = this.#options;
     const connection = this.#connection;
@@ -404,7 +404,7 @@ export class SimClient {
     this.#options.onAcknowledged(this.#acknowledged.lastIndex);
   }
 
-  /** Looks up the whole value by its unique field `v`. */
+  /** Returns the written JSON value whose field `v` equals `word`. */
   #valueOf(operation: Operation, word: string): string {
     const value = this.#options.values.get(word);
     if (value !== undefined) return value;

@@ -6,7 +6,7 @@
 import { TIME_MS_MAX } from '../../../src/kv/request.ts';
 import type { Operation, OperationKind } from '../../check/history.ts';
 
-/** A numbered write. */
+/** A write with a sequence number in a session, so that retries take effect only once. */
 export interface OnceWrite {
   readonly operation: Operation;
   readonly bucket: number;
@@ -30,7 +30,7 @@ const ONCE: ReadonlySet<OperationKind> = new Set([
   'txn',
   'drop',
 ]);
-/** The server's window: a write this many numbers older than the newest can no longer be retried. */
+/** The server accepts retries only for a session's most recent writes, up to this many. */
 const WINDOW = 64;
 const US_PER_MS = 1000;
 const BACK_OFF_MS = 10;
@@ -95,7 +95,7 @@ export class ClientSession {
     return `session ${session} is gone ${idleMs} ms after it was used, and was to last ${this.#idleMs} ms`;
   }
 
-  /** Gives the write the session's next number. Returns null if it is sent outside a session. */
+  /** Gives the write the session's next sequence number. Returns null if it is sent outside a session. */
   number(operation: Operation, bucket: number, words: readonly string[]): OnceWrite | null {
     if (this.#id === null || !ONCE.has(operation.kind)) return null;
     if (this.#idleMs < TIME_MS_MAX) operation.mayBeVoid = true;

@@ -96,7 +96,7 @@ export class Watcher {
     this.#isOpen = false;
     const again = (): void => {
       if (connection !== this.#connection) return;
-      // Try nodes in order, so that a node that is down does not send the watcher back to a removed one.
+      // After a failed connect, try the next node in order. A random pick could keep returning to a removed node.
       const { turnsAway } = this.#options;
       this.#reconnect(turnsAway && !this.#isOpen ? (this.#node + 1) % addresses.length : undefined);
     };
@@ -201,7 +201,7 @@ export class Watcher {
           return;
         }
         this.#through = feed.through;
-        // This read sees every earlier write, and the feed reports the later ones again.
+        // The range read includes every write up to `through`. Later writes arrive through the feed, so none is missed.
         this.#ask({ type: 'range' }, ['RANGE', '-', '+', 'LIMIT', ALL_KEYS]);
         return;
       }
@@ -268,7 +268,7 @@ export class Watcher {
   #compare(entries: ReadonlyMap<string, string>): void {
     this.#difference = differenceOf(this.#copy ?? new Map(), entries);
     if (this.#difference !== null) {
-      // A write may have come in between, and an expired key is reported only once it is swept.
+      // Retry: a late write may explain the difference, or an expired key whose deletion is not in the feed yet.
       this.#askLater(FINAL_RETRY_MS);
       return;
     }
@@ -282,7 +282,7 @@ export class Watcher {
 interface Feed {
   readonly through: number;
   readonly changes: readonly {
-    /** Null: the bucket was dropped. */
+    /** The changed key, or null if the whole bucket was dropped. */
     readonly key: string | null;
     readonly revision: number;
     readonly value: string | null;

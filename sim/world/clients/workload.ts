@@ -8,7 +8,7 @@ import type { SimRandom } from '../../env/random.ts';
 export interface Workload {
   readonly buckets: number;
   readonly keysPerBucket: number;
-  /** The extra share of requests, per thousand, that go to a bucket's first key. */
+  /** The share of requests, per thousand, that are forced onto a bucket's first key to make it a hot key. */
   readonly hotPermille: number;
   /** The shares of each kind of request, per thousand. The rest are reads. */
   readonly setPermille: number;
@@ -27,7 +27,7 @@ export interface Workload {
   readonly scanPermille: number;
   /** Drops of a whole bucket, also only of small ones. */
   readonly dropPermille: number;
-  /** The share of plain sets that expire. Unused together with appends, which would keep the expiry. */
+  /** The share of plain SETs that have a TTL. Ignored if the workload has appends, which would preserve the TTL. */
   readonly ttlPermille: number;
   readonly ttlMsMax: number;
   /** The share of requests to counters, which have their own keys. A quarter of these are reads, the rest increments. */
@@ -46,7 +46,7 @@ export interface Workload {
   readonly burstMsMax: number;
   readonly silenceMsMax: number;
   readonly patienceMs: number;
-  /** A client whose connection broke waits for up to this long. */
+  /** The longest wait before a client reconnects after a broken connection. */
   readonly reconnectMsMax: number;
   /** The share of clients that write in sessions and retry unanswered writes. */
   readonly sessionPermille: number;
@@ -121,7 +121,7 @@ export class RequestSource {
     return Array.from({ length: count }, () => this.#drawRequest());
   }
 
-  /** Draws a pipeline of reads, in which one read may have to wait although the next need not. */
+  /** Draws a pipeline of reads. It tests that they stay in order when only some of them have to wait. */
   #drawReads(count: number): WorkloadRequest[] {
     const random = this.#random;
     const bucket = random.below(this.#workload.buckets);
@@ -154,7 +154,7 @@ export class RequestSource {
     return random.chance(jsonPermille) ? { ...get, field: true } : get;
   }
 
-  /** Draws a read-modify-write operation, or returns null if `draw` falls outside their shares. */
+  /** Draws one of the rarer operations, such as compare-and-set. Returns null if the number `draw` selects none. */
   #drawChange(draw: number, bucket: number, key: string): WorkloadRequest | null {
     const { casPermille, getsetPermille, appendPermille, manyPermille, incrementPermille, jsonPermille } =
       this.#workload;
@@ -165,7 +165,7 @@ export class RequestSource {
       const expected = this.#written.get(name);
       const value = this.#drawValue();
       this.#written.set(name, value);
-      // In lines of text only the last word of a command may hold spaces.
+      // The text protocol allows spaces only in the last argument, so the expected value must have none.
       if (expected === undefined || expected.includes(' ')) return { kind: 'setnx', bucket, key, value };
       return { kind: 'cas', bucket, key, value, expected };
     }
@@ -252,7 +252,7 @@ export class RequestSource {
     return Array.from({ length: count }, (_none, at) => `k${(first + at) % keysPerBucket}`);
   }
 
-  /** Draws a word that no other value contains. */
+  /** Draws a short string that no other value contains. */
   drawWord(): string {
     return `c${this.#client}.${++this.#sequence}`;
   }

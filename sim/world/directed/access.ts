@@ -21,9 +21,9 @@ import type { DirectedRun } from './directed_run.ts';
 const STEPS = 40;
 const BUCKETS = ['default', 'db1'];
 const DENIED = refused('NOPERM');
-/** Words that involve times or revisions, which the explorers cover. */
+/** Commands with these words depend on times or revisions. They are skipped here; the explorer clients test them. */
 const LEFT_OUT = /^<|^(P?EX|PX|P?SETEX|GETEX|P?TTL|IFREV|REV|GETREV)(?!ISTS)/;
-/** Rules after `+@all`, and the verbs that they forbid. */
+/** ACL rules to append to `+@all`, each with a pattern for the commands that it forbids. */
 const BANS: readonly (readonly [string, RegExp])[] = [
   ['+get', /^$/],
   ['-GET -append -object|encoding', /^(GET|APPEND|OBJECT)$/],
@@ -126,7 +126,7 @@ class AccessTest {
     auditor.expect(['ACL', 'LOG'], []);
   }
 
-  /** Draws a command, usually a permitted one. Otherwise few transactions would be permitted. */
+  /** Draws a command, preferring permitted ones. Otherwise most transactions would contain a denied command. */
   #draw(): Call {
     for (;;) {
       const words = drawKeyCommand(this.#draws);

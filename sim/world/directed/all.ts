@@ -48,7 +48,7 @@ export const DIRECTED_PROFILES: readonly Profile[] = [
   directed('slow-link', 100, testSlowLink, () => PRODUCTION_TIMES),
   directed('bulk', 30, testBulk),
   directed('limits', 150, testLimits),
-  // Slow timing makes the long waits cheap to simulate.
+  // Infrequent heartbeats make this profile's long waits cheap to simulate.
   directed('operator', 300, testOperator, () => ({
     spares: 1,
     timing: { heartbeatMs: 200, electionTimeoutMs: 1000 },
@@ -57,7 +57,7 @@ export const DIRECTED_PROFILES: readonly Profile[] = [
   directed('backup', 300, testBackups, (random) => ({ spares: random.between(2, 3) })),
 ];
 
-/** @param changes By default the world has three nodes, no clients of its own, and no rare paths or tiny sizes. */
+/** @param changes Overrides the default world: three nodes, no random clients, no forced rare paths or tiny sizes. */
 function directed(
   name: string,
   permille: number,

@@ -63,7 +63,7 @@ class BackupTest {
       ...(!machine.isChecked && restoredPlace(machine)),
     });
     this.#old = run.machines.slice(0, OLD);
-    // The first spare only joins the old cluster, and never runs.
+    // Skip the first spare machine: it is only added as a member of the old cluster, and never starts.
     this.#new = run.machines.slice(OLD + 1);
     for (const machine of this.#new) machine.isChecked = false;
   }
@@ -71,7 +71,7 @@ class BackupTest {
   run(): void {
     const run = this.#run;
     const leader = run.start();
-    // After a membership change, the tables store the configuration.
+    // Usually change the membership first, so that the backed-up tables contain a configuration.
     if (run.random.chance(700))
       run.world.inject({ kind: 'member', node: leader.id, change: 'add', subject: OLD + 1 });
     this.#writer = run.call(leader);
@@ -191,7 +191,7 @@ class BackupTest {
         const isNamed = disk.files().some((file) => file.startsWith(`${path}/`));
         if (!isNamed && this.#isFaultDue(20)) break;
       }
-      // A crashed task reports its error first and the crash last.
+      // Take the last outcome: a task that crashes reports an error first, then the crash.
       const end = ends.at(-1);
       if (typeof end === 'object' && !end.ok) throw end.error;
       if (typeof end !== 'object') this.#interruptions++;

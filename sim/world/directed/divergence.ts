@@ -34,7 +34,7 @@ const WRONG = 1_000_000_000_000n;
 interface Corruption {
   /** Keys that are corrupted here and not yet detected. */
   readonly wrong: Set<string>;
-  /** Corrupted keys that the node no longer serves. They count as undetected again if a crash loses `NOTE`. */
+  /** Corrupted keys that the node no longer serves. They count as undetected again if a crash loses its divergence file. */
   hidden: ReadonlySet<string> | null;
   /** If true, the next applied entry corrupts a value. */
   isDue: boolean;
@@ -54,7 +54,7 @@ export function testDivergence(run: DirectedRun): void {
 
 class DivergenceTest {
   readonly #run: DirectedRun;
-  /** By the machine's position. */
+  /** The corruption on each machine, in the order of `run.machines`. */
   readonly #corruption: readonly Corruption[];
   readonly #victims: readonly Machine[];
   /** The victims, and the nodes that received corrupted state from them. */
@@ -182,7 +182,7 @@ class DivergenceTest {
       corruption.wasChanged = true;
       corruption.hidden ??= new Set(corruption.wrong);
       corruption.wrong.clear();
-      // Crash soon, when the record of the divergence may or may not be durable.
+      // Schedule a crash soon, when the node's record of its divergence may not be durable yet.
       const crashesInMs = this.#run.random.below(this.#run.random.pick([8, 30, 100]));
       if (this.#run.random.chance(700)) {
         this.#run.world.scheduler.after(crashesInMs * US_PER_MS, () => this.#crash(machine));

@@ -130,7 +130,7 @@ class DriftTest {
     const entries = groupLog.entries.bind(groupLog);
     groupLog.entries = (from: Index, to: Index, bytesMax: number) => {
       const read = entries(from, to, bytesMax);
-      // Change only entries that are read to be applied, not those read to be sent.
+      // Corrupt entries only when the node reads them for applying, not when it reads them for replication.
       return from === store.appliedIndex + 1 ? read.map((entry) => this.#misread(entry)) : read;
     };
     store.delete = (key) => {

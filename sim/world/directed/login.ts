@@ -48,7 +48,7 @@ export function testLogin(run: DirectedRun): void {
     security = random.pick([{}, { clusterSecret: { secret: 'a guess', stage: 'send' } } as const]);
     start(late);
     run.advance(FLUSH_MS);
-    // Three connections remain: the administrator's and the second node's two links.
+    // The node without the secret must be dropped, leaving the administrator's connection and two from the second node.
     run.waitFor(
       'the end of a peer without the secret',
       () => first.node?.status().connections === 3 && late.node?.replica.raft.term === 0,

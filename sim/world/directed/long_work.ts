@@ -5,7 +5,7 @@
 import { answerOfReply, describeAnswer } from '../../spec/answer.ts';
 import type { DirectedRun } from './directed_run.ts';
 
-/** A machine twice as slow as `src/kv/slices.ts` assumes. */
+/** The simulated CPU time per record: twice what `src/kv/slices.ts` assumes. */
 const RECORD_US = 4;
 const BYTES_PER_US = 512;
 /** Reading the long value takes a quarter of a millisecond; the election timeout is 150 ms. */
@@ -18,7 +18,7 @@ const SHORT_READ_MS = 150;
 export function testLongWork(run: DirectedRun): void {
   run.hooks.options = () => ({
     timeouts: { noLeaderMs: 600, answerMs: ANSWER_MS },
-    // Every entry ends a digest window.
+    // Replicas compare their digests after every entry.
     digestWindowEntries: 1,
     log: { segmentBytes: 1 << 19, cacheBytes: 1 << 19 },
     store: { memtableBytes: 1 << 20 },

@@ -26,7 +26,7 @@ const GRACE_MS = 5000;
 const REPORT_MS = 20_000;
 const STEP_MS = 500;
 const SQUATTED_PERMILLE = 300;
-/** A closing connection may linger for a second. */
+/** How long to wait for the misbehaving clients' results. A closing connection may linger for a second. */
 const STRAY_MS = 1500;
 
 type Info = ReadonlyMap<string, string>;
@@ -152,7 +152,7 @@ class OperatorTest {
       throw new Error(`node ${machine.id} has flushed up to ${flushed}, and applied ${applied}`);
   }
 
-  /** Connects the stray clients. HTTP requests may be logged at most once a minute. */
+  /** Connects clients that violate the protocol. The node may log their HTTP requests at most once a minute. */
   #meetStrays(): void {
     const machine = this.#run.random.pick(this.#members);
     const { id, host } = machine;

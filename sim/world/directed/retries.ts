@@ -6,9 +6,9 @@ import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { DEFAULT_TIMEOUTS } from '../../../src/server/node_options.ts';
 import type { DirectedRun } from './directed_run.ts';
 
-/** The read timeout of Jedis. */
+/** How long a client waits for a reply: the default read timeout of the Jedis client for Redis. */
 const PATIENCE_MS = 2000;
-/** By then a node without a majority knows that there is no leader. */
+/** Within this time, a node cut off from the majority notices that there is no leader. */
 const LEADERLESS_MS = 1000;
 const COMMANDS = ['INCR n', 'INCR n', 'GET x', 'SET x 1', 'PING', 'DBSIZE', 'READ STALE GET x'];
 const LONG_PIPELINE_PAIRS = 60;

@@ -10,7 +10,7 @@ import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import type { Machine } from '../machine.ts';
 import type { DirectedRun } from './directed_run.ts';
 
-/** 5 Mbit/s. A value then takes as long as 40 MB do at 100 Mbit/s, and the run moves few bytes. */
+/** 5 Mbit/s. The 2 MB test value then takes as long as 40 MB would at 100 Mbit/s, but is cheaper to simulate. */
 const BYTES_PER_MS = 625;
 const VALUE_BYTES = 2100 * 1024;
 /** The bytes that one connection may queue on the link, ahead of other connections. */
@@ -32,7 +32,7 @@ export function testSlowLink(run: DirectedRun): void {
       world.fail('slow-link', `a slow link is taken for broken: ${JSON.stringify(fields)}`);
   };
   const term = leader.node?.replica.raft.term;
-  /** @param values Waits at most as long as the link needs to transfer this many values. */
+  /** Waits for `isDone`, at most as long as the link needs to transfer `values` test values. */
   const expectWithin = (values: number, what: string, isDone: () => boolean): void => {
     run.waitFor(what, isDone, Math.round((values * VALUE_BYTES) / BYTES_PER_MS + SLACK_MS));
     if (run.leader?.node?.replica.raft.term !== term) throw new Error(`${what} cost the leader its term`);
@@ -56,6 +56,6 @@ export function testSlowLink(run: DirectedRun): void {
   const index = leader.node?.replica.appliedIndex ?? 0;
   // Allow four transfers: each of the two values may be sent twice, in a snapshot or from the log.
   expectWithin(4, 'catching up', () => (absent.node?.replica.appliedIndex ?? 0) >= index);
-  // The shutdown closes links.
+  // Stop treating closed links as failures, because the shutdown closes them.
   hooks.onLog = onLog;
 }

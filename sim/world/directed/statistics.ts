@@ -33,12 +33,12 @@ export function checkStatistics(run: DirectedRun, machine: Machine): void {
   const gets = hits + misses + wrong;
   const checks: Record<string, boolean> = {
     lookups: growth('keyspace_hits') === hits && growth('keyspace_misses') === misses,
-    // The others are SET, SLOWLOG and one INFO.
+    // The three extra commands are SET, SLOWLOG and one INFO.
     commands: growth('total_commands_processed') === gets + 3 && growth('total_error_replies') === wrong,
     traffic: growth('total_net_input_bytes') > 0 && growth('total_net_output_bytes') > 0,
     'calls of GET': calls === gets && rejected === wrong && failed === 0,
     'time of GET': usec > 0 && usec <= elapsedUs,
-    // A refused command takes no time, a read needs a round trip, and none takes a second.
+    // The histogram is cumulative. Only the refused GETs are in its first bucket, and no request takes a second.
     latencies: added[0] === wrong && added.at(-5) === gets + 1 && added.at(-1) === gets + 1,
     'slow log': describeAnswer(slowest[3]) === "['GET', 'absent']",
   };

@@ -13,7 +13,7 @@ export interface OwnBuckets {
   readonly side: string;
 }
 
-/** Explorers are numbered from 1, generations from 0. */
+/** `explorer` counts from 1. `generation` is how often that explorer has abandoned its buckets for new ones. */
 export function ownBuckets(explorer: number, generation: number): OwnBuckets {
   const database = (explorer - 1) * DATABASES_EACH + generation + 1;
   const main = `e${explorer}.${generation}`;

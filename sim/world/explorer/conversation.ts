@@ -60,7 +60,7 @@ const REFUSED = '!';
 
 const LINEARIZABLE: Terms = ['LINEARIZABLE'];
 const REMEMBERED_CURSORS = 2n ** 52n;
-/** Clients of Redis keep a cursor in a double. */
+/** RESP cursors must stay below this, because Redis clients store a cursor in a double. */
 const NARROW_CURSORS = 2n ** 53n;
 
 export class Conversation {
@@ -77,7 +77,7 @@ export class Conversation {
   #queuedBucket = '';
   #isBroken = false;
   #terms = LINEARIZABLE;
-  /** The key that each numbered cursor on the node stands for. */
+  /** Maps each SCAN cursor that the node has stored under a number to the key at which the scan continues. */
   readonly #cursors = new Map<string, string>();
   #cursor = '0';
   /** Where the last page of a range ended. */
@@ -134,7 +134,7 @@ export class Conversation {
     }
   }
 
-  /** Takes an AUTH or ACL SETUSER. Returns the expected answer, or null if the user's rights are unknown. */
+  /** Updates the model for an AUTH or ACL SETUSER. Returns the expected answer, or null if the rights are unknown. */
   logIn(words: readonly string[]): Answer {
     if (this.#queue !== null) {
       this.#isBroken = true;
@@ -144,7 +144,7 @@ export class Conversation {
     else if (words[1] !== 'default' && this.#created === null) return null;
     const isUser = words[0] === 'ACL' ? this.#user !== null : words[1] !== 'default';
     this.#user = isUser ? this.#created : null;
-    // Numbered cursors belong to a user.
+    // Restart the scan, because a cursor stored on the node is valid only for the user who got it.
     this.#cursor = '0';
     return 'OK';
   }
@@ -163,7 +163,7 @@ export class Conversation {
     if ((isWrong || isDenied) && (wasQueueing || words[0] === 'WATCH')) this.#isBroken = true;
     if (isDenied) {
       sometimes('an explorer is denied a command');
-      // READ and SESSION DO may first refuse the kind of the command in them.
+      // READ and SESSION DO wrap another command, and may reject its type before they check permissions.
       const isRight = actual === refused('NOPERM') || ('carried' in meaning && isRefusal(actual));
       return isRight || excuse === 'not done'
         ? null
@@ -216,7 +216,7 @@ export class Conversation {
     return !this.#user.mayRun(words) || !this.#user.maySend(meaning, bucket);
   }
 
-  /** Adds the bucket, and the user's view of a scan or ownership of a session. */
+  /** Completes a request with its bucket, and with the user's key filter (for a scan) or name (for a session). */
   #bind(asked: Asked, bucket: string): Read | Write {
     const request = bind(asked, bucket);
     if (isRead(request) && !isPoint(asked)) return { ...request, ...this.#user?.view };
@@ -291,7 +291,7 @@ export class Conversation {
       }
       case 'script': {
         const steps = this.#callsOf(meaning, this.#bucket);
-        // A script that is denied its first call leaves no entry that names the bucket.
+        // If a script's first call is denied, no log entry names the bucket, so there is no entry to check.
         if (steps[0].type === 'denied') return { type: 'denied' };
         return { type: 'evaluated', watched: [], steps, form: expectedFromScript };
       }
@@ -319,7 +319,7 @@ export class Conversation {
           ...this.#owner,
         };
       },
-      // If the number repeats an earlier command's, the session returns that command's answer.
+      // A repeated sequence number makes the session return the earlier command's answer.
       form: (right, actual) => (sameAnswer(right, actual) ? actual : step.form(right, actual)),
     };
   }
@@ -479,7 +479,7 @@ export class Conversation {
     return null;
   }
 
-  /** Keeps the cursor for the next SCAN, unless it is a numbered cursor from an unchecked page, whose key is unknown. */
+  /** Keeps the cursor for the next SCAN, unless the model does not know at which key it continues. */
   #keepCursor(cursor: string): void {
     if (BigInt(cursor) < REMEMBERED_CURSORS || this.#cursors.has(cursor)) this.#cursor = cursor;
   }

@@ -27,7 +27,7 @@ type SentBatch = Batch<Sent>;
 export interface ExplorerOptions {
   /** The explorer's number, from 1. */
   readonly id: number;
-  /** Its number among all clients, which scenarios use. */
+  /** The explorer's number among all clients. Saved scenarios refer to it by this number. */
   readonly client: number;
   readonly addresses: readonly Address[];
   readonly network: Network;
@@ -60,7 +60,7 @@ const SETUP: readonly Sent[] = [
     words: ['MSET', 'n1', '1', 'n2', '20', 'j1', '{"n":1,"l":[1]}', 'j2', '[1]', 't', 'text', 'tb', 'x'],
   },
 ];
-/** These commands may name no key. In a transaction `LANDMARK` precedes them, so that the log entry names the bucket. */
+/** These commands may have no key. A transaction sends `LANDMARK` before them, so that its log entry names the bucket. */
 const NAMING_NO_KEY = /^(SCAN|KEYS|RANGE|DBSIZE|RANDOMKEY|LIST|DROP|FLUSHDB|EVAL)$/;
 const LANDMARK: Sent = { as: 'resp', words: ['EXISTS', 't'] };
 const US_PER_MS = 1000;

@@ -135,7 +135,7 @@ export class Judge {
   #problemAt(read: Read, actual: Answer, window: Window, form: Form, atMs: number): string | null {
     if (read.type === 'feed') return feedProblem(this.model, read, actual, { ...window, atMs });
     const right = this.model.read(read as PointRead | Exclude<LongRead, { type: 'feed' }>, atMs);
-    // The leader's clock may be ahead of the last entry.
+    // The reported TTL may be lower than the model's, because the leader's clock may be ahead of the last entry.
     const mayBeLess = read.type === 'expiry' && read.from === 'now' && Number(right) >= 0;
     if (mayBeLess && typeof actual === 'number' && actual >= 0 && actual <= Number(right)) return null;
     return this.#compare(actual, right, form);

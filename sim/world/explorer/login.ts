@@ -7,10 +7,10 @@ import type { AnyMeaning } from '../../spec/connection_commands.ts';
 import { bind, isImmediateAnswer } from '../../spec/meaning.ts';
 import { drawKeyRules, ModelRights } from '../../spec/rights.ts';
 
-/** No option or value is spelled like these verbs, so a search of a command's words finds them when they are nested. */
+/** Commands that a user may be denied. No argument is spelled like them, so a word search finds even nested ones. */
 const BANNABLE = ['APPEND', 'MGET', 'DEL', 'INCR', 'JGET', 'TTL', 'KEYS', 'SCAN', 'FEED', 'TXN', 'WATCH'];
 
-/** The user is named like the explorer's main bucket, so a change with an unknown outcome concerns an abandoned user. */
+/** Draws a login as a user named after the explorer's main bucket. An unknown outcome abandons both user and bucket. */
 export function drawLogin(random: SimRandom): string[][] {
   const bans = BANNABLE.filter(() => random.chance(100)).map((verb) => `-${verb}`);
   const rules = [

@@ -56,7 +56,7 @@ export class Atlas {
   readonly #machines: number;
   readonly #spares: number;
   readonly #random: SimRandom;
-  /** The minority, plus the machines admitted to it. */
+  /** The machines that may be damaged: the initial minority, plus the new voters added by `admit`. */
   readonly #mayBeHarmed: Set<number>;
   readonly #filesOf: (machine: number) => readonly string[];
   readonly #injuries = new Map<number, BookedInjury[]>();
@@ -206,7 +206,7 @@ export class Atlas {
     }
     const cause = this.#find(machine, error.path, ({ cost }) => cost !== 'passing');
     if (cause === null) return { right: false, why: `nothing has harmed ${error.path} of node ${machine}` };
-    // When lost entries prevent a start, the error names no segment.
+    // A start that fails because of lost entries reports no segment path, so it does not match here.
     if (fileKindOf(error.path) === 'log' && this.isRepairable(machine)) {
       return { right: false, why: `entries in ${error.path} could have been had from other replicas` };
     }
@@ -226,7 +226,7 @@ export class Atlas {
     return { right: true, next: mayGoOn ? 'start again' : 'down for good', why: explain(cause) };
   }
 
-  /** The most costly qualifying injury in the same group of files as `path`. */
+  /** Finds the most serious injury that satisfies `qualifies` and hit the same group of files as `path`. */
   #find(machine: number, path: string, qualifies: (injury: BookedInjury) => boolean): BookedInjury | null {
     const part = partOf(path);
     let found: BookedInjury | null = null;
@@ -261,7 +261,7 @@ const KINDS_OF_ERRNO: ReadonlyMap<string, readonly InjuryKind[]> = new Map([
   ['ENOENT', ['lost-name', 'wiped']],
 ]);
 
-/** A failed sync is passing: its data was never durable, and a restarted node rewrites it before relying on it. */
+/** True for transient faults. After a failed sync, a restarted node rewrites the data before relying on it. */
 function isPassing(kind: InjuryKind): kind is 'failed-read' | 'failed-write' | 'failed-sync' | 'full' {
   return kind === 'failed-read' || kind === 'failed-write' || kind === 'failed-sync' || kind === 'full';
 }
@@ -280,8 +280,8 @@ export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
     case 'bad-sector':
       return 'damage';
     case 'lost-write':
-      // The gap is detectable only if the log grows far enough past it, which is not certain. The spare file receives the
-      // header of the newest segment.
+      // A lost write is detected only if the log grows far enough past it, which is not certain. The spare file counts as
+      // log, because the newest segment's header is written to it.
       return file === 'log' || file === 'spare' || file === 'vote' ? 'amnesia' : 'damage';
     case 'rot':
     case 'overwritten':
@@ -290,12 +290,12 @@ export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
   }
 }
 
-/** @param lost This path counts even if its name has vanished. */
+/** @param lost The damaged segment. It is a candidate even if it is missing from `files`. */
 function newestSegment(files: readonly string[], lost: string): string {
   let newest = lost;
   for (const path of files) {
     if (fileKindOf(path) !== 'log') continue;
-    // A longer number is a higher one.
+    // Compare lengths first, because a segment number with more digits is higher.
     if (path.length > newest.length || (path.length === newest.length && path > newest)) newest = path;
   }
   return newest;

@@ -6,7 +6,7 @@ import type { Seen } from '../../env/disk/armed.ts';
 import type { FileKind } from '../../env/disk/file_kind.ts';
 
 export type DiskFaultAction =
-  /** The n-th next operation of this sort on a file of this kind fails with EIO, n from 1. */
+  /** An upcoming `operation` on a file of this kind fails with EIO. `after` says which: 1 is the next one. */
   | {
       readonly kind: 'disk-error';
       readonly node: number;
@@ -16,7 +16,7 @@ export type DiskFaultAction =
       /** Says when the data lost by a failed sync disappears from reads. */
       readonly seen: Seen;
     }
-  /** The n-th next append to such a file is acknowledged and goes elsewhere, or nowhere. */
+  /** An upcoming append to a file of this kind succeeds, but is misdirected or lost. `after` 1 is the next one. */
   | {
       readonly kind: 'stray-write';
       readonly node: number;

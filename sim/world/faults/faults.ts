@@ -7,7 +7,7 @@ export type FaultAction =
   | { readonly kind: 'crash'; readonly node: number }
   /** The process dies; the machine keeps its unsynced data. */
   | { readonly kind: 'kill'; readonly node: number }
-  /** The process crashes inside its n-th next operation that changes the disk, n from 1. */
+  /** The process crashes during an upcoming operation that changes the disk; 1 means the next one. */
   | { readonly kind: 'crash-inside'; readonly node: number; readonly operation: number }
   /** Starts the process if it is down. */
   | { readonly kind: 'boot'; readonly node: number }
@@ -58,7 +58,7 @@ export type OperatorCommand =
   | 'MEMBER LIST'
   | `MEMBER ${'TRANSFER' | 'PROMOTE'} ${number}`;
 
-/** From a node to a node, by number. */
+/** One direction of a link, as two node numbers. */
 export type Route = readonly [from: number, to: number];
 
 /** `atUs`: virtual time in microseconds. */

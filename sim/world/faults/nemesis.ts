@@ -29,7 +29,7 @@ const SICK_SYNCS: readonly (SyncKind | 'any')[] = [
   'manifest',
   'directory',
 ];
-/** A crash just after these marks is especially likely to expose a bug. */
+/** A crash just after a node reaches one of these coverage marks is especially likely to expose a bug. */
 const HOT_MARKS: ReadonlySet<string> = new Set([
   'copies of an earlier term do not count',
   'a conflicting suffix is replaced',
@@ -43,7 +43,7 @@ export class Nemesis {
   readonly #faults: FaultMix;
   readonly #nodes: readonly number[];
   #stopped = false;
-  /** The routes cut by the last call of `#turnCarousel`. */
+  /** The routes that were cut to isolate the previous new leader; see `#turnCarousel`. */
   #exiled: readonly Route[] | null = null;
 
   constructor(world: WorldState) {
@@ -140,7 +140,7 @@ export class Nemesis {
     this.#repeat(faults.tableRotEveryMs, () => this.#harm(drawTableRot));
     this.#repeat(faults.strayWriteEveryMs, () => this.#harm(drawStrayWrite));
     this.#repeat(faults.diskLostEveryMs, () => this.#harm((node) => ({ kind: 'disk-lost', node })));
-    // A crash inside a disk operation has no planned restart.
+    // Restart stopped nodes regularly, because a crash inside a disk operation schedules no restart.
     this.#repeat(BOOT_ALL_EVERY_MS, () => this.#bootAll());
   }
 

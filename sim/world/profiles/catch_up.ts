@@ -25,7 +25,7 @@ export const CATCH_UP: Profile = {
     const quiet = quietWorld(general);
     const snapshots = {
       logTailEntries: random.pick([0, 4, 20]),
-      // 500 bytes is less than one segment, and the log always keeps at least one.
+      // A limit of 500 bytes shrinks the log to its minimum, one segment.
       logBytesMax: random.pick([500, 1_000_000]),
       chunkBytes: random.pick([300, 1000]),
       bytesPerSecondMax: 10_000_000,

@@ -22,7 +22,7 @@ export const PAUSED_LEADER: Profile = {
   name: 'paused-leader',
   permille: 300,
   stormMs: 6500,
-  // The plain timeouts are far longer than a reply may take here.
+  // The request timeouts in `PLAIN_TUNING` are far longer than `ANSWER_MS`, so they cannot be what ends a wait.
   options: (general, random) => ({
     ...quietWorld(general),
     nodes: random.pick([3, 3, 5]),
@@ -57,7 +57,7 @@ function planPause(world: WorldState): void {
 }
 
 function startClients(world: WorldState): Actor {
-  /** The start of each client's pending request. */
+  /** When each client sent its pending request. */
   const sentAtMs = new Map<number, number>();
   let writes = 0;
   const step = (client: number, nowMs: number): void => {

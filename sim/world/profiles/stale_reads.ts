@@ -87,7 +87,7 @@ function startReaders(world: WorldState): Actor {
     (host) => new StaleReader(writer, network, random.fork(`reader of ${host}`), stretch),
   );
   const step = (nowMs: number): void => {
-    // The writer goes first, because a reader may already have received its latest number.
+    // Step the writer first, so that it records its latest increment before a reader's reply is checked against it.
     writer.step(nowMs, hosts);
     for (const reader of readers) {
       reader.step(nowMs, hosts);
@@ -95,7 +95,7 @@ function startReaders(world: WorldState): Actor {
     }
   };
   return {
-    // The calm waits for equal replicas, so the writer must pause.
+    // Stop the clients when the faults end, because the world then waits for the replicas to become equal.
     onCalm: repeat(world, STEP_MS, step),
     finish() {
       const before = readers.map(({ answered }) => answered);

@@ -21,12 +21,12 @@ export const TABLE_REPAIR: Profile = {
         blockBytes: 1 << random.between(6, 9),
         compaction: random.pick(['levelled', 'size-tiered']),
         scrubBytesPerSecond: random.pick([0, 20_000, 1_000_000]),
-        // Damage invalidates a digest window. Short windows keep most of them valid.
+        // Compare digests often: damage invalidates the current comparison, and this way most remain valid.
         digestWindowEntries: 4,
         snapshots: {
           logTailEntries: random.pick([null, 4, 50]),
           chunkBytes: random.pick([1, 100, 4000]),
-          // At the lower rates, entries are applied between the first and last chunk of a range.
+          // The lower rates make a repair slow enough that entries are applied while its chunks still arrive.
           bytesPerSecondMax: random.pick([10_000, 50_000, 10_000_000]),
         },
       },

@@ -46,7 +46,7 @@ describe('the in-memory log of the core trial', () => {
     expect(log.durableIndex).toBe(2);
   });
 
-  it('keeps later entries when it is compacted, and restarts after a snapshot', () => {
+  it('keeps later entries when it is compacted, and continues from the index of an installed snapshot', () => {
     const log = new CoreLog();
     for (const index of [1, 2, 3]) log.append(entry(index, index));
     log.end(log.begin());

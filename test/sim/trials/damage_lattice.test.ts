@@ -31,10 +31,10 @@ function* assignments(states: readonly NodeState[], nodes: number, from = 0): Ge
   }
 }
 
-describe('the lattice of damaged copies', () => {
+describe('recovery from each combination of damaged log copies', () => {
   const all = [...assignments(nodeStates(ENTRIES), NODES)];
 
-  it('has 15504 points', () => {
+  it('has 15504 combinations to cover, for three entries on five nodes', () => {
     expect(all.length).toBe(15_504);
   });
 
@@ -64,7 +64,7 @@ describe('the lattice of damaged copies', () => {
   );
 });
 
-describe('the lattice with a fenced node', () => {
+describe('recovery with a fenced node, which may have lost entries', () => {
   it('never discards an entry because the fenced node lacks it', () => {
     const random = new SimRandom('forgetful lattice');
     const known = nodeStates(ENTRIES);

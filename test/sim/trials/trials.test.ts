@@ -5,7 +5,7 @@ import { TRIALS } from '../../../sim/trials/all.ts';
 import { runs } from '../../long.ts';
 
 describe.each(TRIALS)('the $name', ({ run }) => {
-  it('passes with every seed', () => {
+  it('reports no failure on correct code', () => {
     for (let seed = 0; seed < runs(25); seed++)
       expect(
         run(new SimRandom(`${seed}`), () => {}),

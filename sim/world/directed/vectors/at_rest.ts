@@ -17,7 +17,7 @@ import type { Machine } from '../../machine.ts';
 import type { DirectedRun } from '../directed_run.ts';
 import type { Cluster } from './cluster.ts';
 
-/** A failed index is retried after ten seconds. */
+/** How long to wait for the final state. It allows for failed indexes, which are retried after ten seconds. */
 const PATIENCE_MS = 40_000;
 const PAUSE_MS_MAX = 1000;
 
@@ -77,7 +77,7 @@ function damageProblem({ store, replica }: Node, { process }: Machine): string |
   }
 }
 
-/** The store holds the model's collections, and no record of a destroyed one or of an old generation. */
+/** Checks that the store holds exactly the model's vector sets and indexes, and no records of deleted or rebuilt ones. */
 function recordProblem(node: Node, state: State): string | null {
   const { store } = node;
   const collections = collectionsOf(node);
@@ -102,7 +102,7 @@ function recordProblem(node: Node, state: State): string | null {
   return extra === 0 ? null : `${extra} vector records belong to no current generation`;
 }
 
-/** Uses `statusOf` alone, which wakes no index. */
+/** Describes an index that is not up to date, or returns null. It only reads statuses, so it triggers no indexing. */
 function indexProblem(node: Node, { disk }: Machine): string | null {
   const needed = new Set<string>();
   let unusedBytes = node.replica.maintenance.vectors.totals.memoryBytes;

@@ -21,7 +21,7 @@ const RETRY_MS = 20;
 const GIVE_UP_MS = 30_000;
 /** Errors that faults explain. */
 const TRANSIENT = /^!(UNAVAILABLE|OVERLOADED|UNKNOWN|CORRUPTION)\b|too stale/;
-/** Runs a batch unless the key `batch` in bucket 1 says that it has run. */
+/** A Lua script that runs a batch of commands at most once. It stores the last batch's number in the key `batch`. */
 const SCRIPT = `redis.call('SELECT', 1)
 if tonumber(redis.call('GET', 'batch') or 0) >= tonumber(ARGV[1]) then return 'repeated' end
 redis.call('SET', 'batch', ARGV[1])
@@ -32,9 +32,9 @@ return answers`;
 
 export class Timeline {
   readonly states: State[] = [emptyState()];
-  /** The position of the latest state that a client has seen. */
+  /** The index in `states` of the latest state that any client has seen. */
   seen = 0;
-  /** A node that has applied `index` has reached the state at `position`. */
+  /** Maps log indexes to states: a node that has applied entry `index` has reached `states[position]`. */
   readonly commits = [{ index: 0, position: 0 }];
 
   get latest(): State {
@@ -73,7 +73,7 @@ export class Link {
   poll(): Answer[] | 'waiting' | 'failed' {
     const client = this.#client;
     if (client === null) return 'failed';
-    // The first answer is the one to ERRORS CODES.
+    // Expect one extra answer, because each connection starts with the command ERRORS CODES.
     if (client.answers.length > this.#sent) {
       const answers = client.answers.splice(1).map(answerOfReply);
       if (!answers.some((answer) => isRefusal(answer) && TRANSIENT.test(answer))) return answers;
@@ -149,7 +149,7 @@ export class Writer {
     return this.#retry((link) => this.#exchange(link, commands));
   }
 
-  /** `reads` follow in the same pipeline, before a tick can sweep or index anything. */
+  /** Sends one write. `reads` follow in the same pipeline, so they run before any background expiry or indexing. */
   single(write: Command, ...reads: readonly Command[]): void {
     this.#session ??= String(this.ask(['SESSION', 'OPEN'])[0]);
     const once = ['SESSION', 'DO', this.#session, `${++this.#requests}`, ...write.words];

@@ -15,7 +15,7 @@ export class SimWorkers implements VectorWorkers {
   readonly threads: number;
   /** The number of upcoming tasks that fail, before or after doing their work. */
   failures = 0;
-  /** The arenas that tasks have used and nobody has released. Real threads would keep their memory. */
+  /** The memory arenas that tasks have used and nobody has released. With real threads they would stay allocated. */
   readonly held = new Set<Arena>();
   readonly #random: SimRandom;
   readonly #clock: Clock;

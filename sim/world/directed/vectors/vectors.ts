@@ -20,7 +20,7 @@ import { Cluster } from './cluster.ts';
 const LEVELS = ['LINEARIZABLE', 'LEASE', 'STALE', 'STALE'] as const;
 /** The most reads during one write. Without a limit, an outage would cost hundreds. */
 const READS_PER_WRITE = 4;
-/** One sweep removes this many keys. If as many lower keys expire with a key, that key survives the first sweep. */
+/** How many expired keys one sweep deletes. The test expires this many other keys to delay the deletion of its own. */
 const SWEPT_AT_ONCE = 256;
 /** Searches may miss this share of the true neighbours, plus `MISSED_SPARE`. */
 const MISSED_SHARE = 0.25;
@@ -119,7 +119,7 @@ class VectorTest {
     }
   }
 
-  /** Writes, and a few reads that must see the writes before them. */
+  /** Draws a batch of writes, mixed with a few reads that must see the batch's earlier writes. */
   #mixed(state: State, length: number): Command[] {
     const random = this.#random;
     const readPermille = random.pick([0, 0, 200]);
@@ -127,7 +127,7 @@ class VectorTest {
       if (random.chance(readPermille)) {
         const { words, fits } = this.#queries.ofSet();
         const then = copyOf(state);
-        // An error would undo the batch.
+        // Use the read only if it cannot fail, because an error would roll the batch back.
         if (typeof state.sets.get(words[1]) === 'object' && !words.includes('ELE'))
           return { words, accepts: (answer) => fits(then, answer) };
       }
@@ -135,7 +135,7 @@ class VectorTest {
     });
   }
 
-  /** Makes enough changes in one entry that a range tombstone erases the generation or the set. */
+  /** Changes vector sets so often in one log entry that their old records are erased by a range tombstone. */
   #churn(): void {
     rarely('one entry changes a vector set a thousand times');
     this.#batch('multi', (state) => {
