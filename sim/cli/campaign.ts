@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { Trace } from '../env/trace.ts';
 import { explorerMarks } from '../spec/outcomes.ts';
-import { type Failure, isOfTrial, type RunOptions, type RunResult } from '../world/result.ts';
+import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
 import { compiled, THREAD_OPTIONS } from './compile.ts';
 import { FailureStore } from './failure_store.ts';
 import { declaredMarks } from './marks.ts';
@@ -188,7 +188,7 @@ export class Campaign {
     if (this.#failed.length > FAILURES_SHOWN_MAX) return;
     this.#progress.end();
     const run = `${seed} --storm-ms ${stormMs}`;
-    const shrink = isOfTrial(failure) ? '' : `shrink: npm run sim -- shrink ${run}\n`;
+    const shrink = isTrialOrProfileFailure(failure) ? '' : `shrink: npm run sim -- shrink ${run}\n`;
     process.stderr.write(
       `\nseed ${seed} FAILED: ${failure.check}\n${failure.message}\nreplay: npm run sim -- --seed ${run}\n${shrink}`,
     );

@@ -1,7 +1,7 @@
 /** `npm run sim -- shrink SEED`: minimises a failing run, and saves it as a scenario. */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { type Failure, isOfTrial } from '../world/result.ts';
+import { type Failure, isTrialOrProfileFailure } from '../world/result.ts';
 import {
   describeScenario,
   encodeScenario,
@@ -59,7 +59,7 @@ export function shrinkCommand(args: readonly string[]): number {
     process.stdout.write(`${subject}: every check held, there is nothing to shrink\n`);
     return 1;
   }
-  if (isOfTrial(failure)) {
+  if (isTrialOrProfileFailure(failure)) {
     process.stdout.write(
       `${subject} fails: ${failure.check}\n${failure.message}\nthis failure is outside the seed's own schedule, and runs again with its seed alone: npm run sim -- --seed ${subject} --storm-ms ${stormMs}${mutant}\n`,
     );

@@ -5,9 +5,9 @@
 import { Worker } from 'node:worker_threads';
 import { bundle, planting, type SourceChange, THREAD_OPTIONS } from '../cli/compile.ts';
 import type { Shrunk, WorkerAnswer, WorkerOrder } from '../cli/worker.ts';
-import { isOfTrial } from '../world/result.ts';
+import { isTrialOrProfileFailure } from '../world/result.ts';
 import type { Mutant } from './mutant.ts';
-import { switchIn } from './switches.ts';
+import { insertBugSwitches } from './switches.ts';
 
 /**
  * A seed normally takes a second or two of processor time. After this much it counts as hung. The time of concurrent hunts
@@ -49,7 +49,7 @@ export interface Hunt {
 export class MutantDoesNotRun extends Error {}
 
 /** The thread hung or died. */
-class Stuck extends Error {}
+class ThreadFailure extends Error {}
 
 type Outcome = Pick<Hunt, 'seeds' | 'check' | 'shrunk'>;
 
@@ -108,7 +108,7 @@ export class Hunter {
       before: 'globalThis.$bug = 0;',
       change: (file, text) => {
         const mutants = this.#mutants.filter((mutant) => mutant.file === file);
-        return mutants.length === 0 ? text : switchIn(text, mutants, this.#numbers);
+        return mutants.length === 0 ? text : insertBugSwitches(text, mutants, this.#numbers);
       },
     };
   }
@@ -153,7 +153,10 @@ async function runUntilFailure(thread: HuntThread, bug: number, limits: HuntLimi
     const check = await runSeed(thread, seed, bug, limits);
     if (check === '' && seed < limits.seeds && performance.now() <= endMs) continue;
     const isShrunk =
-      check !== '' && limits.shrinkSeconds !== null && !thread.hasEnded && !isOfTrial({ check });
+      check !== '' &&
+      limits.shrinkSeconds !== null &&
+      !thread.hasEnded &&
+      !isTrialOrProfileFailure({ check });
     return { seeds: seed, check, shrunk: isShrunk ? await shrink(thread, seed, bug, limits) : null };
   }
 }
@@ -161,10 +164,10 @@ async function runUntilFailure(thread: HuntThread, bug: number, limits: HuntLimi
 /** Runs one seed. Returns the name of the check that failed, or '' if none did. */
 async function runSeed(thread: HuntThread, seed: number, bug: number, limits: HuntLimits): Promise<string> {
   try {
-    const answer = await thread.run(orderOf(seed, bug, limits, null));
+    const answer = await thread.run(makeWorkerOrder(seed, bug, limits, null));
     return answer.type === 'run' ? (answer.result.failure?.check ?? '') : '';
   } catch (error) {
-    if (error instanceof Stuck) return error.message;
+    if (error instanceof ThreadFailure) return error.message;
     throw error;
   }
 }
@@ -176,15 +179,15 @@ async function shrink(
   limits: HuntLimits,
 ): Promise<Shrunk | null> {
   try {
-    const answer = await thread.run(orderOf(seed, bug, limits, limits.shrinkSeconds));
+    const answer = await thread.run(makeWorkerOrder(seed, bug, limits, limits.shrinkSeconds));
     return answer.type === 'shrunk' ? answer.shrunk : null;
   } catch (error) {
-    if (error instanceof Stuck) return null;
+    if (error instanceof ThreadFailure) return null;
     throw error;
   }
 }
 
-function orderOf(
+function makeWorkerOrder(
   seed: number,
   bug: number,
   { stormMs, trials }: HuntLimits,
@@ -209,16 +212,16 @@ class HuntThread {
     return new Promise((resolve, reject) => {
       const look = setInterval(() => {
         const runsMs = processorMs() - startedMs;
-        if (runsMs > patienceMs) fail(new Stuck('hang'));
+        if (runsMs > patienceMs) fail(new ThreadFailure('hang'));
         else if (runsMs > LONG_MS && process.memoryUsage.rss() > MEMORY_BYTES_MAX)
-          fail(new Stuck('out of memory'));
+          fail(new ThreadFailure('out of memory'));
       }, LOOK_MS);
       const onMessage = (answer: WorkerAnswer): void => {
         finish();
         resolve(answer);
       };
       const onError = (error: NodeJS.ErrnoException): void => {
-        fail(error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? new Stuck('out of memory') : error);
+        fail(error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? new ThreadFailure('out of memory') : error);
       };
       const finish = (): void => {
         clearInterval(look);

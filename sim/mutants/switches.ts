@@ -7,7 +7,7 @@ import { plantIn } from '../model_check/planting.ts';
 import { parseSource, walk } from './generated/syntax.ts';
 import type { Mutant } from './mutant.ts';
 
-interface Place {
+interface TextSpan {
   readonly start: number;
   readonly end: number;
 }
@@ -18,7 +18,7 @@ interface Alternative {
   readonly text: string;
 }
 
-interface Body extends Place {
+interface Body extends TextSpan {
   readonly alternatives: Alternative[];
 }
 
@@ -26,7 +26,11 @@ interface Body extends Place {
  * @param numbers The value of `$bug` for each mutant, from 1, by name. Mutants outside any function cannot be switched, and
  * are removed from this map.
  */
-export function switchIn(text: string, mutants: readonly Mutant[], numbers: Map<string, number>): string {
+export function insertBugSwitches(
+  text: string,
+  mutants: readonly Mutant[],
+  numbers: Map<string, number>,
+): string {
   const bodies = bodiesOf(text);
   const switched = new Set<Body>();
   for (const mutant of mutants) {
@@ -51,7 +55,7 @@ export function switchIn(text: string, mutants: readonly Mutant[], numbers: Map<
 }
 
 /** Returns a span of the source, with a branch on `$bug` inserted in each function body that has bugs. */
-function write(text: string, { start, end }: Place, bodies: readonly Body[]): string {
+function write(text: string, { start, end }: TextSpan, bodies: readonly Body[]): string {
   let written = '';
   let at = start;
   for (const body of bodies) {
@@ -87,7 +91,7 @@ function bodyOf(node: AnyNode): AnyNode | null {
 }
 
 /** The span that a mutant really changes, without the common prefix and suffix. */
-function changeOf(text: string, { find, replace }: Mutant): Place {
+function changeOf(text: string, { find, replace }: Mutant): TextSpan {
   const shorter = Math.min(find.length, replace.length);
   let before = 0;
   while (before < shorter && find[before] === replace[before]) before++;

@@ -3,7 +3,7 @@
  * differ: their clients normally pause so that old history can be discarded, but not while recording.
  */
 import type { Operation } from '../check/history.ts';
-import { type Failure, isOfTrial, type RunOptions, type RunResult } from '../world/result.ts';
+import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
@@ -55,6 +55,6 @@ export function recordRun(subject: string | Scenario, options: RecordOptions): R
 
 /** The record shows only the cluster, so the message must say when the failure came from a trial. */
 function messageOf(failure: Failure): string {
-  if (!isOfTrial(failure)) return failure.message;
+  if (!isTrialOrProfileFailure(failure)) return failure.message;
   return `${failure.message}\n\nThat was found in a trial or a profile. The cluster that is shown here held all its checks.`;
 }

@@ -8,7 +8,7 @@ import { DEFAULT_FLOW, type FlowLimits } from '../../src/raft/flow.ts';
 import type { SnapshotLimits } from '../../src/replica/transfer/snapshots.ts';
 import type { SimRandom } from '../env/random.ts';
 import { drawTinySizes } from '../env/tiny_sizes.ts';
-import { withoutRestarts, withPromptMessages } from './checks/kept_time.ts';
+import { withLowDriftAndDelay, withoutRestarts } from './checks/kept_time.ts';
 import type { Workload } from './clients/workload.ts';
 import type { AtlasMode } from './faults/atlas.ts';
 import { type FaultMix, NO_FAULTS, type Surroundings, type WorldOptions } from './options.ts';
@@ -40,7 +40,7 @@ export function drawOptions(random: SimRandom): WorldOptions {
   const tuning = random.fork('tuning');
   const workload = random.fork('workload');
   const timing = random.fork('timing');
-  const changes = drawChanges(random.fork('changes'));
+  const changes = drawRareCommandShares(random.fork('changes'));
   const drawn = drawSurroundings(random.fork('surroundings'));
   // Timely expiry can only be checked when the wall clocks agree.
   const isPunctual = changes.ttlPermille > 0 && drawn.wallClocks === 'together';
@@ -48,7 +48,7 @@ export function drawOptions(random: SimRandom): WorldOptions {
   const keeping = random.fork('steady time');
   const keepsTime = changes.ttlPermille > 0 && !isPunctual && keeping.chance(KEPT_TIME_PERMILLE);
   const surroundings = keepsTime
-    ? withPromptMessages(drawn)
+    ? withLowDriftAndDelay(drawn)
     : isPunctual
       ? { ...drawn, clockDriftPpm: 0 }
       : drawn;
@@ -131,7 +131,7 @@ function drawMemberChanges(
 }
 
 /** Draws the shares of the rarer commands. Their sum leaves room for plain reads. */
-function drawChanges(
+function drawRareCommandShares(
   random: SimRandom,
 ): Pick<
   Workload,

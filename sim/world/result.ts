@@ -35,7 +35,7 @@ export interface Failure {
 }
 
 /** True if a trial or a profile failed, so the general world's scenario does not show the failure. */
-export function isOfTrial(failure: Pick<Failure, 'check'>): boolean {
+export function isTrialOrProfileFailure(failure: Pick<Failure, 'check'>): boolean {
   return failure.check.endsWith(' trial') || failure.check.endsWith(' profile');
 }
 

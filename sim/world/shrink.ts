@@ -169,7 +169,7 @@ export class Shrinker {
     for (let first = this.#best.strokes.length - 1; first >= 0; first--) {
       for (let second = this.#best.strokes.length - 1; second > first; second--) {
         const { strokes } = this.#best;
-        if (!isSamePlace(strokes[first], strokes[second])) continue;
+        if (!haveSameTarget(strokes[first], strokes[second])) continue;
         if (this.#attempt({ ...this.#best, strokes: strokes.toSpliced(second, 1).toSpliced(first, 1) }))
           break;
       }
@@ -228,7 +228,7 @@ function untilFailure(scenario: Scenario, result: RunResult): Scenario {
   };
 }
 
-function isSamePlace(a: TimedFault, b: TimedFault): boolean {
+function haveSameTarget(a: TimedFault, b: TimedFault): boolean {
   if ('node' in a && 'node' in b) return a.node === b.node;
   return 'routes' in a && 'routes' in b && JSON.stringify(a.routes) === JSON.stringify(b.routes);
 }
@@ -252,7 +252,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario {
         strokes.push({ ...fault, node: renumber(fault.node), subject: renumber(fault.subject) });
       }
     } else if (fault.kind === 'command') {
-      const text = withoutSuccessor(fault.text, node, renumber);
+      const text = renumberCommandTarget(fault.text, node, renumber);
       if (fault.node !== node && text !== null) strokes.push({ ...fault, node: renumber(fault.node), text });
     } else if (!('node' in fault)) {
       strokes.push(fault);
@@ -276,7 +276,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario {
 }
 
 /** Renumbers the node that a command names. Returns null if it names the removed node. */
-function withoutSuccessor(
+function renumberCommandTarget(
   text: OperatorCommand,
   node: number,
   renumber: (other: number) => number,

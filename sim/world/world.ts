@@ -21,7 +21,7 @@ import { FinalCheck } from './checks/final_check.ts';
 import { HistoryWatch } from './checks/history_watch.ts';
 import { Invariants } from './checks/invariants.ts';
 import { PowerCutWatch } from './checks/power_cut_watch.ts';
-import { checkRest } from './checks/rest.ts';
+import { checkIdleActivity } from './checks/rest.ts';
 import type { SimClient } from './clients/client.ts';
 import type { Watcher } from './clients/watcher.ts';
 import type { Batch } from './clients/workload.ts';
@@ -243,7 +243,7 @@ export class World implements WorldState {
       },
       onData: (bytes) => {
         answer += fromUtf8(bytes);
-        if (!isWhole(answer)) return;
+        if (!isCompleteReply(answer)) return;
         connection.destroy();
         onAnswer(answer);
       },
@@ -317,7 +317,7 @@ export class World implements WorldState {
     if (!this.failed) this.#phases.blackout();
     if (!this.failed && profile === undefined) this.#phases.steady();
     if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
-    if (!this.failed && profile === undefined && this.#phases.mustServe) checkRest(this);
+    if (!this.failed && profile === undefined && this.#phases.mustServe) checkIdleActivity(this);
     if (!this.failed) this.#phases.shutDown();
     if (!this.failed) this.#phases.checkFiles();
   }
@@ -470,7 +470,7 @@ function drawWorld(seed: string, random: SimRandom): WorldOptions {
 }
 
 /** True if the reply is complete. A bulk string states its length; every other reply is one line. */
-function isWhole(answer: string): boolean {
+function isCompleteReply(answer: string): boolean {
   const [, length] = /^\$(\d+)\r\n/.exec(answer) ?? [];
   return length === undefined
     ? answer.endsWith('\n')

@@ -37,14 +37,14 @@ const US_PER_MS = 1000;
 
 export function tryDialling(random: SimRandom, mark?: Mark): string | null {
   return runTrial(random, mark, [], () => {
-    tryReplies(random);
-    tryNoReplies();
+    checkSplitRepliesParse(random);
+    checkInvalidRepliesRejected();
     new DialTrial(random).run();
   });
 }
 
 /** Checks that the reply reader rejects bytes that are not a valid reply. */
-function tryNoReplies(): void {
+function checkInvalidRepliesRejected(): void {
   for (const text of BABBLE) {
     const reader = new ReplyReader();
     reader.push(utf8(text));
@@ -59,7 +59,7 @@ function tryNoReplies(): void {
 }
 
 /** Replies must parse correctly wherever the bytes are split. */
-function tryReplies(random: SimRandom): void {
+function checkSplitRepliesParse(random: SimRandom): void {
   const replies = Array.from({ length: REPLIES }, () => drawReply(random, 0));
   const bytes = utf8(replies.map(writeReply).join(''));
   const reader = new ReplyReader();
@@ -74,7 +74,7 @@ function tryReplies(random: SimRandom): void {
   if (read !== expected) throw new Error(`${JSON.stringify(expected)} is read as ${JSON.stringify(read)}`);
 }
 
-interface Asked {
+interface TrackedCommand {
   readonly word: string;
   /** What happened to the command. `none`: it had no effect; `unknown`: it may have had one. */
   state: 'asked' | 'done' | 'none' | 'unknown';
@@ -89,7 +89,7 @@ class DialTrial {
   readonly #clock: SimClock;
   readonly #addresses: readonly Address[];
   readonly #moods = new Map<string, Mood>();
-  readonly #asked: Asked[] = [];
+  readonly #asked: TrackedCommand[] = [];
   #failure: Error | null = null;
 
   constructor(random: SimRandom) {
@@ -166,8 +166,8 @@ class DialTrial {
     this.#network.setFaults({ refusePermille: 0 });
   }
 
-  #ask(word: string): Asked {
-    const asked: Asked = { word, state: 'asked' };
+  #ask(word: string): TrackedCommand {
+    const asked: TrackedCommand = { word, state: 'asked' };
     this.#asked.push(asked);
     return asked;
   }
@@ -189,7 +189,7 @@ class DialTrial {
       if (!error.message.includes(address.host))
         throw new Error(`${error.message} does not name ${address.host}`);
     });
-    const asked: Asked[] = [];
+    const asked: TrackedCommand[] = [];
     let isClosed = false;
     const ask = (): void => {
       const one = this.#ask(`c${this.#asked.length}`);
@@ -224,7 +224,7 @@ class DialTrial {
     this.#pass(1);
   }
 
-  #onOutcome(asked: Asked, outcome: Outcome<ClientReply>): void {
+  #onOutcome(asked: TrackedCommand, outcome: Outcome<ClientReply>): void {
     const { word } = asked;
     if (asked.state !== 'asked') throw new Error(`${word} finished twice`);
     if (outcome.ok) {

@@ -32,7 +32,7 @@ export interface HistoryWatchOptions {
 /** The outcome of an unanswered write: the time by which it took effect, `never`, or null if unknown. */
 export type Fate = number | 'never' | null;
 
-interface Vanishing {
+interface PendingExpiry {
   readonly call: Call;
   readonly write: Operation;
 }
@@ -58,7 +58,7 @@ export class HistoryWatch {
   readonly #open = new Map<Operation, number>();
   /** Unanswered operations that cannot be recognized in the log, with the time at which each was abandoned. */
   readonly #untraceable = new Map<Operation, number>();
-  readonly #vanishing = new Map<number, Vanishing>();
+  readonly #vanishing = new Map<number, PendingExpiry>();
   /** Refused writes, kept for a while to check that they are not committed. */
   #refused: { readonly operation: Operation; readonly atUs: number }[] = [];
   readonly #gone: { readonly bucket: string; readonly key: string; readonly value: string }[] = [];

@@ -57,7 +57,7 @@ export interface FollowedNode {
 }
 
 /** The properties of an entry that must be equal in all logs. */
-interface EntryMark {
+interface EntryFingerprint {
   readonly prevTerm: number;
   readonly checksum: number;
 }
@@ -70,7 +70,7 @@ interface KnownConfiguration {
 }
 
 /** A node's state at its last check. */
-class Shadow {
+class LastCheckedState {
   subject: FollowedNode | null = null;
   term = 0;
   vote: number | null = null;
@@ -91,10 +91,10 @@ class Shadow {
 }
 
 export class Invariants {
-  readonly #shadows: Shadow[];
+  readonly #shadows: LastCheckedState[];
   readonly #leaders = new Map<number, number>();
   /** Every entry seen, by index and then by term. */
-  readonly #entries: Map<number, EntryMark>[] = [new Map()];
+  readonly #entries: Map<number, EntryFingerprint>[] = [new Map()];
   /** Terms of the committed entries by index; position 0 is unused. */
   readonly #committed: number[] = [0];
   /** The term in which each entry was first seen committed, which may be later than the entry's own. */
@@ -127,7 +127,7 @@ export class Invariants {
   onConfiguration: (configuration: Configuration, leader: number) => void = () => {};
 
   constructor(nodes: number) {
-    this.#shadows = Array.from({ length: nodes }, () => new Shadow());
+    this.#shadows = Array.from({ length: nodes }, () => new LastCheckedState());
   }
 
   get commitIndex(): number {
@@ -231,7 +231,7 @@ export class Invariants {
     if (term < this.#latestTerm && role === 'leader') this.#checkLease(id);
   }
 
-  #onRestart(id: number, shadow: Shadow, subject: FollowedNode): void {
+  #onRestart(id: number, shadow: LastCheckedState, subject: FollowedNode): void {
     this.#checkKept(id, shadow, subject);
     shadow.subject = subject;
     shadow.commitIndex = 0;
@@ -244,7 +244,7 @@ export class Invariants {
     shadow.base = 0;
   }
 
-  #checkKept(id: number, shadow: Shadow, { groupLog, hardState }: FollowedNode): void {
+  #checkKept(id: number, shadow: LastCheckedState, { groupLog, hardState }: FollowedNode): void {
     const { durableIndex, durableTerm, durableVote } = shadow;
     const { term, vote } = hardState.durable;
     if (term < durableTerm || (term === durableTerm && durableVote !== null && vote !== durableVote)) {
@@ -265,7 +265,7 @@ export class Invariants {
     }
   }
 
-  #checkLog(id: number, shadow: Shadow, log: FollowedNode['groupLog']): void {
+  #checkLog(id: number, shadow: LastCheckedState, log: FollowedNode['groupLog']): void {
     const { terms } = shadow;
     const last = log.lastIndex;
     const base = log.firstIndex - 1;
@@ -298,7 +298,7 @@ export class Invariants {
     }
   }
 
-  #checkEntry(id: number, entry: Entry, mark: EntryMark): void {
+  #checkEntry(id: number, entry: Entry, mark: EntryFingerprint): void {
     const { index, term } = entry;
     while (this.#entries.length <= index) this.#entries.push(new Map());
     const known = this.#entries[index].get(term);
@@ -353,7 +353,7 @@ export class Invariants {
     this.#configurations.splice(at, 0, { index, term, configuration });
   }
 
-  #checkConfiguration(id: number, shadow: Shadow, { replica, groupLog }: FollowedNode): void {
+  #checkConfiguration(id: number, shadow: LastCheckedState, { replica, groupLog }: FollowedNode): void {
     const expected = this.#configurationIn(shadow.terms, groupLog.lastIndex);
     const { configuration } = replica.raft;
     if (configuration === shadow.configuration && expected === shadow.expected) return;

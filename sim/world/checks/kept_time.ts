@@ -40,7 +40,7 @@ export function withoutRestarts(faults: FaultMix): FaultMix {
   ) as unknown as FaultMix;
 }
 
-export function withPromptMessages(surroundings: Surroundings): Surroundings {
+export function withLowDriftAndDelay(surroundings: Surroundings): Surroundings {
   return {
     ...surroundings,
     clockDriftPpm: Math.min(surroundings.clockDriftPpm, DRIFT_PPM_MAX),

@@ -16,8 +16,8 @@ export interface MemberStep {
 /** Explains why `after` may not follow `before`, or returns null. */
 export function wrongConfiguration(before: Configuration, after: Configuration): string | null {
   return (
-    wrongMember(before, after) ??
-    (before.outgoing.length > 0 ? wrongEnd(before, after) : wrongBeginning(before, after))
+    changedMemberProblem(before, after) ??
+    (before.outgoing.length > 0 ? jointExitProblem(before, after) : newChangeProblem(before, after))
   );
 }
 
@@ -45,7 +45,7 @@ export function isListOf({ members, voters, outgoing, learners }: Configuration,
 }
 
 /** A change must keep the address and identity of existing members. */
-function wrongMember(before: Configuration, after: Configuration): string | null {
+function changedMemberProblem(before: Configuration, after: Configuration): string | null {
   for (const member of after.members) {
     const known = before.members.find(({ id }) => id === member.id);
     if (known !== undefined && !isSame(known, member)) return `node ${member.id} has become another`;
@@ -59,14 +59,14 @@ function isSame(before: Member, after: Member): boolean {
 }
 
 /** A joint configuration must be followed by the same one without the leaving members. */
-function wrongEnd(before: Configuration, after: Configuration): string | null {
+function jointExitProblem(before: Configuration, after: Configuration): string | null {
   if (after.outgoing.length > 0) return 'one joint configuration follows another';
   if (memberSteps(before, after).length > 0 || before.lastId !== after.lastId)
     return 'a joint configuration leads to another one than it says';
   return null;
 }
 
-function wrongBeginning(before: Configuration, after: Configuration): string | null {
+function newChangeProblem(before: Configuration, after: Configuration): string | null {
   const steps = memberSteps(before, after);
   if (steps.length > 1) return `the roles of nodes ${steps.map(({ id }) => id).join(' and ')} change at once`;
   for (const { id, from, to } of steps) {
@@ -75,7 +75,7 @@ function wrongBeginning(before: Configuration, after: Configuration): string | n
     if (from === 'none' && id !== before.lastId + 1) return `node ${id} was given a number out of turn`;
   }
   const changesVoters = steps.some(({ from, to }) => from === 'voter' || to === 'voter');
-  if (!isEqual(after.outgoing, changesVoters ? before.voters : []))
+  if (!haveSameIds(after.outgoing, changesVoters ? before.voters : []))
     return 'the voters of before have no say in what changes the voters';
   return null;
 }
@@ -85,6 +85,6 @@ function roleIn({ voters, learners }: Configuration, id: number): Role {
   return learners.includes(id) ? 'learner' : 'none';
 }
 
-function isEqual(a: readonly number[], b: readonly number[]): boolean {
+function haveSameIds(a: readonly number[], b: readonly number[]): boolean {
   return a.length === b.length && a.every((id) => b.includes(id));
 }

@@ -21,7 +21,7 @@ export type Settings = Omit<NodeOptions, 'disk' | 'clock' | 'network' | 'random'
 
 /** Describes the supposedly durable data that a power cut would lose now, or returns null. */
 export function lossAtPowerCut(node: Node, disk: SimDisk, settings: Settings): string | null {
-  const world = new AfterCut(disk, settings);
+  const world = new RecoveryMachine(disk, settings);
   try {
     return lossBetween(node, world.recover());
   } finally {
@@ -57,7 +57,7 @@ function lossBetween(node: Node, found: Node | Error): string | null {
 }
 
 /** An isolated machine that recovers from the copied disk. */
-class AfterCut {
+class RecoveryMachine {
   readonly #scheduler = new Scheduler();
   readonly #process: SimProcess;
   readonly #options: NodeOptions;

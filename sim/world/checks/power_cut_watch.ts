@@ -6,8 +6,8 @@ import { nodeOf } from '../faults/faults.ts';
 import type { Machine } from '../machine.ts';
 import type { WorldState } from '../state.ts';
 import { lossAtPowerCut } from './power_cut.ts';
-import { prematurePromise, WatchedNetwork } from './promises.ts';
-import { compareWithEquals } from './replica_equality.ts';
+import { findMessageBeforeDurable, WatchedNetwork } from './promises.ts';
+import { compareAtSameIndex } from './replica_equality.ts';
 
 const US_PER_MS = 1000;
 /** How many chances for a power-cut check are scheduled shortly after a node starts. */
@@ -43,7 +43,12 @@ export class PowerCutWatch {
       const { durable } = node.hardState;
       if (raft.term === durable.term && raft.vote === durable.vote) return;
       const { durableIndex } = node.groupLog;
-      const problem = prematurePromise(bytes, nodeOf(to.host), durable, node.groupLog.termAt(durableIndex));
+      const problem = findMessageBeforeDurable(
+        bytes,
+        nodeOf(to.host),
+        durable,
+        node.groupLog.termAt(durableIndex),
+      );
       if (problem !== null) this.#world.fail('premature promise', `node ${id} says ${problem}`);
     });
   }
@@ -66,7 +71,7 @@ export class PowerCutWatch {
       setRareProbe(this.#world.rareProbe);
       if (loss !== null) this.#world.fail('power cut', `if the power of node ${id} failed now: ${loss}`);
       const intact = machines.filter((other) => !atlas.isDamaged(other.id));
-      const difference = compareWithEquals(machine, intact);
+      const difference = compareAtSameIndex(machine, intact);
       if (difference !== null) this.#world.fail('replica equality', difference);
     });
   }

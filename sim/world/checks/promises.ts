@@ -89,7 +89,7 @@ class WatchedConnection implements Connection {
  * @param durable The term and vote on disk.
  * @param logTerm The term of the last durable entry. A node restarts in at least this term.
  */
-export function prematurePromise(
+export function findMessageBeforeDurable(
   bytes: Uint8Array,
   to: number,
   durable: HardState,

@@ -16,7 +16,7 @@ export function compareReplicas(machines: readonly Pick<Machine, 'node'>[]): str
 }
 
 /** Compares one replica with those at the same applied index. It is safe during a run, because it triggers no disk fault. */
-export function compareWithEquals(machine: Machine, others: readonly Machine[]): string | null {
+export function compareAtSameIndex(machine: Machine, others: readonly Machine[]): string | null {
   const { node } = machine;
   if (node === null || node.isStopped) return null;
   for (const other of others) {

@@ -11,7 +11,7 @@ const LOOKS = 2;
 /** Allow this many events per expected message, because a message may arrive in several packets. */
 const SLACK = 3;
 
-export function checkRest(world: WorldState): void {
+export function checkIdleActivity(world: WorldState): void {
   for (const watcher of world.watchers) watcher.stop();
   world.advance(SETTLED_MS);
   const nodes = world.machines.filter(({ process }) => process.alive).length;

@@ -4,7 +4,7 @@
  * index or an entry of a later term before it. Otherwise one request could take effect twice.
  */
 import { SYSTEM_BUCKET, type Write } from '../../../src/kv/request.ts';
-import { isOfExplorer } from '../explorer/buckets.ts';
+import { isExplorerBucket } from '../explorer/buckets.ts';
 import { bucketsOf } from '../explorer/entry_log.ts';
 
 export interface Place {
@@ -54,7 +54,7 @@ export class WriteLedger {
 /** Identifies a write by its bucket, key and unique value. Returns null if it has no unique value. */
 function nameOf(write: Write): string | null {
   // Skip the explorer clients' writes, including their user changes: they repeat values and are checked separately.
-  if (bucketsOf(write).some((bucket) => isOfExplorer(bucket) || bucket === SYSTEM_BUCKET)) return null;
+  if (bucketsOf(write).some((bucket) => isExplorerBucket(bucket) || bucket === SYSTEM_BUCKET)) return null;
   switch (write.type) {
     case 'set':
     case 'set-if':

@@ -382,7 +382,7 @@ export class SimClient {
   #onReply({ operation, isField, once }: Asked, reply: ClientReply): void {
     const { history, nowUs } = this.#options;
     const { kind } = operation;
-    const error = errorIn(reply);
+    const error = firstErrorText(reply);
     if (error !== null) {
       this.#onError(operation, once, error);
       return;
@@ -449,7 +449,7 @@ const READS: ReadonlySet<OperationKind> = new Set(['get', 'exists', 'mget', 'sca
 const REPLY_SHOWN_MAX = 60;
 
 /** The text of an error reply, or of the first error in an array reply. */
-function errorIn(reply: ClientReply): string | null {
+function firstErrorText(reply: ClientReply): string | null {
   if (reply.type === 'error') return reply.text;
   if (reply.type !== 'array' || reply.items === null) return null;
   for (const item of reply.items) if (item.type === 'error') return item.text;

@@ -124,7 +124,7 @@ export function readAnswer(
     case 'array': {
       const { items } = reply;
       if (items === null) return null;
-      if (kind === 'mget') return listed(items.map(textOf));
+      if (kind === 'mget') return listAnswer(items.map(textOf));
       if (kind === 'scan') return readEntries(items);
       if (kind === 'exec') return readSteps(parts, items);
       return kind === 'txn' ? readTransaction(parts, items) : null;
@@ -134,7 +134,7 @@ export function readAnswer(
   }
 }
 
-function listed(results: readonly (string | null)[]): Answer {
+function listAnswer(results: readonly (string | null)[]): Answer {
   return { result: results.map((text) => text ?? 'none').join(', '), results };
 }
 

@@ -86,7 +86,7 @@ class AccessTest {
     this.#user.expect(['RESET'], 'RESET');
     for (const bucket of BUCKETS) {
       this.#user.expect(['USE', bucket], 'OK');
-      this.#user.expect(['RANGE', '-', '+'], this.#model.read(wholeOf(bucket)));
+      this.#user.expect(['RANGE', '-', '+'], this.#model.read(fullRangeRead(bucket)));
     }
   }
 
@@ -189,7 +189,7 @@ class AccessTest {
       ? String(this.#user.ask('SCRIPT', 'LOAD', CALLS_SCRIPT))
       : CALLS_SCRIPT;
     const isAllowed = calls.every((call) => this.#may(call) && (!verb.endsWith('_RO') || isRead(call.point)));
-    this.#user.expect([verb, source, '0', ...calls.flatMap(counted)], (actual) =>
+    this.#user.expect([verb, source, '0', ...calls.flatMap(withWordCount)], (actual) =>
       expectedFromScript(isAllowed ? this.#do(calls) : DENIED, actual),
     );
   }
@@ -199,8 +199,8 @@ class AccessTest {
     const [words, read] = this.#run.random.pick<[string[], ModelStep]>([
       [['DBSIZE'], { type: 'count', bucket }],
       [['KEYS', pattern], { type: 'keys', bucket, ...patternOf(pattern) }],
-      [['RANGE', '-', '+', 'LIMIT', '2'], { ...wholeOf(bucket), limit: 2 }],
-      [['RANGE', '-', '+', 'REVERSE'], { ...wholeOf(bucket), order: 'descending' }],
+      [['RANGE', '-', '+', 'LIMIT', '2'], { ...fullRangeRead(bucket), limit: 2 }],
+      [['RANGE', '-', '+', 'REVERSE'], { ...fullRangeRead(bucket), order: 'descending' }],
       [['RANDOMKEY'], { type: 'random-key', bucket, seed: 0 }],
       [['LIST', 'BUCKETS'], { type: 'list-buckets' }],
     ]);
@@ -220,7 +220,7 @@ class AccessTest {
     };
     if (way === 'alone') user.expect(words, (actual) => (form([actual]) as Answer[])[0]);
     else if (way === 'script')
-      user.expect(['EVAL', CALLS_SCRIPT, '0', ...[...before, { words }].flatMap(counted)], form);
+      user.expect(['EVAL', CALLS_SCRIPT, '0', ...[...before, { words }].flatMap(withWordCount)], form);
     else {
       user.expect(['MULTI'], 'OK');
       for (const call of [...before, { words }]) user.expect(call.words, 'QUEUED');
@@ -245,11 +245,11 @@ class AccessTest {
   }
 }
 
-function counted({ words }: Pick<Call, 'words'>): string[] {
+function withWordCount({ words }: Pick<Call, 'words'>): string[] {
   return [String(words.length), ...words];
 }
 
-function wholeOf(bucket: string): ModelStep & { type: 'range' } {
+function fullRangeRead(bucket: string): ModelStep & { type: 'range' } {
   return {
     type: 'range',
     bucket,

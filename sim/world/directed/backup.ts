@@ -60,7 +60,7 @@ class BackupTest {
     run.hooks.options = (machine) => ({
       store,
       snapshots: { logTailEntries: null },
-      ...(!machine.isChecked && restoredPlace(machine)),
+      ...(!machine.isChecked && restoredNodeOptions(machine)),
     });
     this.#old = run.machines.slice(0, OLD);
     // Skip the first spare machine: it is only added as a member of the old cluster, and never starts.
@@ -233,7 +233,7 @@ class BackupTest {
       const member = isServer ? null : { peers, node: at + 1, identity: machine.id };
       this.#faults = machine === first ? 2 : 0;
       this.#make(machine, '/data', (disk) => {
-        if (machine !== first) carry(first, backup, disk);
+        if (machine !== first) copyToOtherDisk(first, backup, disk);
         return restoreNode(backup, new Target(disk, '/data'), {
           ...QUIET,
           disk,
@@ -262,14 +262,14 @@ class BackupTest {
 }
 
 /** The options with which `envelopedb node` or `envelopedb server` starts a restored directory. */
-function restoredPlace({ disk, host }: Machine): Partial<NodeOptions> {
+function restoredNodeOptions({ disk, host }: Machine): Partial<NodeOptions> {
   const listen = { host, port: PORT };
   if (!disk.files().includes('/data/identity.json')) return { id: 1, members: [listen], listen, identity: 0 };
   const { node: id, cluster, identity } = JSON.parse(fromUtf8(disk.readRaw('/data/identity.json')));
   return { id, cluster, identity, members: [], listen };
 }
 
-function carry({ disk: from }: Machine, directory: string, to: Disk): void {
+function copyToOtherDisk({ disk: from }: Machine, directory: string, to: Disk): void {
   for (const path of from.files().filter((one) => one.startsWith(`${directory}/`))) {
     to.makeDirectory(path.slice(0, path.lastIndexOf('/')));
     const file = to.create(path);

@@ -95,7 +95,7 @@ export function testScripts(run: DirectedRun): void {
   one.expect(COUNT.with(-1, 'w'), 'QUEUED');
   one.expect(['EXEC'], null);
   other.expect(['GET', 'w'], '7');
-  scanByTurns(random.pick(callers), random);
+  scanWithScriptsAndCommands(random.pick(callers), random);
   const calls = drawLuaCalls(random);
   const script = `return { ${calls.map(([expression]) => expression).join(', ')} }`;
   one.expect(
@@ -105,7 +105,7 @@ export function testScripts(run: DirectedRun): void {
 }
 
 /** Each page is read by a script or by a plain SCAN. */
-function scanByTurns(caller: Caller, random: SimRandom): void {
+function scanWithScriptsAndCommands(caller: Caller, random: SimRandom): void {
   caller.expect(['MSET', ...USERS.flatMap((key) => [key, 'v'])], 'OK');
   let cursor = '0';
   for (const key of USERS) {

@@ -53,7 +53,7 @@ const TOO_LONG = /^ERR the transaction is longer than 1063676 bytes/;
 const OK = /^OK$/;
 
 /** Repeats a word, each time after a space. */
-function many(word: string, times: number): string {
+function repeatWord(word: string, times: number): string {
   return ` ${word}`.repeat(times);
 }
 
@@ -71,14 +71,17 @@ const GREEDY: readonly Omit<Stray, 'endedBy'>[] = [
     sends: `ECHO ${'e'.repeat(MUCH.lineBytes - 4)}\r\nPING\n`,
     isExpected: [/^ERR line is 30001 bytes/, /^PONG$/],
   },
-  { sends: `WATCH${many('x', 2000)}\nMULTI\nEXEC\n`, isExpected: [OK, OK, /^array$/] },
-  { sends: `WATCH${many('x', 8000)}\nMULTI\nEXEC\n`, isExpected: [TOO_LONG, OK, ABORTED] },
+  { sends: `WATCH${repeatWord('x', 2000)}\nMULTI\nEXEC\n`, isExpected: [OK, OK, /^array$/] },
+  { sends: `WATCH${repeatWord('x', 8000)}\nMULTI\nEXEC\n`, isExpected: [TOO_LONG, OK, ABORTED] },
   { sends: `MULTI\n${'GET x\n'.repeat(1500)}EXEC\n`, isExpected: [/^QUEUED$/, /^array$/] },
   { sends: `MULTI\n${set(1, 8000).repeat(2)}EXEC\n`, isExpected: [/^QUEUED$/, /^array$/] },
-  { sends: `MULTI\n${`MGET${many('x', 9000)}\n`.repeat(2)}EXEC\n`, isExpected: [TOO_LONG, ABORTED] },
-  { sends: `TXN THEN${many('2 GET x', 1024)}\n`, isExpected: [/^array$/] },
-  { sends: `TXN THEN${many('2 GET x', 1025)}\n`, isExpected: [/^ERR the transaction has 1025 commands/] },
-  { sends: `MGET${many('x', 12_000)}\n`, isExpected: [/^array$/] },
+  { sends: `MULTI\n${`MGET${repeatWord('x', 9000)}\n`.repeat(2)}EXEC\n`, isExpected: [TOO_LONG, ABORTED] },
+  { sends: `TXN THEN${repeatWord('2 GET x', 1024)}\n`, isExpected: [/^array$/] },
+  {
+    sends: `TXN THEN${repeatWord('2 GET x', 1025)}\n`,
+    isExpected: [/^ERR the transaction has 1025 commands/],
+  },
+  { sends: `MGET${repeatWord('x', 12_000)}\n`, isExpected: [/^array$/] },
   { sends: `USE ${'b'.repeat(255)}\n`, isExpected: [OK] },
   { sends: `USE ${'b'.repeat(256)}\n`, isExpected: [/^ERR invalid bucket name/] },
   { sends: 'USE a\x01b\n', isExpected: [/^ERR invalid bucket name/] },

@@ -21,6 +21,6 @@ export function ownBuckets(explorer: number, generation: number): OwnBuckets {
   return { main, side: isSelectable ? `db${database}` : `${main}.side` };
 }
 
-export function isOfExplorer(bucket: string): boolean {
+export function isExplorerBucket(bucket: string): boolean {
   return /^(db|e)\d/.test(bucket);
 }

@@ -4,7 +4,7 @@
  */
 import type { Write } from '../../../src/kv/request.ts';
 import { decodeWrite, type TimedWrite } from '../../../src/kv/write_codec.ts';
-import { isOfExplorer } from './buckets.ts';
+import { isExplorerBucket } from './buckets.ts';
 
 export interface CommittedWrite {
   readonly index: number;
@@ -12,7 +12,7 @@ export interface CommittedWrite {
 }
 
 /** An entry's timestamp, and its write if that concerns an explorer. */
-interface Noted {
+interface RecordedEntry {
   readonly timeMs: number;
   readonly isTimeless: boolean;
   readonly write: Write | null;
@@ -23,7 +23,7 @@ const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-r
 export class EntryLog {
   readonly #committedTermAt: (index: number) => number | null;
   /** By index and term. */
-  readonly #noted = new Map<string, Noted>();
+  readonly #noted = new Map<string, RecordedEntry>();
   /** The state machine's time after each committed entry. Position 0 is unused. */
   readonly #times: number[] = [0];
   readonly #writes: CommittedWrite[] = [];
@@ -36,7 +36,7 @@ export class EntryLog {
   /** Records an entry that has appeared in some log. @param payload Valid only during the call. */
   note(index: number, term: number, payload: Uint8Array, { timeMs, write }: TimedWrite): void {
     const buckets = bucketsOf(write);
-    const isOwned = buckets.some(isOfExplorer) || (buckets.length === 0 && write.type !== 'tick');
+    const isOwned = buckets.some(isExplorerBucket) || (buckets.length === 0 && write.type !== 'tick');
     const isTimeless = TIMELESS.has(write.type);
     const kept = isOwned ? decodeWrite(payload.slice()).write : null;
     this.#noted.set(`${index}/${term}`, { timeMs, isTimeless, write: kept });

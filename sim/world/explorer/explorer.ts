@@ -18,7 +18,7 @@ import { ownBuckets } from './buckets.ts';
 import { Conversation, type Sent } from './conversation.ts';
 import type { EntryLog } from './entry_log.ts';
 import { Judge } from './judge.ts';
-import { isOfLogin } from './login.ts';
+import { isLoginCommand } from './login.ts';
 import { write } from './writing.ts';
 
 /** Commands as drawn, with their placeholders not yet filled in. */
@@ -230,7 +230,7 @@ export class Explorer {
     if (isUnknown(error) || (mayBeDamaged() && isAboutADisk(error))) return false;
     const isNotExecuted =
       isRefused(error) || error.startsWith('ERR too stale') || (mayBeDamaged() && isBlocked(error));
-    if (isOfLogin(asked.words)) return !isNotExecuted && this.#takeLogin(asked, reply);
+    if (isLoginCommand(asked.words)) return !isNotExecuted && this.#takeLogin(asked, reply);
     const window = { askedAt: asked.askedAt, answeredAt: entries.lastIndex };
     const problem = this.#conversation.take(asked, reply, window, isNotExecuted ? 'not done' : 'none');
     if (problem !== null) onWrongAnswer(`${asked.words.join(' ')} ${problem}`);

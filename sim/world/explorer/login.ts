@@ -31,7 +31,7 @@ export function drawLogin(random: SimRandom): string[][] {
   ];
 }
 
-export function isOfLogin([verb]: readonly string[]): boolean {
+export function isLoginCommand([verb]: readonly string[]): boolean {
   return verb === 'AUTH' || verb === 'ACL';
 }
 

@@ -80,7 +80,7 @@ export class Atlas {
 
   /** True if this kind of injury may be injected on the machine. Its cost is known only afterwards. */
   allows(machine: number, kind: InjuryKind): boolean {
-    return isPassing(kind) || this.mode === 'unrecoverable' || this.#mayBeHarmed.has(machine);
+    return isTransientInjury(kind) || this.mode === 'unrecoverable' || this.#mayBeHarmed.has(machine);
   }
 
   /**
@@ -141,13 +141,13 @@ export class Atlas {
     if (this.#isAlone) return false;
     return this.injuries(machine).every(
       ({ cost, kind, path }) =>
-        cost === 'passing' || isTableDamage(kind, path) || isOfEntries(kind, path, cost),
+        cost === 'passing' || isTableDamage(kind, path) || isLogEntryDamage(kind, path, cost),
     );
   }
 
   /** True if log entries are damaged. The node finds that when it starts. */
   hasRottenLog(machine: number): boolean {
-    return this.injuries(machine).some(({ cost, kind, path }) => isOfEntries(kind, path, cost));
+    return this.injuries(machine).some(({ cost, kind, path }) => isLogEntryDamage(kind, path, cost));
   }
 
   /** An operator takes the machine out of service. */
@@ -249,7 +249,7 @@ function isTableDamage(kind: InjuryKind, path: string): boolean {
   return kind !== 'wiped' && fileKindOf(path) === 'table';
 }
 
-function isOfEntries(kind: InjuryKind, path: string, cost: Cost): boolean {
+function isLogEntryDamage(kind: InjuryKind, path: string, cost: Cost): boolean {
   return cost === 'damage' && (kind === 'rot' || kind === 'overwritten') && fileKindOf(path) === 'log';
 }
 
@@ -262,7 +262,9 @@ const KINDS_OF_ERRNO: ReadonlyMap<string, readonly InjuryKind[]> = new Map([
 ]);
 
 /** True for transient faults. After a failed sync, a restarted node rewrites the data before relying on it. */
-function isPassing(kind: InjuryKind): kind is 'failed-read' | 'failed-write' | 'failed-sync' | 'full' {
+function isTransientInjury(
+  kind: InjuryKind,
+): kind is 'failed-read' | 'failed-write' | 'failed-sync' | 'full' {
   return kind === 'failed-read' || kind === 'failed-write' || kind === 'failed-sync' || kind === 'full';
 }
 
@@ -273,7 +275,7 @@ function isPassing(kind: InjuryKind): kind is 'failed-read' | 'failed-write' | '
  * attest to earlier ones.
  */
 export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
-  if (isPassing(kind)) return 'passing';
+  if (isTransientInjury(kind)) return 'passing';
   if (kind === 'wiped') return 'amnesia';
   const file = fileKindOf(path);
   switch (kind) {

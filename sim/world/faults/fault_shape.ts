@@ -68,13 +68,13 @@ function fieldProblem(value: unknown, field: Field, machines: number): string | 
     case 'node':
       return isNode(value, machines) ? null : `a node from 1 to ${machines}`;
     case 'count':
-      return isFrom(value, 0) ? null : 'a whole number';
+      return isIntegerAtLeast(value, 0) ? null : 'a whole number';
     case 'positive':
-      return isFrom(value, 1) ? null : 'a whole number from 1';
+      return isIntegerAtLeast(value, 1) ? null : 'a whole number from 1';
     case 'integer':
       return Number.isSafeInteger(value) ? null : 'a whole number, or one below 0';
     case 'drift':
-      return isFrom(value, DRIFT_PPM_MIN + 1) ? null : `a whole number above ${DRIFT_PPM_MIN}`;
+      return isIntegerAtLeast(value, DRIFT_PPM_MIN + 1) ? null : `a whole number above ${DRIFT_PPM_MIN}`;
     case 'command':
       return /^(MERGE|FLUSH|MEMBER LIST|MEMBER (TRANSFER|PROMOTE) \d+)$/.test(String(value))
         ? null
@@ -91,9 +91,9 @@ function isRoute(value: unknown, machines: number): boolean {
 }
 
 function isNode(value: unknown, machines: number): boolean {
-  return isFrom(value, 1) && (value as number) <= machines;
+  return isIntegerAtLeast(value, 1) && (value as number) <= machines;
 }
 
-function isFrom(value: unknown, low: number): boolean {
+function isIntegerAtLeast(value: unknown, low: number): boolean {
   return Number.isSafeInteger(value) && (value as number) >= low;
 }

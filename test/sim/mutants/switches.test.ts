@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Mutant } from '../../../sim/mutants/mutant.ts';
-import { switchIn } from '../../../sim/mutants/switches.ts';
+import { insertBugSwitches } from '../../../sim/mutants/switches.ts';
 
 const SOURCE = `const FIRST = 1;
 class Counter {
@@ -36,7 +36,7 @@ describe('a source with a switch for each bug', () => {
   const numbers = new Map(MUTANTS.map(({ name }, at) => [name, at + 1]));
   // The final `return` is valid only in a function, so only the text before it is a module.
   const end = SOURCE.indexOf('return new');
-  const text = switchIn(SOURCE.slice(0, end), MUTANTS, numbers) + SOURCE.slice(end);
+  const text = insertBugSwitches(SOURCE.slice(0, end), MUTANTS, numbers) + SOURCE.slice(end);
 
   it('behaves like the original, or like the mutant that is switched on', () => {
     expect([0, 1, 2, 3].map((bug) => run(text, bug))).toEqual([3, -1, 4, 1]);

@@ -4,7 +4,7 @@ import { compileFunction } from 'node:vm';
 import { beforeAll, expect, it } from 'vitest';
 import { bundle } from '../../../sim/cli/compile.ts';
 import { MUTANTS } from '../../../sim/mutants/index.ts';
-import { switchIn } from '../../../sim/mutants/switches.ts';
+import { insertBugSwitches } from '../../../sim/mutants/switches.ts';
 import type * as Program from './program.ts';
 
 const SEEDS_MAX = 200;
@@ -33,7 +33,7 @@ beforeAll(async () => {
     before: 'let $bug = 0;',
     change: (file, source) => {
       const mutants = MUTANTS.filter((mutant) => mutant.file === file && numbers.has(mutant.name));
-      return mutants.length === 0 ? source : switchIn(source, mutants, numbers);
+      return mutants.length === 0 ? source : insertBugSwitches(source, mutants, numbers);
     },
   });
   const body = `${text}\nmodule.exports.switchOn = (bug) => { $bug = bug; };`;
