@@ -120,10 +120,10 @@ async function measureAll(
   }
 }
 
-/** Waits until the nodes use under a tenth of a core, so that their compactions do not slow the next row. */
+/** Waits up to a minute until the nodes use under a tenth of a core, so that their compactions do not slow the next row. */
 async function waitUntilIdle({ pids }: Server): Promise<void> {
   const usedUs = (): number => pids.reduce((sum, pid) => sum + processorUs(pid), 0);
-  for (let isBusy = true; isBusy; ) {
+  for (let polls = 0, isBusy = true; isBusy && polls < 200; polls++) {
     const before = usedUs();
     await sleep(300);
     isBusy = usedUs() - before > 30_000;

@@ -62,6 +62,8 @@ export class Members {
   readonly #additions = new Map<number, number>();
   readonly #removals = new Map<number, number>();
   #isDiskReplaced = false;
+  /** The number of changes that were answered with success. */
+  acknowledged = 0;
 
   constructor(world: MembersWorld, founders: number, spares: number) {
     this.#world = world;
@@ -169,6 +171,7 @@ export class Members {
   /** An acknowledged change must be committed. A leaving member of a joint configuration is not yet removed. */
   #checkAnswer(change: MemberChange, subject: number): void {
     const isDone = change === 'add' ? subject <= this.#committed.lastId : !this.isMember(subject);
+    this.acknowledged++;
     if (isDone) return;
     const what = `${change} node ${subject}`;
     this.#world.fail('wrong answer', `'${what}' was acknowledged, but is not committed`);

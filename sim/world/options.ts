@@ -1,4 +1,4 @@
-/** The options of a world, and their plain values. `draw_options.ts` draws them from a seed. */
+/** The options of a world, and their fault-free default values. `draw_options.ts` draws the options from a seed. */
 
 import { TIME_MS_MAX } from '../../src/kv/request.ts';
 import { SETTLING_MS } from '../../src/kv/steady_time.ts';

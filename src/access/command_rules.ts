@@ -30,9 +30,8 @@ const STORED_CATEGORIES = new Map(
 );
 
 /**
- * A stored rule that makes bans on subcommands, such as `-command|docs`, safe on older nodes, which ignore such bans. A ban
- * is stored after `-command` and this rule. Older nodes ignore this rule too, so they deny all of COMMAND. Current nodes
- * read it as `+command`.
+ * Older nodes ignore a ban on a subcommand, such as `-command|docs`. So it is stored as three rules: `-command`, this rule,
+ * then the ban. Older nodes ignore the last two and deny all of COMMAND. Current nodes read this rule as `+command`.
  */
 const ALL_OF_COMMAND = '+command|*';
 

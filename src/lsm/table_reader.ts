@@ -229,8 +229,8 @@ export class TableReader {
   }
 
   /**
-   * Like `verifyBlock`, but also verifies each record and hint if it can decode them. That detects corruption that happened
-   * in memory before the block's checksum was computed.
+   * Like `verifyBlock`, but also verifies each record and the block's hash index, if it can decode them. That detects corruption
+   * that happened in memory before the block's checksum was computed.
    */
   verifyRecords(block: number): number {
     if (!this.isReadable) return this.verifyBlock(block);

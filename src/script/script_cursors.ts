@@ -36,7 +36,7 @@ const [ZERO, NINE] = [0x30, 0x39];
 /** On the client's node: adds the user and any mentioned cursors to a script before it goes to the leader. */
 export function withCursors(script: Script, user: string, memory: CursorMemory): Script {
   if (memory.isEmpty) return { ...script, user };
-  const carried = new CarriedCursors();
+  const carried = new RecentCursors();
   let bytes = 0;
   for (const word of [script.source].concat(script.keys, script.args)) {
     if (word.length > WORD_BYTES_MAX) continue;
@@ -71,7 +71,7 @@ export function takeCursors(request: Request, result: Result, memory: CursorMemo
 export class ScriptCursors {
   readonly #memory: () => CursorMemory;
   readonly #user: string | undefined;
-  readonly #given = new CarriedCursors();
+  readonly #given = new RecentCursors();
 
   constructor({ user, cursors = [] }: Script, memory: () => CursorMemory) {
     this.#memory = memory;
@@ -108,7 +108,7 @@ export class ScriptCursors {
 }
 
 /** Keeps the most recent cursors, within the limits. */
-class CarriedCursors {
+class RecentCursors {
   readonly all: Carried[] = [];
   #bytes = 0;
 

@@ -79,7 +79,7 @@ describe('a store with a damaged table', () => {
     expect(rig.process.holdings.files).toBe(0);
   });
 
-  it('opens, and serves all keys but those of the table, which give errors that name the file', () => {
+  it('opens and serves the other keys, and names the file when a read meets the damage', () => {
     const { rig, tables } = storeOfTables();
     const [, path = ''] = tables;
     // The footer: nothing of the table can be read.

@@ -16,6 +16,7 @@ if (isMainThread && existsSync(STATISTICS)) {
     const now = usedMs();
     if (now - (before ?? now) > REPORTED_MS)
       process.stderr.write(`a turn took ${Math.round(now - before)} ms\n`);
+    if (before === null && now > 0) process.stderr.write('turns are measured\n');
     before = now;
   }, 20).unref();
 }

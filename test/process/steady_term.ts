@@ -16,6 +16,8 @@ export async function startWatched(): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.prepare(OPTIONS);
   for (const port of cluster.ports) cluster.start(port, ['--import', WATCH, ...ProcessCluster.program]);
   await cluster.allAnswer();
+  const isWatched = async () => cluster.log.includes('turns are measured') || null;
+  if (process.platform === 'linux') await eventually('a measured turn', 20_000, isWatched);
   return cluster;
 }
 
@@ -33,14 +35,6 @@ export async function inOneTerm(
   const check = async (after: string) => {
     expect(await terms(), `terms after ${after}\n${cluster.log}`).toEqual(before);
     const turnsMs = Array.from(cluster.log.matchAll(/a turn took (\d+) ms/g), ([, ms]) => Number(ms));
-    if (after === 'all')
-      console.log(
-        'TURNS',
-        turnsMs
-          .sort((a, b) => b - a)
-          .slice(0, 6)
-          .join(' '),
-      );
     expect(Math.max(0, ...turnsMs), `the longest turn, after ${after}`).toBeLessThan(TURN_MS_MAX);
   };
   cluster.log = '';

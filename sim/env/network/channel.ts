@@ -43,7 +43,7 @@ export interface ChannelEnds {
 }
 
 export class Channel {
-  /** `from>to`, host names. */
+  /** The names of the sending and receiving hosts, as in `node1>node2`. */
   readonly route: string;
   /** Bits may flip on this route. */
   readonly isNoisy: boolean;

@@ -30,10 +30,10 @@ export function regionsOf({ tree }: Source): Region[] {
   walk(tree, (node) => {
     switch (node.type) {
       case 'BlockStatement':
-        addLists(node.body, node.end, add);
+        addBlockRegions(node.body, node.end, add);
         break;
       case 'SwitchCase':
-        addLists(node.consequent, node.end, add);
+        addBlockRegions(node.consequent, node.end, add);
         break;
       case 'IfStatement':
         addBranch(node.consequent);
@@ -63,7 +63,7 @@ export function regionsOf({ tree }: Source): Region[] {
 }
 
 /** Adds a coverage region for a block, and one for the rest of the block after each statement that may exit it. */
-function addLists(
+function addBlockRegions(
   statements: readonly AnyNode[],
   end: number,
   add: (place: { start: number; end: number }, form: 'list') => void,

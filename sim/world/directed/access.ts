@@ -83,6 +83,11 @@ class AccessTest {
       this.#run.random.pick(steps).call(this);
     }
     this.#checkLog();
+    const session = String(this.#admin.ask('SESSION', 'OPEN'));
+    this.#admin.expect(['SESSION', 'DO', session, '1', 'DEL', 'none'], 0);
+    this.#user.expect(['SESSION', 'DO', session, '1', 'TXN', 'THEN'], refused('is not open'));
+    this.#user.expect(['SESSION', 'CLOSE', session], 'OK');
+    this.#admin.expect(['SESSION', 'DO', session, '2', 'DEL', 'none'], 0);
     this.#user.expect(['RESET'], 'RESET');
     for (const bucket of BUCKETS) {
       this.#user.expect(['USE', bucket], 'OK');

@@ -17,6 +17,7 @@ import { decodeWrite } from '../../../src/kv/write_codec.ts';
 import { EntryKind } from '../../../src/log/entry.ts';
 import { readState } from '../../../src/lsm/store_files.ts';
 import type { NodeOptions } from '../../../src/server/node.ts';
+import { clusterChecksum } from '../../../src/server/peers/founders.ts';
 import { verify } from '../../../src/tools/inspect/verify.ts';
 import { fetchBackup } from '../../../src/tools/live_backup/fetch_backup.ts';
 import { restoreNode } from '../../../src/tools/live_backup/restore_node.ts';
@@ -72,8 +73,7 @@ class BackupTest {
     const run = this.#run;
     const leader = run.start();
     // Usually change the membership first, so that the backed-up tables contain a configuration.
-    if (run.random.chance(700))
-      run.world.inject({ kind: 'member', node: leader.id, change: 'add', subject: OLD + 1 });
+    if (run.random.chance(700)) run.changeMember(leader, 'add', OLD + 1);
     this.#writer = run.call(leader);
     for (let n = this.#run.random.below(KEYS); n > 0; n--) this.#write();
     this.#backUp('/backups/full', null);
@@ -256,7 +256,7 @@ class BackupTest {
       caller.expect(['SET', 'last', life], 'OK');
       caller.expect(['MERGE'], 'OK');
       state.set('last', life);
-      this.#run.crash(...this.#new);
+      if (life === 'first') this.#run.crash(...this.#new);
     }
   }
 }
@@ -264,7 +264,8 @@ class BackupTest {
 /** The options with which `envelopedb node` or `envelopedb server` starts a restored directory. */
 function restoredNodeOptions({ disk, host }: Machine): Partial<NodeOptions> {
   const listen = { host, port: PORT };
-  if (!disk.files().includes('/data/identity.json')) return { id: 1, members: [listen], listen, identity: 0 };
+  if (!disk.files().includes('/data/identity.json'))
+    return { id: 1, members: [listen], listen, identity: 0, cluster: clusterChecksum([listen]) };
   const { node: id, cluster, identity } = JSON.parse(fromUtf8(disk.readRaw('/data/identity.json')));
   return { id, cluster, identity, members: [], listen };
 }

@@ -98,7 +98,8 @@ function scan(run: DirectedRun, machine: Machine, order: 'ascending' | 'descendi
   for (let from = utf8(''), to: Uint8Array | null = null; ; ) {
     const [next, page] = ask(run, machine, { ...all, from, to }) as [string | null, Answer[]];
     pages.push(page);
-    if (next === null) return pages.flat();
+    // A cursor that does not advance would never end the scan.
+    if (next === null || pages.length > KEYS / limit + 1) return pages.flat();
     if (order === 'ascending') from = utf8(next);
     else to = utf8(next);
   }

@@ -1,7 +1,7 @@
 /**
- * A directed profile replaces the world's random storm with a sequence of steps: it starts nodes, injects faults, sends
- * commands and waits for their effects. An exception fails the run. The world checks its invariants throughout, and
- * shuts the nodes down at the end.
+ * A directed profile replaces the world's phases with a sequence of steps: it starts nodes, injects faults, sends commands
+ * and waits for their effects. An exception fails the run. The world checks Raft's invariants throughout. At the end it
+ * shuts the nodes down, and checks that they hold no timer, file or connection.
  */
 import type { Network } from '../../../src/io/network.ts';
 import type { Request } from '../../../src/kv/request.ts';
@@ -11,6 +11,7 @@ import type { SimRandom } from '../../env/random.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { Route } from '../faults/faults.ts';
 import type { Machine } from '../machine.ts';
+import type { MemberChange } from '../members.ts';
 import type { NodeHooks, WorldState } from '../state.ts';
 import { Caller } from './caller.ts';
 
@@ -99,6 +100,16 @@ export class DirectedRun {
 
   heal(): void {
     if (this.#blocked.length > 0) this.world.inject({ kind: 'join', routes: this.#blocked.splice(0) });
+  }
+
+  /** Sends MEMBER ADD or MEMBER REMOVE to a node, which must report success. */
+  changeMember({ id }: Machine, change: MemberChange, subject: number): void {
+    const before = this.world.members.acknowledged;
+    this.world.inject({ kind: 'member', node: id, change, subject });
+    this.waitFor(
+      `success of the request to ${change} node ${subject}`,
+      () => this.world.members.acknowledged > before,
+    );
   }
 
   connect({ host }: Machine, text = ''): LineClient {

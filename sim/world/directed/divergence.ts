@@ -21,6 +21,8 @@ import type { DirectedRun } from './directed_run.ts';
 const US_PER_MS = 1000;
 const STORM_MS = 1400;
 const ROUNDS_MAX = 30;
+/** Ends a run in which a node waits forever for its next rebuild. */
+const RUN_MS_MAX = 1_200_000;
 const STEP_MS = 10;
 /** The limit on requests per step, which keeps the run cheap. */
 const ASKS_MAX = 4;
@@ -49,10 +51,14 @@ interface Key {
 }
 
 export function testDivergence(run: DirectedRun): void {
-  new DivergenceTest(run).run();
+  const test = new DivergenceTest(run);
+  test.run();
+  test.isOver = true;
 }
 
 class DivergenceTest {
+  /** Planned crashes must not interrupt the world's shutdown. */
+  isOver = false;
   readonly #run: DirectedRun;
   /** The corruption on each machine, in the order of `run.machines`. */
   readonly #corruption: readonly Corruption[];
@@ -70,6 +76,7 @@ class DivergenceTest {
   constructor(run: DirectedRun) {
     const { random, machines, hooks } = run;
     this.#run = run;
+    run.world.invariants.areValuesUnique = true;
     const options = {
       digestWindowEntries: random.between(1, 6),
       store: { memtableBytes: 1 << random.between(9, 14) },
@@ -105,7 +112,7 @@ class DivergenceTest {
     }
     for (const corruption of this.#corruption) corruption.isDue = false;
     for (let round = 0; !haveConverged(this.#run.machines); round += this.#isWaiting ? 0 : 1) {
-      if (round === ROUNDS_MAX)
+      if (round === ROUNDS_MAX || this.#run.nowMs > RUN_MS_MAX)
         throw new Error(`${ROUNDS_MAX} rounds into the calm: ${describeReplicas(this.#run.machines)}`);
       for (const machine of this.#run.machines) if (!machine.process.alive) this.#boot(machine);
       for (const key of [...this.#keys]) this.#send(key, 'add');
@@ -208,7 +215,7 @@ class DivergenceTest {
   }
 
   #crash(machine: Machine): void {
-    if (!machine.process.alive) return;
+    if (!machine.process.alive || this.isOver) return;
     this.#run.crash(machine);
     const corruption = this.#corruptionOf(machine);
     corruption.isDue = false;

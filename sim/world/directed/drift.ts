@@ -64,7 +64,11 @@ class DriftTest {
     const followers = this.#run.machines.filter(({ node }) => node !== null && !node.replica.isLeader);
     this.#victim = this.#run.random.pick(followers);
     this.#plant(this.#victim);
-    while (!this.#hasDrifted) this.#write();
+    for (let round = 0; !this.#hasDrifted; round++) {
+      if (round === ROUNDS_MAX)
+        throw new Error(`${this.#drift}: node ${this.#victim.id} applies no suitable entry`);
+      this.#write();
+    }
     const isMisread = MISREAD.some((drift) => drift === this.#drift);
     for (let round = 0; isMisread && !this.#isDetected; round++) {
       if (round === QUIET_ROUNDS_MAX) throw new Error(`${this.#drift}: ${this.#describe()}`);

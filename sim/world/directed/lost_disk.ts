@@ -22,6 +22,7 @@ export function testLostDisk(run: DirectedRun): void {
   const victim = random.pick(machines);
   const losesOnlyVotes = random.chance(400);
   let isRefused = false;
+  run.world.invariants.areValuesUnique = true;
   // A new data directory gets a new identity.
   hooks.options = ({ id, isChecked }) => ({ identity: isChecked || losesOnlyVotes ? id : 100 + id });
   hooks.onStop = ({ id, isChecked }, { message }) => {

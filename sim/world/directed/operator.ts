@@ -232,11 +232,7 @@ class OperatorTest {
   /** Starts a non-member, then adds and removes it. */
   #meetStranger(): void {
     const stranger = this.#run.machines[NODES];
-    const change = {
-      kind: 'member',
-      node: this.#run.random.pick(this.#members).id,
-      subject: STRANGER,
-    } as const;
+    const asked = this.#run.random.pick(this.#members);
     const isExpected =
       (why: string) =>
       (info: Info): boolean =>
@@ -244,7 +240,7 @@ class OperatorTest {
         info.get('problem_1')?.includes(why) === true;
     this.#run.boot(stranger);
     this.#waitFor(stranger, 'that it is no member', isExpected('no node of the group has come to it yet'));
-    this.#run.world.inject({ ...change, change: 'add' });
+    this.#run.changeMember(asked, 'add', STRANGER);
     for (const machine of this.#run.machines) {
       this.#waitFor(
         machine,
@@ -252,7 +248,7 @@ class OperatorTest {
         (info) => info.get('voters') === '1 2 3 4' && info.get('problems') === '0',
       );
     }
-    this.#run.world.inject({ ...change, change: 'remove' });
+    this.#run.changeMember(asked, 'remove', STRANGER);
     this.#waitFor(stranger, 'that it has left', isExpected('it has left the group'));
     this.#write();
     this.#expectHealthy('after one has come and gone');

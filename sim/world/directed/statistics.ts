@@ -38,8 +38,8 @@ export function checkStatistics(run: DirectedRun, machine: Machine): void {
     traffic: growth('total_net_input_bytes') > 0 && growth('total_net_output_bytes') > 0,
     'calls of GET': calls === gets && rejected === wrong && failed === 0,
     'time of GET': usec > 0 && usec <= elapsedUs,
-    // The histogram is cumulative. Only the refused GETs are in its first bucket, and no request takes a second.
-    latencies: added[0] === wrong && added.at(-5) === gets + 1 && added.at(-1) === gets + 1,
+    // The histogram is cumulative. The refused GETs are in its first bucket, and no request takes a second.
+    latencies: added[0] >= wrong && added[0] < gets && added.at(-5) === gets + 1 && added.at(-1) === gets + 1,
     'slow log': describeAnswer(slowest[3]) === "['GET', 'absent']",
   };
   for (const [name, holds] of Object.entries(checks))

@@ -164,7 +164,7 @@ export class Conversation {
     if (isDenied) {
       sometimes('an explorer is denied a command');
       // READ and SESSION DO wrap another command, and may reject its type before they check permissions.
-      const isRight = actual === refused('NOPERM') || ('carried' in meaning && isRefusal(actual));
+      const isRight = /^!(NOPERM|READ takes a read|SESSION DO takes a write)$/.test(String(actual));
       return isRight || excuse === 'not done'
         ? null
         : `was answered ${describeAnswer(actual)} without the right`;

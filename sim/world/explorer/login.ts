@@ -24,11 +24,9 @@ export function drawLogin(random: SimRandom): string[][] {
     ['ACL', 'SETUSER', '<main>', ...rules],
     ['AUTH', '<main>', 'any'],
   ];
-  return [
-    ['AUTH', 'default', 'any'],
-    ...(random.chance(700) ? asUser : []),
-    ['SESSION', 'OPEN', 'PX', '20000'],
-  ];
+  // Without a new session, later commands use that of the previous user, and must be refused.
+  const session = random.chance(500) ? [['SESSION', 'OPEN', 'PX', '20000']] : [];
+  return [['AUTH', 'default', 'any'], ...(random.chance(700) ? asUser : []), ...session];
 }
 
 export function isLoginCommand([verb]: readonly string[]): boolean {

@@ -21,7 +21,7 @@ export interface Profile {
   options(general: WorldOptions, random: SimRandom): WorldOptions;
   /** Starts the profile's own clients before the storm. Scenarios do not list their requests, which follow from the seed. */
   start?(world: WorldState): Actor;
-  /** Runs in place of the storm and the calm. Scenarios do not list its faults and requests, which follow from the seed. */
+  /** Runs in place of all phases but the shutdown. Scenarios do not list its faults and requests, which follow from the seed. */
   direct?(run: DirectedRun): void;
 }
 

@@ -64,7 +64,9 @@ export class StaleReader {
     if (nowMs < this.#nextAtMs) return;
     const [answer] = this.#client?.answers.splice(0).map(answerOfReply) ?? [];
     if (question !== null && answer !== undefined) {
-      if (Array.isArray(answer)) this.#onAnswer(question, { revision: answer[0], value: Number(answer[1]) });
+      const [revision, value] = Array.isArray(answer) ? answer.map(Number) : [];
+      if (Number.isInteger(revision) && Number.isInteger(value))
+        this.#onAnswer(question, { revision, value });
       else if (!isRefusal(answer)) this.problem = `'${question.line}' was answered ${describeAnswer(answer)}`;
       this.#question = null;
       this.#nextAtMs = nowMs + this.#random.below(PAUSE_MS_MAX);

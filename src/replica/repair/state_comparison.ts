@@ -44,7 +44,7 @@ export interface DivergenceVerdict {
 
 type Digests = DigestMessage & { readonly type: 'state-digests' };
 
-/** How many windows differed between this replica and one peer since the process started. */
+/** How many digests, each of a span of log entries, have differed between this replica and one peer since the start. */
 interface Divergence {
   windows: number;
   /** The log index at which the latest mismatching window ends. */
