@@ -55,6 +55,10 @@ export class DirectedRun {
     return this.machines.filter(({ node }) => node !== null);
   }
 
+  get #founders(): readonly Machine[] {
+    return this.machines.slice(0, this.world.options.nodes);
+  }
+
   /** @throws Error once a check has failed, which ends the profile. */
   advance(ms: number): void {
     this.world.advance(ms);
@@ -78,7 +82,7 @@ export class DirectedRun {
 
   /** Starts the founders that are down, and waits until they agree. Returns the leader's machine. */
   start(): Machine {
-    this.boot(...this.machines.slice(0, this.world.options.nodes));
+    this.boot(...this.#founders);
     return this.settle();
   }
 
@@ -90,9 +94,9 @@ export class DirectedRun {
     for (const { id, process } of machines) if (process.alive) this.world.inject({ kind: 'crash', node: id });
   }
 
-  /** Blocks the traffic between this machine and the others, until `heal`. Clients still reach it. */
+  /** Blocks the traffic between this machine and the other founders, until `heal`. Clients still reach it. */
   cutOff({ id }: Machine, direction: 'both ways' | 'inbound' = 'both ways'): void {
-    const routes = this.machines.flatMap((other): Route[] => (other.id === id ? [] : [[other.id, id]]));
+    const routes = this.#founders.flatMap((other): Route[] => (other.id === id ? [] : [[other.id, id]]));
     if (direction === 'both ways') routes.push(...routes.map(([from, to]): Route => [to, from]));
     this.#blocked.push(...routes);
     this.world.inject({ kind: 'cut', routes });

@@ -22,6 +22,7 @@ const BUGS = [
   ['vectors', 'vector-failed-survey-not-repeated'],
   ['vectors', 'vector-checkpoint-orphaned'],
   ['vectors', 'vector-arena-never-released'],
+  ['backup', 'backup-of-a-lagging-node'],
 ] as const;
 
 const numbers = new Map<string, number>(BUGS.map(([, bug], at) => [bug, at + 1]));
