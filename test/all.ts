@@ -38,9 +38,9 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const isLong = process.argv.includes('--long');
 // Child processes inherit this.
 if (isLong) process.env.ENVELOPEDB_LONG_TESTS = '1';
-/** A seed takes about two seconds of a core. */
-const QUICK_SEEDS = 10;
-const MORE_SEEDS = isLong ? 1000 : 30;
+/** A seed takes several seconds of a core. */
+const QUICK_SEEDS = 4;
+const MORE_SEEDS = isLong ? 1000 : 36;
 const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');
