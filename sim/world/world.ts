@@ -302,7 +302,7 @@ export class World implements WorldState {
       seed: this.#seed,
       noise: this.#script?.noise ?? 0,
       options: this.options,
-      stormMs: this.#stormMs || stormMs,
+      stormMs: isDirected(this.options) ? 0 : this.#stormMs || stormMs,
       strokes: isDirected(this.options) ? [] : this.#faults,
       batches: this.#batches,
     };
