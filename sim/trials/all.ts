@@ -3,7 +3,7 @@
 import { toError } from '../../src/base/errors.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import type { SimRandom } from '../env/random.ts';
-import { tryDialling } from './cluster/dial_trial.ts';
+import { tryDialling } from './client/dial_trial.ts';
 import { tryCopy } from './embedded/copy_trial.ts';
 import { tryEmbedded } from './embedded/embedded_trial.ts';
 import { tryCores } from './raft/core_trial.ts';

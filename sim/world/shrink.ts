@@ -60,10 +60,14 @@ export class Shrinker {
   /** Returns null if the original scenario fails with none of the noise values tried. */
   run(): Shrunk | null {
     if (!this.#attempt(this.#best, FIRST_EFFORT * this.#options.noises)) return null;
-    for (
-      let before = isDirected(this.#best.options) ? 0 : Number.POSITIVE_INFINITY;
-      this.#size() < before && !this.#isOver();
-    ) {
+    // Each step of a directed profile depends on the earlier ones, so none can be dropped.
+    if (!isDirected(this.#best.options)) this.#shrink();
+    const result = this.#result;
+    return result === null ? null : { scenario: this.#best, result, runs: this.#runs };
+  }
+
+  #shrink(): void {
+    for (let before = Number.POSITIVE_INFINITY; this.#size() < before && !this.#isOver(); ) {
       before = this.#size();
       this.#shortenStorm();
       this.#dropClients();
@@ -73,8 +77,6 @@ export class Shrinker {
       this.#simplifyOptions();
       this.#pairUp();
     }
-    const result = this.#result;
-    return result === null ? null : { scenario: this.#best, result, runs: this.#runs };
   }
 
   #isOver(): boolean {

@@ -1,4 +1,4 @@
-/** Four clients write and read values of the largest size on a cluster with default settings. */
+/** Four clients write and read values of the largest size. `steady_term.ts` sets up the cluster. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import type { ProcessCluster } from './cluster.ts';

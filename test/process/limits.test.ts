@@ -1,4 +1,4 @@
-/** No command within the limits makes the leader lose its leadership. The cluster has default settings. */
+/** No command within the limits stalls a node. `steady_term.ts` says how long a stall must be to count. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import type { ProcessCluster } from './cluster.ts';
