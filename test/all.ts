@@ -24,7 +24,11 @@ interface Report {
   numPassedTests: number;
   numFailedTests: number;
   numFailedTestSuites: number;
-  testResults: { name: string; assertionResults: { title: string; failureMessages: string[] }[] }[];
+  testResults: {
+    name: string;
+    status: string;
+    assertionResults: { title: string; failureMessages: string[] }[];
+  }[];
 }
 
 interface Step {
@@ -161,11 +165,16 @@ function vitestCount(): Count {
       readFileSync(report, 'utf8'),
     );
     rmSync(report);
-    const failures = testResults.flatMap(({ name, assertionResults }) =>
-      assertionResults.flatMap(({ title, failureMessages }) =>
-        failureMessages.map((message) => `${relative(ROOT, name)}: ${title}: ${message.split('\n')[0]}`),
-      ),
-    );
+    const failures = testResults
+      .filter(({ status }) => status === 'failed')
+      .flatMap(({ name, assertionResults }) => {
+        const tests = assertionResults.flatMap(({ title, failureMessages }) =>
+          failureMessages.map((message) => `${title}: ${message.split('\n')[0]}`),
+        );
+        return (tests.length > 0 ? tests : ['in a hook, or while loading']).map(
+          (what) => `${relative(ROOT, name)}: ${what}`,
+        );
+      });
     // A file that fails to load has no failed tests, but counts as a failure.
     return {
       passed: numPassedTests,

@@ -8,6 +8,8 @@ import { PROGRAM } from '../loader.ts';
 import { freePorts } from './ports.ts';
 
 const HOST = '127.0.0.1';
+/** Only catches hangs, so it leaves room for a busy machine. */
+const START_MS = 60_000;
 
 export class ProcessCluster {
   /** The arguments that make Node run `envelopedb`. */
@@ -19,6 +21,8 @@ export class ProcessCluster {
   /** The credentials and TLS options that `connect` and `info` use. */
   access: ConnectOptions = {};
   readonly #children = new Map<number, ChildProcess>();
+  /** The ports of the processes that have not answered since they were started. */
+  readonly #starting = new Set<number>();
   /** The output of the nodes, shown when a test fails. */
   log = '';
 
@@ -83,6 +87,7 @@ export class ProcessCluster {
     child.stdout?.on('data', keep);
     child.stderr?.on('data', keep);
     this.#children.set(port, child);
+    this.#starting.add(port);
   }
 
   pidOf(port: number): number {
@@ -139,6 +144,7 @@ export class ProcessCluster {
       const client = await this.connect(port);
       try {
         const reply = await client.command('INFO');
+        this.#starting.delete(port);
         if (reply.type !== 'bulk' || reply.value === null) return null;
         const lines = new TextDecoder().decode(reply.value).split('\r\n');
         return new Map(lines.filter((line) => line.includes(':')).map((line) => splitOnce(line, ':')));
@@ -150,14 +156,18 @@ export class ProcessCluster {
     }
   }
 
-  /** Returns the port of the leader, as reported by a majority of the running nodes. */
+  /**
+   * Returns the port of the leader, as reported by a majority of the running nodes. It also waits for nodes that are still
+   * starting, because two nodes may elect a leader before the third listens.
+   */
   async leader(): Promise<number> {
-    return await eventually('a leader', 20_000, async () => {
+    return await eventually('a leader', START_MS, async () => {
       const votes = new Map<string, number>();
       for (const port of this.ports) {
         const leader = (await this.info(port))?.get('leader_address');
         if (leader !== undefined && leader !== 'none') votes.set(leader, (votes.get(leader) ?? 0) + 1);
       }
+      if (this.ports.some((port) => this.#starting.has(port) && this.isRunning(port))) return null;
       for (const [address, count] of votes) {
         const port = Number(address.split(':')[1]);
         if (count >= 2 && this.isRunning(port)) return port;
@@ -166,10 +176,10 @@ export class ProcessCluster {
     });
   }
 
-  /** Waits until every node answers. Two nodes may already know a leader while the third is still starting. */
+  /** Waits until every node answers. */
   async allAnswer(): Promise<void> {
     for (const port of this.ports) {
-      await eventually('an answer of every node', 20_000, async () => await this.info(port));
+      await eventually('an answer of every node', START_MS, async () => await this.info(port));
     }
   }
 
