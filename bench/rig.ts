@@ -107,24 +107,20 @@ async function huntWithNewWorker(root: string, mutant: Mutant, seconds: number):
   const worker = new Worker(await bundle(entry, planting(mutant, root), root), { eval: true });
   const hunt = { found: false, seeds: 0 };
   await new Promise<void>((done, reject) => {
-    const order = (): void => {
+    const runNext = (): void => {
       hunt.seeds++;
       const seed = String(hunt.seeds);
-      worker.postMessage({
-        seed,
-        stormMs: STORM_MS,
-        trials: 'all',
-        shrinkSeconds: null,
-      } satisfies WorkerOrder);
+      const order: WorkerOrder = { seed, stormMs: STORM_MS, trials: 'all' };
+      // The workers of earlier checkouts could also shrink.
+      worker.postMessage({ ...order, shrinkSeconds: null });
     };
     worker.on('error', reject);
     worker.on('message', (answer: WorkerAnswer) => {
-      if (answer.type !== 'run') return;
       hunt.found = answer.result.failure !== null;
       if (hunt.found || performance.now() > endMs) done();
-      else order();
+      else runNext();
     });
-    order();
+    runNext();
   });
   await worker.terminate();
   return hunt;

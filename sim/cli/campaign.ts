@@ -144,11 +144,11 @@ export class Campaign {
         if (order === null) worker.terminate().then(() => resolve(), reject);
         else {
           const { trials } = this.#options;
-          worker.postMessage({ ...order, trials, shrinkSeconds: null } satisfies WorkerOrder);
+          worker.postMessage({ ...order, trials } satisfies WorkerOrder);
         }
       };
       worker.on('message', (answer: WorkerAnswer) => {
-        if (order !== null && answer.type === 'run') this.#take(order, answer.result);
+        if (order !== null) this.#take(order, answer.result);
         handOut();
       });
       // The worker died, for example out of memory. Only its seed is known.

@@ -1,26 +1,22 @@
 /**
  * Hunts planted bugs: runs seeds until one fails. All bugs of a hunt share one bundle (`switches.ts`) and its threads,
  * because a warm thread is several times as fast as a new one. No source file is changed.
+ *
+ * A hunt of many bugs first surveys each seed without a bug. Runs are deterministic, so a part of the seed that never enters
+ * a bug's function cannot find it, and is skipped. The other parts run cheapest first.
  */
-import { Worker } from 'node:worker_threads';
-import { bundle, planting, type SourceChange, THREAD_OPTIONS } from '../cli/compile.ts';
-import type { Shrunk, WorkerAnswer, WorkerOrder } from '../cli/worker.ts';
+import { bundle, planting, type SourceChange } from '../cli/compile.ts';
+import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
 import { isTrialOrProfileFailure } from '../world/result.ts';
+import { HuntThread, ThreadFailure } from './hunt_thread.ts';
+import type { HuntAnswer, HuntOrder, Shrunk } from './hunt_worker.ts';
 import type { Mutant } from './mutant.ts';
-import { insertBugSwitches } from './switches.ts';
+import { insertBugSwitches, switchGlobals } from './switches.ts';
 
-/**
- * A seed normally takes a second or two of processor time. After this much it counts as hung. The time of concurrent hunts
- * is included, so the limit is generous.
- */
-const HANG_MS = 30_000;
-const USUAL_STORM_MS = 20_000;
-/** A planted bug may also exhaust the memory. */
-export const MEMORY_BYTES_MAX = 4 * 2 ** 30;
-/** If memory runs out, a seed is blamed only if it has been running for at least this long. */
-const LONG_MS = 5000;
-const LOOK_MS = 1000;
+const WORKER = 'sim/mutants/hunt_worker.ts';
 const NO_BUG = 0;
+/** A survey costs one run of the seed, which fewer bugs would not earn back. */
+const SURVEYED_BUGS_MIN = 8;
 
 export interface HuntLimits {
   readonly seeds: number;
@@ -48,10 +44,14 @@ export interface Hunt {
 /** The mutated sources throw outside of any check. */
 export class MutantDoesNotRun extends Error {}
 
-/** The thread hung or died. */
-class ThreadFailure extends Error {}
-
 type Outcome = Pick<Hunt, 'seeds' | 'check' | 'shrunk'>;
+
+/** A part of a seed. `entered` is null if the seed was not surveyed. */
+interface Part {
+  readonly name: string;
+  readonly ms: number;
+  readonly entered: ReadonlySet<number> | null;
+}
 
 /** @throws MutantDoesNotRun */
 export async function huntMutant(mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
@@ -69,6 +69,8 @@ export class Hunter {
   readonly #numbers: Map<string, number>;
   #bundled: Promise<string> | null = null;
   readonly #idle: HuntThread[] = [];
+  /** By seed and length of the storm. */
+  readonly #surveys = new Map<string, Promise<Part[]>>();
 
   /** @param mutants All bugs that will be hunted. */
   constructor(mutants: readonly Mutant[]) {
@@ -83,29 +85,34 @@ export class Hunter {
    */
   async hunt(mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
     const startedAt = performance.now();
-    this.#bundled ??= bundle('sim/cli/worker.ts', this.#switching());
-    const program = await this.#bundled;
-    const number = this.#numbers.get(mutant.name);
-    let outcome: Outcome | null = null;
+    await this.#program();
+    const bug = this.#numbers.get(mutant.name);
     try {
-      if (number === undefined) outcome = await this.#huntAlone(mutant, limits);
-      while (outcome === null) outcome = await this.#huntIn(program, number ?? NO_BUG, limits);
+      const outcome =
+        (bug === undefined ? null : await this.#huntSwitched(bug, limits)) ??
+        (await this.#huntAlone(mutant, limits));
+      const seconds = (performance.now() - startedAt) / 1000;
+      return { mutant: mutant.name, found: outcome.check !== '', seconds, ...outcome };
     } catch (error) {
+      if (error instanceof SeedFails) throw error;
       const why = error instanceof Error ? error.message : String(error);
       throw new MutantDoesNotRun(`the mutant ${mutant.name} does not run: ${why}`, { cause: error });
     }
-    const seconds = (performance.now() - startedAt) / 1000;
-    return { mutant: mutant.name, found: outcome.check !== '', seconds, ...outcome };
   }
 
   end(): void {
     for (const thread of this.#idle.splice(0)) thread.end();
   }
 
+  #program(): Promise<string> {
+    this.#bundled ??= bundle(WORKER, this.#switching());
+    return this.#bundled;
+  }
+
   #switching(): SourceChange {
     return {
       filter: /\.ts$/,
-      before: 'globalThis.$bug = 0;',
+      before: switchGlobals(this.#mutants.length),
       change: (file, text) => {
         const mutants = this.#mutants.filter((mutant) => mutant.file === file);
         return mutants.length === 0 ? text : insertBugSwitches(text, mutants, this.#numbers);
@@ -113,139 +120,125 @@ export class Hunter {
     };
   }
 
+  /** Hunts in a program that has only this bug, from its start. */
   async #huntAlone(mutant: Mutant, limits: HuntLimits): Promise<Outcome> {
-    const thread = new HuntThread(await bundle('sim/cli/worker.ts', planting(mutant)));
+    const thread = new HuntThread(await bundle(WORKER, planting(mutant)));
     try {
-      return await runUntilFailure(thread, NO_BUG, limits);
+      const endMs = performance.now() + limits.seconds * 1000;
+      for (let seed = 1; ; seed++) {
+        for (const { name } of await this.#partsOf(seed, limits)) {
+          const order = orderOf(seed, name, NO_BUG, limits);
+          const { check } = await run(thread, order);
+          if (check !== '') return { seeds: seed, check, shrunk: await shrink(thread, order, check, limits) };
+        }
+        if (seed >= limits.seeds || performance.now() > endMs)
+          return { seeds: seed, check: '', shrunk: null };
+      }
     } finally {
       thread.end();
     }
   }
 
-  /** Returns null if an earlier bug has left the thread in a bad state. */
-  async #huntIn(program: string, bug: number, limits: HuntLimits): Promise<Outcome | null> {
-    const used = this.#idle.pop();
-    const thread = used ?? new HuntThread(program);
-    try {
-      const outcome = await runUntilFailure(thread, bug, limits);
-      const isCertain =
-        outcome.check === '' ||
-        used === undefined ||
-        thread.hasEnded ||
-        (await runSeed(thread, outcome.seeds, NO_BUG, limits)) === '';
-      if (!isCertain) {
-        thread.end();
-        return null;
+  /**
+   * Returns null if a switch cannot judge the bug: its function ran before the switch was on, so that the program may have
+   * kept the right result, or the thread fails even without the bug.
+   */
+  async #huntSwitched(bug: number, limits: HuntLimits): Promise<Outcome | null> {
+    const endMs = performance.now() + limits.seconds * 1000;
+    for (let seed = 1; ; seed++) {
+      for (const { name, entered } of await this.#partsOf(seed, limits)) {
+        if (entered?.has(bug) === false) continue;
+        const order = orderOf(seed, name, bug, limits);
+        const outcome = await this.#inThread(async (thread) => {
+          const { check, ...answer } = await run(thread, order);
+          if (check === '') {
+            const isCached = entered !== null && !answer.entered.includes(bug);
+            return isCached || answer.enteredAtLoad.includes(bug) ? null : undefined;
+          }
+          // An earlier bug may have left the thread in a bad state.
+          if (!thread.hasEnded && (await run(thread, { ...order, bug: NO_BUG })).check !== '') {
+            thread.end();
+            return null;
+          }
+          return { seeds: seed, check, shrunk: await shrink(thread, order, check, limits) };
+        });
+        if (outcome !== undefined) return outcome;
       }
+      if (seed >= limits.seeds || performance.now() > endMs) return { seeds: seed, check: '', shrunk: null };
+    }
+  }
+
+  async #partsOf(seed: number, limits: HuntLimits): Promise<Part[]> {
+    const names = limits.trials === 'none' ? [GENERAL_WORLD] : partsOf(String(seed));
+    if (this.#mutants.length < SURVEYED_BUGS_MIN)
+      return names.map((name) => ({ name, ms: 0, entered: null }));
+    const key = `${seed} ${limits.stormMs} ${limits.trials}`;
+    const survey = this.#surveys.get(key) ?? this.#survey(seed, names, limits);
+    this.#surveys.set(key, survey);
+    return await survey;
+  }
+
+  async #survey(seed: number, names: readonly string[], limits: HuntLimits): Promise<Part[]> {
+    const parts: Part[] = [];
+    for (const name of names) {
+      const order = orderOf(seed, name, NO_BUG, limits);
+      const startedAt = performance.now();
+      let answer = await this.#inThread((thread) => runOrEnd(thread, order));
+      if (answer.check !== '') {
+        // Only a new thread proves that no earlier bug is to blame.
+        this.end();
+        answer = await this.#inThread((thread) => runOrEnd(thread, order));
+      }
+      if (answer.check !== '')
+        throw new SeedFails(`seed ${seed} fails without a planted bug: ${answer.check}`);
+      const entered = new Set([...answer.entered, ...answer.enteredAtLoad]);
+      parts.push({ name, ms: performance.now() - startedAt, entered });
+    }
+    // Only the general world can be shrunk, so it gets the first chance then.
+    return limits.shrinkSeconds === null ? parts.sort((a, b) => a.ms - b.ms) : parts;
+  }
+
+  /** Lends an idle thread, or a new one. */
+  async #inThread<T>(work: (thread: HuntThread) => Promise<T>): Promise<T> {
+    const program = await this.#program();
+    const thread = this.#idle.pop() ?? new HuntThread(program);
+    try {
+      return await work(thread);
+    } finally {
       if (!thread.hasEnded) this.#idle.push(thread);
-      return outcome;
-    } catch (error) {
-      thread.end();
-      throw error;
     }
   }
 }
 
-/** Runs seeds until one fails or a limit is reached. The result's `check` is '' if no seed failed. */
-async function runUntilFailure(thread: HuntThread, bug: number, limits: HuntLimits): Promise<Outcome> {
-  const endMs = performance.now() + limits.seconds * 1000;
-  for (let seed = 1; ; seed++) {
-    const check = await runSeed(thread, seed, bug, limits);
-    if (check === '' && seed < limits.seeds && performance.now() <= endMs) continue;
-    const isShrunk =
-      check !== '' &&
-      limits.shrinkSeconds !== null &&
-      !thread.hasEnded &&
-      !isTrialOrProfileFailure({ check });
-    return { seeds: seed, check, shrunk: isShrunk ? await shrink(thread, seed, bug, limits) : null };
+/** A seed fails on its own, so it would find every bug. */
+class SeedFails extends Error {}
+
+function orderOf(seed: number, part: string, bug: number, { stormMs }: HuntLimits): HuntOrder {
+  return { seed: String(seed), stormMs, bug, part, shrinkSeconds: null };
+}
+
+/** A hang or a lack of memory is reported like a failed check. */
+async function run(thread: HuntThread, order: HuntOrder): Promise<HuntAnswer> {
+  try {
+    return await thread.run(order);
+  } catch (error) {
+    if (!(error instanceof ThreadFailure)) throw error;
+    return { check: error.message, shrunk: null, entered: [], enteredAtLoad: [] };
   }
 }
 
-/** Runs one seed. Returns the name of the check that failed, or '' if none did. */
-async function runSeed(thread: HuntThread, seed: number, bug: number, limits: HuntLimits): Promise<string> {
-  try {
-    const answer = await thread.run(makeWorkerOrder(seed, bug, limits, null));
-    return answer.type === 'run' ? (answer.result.failure?.check ?? '') : '';
-  } catch (error) {
-    if (error instanceof ThreadFailure) return error.message;
-    throw error;
-  }
+async function runOrEnd(thread: HuntThread, order: HuntOrder): Promise<HuntAnswer> {
+  const answer = await run(thread, order);
+  if (answer.check !== '') thread.end();
+  return answer;
 }
 
 async function shrink(
   thread: HuntThread,
-  seed: number,
-  bug: number,
-  limits: HuntLimits,
+  order: HuntOrder,
+  check: string,
+  { shrinkSeconds }: HuntLimits,
 ): Promise<Shrunk | null> {
-  try {
-    const answer = await thread.run(makeWorkerOrder(seed, bug, limits, limits.shrinkSeconds));
-    return answer.type === 'shrunk' ? answer.shrunk : null;
-  } catch (error) {
-    if (error instanceof ThreadFailure) return null;
-    throw error;
-  }
-}
-
-function makeWorkerOrder(
-  seed: number,
-  bug: number,
-  { stormMs, trials }: HuntLimits,
-  shrinkSeconds: number | null,
-): WorkerOrder {
-  return { seed: String(seed), stormMs, trials, shrinkSeconds, bug };
-}
-
-class HuntThread {
-  hasEnded = false;
-  readonly #worker: Worker;
-
-  constructor(program: string) {
-    this.#worker = new Worker(program, { ...THREAD_OPTIONS, eval: true });
-  }
-
-  /** @throws Stuck */
-  run(order: WorkerOrder): Promise<WorkerAnswer> {
-    const startedMs = processorMs();
-    const patienceMs =
-      HANG_MS * Math.max(1, order.stormMs / USUAL_STORM_MS) + (order.shrinkSeconds ?? 0) * 1000;
-    return new Promise((resolve, reject) => {
-      const look = setInterval(() => {
-        const runsMs = processorMs() - startedMs;
-        if (runsMs > patienceMs) fail(new ThreadFailure('hang'));
-        else if (runsMs > LONG_MS && process.memoryUsage.rss() > MEMORY_BYTES_MAX)
-          fail(new ThreadFailure('out of memory'));
-      }, LOOK_MS);
-      const onMessage = (answer: WorkerAnswer): void => {
-        finish();
-        resolve(answer);
-      };
-      const onError = (error: NodeJS.ErrnoException): void => {
-        fail(error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? new ThreadFailure('out of memory') : error);
-      };
-      const finish = (): void => {
-        clearInterval(look);
-        this.#worker.off('message', onMessage).off('error', onError);
-      };
-      const fail = (error: Error): void => {
-        finish();
-        this.end();
-        reject(error);
-      };
-      this.#worker.on('message', onMessage).on('error', onError);
-      this.#worker.postMessage(order);
-    });
-  }
-
-  end(): void {
-    this.hasEnded = true;
-    // Errors from a terminated thread are irrelevant.
-    this.#worker.on('error', () => {});
-    this.#worker.terminate();
-  }
-}
-
-function processorMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
+  if (shrinkSeconds === null || thread.hasEnded || isTrialOrProfileFailure({ check })) return null;
+  return (await run(thread, { ...order, shrinkSeconds })).shrunk;
 }

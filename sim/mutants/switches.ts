@@ -1,6 +1,7 @@
 /**
  * Compiles many bugs into one program, with one active at a time. A function with bugs gets a copy of its body for each, and
- * the global `$bug` selects the copy. A thread thus keeps its optimised code from one bug to the next.
+ * the global `$bug` selects the copy. A thread thus keeps its optimised code from one bug to the next. The function
+ * also notes in `$entered` that it ran, which shows which runs its bugs can affect.
  */
 import type { AnyNode } from 'acorn';
 import { plantIn } from '../model_check/planting.ts';
@@ -20,6 +21,11 @@ interface Alternative {
 
 interface Body extends TextSpan {
   readonly alternatives: Alternative[];
+}
+
+/** Declares the globals of a program with switches for bugs 1 to `bugs`. */
+export function switchGlobals(bugs: number): string {
+  return `globalThis.$bug = 0; globalThis.$entered = new Uint8Array(${bugs + 1});`;
 }
 
 /**
@@ -62,7 +68,8 @@ function write(text: string, { start, end }: TextSpan, bodies: readonly Body[]):
     if (body.start < at || body.end > end) continue;
     const inside = { start: body.start + 1, end: body.end - 1 };
     const others = body.alternatives.map((other) => `if ($bug === ${other.number}) {${other.text}} else `);
-    written += `${text.slice(at, body.start)}{${others.join('')}{${write(text, inside, bodies)}}}`;
+    const notes = body.alternatives.map((other) => `$entered[${other.number}] = 1; `);
+    written += `${text.slice(at, body.start)}{${notes.join('')}${others.join('')}{${write(text, inside, bodies)}}}`;
     at = body.end;
   }
   return written + text.slice(at, end);

@@ -40,8 +40,9 @@ export const TRIALS: readonly Trial[] = [
 export function runTrials(
   random: SimRandom,
   mark: Mark,
+  trials = TRIALS,
 ): { readonly name: string; readonly problem: string } | null {
-  for (const { name, run } of TRIALS) {
+  for (const { name, run } of trials) {
     setRareProbe({ sometimes: mark, maybe: () => false });
     try {
       const problem = run(random.fork(name), mark);

@@ -19,8 +19,8 @@ import { tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
 import { plantIn } from '../../model_check/planting.ts';
 import { ROOT } from '../../root.ts';
+import { MEMORY_BYTES_MAX } from '../hunt_thread.ts';
 import type { Mutant } from '../mutant.ts';
-import { MEMORY_BYTES_MAX } from '../runner.ts';
 
 /** Test folders to skip. The package and process tests take too long, and the simulator has already run. */
 const LEFT_OUT = new Set(['architecture', 'fixtures', 'package', 'process', 'sim']);

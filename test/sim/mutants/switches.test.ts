@@ -27,9 +27,9 @@ const MUTANTS = [
 ];
 
 /** Evaluates the source with bug number `bug` switched on. */
-function run(text: string, bug: number): unknown {
+function run(text: string, bug: number, entered = new Uint8Array(5)): unknown {
   const code = text.replaceAll(/: (number|void)(?= (=>|\{)|\))/g, '');
-  return new Function('$bug', code)(bug);
+  return new Function('$bug', '$entered', code)(bug, entered);
 }
 
 describe('a source with a switch for each bug', () => {
@@ -40,6 +40,12 @@ describe('a source with a switch for each bug', () => {
 
   it('behaves like the original, or like the mutant that is switched on', () => {
     expect([0, 1, 2, 3].map((bug) => run(text, bug))).toEqual([3, -1, 4, 1]);
+  });
+
+  it('notes the bugs whose function has run', () => {
+    const entered = new Uint8Array(5);
+    run(text, 3, entered);
+    expect([...entered]).toEqual([0, 0, 1, 1, 0]);
   });
 
   it('has no switch for code outside functions', () => {

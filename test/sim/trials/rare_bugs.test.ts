@@ -31,7 +31,7 @@ const program = { exports: {} as typeof Program & { switchOn(bug: number): void 
 beforeAll(async () => {
   const text = await bundle('test/sim/trials/program.ts', {
     filter: /\.ts$/,
-    before: 'let $bug = 0;',
+    before: 'let $bug = 0; const $entered = [];',
     change: (file, source) => {
       const mutants = MUTANTS.filter((mutant) => mutant.file === file && numbers.has(mutant.name));
       return mutants.length === 0 ? source : insertBugSwitches(source, mutants, numbers);

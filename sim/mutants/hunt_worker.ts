@@ -1,0 +1,66 @@
+/** The worker thread of a bug hunt. It runs parts of seeds with one bug switched on, and shrinks failing worlds. */
+import { parentPort } from 'node:worker_threads';
+import { runPart } from '../world/parts.ts';
+import { eventCount } from '../world/scenario.ts';
+import { Shrinker } from '../world/shrink.ts';
+import { recordSeed } from '../world/world.ts';
+
+export interface HuntOrder {
+  readonly seed: string;
+  readonly stormMs: number;
+  /** The number of the bug to switch on, see `switches.ts`. */
+  readonly bug: number;
+  readonly part: string;
+  /** Null runs the part. A number shrinks the failing world for at most that many seconds. */
+  readonly shrinkSeconds: number | null;
+}
+
+/** The number of faults and requests before and after shrinking. */
+export interface Shrunk {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface HuntAnswer {
+  /** The check that failed, or ''. */
+  readonly check: string;
+  /** Null unless shrinking was ordered and the replayed schedule failed. */
+  readonly shrunk: Shrunk | null;
+  /** The bugs whose function the order entered, whether they were switched on or not. */
+  readonly entered: readonly number[];
+  /** The bugs whose function ran while the program loaded, before any bug could be switched on. */
+  readonly enteredAtLoad: readonly number[];
+}
+
+/** Each shortened schedule is tried with this many different sets of random latencies. */
+const NOISES = 6;
+
+const enteredAtLoad = takeEntered();
+
+parentPort?.on('message', (order: HuntOrder) => {
+  const { seed, stormMs, bug, part, shrinkSeconds } = order;
+  Object.assign(globalThis, { $bug: bug });
+  const check = shrinkSeconds === null ? runPart(seed, part, stormMs) : '';
+  const shrunk = shrinkSeconds === null ? null : shrink(seed, stormMs, shrinkSeconds);
+  parentPort?.postMessage({ check, shrunk, entered: takeEntered(), enteredAtLoad } satisfies HuntAnswer);
+});
+
+function takeEntered(): number[] {
+  const { $entered = new Uint8Array() } = globalThis as { $entered?: Uint8Array };
+  const entered = [...$entered.keys()].filter((bug) => $entered[bug] === 1);
+  $entered.fill(0);
+  return entered;
+}
+
+function shrink(seed: string, stormMs: number, seconds: number): Shrunk | null {
+  const { result, scenario } = recordSeed(seed, stormMs, 'none');
+  const until = performance.now() + seconds * 1000;
+  const small = new Shrinker(scenario, {
+    check: result.failure?.check ?? '',
+    runsMax: Number.MAX_SAFE_INTEGER,
+    noises: NOISES,
+    isOver: () => performance.now() > until,
+    onProgress: () => {},
+  }).run();
+  return small === null ? null : { from: eventCount(scenario), to: eventCount(small.scenario) };
+}
