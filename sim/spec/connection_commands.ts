@@ -306,13 +306,22 @@ const CONNECTION_COMMANDS = {
   SCAN: command('cursor {MATCH any} {TYPE any} {COUNT positive}', [...PAGE, 'invalid cursor'], {
     draw: (draws) => [
       draws.pick(['0', '<cursor>', '<cursor>', '<cursor>', 'x']),
-      ...draws.pick([[], ['MATCH', 't*'], ['MATCH', draws.pattern()], ['TYPE', 'string']]),
+      ...draws.pick([
+        [],
+        ['MATCH', 't*'],
+        ['MATCH', draws.pattern()],
+        ['TYPE', draws.pick(['string', 'STRING', 'hash'])],
+      ]),
       ...draws.pick([['COUNT', '1'], ['COUNT', '2'], ['COUNT', '3'], []]),
     ],
     means: ([cursor, ...options]) => {
       if (cursor === 'x') return says(refused('invalid cursor'));
-      const [match, count] = ['MATCH', 'COUNT'].map((word) => options[options.indexOf(word) + 1]);
-      const pattern = options.includes('MATCH') ? match : '*';
+      const [match, count, type] = ['MATCH', 'COUNT', 'TYPE'].map(
+        (word) => options[options.indexOf(word) + 1],
+      );
+      // Explorers store only strings, and an unknown type matches no key.
+      const isOtherType = options.includes('TYPE') && type.toLowerCase() !== 'string';
+      const pattern = options.includes('MATCH') ? match : isOtherType ? 'no such key' : '*';
       return {
         does: 'scan',
         cursor,

@@ -1,4 +1,4 @@
-/** Draws calls of Lua's `bit`, `cjson` and `string.format`, each with the result that Redis gives. */
+/** Draws Lua expressions and whole scripts, each with the result that Redis gives. */
 import type { SimRandom } from '../env/random.ts';
 import type { Answer } from './answer.ts';
 
@@ -25,6 +25,57 @@ const FIXED: readonly LuaCall[] = [
   [String.raw`cjson.decode('"\\u00e9\\n"')`, '\u00e9\n'],
   [`tostring(cjson.decode('[null]')[1] == cjson.null)`, 'true'],
   [`tostring(pcall(cjson.decode, '{') == false)`, 'true'],
+  [`cjson.encode({ [1] = 1, [12] = 2, 3, 4, 5, 6, 7 })`, '[3,4,5,6,7,null,null,null,null,null,null,2]'],
+  [`cjson.encode({ [1.5] = 1 }) .. tostring((pcall(cjson.encode, 1 / 0)))`, '{"1.5":1}false'],
+  // Numbers are doubles, and print with 14 digits.
+  [
+    `1 / 0 .. ' ' .. -1 / 0 .. ' ' .. 1e14 .. ' ' .. 1e14 - 1 .. ' ' .. 1e-4`,
+    'inf -inf 1e+14 99999999999999 0.0001',
+  ],
+  [
+    `2147483647 + 1 .. ' ' .. #'abc' * 1e9 .. ' ' .. 0x100000000 .. ' ' .. 7 % -3`,
+    '2147483648 3000000000 4294967296 -2',
+  ],
+  [`tonumber('0xff', 16) .. tonumber(' z ', 36) .. tostring(tonumber('2', 2))`, '25535nil'],
+  [
+    `math.min(3, '2') .. math.max(1, 5, 4) .. math.log10(1000) .. math.pow(2, 3) .. math.random(4, 4)`,
+    '25384',
+  ],
+  [`tostring(math.random(1) == 1 and math.random() < 1 and not pcall(math.random, 2, 1))`, 'true'],
+  [`table.maxn({ [7] = 1 }) .. table.getn({ 1, 2 }) .. table.concat({ unpack({ 'a', 'b' }) }, '-')`, '72a-b'],
+  [`('abc'):rep(2):upper():reverse():sub(2.9) .. ('a1b22'):gsub('%d+', '<%0>')`, 'BACBAa<1>b<22>'],
+  [String.raw`({ ['\1\35'] = 'a', ['\18\3'] = 'b' })['\1\35']`, 'a'],
+  [`(function() local s = '' for _, v in pairs({ 'a', 'b', 'c' }) do s = s .. v end return s end)()`, 'abc'],
+  // Replies become Lua values, and Lua values replies.
+  [`{ 1.9, -1.9, true, false, { 'a', nil, 'b' }, { ok = 'FINE' } }`, [1, -1, 1, null, ['a'], 'FINE']],
+  [
+    `redis.call('PING').ok .. tostring(redis.call('GET', 'absent')) .. redis.call('ECHO', 1.5)`,
+    'PONGfalse1.5',
+  ],
+  [
+    `type(redis.call('EXISTS', 'absent')) .. #redis.call('MGET', 'a', 'b') .. #redis.call('TIME')`,
+    'number22',
+  ],
+  [`redis.pcall('NOSUCH').err:sub(1, 3) .. redis.pcall('GET', {}).err:sub(1, 3)`, 'ERRERR'],
+  [`redis.error_reply('-A b').err .. redis.error_reply('c').err .. redis.status_reply('d').ok`, 'A bERR cd'],
+  [
+    `redis.sha1hex('') .. redis.LOG_DEBUG .. redis.LOG_VERBOSE .. redis.LOG_NOTICE .. redis.LOG_WARNING`,
+    'da39a3ee5e6b4b0d3255bfef95601890afd807090123',
+  ],
+];
+
+/** Scripts that must fail, each with a part of its error. */
+export const FAILING_SCRIPTS: readonly (readonly [source: string, error: string])[] = [
+  ['return (', 'Error compiling script'],
+  ['x = 1', 'Attempt to modify a readonly table'],
+  ['string.rep = nil', 'Attempt to modify a readonly table'],
+  ['return os', "nonexistent global variable 'os'"],
+  [`error('stopped')`, 'user_script:1: stopped'],
+  [`error({ err = 'MINE stopped' })`, 'MINE stopped'],
+  [`return redis.error_reply('MINE returned')`, 'MINE returned'],
+  [`return redis.call('MULTI')`, 'not allowed from script'],
+  [`return redis.call('GET', true)`, 'must be strings or integers'],
+  [`redis.call('SET', 'text', 'a') return redis.call('INCR', 'text')`, 'not an integer'],
 ];
 
 export function drawLuaCalls(random: SimRandom): LuaCall[] {

@@ -2,7 +2,9 @@
  * Passwords as they are stored: `scrypt:salt:hash`, over the SHA-256 of the password. That digest is what Redis stores, so its `#digest`
  * rules work here too. A password that has matched once is recognised without scrypt: pools open many connections.
  */
+
 import type { Outcome } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Secrets } from '../io/secrets.ts';
 import { printable } from '../protocol/arguments.ts';
@@ -10,7 +12,7 @@ import type { Commands } from '../protocol/command.ts';
 import { ruleProblem } from './user.ts';
 
 const SALT_BYTES = 16;
-const REMEMBERED_MAX = 10_000;
+const REMEMBERED_MAX = size('remembered-passwords', 10_000, 1);
 const RULES_MAX = 1024;
 /** Matches the start of an access rule. Any other word may be a password that lacks its `>`. */
 const RULE_LIKE = /^([-+@~%&(]|all|bucket|no(comm|pass)|reset)/i;
@@ -99,7 +101,7 @@ export class Passwords {
   }
 
   #remember(hash: string, digest: string): string {
-    if (this.#matched.size >= REMEMBERED_MAX) this.#matched.clear();
+    if (this.#matched.size >= REMEMBERED_MAX.value) this.#matched.clear();
     this.#matched.set(hash, this.#secrets.sign(hash, digest));
     return hash;
   }

@@ -5,13 +5,14 @@
  */
 
 import { EnvelopeError } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import { concatBytes } from './bytes.ts';
 import { crc32 } from './crc32.ts';
 import { slabBytes } from './slab.ts';
 
 export const FRAME_HEADER_BYTES = 8;
 /** Once this much of a frame has arrived, memory for all of it is allocated. A header alone reserves nothing. */
-const LONG_FRAME_BYTES = 128 * 1024;
+const LONG_FRAME_BYTES = size('long-frame-bytes', 128 * 1024, 32);
 
 export class FrameError extends EnvelopeError {
   constructor(message: string) {
@@ -86,7 +87,7 @@ export class FrameReader {
     }
     const total = FRAME_HEADER_BYTES + length;
     if (this.#bytes < total) {
-      if (this.#bytes < LONG_FRAME_BYTES) return null;
+      if (this.#bytes < LONG_FRAME_BYTES.value) return null;
       const expected = readUint32(this.#chunks[0], this.#offset + 4);
       this.#consume(FRAME_HEADER_BYTES);
       this.#long = { body: new Uint8Array(length), expected, filled: 0, crc: 0 };

@@ -2,10 +2,13 @@
  * Encodes MessagePack in parts, so that a very long byte string is sent without a copy. Copying 16 MiB blocks the event loop
  * for 12 ms. The concatenated parts equal the library's own output.
  */
+
 import { Encoder } from '@msgpack/msgpack';
+import { size } from '../base/sizes.ts';
 
 /** A byte string of at least this length becomes a separate part. */
-const UNCOPIED_BYTES = 2 * 1024 * 1024;
+const UNCOPIED_BYTES = size('uncopied-message-bytes', 2 * 1024 * 1024, 48);
+const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 const [FIXARRAY, ARRAY_16, ARRAY_32, BIN_32] = [0x90, 0xdc, 0xdd, 0xc6];
 
 let encoder = new Encoder();
@@ -14,7 +17,7 @@ let encoder = new Encoder();
 export function packIntoSharedBuffer(value: unknown): Uint8Array {
   const bytes = encoder.encodeSharedRef(value);
   // An encoder never shrinks its buffer, so replace it.
-  if (bytes.length >= 2 * UNCOPIED_BYTES) encoder = new Encoder();
+  if (bytes.length >= KEPT_BYTES_MAX) encoder = new Encoder();
   return bytes;
 }
 
@@ -22,7 +25,7 @@ export function packIntoSharedBuffer(value: unknown): Uint8Array {
 export function holdsLongBytes(value: unknown): boolean {
   if (typeof value !== 'object') return false;
   if (Array.isArray(value)) return value.some(holdsLongBytes);
-  return value instanceof Uint8Array && value.length >= UNCOPIED_BYTES;
+  return value instanceof Uint8Array && value.length >= UNCOPIED_BYTES.value;
 }
 
 /** Very long byte strings are not copied, and must not change while the parts are in use. */

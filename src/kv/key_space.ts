@@ -14,6 +14,7 @@
  * - `00 'x' time key`: the store key `key` expires at that time.
  */
 
+import { size } from '../base/sizes.ts';
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
 import type { KeyRange } from './key_value_store.ts';
@@ -23,7 +24,7 @@ const SEPARATOR = 0x00;
 
 /** A cache of the encoded prefixes of recently used buckets. */
 const prefixes = new Map<string, Uint8Array>();
-const PREFIXES_MAX = 256;
+const PREFIXES_MAX = size('cached-bucket-prefixes', 256, 2);
 let lastBucket: string | null = null;
 let lastPrefix: Uint8Array = new Uint8Array(0);
 
@@ -106,7 +107,7 @@ export function bucketPrefix(bucket: string): Uint8Array {
     prefix[0] = USER_SPACE;
     prefix.set(name, 1);
     prefix[name.length + 1] = SEPARATOR;
-    if (prefixes.size >= PREFIXES_MAX) prefixes.clear();
+    if (prefixes.size >= PREFIXES_MAX.value) prefixes.clear();
     prefixes.set(bucket, prefix);
   }
   lastBucket = bucket;

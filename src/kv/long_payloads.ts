@@ -5,13 +5,15 @@
  * The MessagePack library decodes only whole values, so this file finds the borders of a long array's items and passes them
  * on in chunks.
  */
+
 import { Decoder } from '@msgpack/msgpack';
+import { size } from '../base/sizes.ts';
 import type { Request } from './request.ts';
 import { decodeRequest } from './request_codec.ts';
 import type { Work } from './work.ts';
 
-export const CHUNK_BYTES = 64 * 1024;
-const CHUNK_COMMANDS = 1024;
+export const CHUNK_BYTES = size('entry-chunk-bytes', 64 * 1024, 24);
+const CHUNK_COMMANDS = size('entry-chunk-commands', 1024, 2);
 /** The estimated cost of decoding one array item, in microseconds. */
 const ITEM_COST = 1;
 
@@ -40,12 +42,12 @@ const decoder = new Decoder();
 
 /** As `Decoder.decode`, for MessagePack without maps and extensions. @throws RangeError, DecodeError */
 export function* unpackInSlices(bytes: Uint8Array): Work<unknown> {
-  const array = bytes.length > CHUNK_BYTES ? arrayAt(bytes, 0) : null;
+  const array = bytes.length > CHUNK_BYTES.value ? arrayAt(bytes, 0) : null;
   if (array === null) return decoder.decode(bytes);
   const items: unknown[] = [];
   for (let start = array.start; start < bytes.length; ) {
     let [last, end] = [start, start];
-    while (end < bytes.length && end - start < CHUNK_BYTES) [last, end] = [end, endOfValue(bytes, end)];
+    while (end < bytes.length && end - start < CHUNK_BYTES.value) [last, end] = [end, endOfValue(bytes, end)];
     const before = items.length;
     for (const item of decoder.decodeMulti(bytes.subarray(start, last))) items.push(item);
     yield ITEM_COST * (items.length - before);
@@ -68,10 +70,10 @@ export function* decodeRequestInSlices(fields: readonly unknown[]): Work<Request
   }
   if (type !== 'transaction' || rest.length !== 3 || !rest.every(Array.isArray)) return decodeRequest(fields);
   const lists = { guards: [], success: [], failure: [] } as Record<string, unknown[]>;
-  for (let at = 0; rest.some((list) => at < list.length); at += CHUNK_COMMANDS) {
-    const chunk = decodeRequest([type, ...rest.map((list) => list.slice(at, at + CHUNK_COMMANDS))]);
+  for (let at = 0; rest.some((list) => at < list.length); at += CHUNK_COMMANDS.value) {
+    const chunk = decodeRequest([type, ...rest.map((list) => list.slice(at, at + CHUNK_COMMANDS.value))]);
     for (const [name, list] of Object.entries(chunk)) lists[name]?.push(...list);
-    yield ITEM_COST * CHUNK_COMMANDS;
+    yield ITEM_COST * CHUNK_COMMANDS.value;
   }
   return { type, ...lists } as Request;
 }

@@ -154,7 +154,9 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
 
 /** As `decodeWrite`. A long payload is returned as work. */
 export function decodeWriteInSlices(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
-  return bytes[0] === OpCode.Other && bytes.length > CHUNK_BYTES ? decodeLong(bytes) : decodeWrite(bytes);
+  return bytes[0] === OpCode.Other && bytes.length > CHUNK_BYTES.value
+    ? decodeLong(bytes)
+    : decodeWrite(bytes);
 }
 
 function* decodeLong(bytes: Uint8Array): Work<TimedWrite> {

@@ -30,7 +30,7 @@ const FORK_BYTES = size('forecast-fork-bytes', 32 * 1024 * 1024, 1024);
 const ENTRY_BYTES_MAX = 256 * 1024;
 /** Limits of one log read. */
 const READ_ENTRIES = size('forecast-read-entries', 128, 2);
-const READ_BYTES = 256 * 1024;
+const READ_BYTES = size('forecast-read-bytes', 256 * 1024, 64);
 /** The estimated cost of applying one entry, in the units that `Work` yields. */
 const ENTRY_STEPS = 10;
 const BYTES_PER_STEP = 512;
@@ -91,7 +91,7 @@ export class Forecast {
       if (fork.index === log.lastIndex) return fork;
       sometimes('a script runs ahead of the applied entries');
       const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
-      const entries = log.entries(fork.index + 1, until + 1, READ_BYTES);
+      const entries = log.entries(fork.index + 1, until + 1, READ_BYTES.value);
       if (entries.length === 0) return LEADER_REFETCHING;
       const steps = applyToFork(fork, entries);
       if (steps !== 'left-to-store') yield steps;

@@ -45,7 +45,7 @@ const CENTRE_CHANGES = 15;
 /** Bounds the bytes read in one load step, since attributes may be long. */
 const LOADED_BYTES_MAX = size('graph-load-bytes', 256 * 1024, 512);
 const ANCHOR_EVERY = size('graph-anchor-records', 32, 2);
-const COUNTED_AT_ONCE = 4096;
+const COUNTED_AT_ONCE = size('graph-counted-at-once', 4096, 3);
 
 export class Graph implements Structure<GraphTask> {
   readonly arena: Arena;
@@ -244,7 +244,7 @@ export class Graph implements Structure<GraphTask> {
   };
 
   #count(): void {
-    for (let left = COUNTED_AT_ONCE; left > 0 && this.#countedEnd < this.#end; left--) {
+    for (let left = COUNTED_AT_ONCE.value; left > 0 && this.#countedEnd < this.#end; left--) {
       if (this.#records++ % ANCHOR_EVERY.value === 0) this.#anchors.push(this.#countedEnd);
       if (!has(this.arena, this.#countedEnd, Flag.Removal)) this.#nodes++;
       this.#countedEnd = nextRecord(this.arena, this.#countedEnd);

@@ -66,10 +66,11 @@ export class CopyAttempt<T> {
   /** Counts the events that used the disk after the cancellation. */
   #eventsSinceStop = 0;
 
-  constructor(machine: StoreMachine, random: SimRandom, path: string) {
+  /** @param fault Drawn at random, unless given. */
+  constructor(machine: StoreMachine, random: SimRandom, path: string, fault?: CopyFault) {
     this.path = path;
     this.#machine = machine;
-    this.fault = random.chance(FAULT_PERMILLE) ? random.pick(FAULTS) : 'none';
+    this.fault = fault ?? (random.chance(FAULT_PERMILLE) ? random.pick(FAULTS) : 'none');
     this.#strikesAt = random.chance(LATE_PERMILLE) ? 0 : random.between(1, OPERATIONS_MAX);
     const disk = machine.disk.attach(machine.process);
     this.#disk = new TaskDisk(disk, machine.clock, (operation, at, bytes) =>

@@ -1,6 +1,7 @@
 /**
  * Tests checkpoints and backups of an embedded store under writes, flushes and compactions. The process may crash inside any
- * disk operation, and a copy may fail or be cancelled (`copy_attempt.ts`). Finally the closed store is backed up and restored.
+ * disk operation, and a copy may fail or be cancelled (`copy_attempt.ts`). Finally the closed store is backed up and restored,
+ * and damaged copies of it are repaired (`salvage_check.ts`).
  *
  * A copy that reports success must durably hold the state at the time of its request (`copy_check.ts`). A failed copy must
  * report why and must not block the next. The source must keep its acknowledged writes, and no file that it does not need.
@@ -12,12 +13,13 @@ import type { EngineOptions } from '../../../src/embedded/engine_options.ts';
 import type { Write } from '../../../src/kv/request.ts';
 import { copyStore, type StoreCopy } from '../../../src/tools/inspect/store_copy.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { bytesOf, put, WriteHistory } from '../storage/ordered_model.ts';
+import { bytesOf, expectEqual, put, WriteHistory } from '../storage/ordered_model.ts';
 import { StoreMachine, SYNC_US } from '../storage/store_machine.ts';
 import { type Mark, runWithTinySizes } from '../trial.ts';
 import { CopyAttempt } from './copy_attempt.ts';
 import { type ExpectedCopy, problemOfCopy, type State, stateOf, summaryOf } from './copy_check.ts';
 import { checkNoUselessFiles } from './file_checks.ts';
+import { problemOfSalvage } from './salvage_check.ts';
 
 const SOURCE = '/source';
 const KEYS = 12;
@@ -259,6 +261,9 @@ class CopyTrial {
     const machine = this.#machine;
     const random = this.#random;
     let isClosed = false;
+    machine.guarded(() => {
+      for (let count = random.between(0, this.#scale.writesMax); count > 0; count--) this.#write(engine);
+    });
     machine.guarded(() =>
       engine.close((error) => {
         if (error !== null) throw error;
@@ -269,6 +274,8 @@ class CopyTrial {
     machine.guarded(() => checkNoUselessFiles(machine, engine, 'closed'));
     machine.checkReleased(0);
     const contents = this.#history.current.entries;
+    if (this.#scale === SMALL)
+      machine.failure ??= problemOfSalvage(machine, SOURCE, contents, random.fork('salvage'));
     const [backup, restored] = [`${this.#parent}/${this.#copied}`, `${this.#parent}/restored`];
     if (!this.#copyDirectory('backup', SOURCE, backup, null)) return;
     this.#checkCopy({ path: backup, contents, hasList: true });
@@ -286,11 +293,29 @@ class CopyTrial {
     const attempt = new CopyAttempt<StoreCopy>(machine, this.#random, to);
     attempt.damaged = damaged;
     attempt.isOffline = true;
-    const options = { purpose, compressions: [], onProgress: () => {} };
+    const progress = { copying: 0, checking: 0 };
+    const onProgress = (what: keyof typeof progress, bytes: number, total: number): void => {
+      if (bytes < progress[what] || bytes > total) machine.fail(`${what} reports ${bytes} of ${total} bytes`);
+      progress[what] = bytes;
+    };
+    const options = { purpose, compressions: [], onProgress };
     machine.guarded(() => attempt.run((disk, target) => copyStore(disk, from, target, options)));
     machine.pass(SETTLING_US, () => attempt.outcome !== null);
     attempt.checkEnded();
     if (attempt.outcome?.ok === false) this.#checkRemoved(attempt);
-    return attempt.outcome?.ok === true;
+    if (attempt.outcome?.ok !== true) return false;
+    const files = machine.disk
+      .files()
+      .filter((path) => path.startsWith(`${to}/`) && !path.endsWith('/BACKUP'));
+    const bytes = files.reduce((sum, path) => sum + machine.disk.sizeOf(path), 0);
+    const { logRecords, ...reported } = attempt.outcome.value;
+    const tables = files.filter((path) => path.includes('/table-')).length;
+    const hasList = purpose === 'restore';
+    machine.guarded(() => {
+      const expected = { files: files.length, bytes, tables, hasList, isNode: false, unknown: [] };
+      expectEqual(`the report of the ${purpose}`, reported, expected);
+      expectEqual('its last progress', progress.copying, bytes);
+    });
+    return true;
   }
 }

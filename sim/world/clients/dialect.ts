@@ -97,7 +97,7 @@ function stepOf(key: string, value: string | null): string[] {
 /** Encodes a command. Simulated clients send only ASCII, so a character is one byte. */
 export function format(words: readonly string[], dialect: Dialect): string {
   if (dialect === 'text') return `${words.join(' ')}\r\n`;
-  return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+  return `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`).join('')}`;
 }
 
 /** The operations whose reply is an integer. */

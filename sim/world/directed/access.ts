@@ -30,6 +30,8 @@ const BANS: readonly (readonly [string, RegExp])[] = [
   ['-@dangerous', /^(KEYS|FLUSHDB|FLUSHALL)$/],
   ['-@string +get +set', /^(J.*|[GS]ET.+|M[GS]ET.*|INCR.*|DECR.*|APPEND|STRLEN)$/],
   ['+del -del -memory -mset +mset', /^(DEL|MEMORY)$/],
+  ['-select +select|1', /^SELECT 0$/],
+  ['-@fast +@all -@slow +@read +@write +@scripting +@transaction -command|docs +acl', /^$/],
 ];
 
 interface Call {
@@ -235,7 +237,7 @@ class AccessTest {
 
   #select(): void {
     const number = this.#run.random.below(BUCKETS.length);
-    const isAllowed = this.#rights.mayUse(BUCKETS[number]);
+    const isAllowed = this.#rights.mayUse(BUCKETS[number]) && !this.#banned.test(`SELECT ${number}`);
     this.#user.expect(['SELECT', String(number)], isAllowed ? 'OK' : DENIED);
     if (isAllowed) this.#bucket = BUCKETS[number];
   }

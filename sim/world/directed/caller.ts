@@ -36,13 +36,24 @@ export class Caller {
     return this.next();
   }
 
-  /** @param right The expected answer, or a function that derives it from the actual one. */
+  /**
+   * @param words If empty, the command was sent earlier.
+   * @param right The expected answer, or a function that derives it from the actual one.
+   */
   expect(words: readonly string[], right: Answer | ((reported: Answer) => Answer)): void {
-    const reported = this.ask(...words);
+    const reported = words.length === 0 ? this.next() : this.ask(...words);
     const meant = typeof right === 'function' ? right(reported) : right;
     if (!sameAnswer(reported, meant))
       throw new Error(
         `${words.join(' ')} was answered ${describeAnswer(reported)}, and not ${describeAnswer(meant)}`,
       );
+  }
+
+  /** @param cause A part of the error's text. */
+  expectError(words: readonly string[], cause: string): void {
+    const { length } = this.errors;
+    const reported = this.ask(...words);
+    if (this.errors[length]?.includes(cause) !== true)
+      throw new Error(`${words.join(' ')} was answered ${describeAnswer(reported)}, and not with '${cause}'`);
   }
 }

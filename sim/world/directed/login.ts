@@ -8,11 +8,11 @@ import { type Answer, describeAnswer, isRefusal, refused } from '../../spec/answ
 import type { Machine } from '../machine.ts';
 import { type Caller, CLOSED } from './caller.ts';
 import type { DirectedRun } from './directed_run.ts';
+import { checkPasswords, FAILURE_MS } from './passwords.ts';
 
 const SECRET: SecurityOptions = { clusterSecret: { secret: 'known to the nodes', stage: 'require' } };
 /** The time within which a user change takes effect (docs/security.md). */
 const CHANGE_MS = 5000;
-const FAILURE_MS = 250;
 const FLUSH_MS = 500;
 const NO_AUTH = refused('NOAUTH');
 
@@ -94,6 +94,7 @@ export function testLogin(run: DirectedRun): void {
     anns[0].expect(['PING'], CLOSED);
   }
   admin.expect(['GET', 'k'], 'kept');
+  checkPasswords(run, admin, random.pick(run.machines));
   run.advance(FLUSH_MS);
   run.crash(...run.machines);
   start(late);

@@ -12,6 +12,7 @@ import { SimProcess } from '../../env/process.ts';
 import { type Answer, answerOfReply } from '../../spec/answer.ts';
 import type { Machine } from '../machine.ts';
 import { PORT } from '../members.ts';
+import { checkAddresses } from './addresses.ts';
 import type { DirectedRun } from './directed_run.ts';
 import { checkStatistics, parseInfo } from './statistics.ts';
 import { connectStrays, STRAY_KEY, STRAY_LIMITS } from './stray_clients.ts';
@@ -55,6 +56,7 @@ class OperatorTest {
     this.#write();
     this.#expectHealthy('at first');
     checkStatistics(this.#run, this.#run.random.pick(this.#members));
+    checkAddresses(this.#run, this.#run.random.pick(this.#members));
     this.#maintain();
     this.#meetStrays();
     const harm = (): void => this.#harm();

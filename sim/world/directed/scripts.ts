@@ -9,8 +9,8 @@
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import { type LuaRunner, SAME_THREAD } from '../../../src/script/lua_runner.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { describeAnswer } from '../../spec/answer.ts';
-import { drawLuaCalls } from '../../spec/lua.ts';
+import { describeAnswer, refused } from '../../spec/answer.ts';
+import { drawLuaCalls, FAILING_SCRIPTS } from '../../spec/lua.ts';
 import type { Caller } from './caller.ts';
 import type { DirectedRun } from './directed_run.ts';
 
@@ -102,6 +102,21 @@ export function testScripts(run: DirectedRun): void {
     ['EVAL', script, '0'],
     calls.map(([, answer]) => answer),
   );
+  for (const [source, error] of FAILING_SCRIPTS) one.expectError(['EVAL', source, '0'], error);
+  // A script that fails writes nothing.
+  one.expect(['GET', 'text'], null);
+  checkScriptCache(one);
+}
+
+function checkScriptCache(caller: Caller): void {
+  const source = 'return KEYS[1] .. ARGV[1]';
+  const digest = String(caller.ask('SCRIPT', 'LOAD', source));
+  caller.expect(['SCRIPT', 'EXISTS', digest.toUpperCase(), '0'.repeat(40)], [1, 0]);
+  caller.expect(['EVALSHA', digest, '1', 'a', 'b'], 'ab');
+  caller.expect(['SCRIPT', 'FLUSH'], 'OK');
+  caller.expect(['EVALSHA', digest, '1', 'a', 'b'], refused('NOSCRIPT'));
+  caller.expectError(['SCRIPT', 'LOAD', 'return ('], 'Error compiling script');
+  caller.expectError(['EVAL', "#!lua flags=no-writes\nreturn redis.call('DEL', 'n')", '0'], 'read-only');
 }
 
 /** Each page is read by a script or by a plain SCAN. */

@@ -1,9 +1,10 @@
 /** Copies files, one piece per event-loop turn. */
+import { size } from '../../base/sizes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import type { Steps } from './steps.ts';
 
-export const PIECE_BYTES = 256 * 1024;
+export const PIECE_BYTES = size('copy-file-piece-bytes', 256 * 1024, 1024);
 
 export interface CopiedFile {
   readonly bytes: number;
@@ -54,8 +55,8 @@ export function* checksumOf(
 /** Passes a file to `use` piece by piece, and returns its checksum. */
 export function* piecesOf(file: ReadFile, use: (piece: Uint8Array) => void): Steps<number> {
   let checksum = 0;
-  for (let at = 0; at < file.size; at += PIECE_BYTES) {
-    const piece = file.view(at, Math.min(PIECE_BYTES, file.size - at));
+  for (let at = 0; at < file.size; at += PIECE_BYTES.value) {
+    const piece = file.view(at, Math.min(PIECE_BYTES.value, file.size - at));
     checksum = crc32(piece, checksum);
     use(piece);
     yield null;

@@ -158,11 +158,11 @@ class LiveCopier {
     const table = openTable(disk, path, number, { cache: null, compressions });
     try {
       // Yield by bytes, not by blocks: one large value makes a large block.
-      let pauseAt = this.#checkedBytes + PIECE_BYTES;
+      let pauseAt = this.#checkedBytes + PIECE_BYTES.value;
       for (let block = 0; block < table.blocks; block++) {
         this.#checkedBytes += table.verifyRecords(block);
         if (this.#checkedBytes >= pauseAt) {
-          pauseAt = this.#checkedBytes + PIECE_BYTES;
+          pauseAt = this.#checkedBytes + PIECE_BYTES.value;
           this.#reportProgress();
           yield null;
         }

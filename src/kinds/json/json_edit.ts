@@ -3,6 +3,7 @@
  * numbers keep digits that JavaScript would lose. Paths are those of `json_path.ts`.
  */
 
+import { size } from '../../base/sizes.ts';
 import type { Work } from '../../kv/work.ts';
 import { parsePath } from './json_path.ts';
 import { compact, type Range, type Scan, type Step, scanJson } from './json_scan.ts';
@@ -17,7 +18,7 @@ export type Edit =
 const DEPTH_MAX = 512;
 const DIGITS_MAX = 400;
 /** How many offsets of removed text ranges a delete processes before it yields. */
-const CHUNK_CUTS = 2048;
+const CHUNK_CUTS = size('json-chunk-cuts', 2048, 2);
 
 /**
  * Replaces the part at `path`, or adds a new object member or last array element. The parent must exist. `$` replaces the
@@ -89,7 +90,7 @@ function* without(text: string, cuts: readonly number[]): Work<string> {
   const chunks: string[] = [];
   for (let at = 0; at <= cuts.length; ) {
     const pieces: string[] = [];
-    for (const until = Math.min(cuts.length + 1, at + CHUNK_CUTS); at < until; at += 2)
+    for (const until = Math.min(cuts.length + 1, at + CHUNK_CUTS.value); at < until; at += 2)
       pieces.push(text.slice(at === 0 ? 0 : cuts[at - 1], cuts[at]));
     chunks.push(pieces.join(''));
     yield pieces.length / 8;

@@ -4,13 +4,14 @@
  * The part is located in the text and handed out as it was written, so that numbers keep digits that JavaScript would
  * lose.
  */
+import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { compact, endOfString, type Step, scanJson } from './json_scan.ts';
 
 /** How many components of a path are parsed before the parser yields. */
-const CHUNK_STEPS = 1024;
+const CHUNK_STEPS = size('json-path-chunk-steps', 1024, 2);
 
 /** The path of the whole document. To address a member named `$`, write `["$"]`. */
 export const ROOT = '$';
@@ -35,7 +36,7 @@ export function* parsePath(path: string): Work<Step[] | null> {
   const steps: Step[] = [];
   let at = 0;
   while (at < path.length) {
-    if (steps.length % CHUNK_STEPS === CHUNK_STEPS - 1) yield CHUNK_STEPS / 8;
+    if (steps.length % CHUNK_STEPS.value === CHUNK_STEPS.value - 1) yield CHUNK_STEPS.value / 8;
     if (path[at] === '[') {
       const end = path[at + 1] === '"' ? endOfString(path, at + 1) : path.indexOf(']', at);
       if (end < 0) return null;

@@ -2,6 +2,7 @@
  * Checks a JSON text and locates a part of it, in one pass that can pause. It accepts exactly what `JSON.parse` accepts
  * (RFC 8259), but builds no values and uses no stack for nesting. Of members with the same name the last counts, as there.
  */
+import { size } from '../../base/sizes.ts';
 import type { Work } from '../../kv/work.ts';
 
 export type Step = string | number;
@@ -40,7 +41,7 @@ const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const INVALID = -1;
 
-const CHUNK_CHARACTERS = 16 * 1024;
+const CHUNK_CHARACTERS = size('json-chunk-characters', 16 * 1024, 4);
 const CHARACTERS_PER_COST = 64;
 
 /** Returns null if the text is not JSON. */
@@ -48,7 +49,7 @@ export function* scanJson(text: string, steps: readonly Step[]): Work<Scan | nul
   const scanner = new Scanner(text, steps);
   for (;;) {
     const from = scanner.at;
-    const state = scanner.run(from + CHUNK_CHARACTERS);
+    const state = scanner.run(from + CHUNK_CHARACTERS.value);
     yield (scanner.at - from) / CHARACTERS_PER_COST;
     if (state !== 'more') return state === 'valid' ? scanner.scan : null;
   }
@@ -59,7 +60,7 @@ export function* compact(text: string): Work<string> {
   const chunks: string[] = [];
   for (let at = 0; at < text.length; ) {
     const start = at;
-    const until = Math.min(text.length, at + CHUNK_CHARACTERS);
+    const until = Math.min(text.length, at + CHUNK_CHARACTERS.value);
     const pieces: string[] = [];
     let from = at;
     while (at < until) {

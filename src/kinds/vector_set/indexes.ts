@@ -2,7 +2,9 @@
  * The vector indexes of one store. They are derived state, and follow the collections in the background, one short step per
  * turn. Correctness never depends on them: if an index is missing, lagging or broken, a search reads the store.
  */
+
 import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Logger } from '../../io/logger.ts';
@@ -63,7 +65,7 @@ const DEFAULTS = {
   inlineWorkMax: 750_000,
 } as const;
 const CHECKPOINT_NAME = /^vectors-(\d+)(\.new)?$/;
-const SURVEYED_AT_ONCE = 64;
+const SURVEYED_AT_ONCE = size('vector-sets-surveyed-at-once', 64, 2);
 /** Nanoseconds to compare a vector that must be read from the store. */
 const STORED_WORK = 2000;
 const RETRY_MS = 10_000;
@@ -224,9 +226,9 @@ export class VectorIndexes {
   readonly #turn = (): void => {
     this.#isPlanned = false;
     if (!this.#isReady) return;
-    if (this.#surveyed !== null && this.#due.size < SURVEYED_AT_ONCE) this.#survey(this.#surveyed);
+    if (this.#surveyed !== null && this.#due.size < SURVEYED_AT_ONCE.value) this.#survey(this.#surveyed);
     // Most collections are small sets that need no work.
-    let left = SURVEYED_AT_ONCE;
+    let left = SURVEYED_AT_ONCE.value;
     for (const id of this.#due) {
       this.#due.delete(id);
       if (this.#guarded(id, () => this.#refresh(id).filter((generation) => generation.step()).length > 0))
@@ -249,7 +251,7 @@ export class VectorIndexes {
         this.#withFile.add(id);
         this.#due.add(id);
       }
-      for (const key of keysIn(store, headerRange(after), SURVEYED_AT_ONCE)) {
+      for (const key of keysIn(store, headerRange(after), SURVEYED_AT_ONCE.value)) {
         this.#surveyed = lastNumberOf(key);
         this.#due.add(this.#surveyed);
       }

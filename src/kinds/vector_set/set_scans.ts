@@ -1,5 +1,6 @@
 /** The reads of a vector set that may take several steps. */
 
+import { size } from '../../base/sizes.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { NO_VALUE } from '../../kv/answers.ts';
 import { keysIn } from '../../kv/collections.ts';
@@ -28,7 +29,7 @@ import { attributesResult, findSet, vectorProblem } from './set_points.ts';
 type Of<Type extends SetScan['type']> = Extract<SetScan, { readonly type: Type }>;
 
 /** In longer JSON, a filter parses only the fields that it selects. */
-const PARSED_WHOLE_BYTES_MAX = 256 * 1024;
+const PARSED_WHOLE_BYTES_MAX = size('filter-parsed-whole-bytes', 256 * 1024, 8);
 const EMPTY = new Uint8Array(0);
 const NO_ITEMS: Result = { type: 'list', items: [] };
 /** The name that VINFO reports for each quantization, as in Redis. */
@@ -60,7 +61,7 @@ export function matcherOf(reading: Reading, filter: string): (json: Uint8Array) 
     return matches(yield* reading.run(parseFields(json, selectorsOf(filter))));
   }
   return (json) => {
-    if (json.length > PARSED_WHOLE_BYTES_MAX) return matchesLong(json);
+    if (json.length > PARSED_WHOLE_BYTES_MAX.value) return matchesLong(json);
     reading.spend(1000 + 8 * json.length + filter.length);
     return matches(parseJson(json));
   };
