@@ -16,6 +16,7 @@ export interface GeneratedOptions {
   readonly choice: readonly string[] | { readonly count: number; readonly draw: string };
   readonly limits: HuntLimits;
   readonly jobs: number;
+  readonly hunters: 'simulator' | 'simulator and tests';
   /** The file for verdicts. The default is in the cache, and is specific to this state of the sources. */
   readonly results: string | undefined;
   readonly isJson: boolean;
@@ -46,7 +47,7 @@ export async function generatedCommand(options: GeneratedOptions): Promise<numbe
     const verdict = verdicts.of(mutant.name);
     return verdict !== undefined && needsTestRun(verdict) ? [{ mutant, verdict }] : [];
   });
-  if (left.length > 0) {
+  if (left.length > 0 && options.hunters !== 'simulator') {
     const reach = await testReach();
     const trees: TestTree[] = [];
     await runInParallel(left, jobs, async ({ mutant, verdict }, job) => {

@@ -27,6 +27,7 @@ left to the tests that reach the place, for the same time again.
 
   --generated N    so many
   --draw D         which: the same ones each time for a D (any text)  (default 1)
+  --no-tests       only the simulator hunts
   --results FILE   keep what came of each there, and go on from it    (default: under node_modules/.cache)
 
 To look at a run that fails, name its seed and the bug: npm run sim -- --seed 1 --mutant NAME --report run.html
@@ -49,6 +50,7 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
       json: { type: 'boolean' },
       generated: { type: 'string' },
       draw: { type: 'string' },
+      'no-tests': { type: 'boolean' },
       results: { type: 'string' },
       help: { type: 'boolean' },
     },
@@ -79,11 +81,12 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
       choice: names.length > 0 ? names : drawn,
       limits,
       jobs,
+      hunters: values['no-tests'] === true ? 'simulator' : 'simulator and tests',
       results: values.results,
       isJson: values.json === true,
     });
   }
-  refuse(values, ['draw', 'results'], 'is for generated bugs: say how many with --generated');
+  refuse(values, ['draw', 'results', 'no-tests'], 'is for generated bugs: say how many with --generated');
   const chosen = choose(positionals);
   const hunter = new Hunter(chosen);
   const startedAt = performance.now();

@@ -47,7 +47,7 @@ function describeSurvivor(
   { name, file, line, operator, before, after }: GeneratedMutant,
   verdict: Verdict,
 ): string {
-  const head = `${file}:${line}  ${name}  (${operator}; ${verdict.seeds} seeds, ${verdict.tests} test files)`;
+  const head = `${file}:${line}  ${name}  (${operator}; ${verdict.seeds} seeds, ${verdict.tests ?? 0} test files)`;
   return [head, ...diffLines('-', before), ...diffLines('+', after)].join('\n');
 }
 
