@@ -21,7 +21,11 @@ export interface SourceChange {
 }
 
 /** Options for a thread that runs a bundle, and so needs no TypeScript loader. */
-export const THREAD_OPTIONS = { execArgv: ['--enable-source-maps'] };
+export const THREAD_OPTIONS = {
+  execArgv: ['--enable-source-maps'],
+  // Most objects of a run die with it, so a large young generation saves copying them.
+  resourceLimits: { maxYoungGenerationSizeMb: 192 },
+};
 
 const NO_CHANGE: SourceChange = { filter: /^$/, change: (_file, text) => text };
 

@@ -82,6 +82,9 @@ function checkSalvage(
   const onProgress = (bytes: number, total: number): void => {
     if (bytes < readBytes || bytes > total)
       machine.fail(`progress of ${bytes} of ${total} after ${readBytes}`);
+    if (bytes === readBytes && bytes < total) machine.fail(`the progress stays at ${bytes}`);
+    if (readBytes === 0 && bytes === total && injury.offset === null)
+      machine.fail('the progress starts at its end');
     readBytes = bytes;
   };
   const options = { clock: machine.clock, as: 'store', log, onProgress } as const;
@@ -89,7 +92,8 @@ function checkSalvage(
   machine.pass(REPAIR_US, () => attempt.outcome !== null);
   attempt.checkEnded();
   if (attempt.outcome?.ok !== true) return;
-  const { losses } = attempt.outcome.value;
+  const { losses, recordsKept } = attempt.outcome.value;
+  if (recordsKept > 0 && readBytes === 0) machine.fail('the repair reported no progress');
   machine.guarded(() => checkReports(machine, directory, injury, losses));
   const engine = machine.mustOpen<Engine>((seams, done) =>
     Engine.open({ ...seams, directory: REPAIRED, bufferedMs: 20, store: { memtableBytes: 1 << 16 } }, done),

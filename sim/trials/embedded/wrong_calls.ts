@@ -62,7 +62,19 @@ export function checkWrongCalls(client: EngineClient, subject: Subject): void {
         any(random.pick([{ limit: 1 }, { reverse: true }, { [random.pick(['gt', 'prefix'])]: undefined }])),
       ),
     () => bucket.clear(any(random.pick([{ limit }, { gte: undefined }]))),
-    () => bucket.clear({}, any(random.pick([{ signal: 5 }, { onProgress: 1 }, { ttlMs: 5 }]))),
+    () =>
+      bucket.clear(
+        {},
+        any(
+          random.pick([
+            { signal: 5 },
+            { signal: null },
+            { signal: { aborted: false } },
+            { onProgress: 1 },
+            { ttlMs: 5 },
+          ]),
+        ),
+      ),
     () => new Batch(engine).put(any({}), key, value),
     () => new Batch(engine).put(bucket, key, value, any({ ttlMs })),
     () => new Batch(engine).check(bucket, key, any({ type: 'none' })),

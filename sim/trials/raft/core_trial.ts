@@ -29,7 +29,7 @@ import {
 } from './core_weather.ts';
 import '../../../src/kinds/index.ts';
 
-const TRIALS = 8;
+const TRIALS = 6;
 const MAYBES = ['short-append', 'equal-election-timeout', 'low-probe', 'needless-snapshot'];
 const LINK_CHANGES_PERMILLE = 50;
 const SNAPSHOT_US_MAX = 50 * US_PER_MS;

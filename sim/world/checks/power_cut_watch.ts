@@ -36,7 +36,7 @@ export class PowerCutWatch {
   /** Wraps a node's network to compare its messages with its durable state, if the run checks power cuts. */
   watch(machine: Machine, network: Network): Network {
     if (this.#world.options.powerCutPermille === 0) return network;
-    return new WatchedNetwork(network, (to, bytes) => {
+    return new WatchedNetwork(network, (to, body) => {
       const { node, id } = machine;
       if (node === null) return;
       const { raft } = node.replica;
@@ -44,7 +44,7 @@ export class PowerCutWatch {
       if (raft.term === durable.term && raft.vote === durable.vote) return;
       const { durableIndex } = node.groupLog;
       const problem = findMessageBeforeDurable(
-        bytes,
+        body,
         nodeOf(to.host),
         durable,
         node.groupLog.termAt(durableIndex),

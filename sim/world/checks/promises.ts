@@ -10,14 +10,14 @@ import { decodePeerFrame, PREAMBLE } from '../../../src/server/peers/peer_protoc
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Passes the bytes written on outgoing connections to `onWrite`. They are valid only during that call. */
+/** Passes the body of each frame that is written on an outgoing connection to `onFrame`. */
 export class WatchedNetwork implements Network {
   readonly #network: Network;
-  readonly #onWrite: (to: Address, bytes: Uint8Array) => void;
+  readonly #onFrame: (to: Address, body: Uint8Array) => void;
 
-  constructor(network: Network, onWrite: (to: Address, bytes: Uint8Array) => void) {
+  constructor(network: Network, onFrame: (to: Address, body: Uint8Array) => void) {
     this.#network = network;
-    this.#onWrite = onWrite;
+    this.#onFrame = onFrame;
   }
 
   listen(
@@ -29,19 +29,21 @@ export class WatchedNetwork implements Network {
   }
 
   connect(address: Address, handler: ConnectionHandler): Connection {
-    return new WatchedConnection(this.#network.connect(address, handler), (bytes) =>
-      this.#onWrite(address, bytes),
+    return new WatchedConnection(this.#network.connect(address, handler), (body) =>
+      this.#onFrame(address, body),
     );
   }
 }
 
 class WatchedConnection implements Connection {
   readonly #connection: Connection;
-  readonly #onWrite: (bytes: Uint8Array) => void;
+  readonly #onFrame: (body: Uint8Array) => void;
+  readonly #reader = new FrameReader(FRAME_BYTES_MAX);
+  #preambleLeft = PREAMBLE.length;
 
-  constructor(connection: Connection, onWrite: (bytes: Uint8Array) => void) {
+  constructor(connection: Connection, onFrame: (body: Uint8Array) => void) {
     this.#connection = connection;
-    this.#onWrite = onWrite;
+    this.#onFrame = onFrame;
   }
 
   get remote(): string {
@@ -61,7 +63,9 @@ class WatchedConnection implements Connection {
   }
 
   write(bytes: Uint8Array): boolean {
-    this.#onWrite(bytes);
+    this.#reader.push(bytes.slice(this.#preambleLeft));
+    this.#preambleLeft = Math.max(0, this.#preambleLeft - bytes.length);
+    for (let body = this.#reader.next(); body !== null; body = this.#reader.next()) this.#onFrame(body);
     return this.#connection.write(bytes);
   }
 
@@ -85,32 +89,25 @@ class WatchedConnection implements Connection {
 /**
  * Describes a message that depends on a term or vote that is not durable, or returns null.
  *
- * @param bytes Whole frames; a connection's first bytes begin with the preamble.
  * @param durable The term and vote on disk.
  * @param logTerm The term of the last durable entry. A node restarts in at least this term.
  */
 export function findMessageBeforeDurable(
-  bytes: Uint8Array,
+  body: Uint8Array,
   to: number,
   durable: HardState,
   logTerm: number,
 ): string | null {
-  const reader = new FrameReader(FRAME_BYTES_MAX);
-  reader.push(bytes[0] === 0 && bytes[1] === PREAMBLE[1] ? bytes.slice(PREAMBLE.length) : bytes.slice());
-  for (let body = reader.next(); body !== null; body = reader.next()) {
-    const frame = decodePeerFrame(body);
-    if (frame.kind !== 'raft') continue;
-    const message = decodeMessage(frame.message);
-    // Pre-votes promise nothing.
-    if (message.type === 'pre-vote' || message.type === 'pre-vote-reply') continue;
-    const isVote = message.type === 'vote-reply' && message.granted;
-    const isKept = isVote
-      ? message.term === durable.term && durable.vote === to
-      : message.term <= Math.max(durable.term, logTerm);
-    if (!isKept) {
-      const what = `${message.type} of term ${message.term} to node ${to}`;
-      return `${what}, while term ${durable.term} and vote ${durable.vote} are durable`;
-    }
-  }
-  return null;
+  const frame = decodePeerFrame(body);
+  if (frame.kind !== 'raft') return null;
+  const message = decodeMessage(frame.message);
+  // Pre-votes promise nothing.
+  if (message.type === 'pre-vote' || message.type === 'pre-vote-reply') return null;
+  const isVote = message.type === 'vote-reply' && message.granted;
+  const isKept = isVote
+    ? message.term === durable.term && durable.vote === to
+    : message.term <= Math.max(durable.term, logTerm);
+  if (isKept) return null;
+  const what = `${message.type} of term ${message.term} to node ${to}`;
+  return `${what}, while term ${durable.term} and vote ${durable.vote} are durable`;
 }

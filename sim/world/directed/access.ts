@@ -117,7 +117,8 @@ class AccessTest {
   /** ACL LOG must count every denial by its reason and object, and list the latest first. */
   #checkLog(): void {
     const denials = this.#user.errors.flatMap((text) => {
-      const [, object, reason] = /NOPERM .* the '(.*)' (\w+)/.exec(text) ?? [];
+      const [, object, reason] =
+        /NOPERM .* (?:run(?=.* command$)|access(?!.* command$)) the '(.*)' (\w+)/.exec(text) ?? [];
       return reason === undefined ? [] : [`${reason} ${object} ann`];
     });
     const auditor = this.#run.call(this.#machine);

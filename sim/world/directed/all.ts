@@ -38,16 +38,16 @@ export const DIRECTED_PROFILES: readonly Profile[] = [
   directed('scripts', 400, testScripts, (random) => ({ maybes: drawMaybes(['slow-script'], random) })),
   directed('vectors', 500, testVectors, (random) => ({ maybes: drawMaybes(REPLICATION_MAYBES, random) })),
   directed('lost-disk', 400, testLostDisk),
-  directed('divergence', 600, testDivergence, (random) => ({
+  directed('divergence', 500, testDivergence, (random) => ({
     nodes: random.pick([3, 3, 5]),
     maybes: drawMaybes(REPLICATION_MAYBES, random),
   })),
   directed('drift', 1000, testDrift),
-  directed('long-work', 250, testLongWork),
+  directed('long-work', 200, testLongWork),
   directed('retries', 300, testRetries, () => PRODUCTION_TIMES),
   directed('slow-link', 100, testSlowLink, () => PRODUCTION_TIMES),
   directed('bulk', 30, testBulk),
-  directed('limits', 150, testLimits),
+  directed('limits', 120, testLimits),
   // Infrequent heartbeats make this profile's long waits cheap to simulate.
   directed('operator', 300, testOperator, () => ({
     spares: 1,

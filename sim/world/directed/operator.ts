@@ -14,6 +14,7 @@ import type { Machine } from '../machine.ts';
 import { PORT } from '../members.ts';
 import { checkAddresses } from './addresses.ts';
 import type { DirectedRun } from './directed_run.ts';
+import { checkNodeCommands } from './node_commands.ts';
 import { checkStatistics, parseInfo } from './statistics.ts';
 import { connectStrays, STRAY_KEY, STRAY_LIMITS } from './stray_clients.ts';
 
@@ -57,6 +58,7 @@ class OperatorTest {
     this.#expectHealthy('at first');
     checkStatistics(this.#run, this.#run.random.pick(this.#members));
     checkAddresses(this.#run, this.#run.random.pick(this.#members));
+    checkNodeCommands(this.#run, this.#run.random.pick(this.#members));
     this.#maintain();
     this.#meetStrays();
     const harm = (): void => this.#harm();

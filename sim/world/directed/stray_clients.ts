@@ -26,6 +26,7 @@ const STRAYS: readonly Stray[] = [
   { sends: `POST / HTTP/1.1\r\n\r\n${WRITE}`, isExpected: [NO_HTTP], endedBy: 'node' },
   { sends: `PING\r\nHost: node1:9000\r\n${WRITE}`, isExpected: [/^PONG$/, NO_HTTP], endedBy: 'node' },
   { sends: inUtf16(WRITE), isExpected: [/^ERR this is UTF-16LE text/], endedBy: 'node' },
+  { sends: `SET\u00a0${STRAY_KEY} v\r\n`, isExpected: [/not by tabs or other blanks/], endedBy: 'nobody' },
   { sends: `*x\r\n${WRITE}`, isExpected: [BROKEN], endedBy: 'node' },
   { sends: `*1\r\n:4\r\n${WRITE}`, isExpected: [BROKEN], endedBy: 'node' },
   { sends: `*1\r\n$-1\r\n${WRITE}`, isExpected: [BROKEN], endedBy: 'node' },

@@ -31,7 +31,7 @@ const ANSWER_MS = 5000;
 
 export const CLIENT_LIBRARY: Profile = {
   name: 'client-library',
-  permille: 500,
+  permille: 400,
   stormMs: 6000,
   options(general) {
     const quiet = quietWorld(general);

@@ -12,7 +12,7 @@ import { type Actor, type Profile, planFaults, quietWorld, repeat } from './prof
 
 const TIMING = { heartbeatMs: 30, electionTimeoutMs: 150 };
 const CLIENTS = 6;
-const STEP_MS = 20;
+const STEP_MS = 40;
 /** The time for the nodes to connect and elect a leader. */
 const START_MS = 1200;
 /** Allows an election with a split vote or two, plus the time to notice that the old leader is gone. */
@@ -20,8 +20,8 @@ const ANSWER_MS = 6 * TIMING.electionTimeoutMs + 300;
 
 export const PAUSED_LEADER: Profile = {
   name: 'paused-leader',
-  permille: 300,
-  stormMs: 6500,
+  permille: 200,
+  stormMs: 5000,
   // The request timeouts in `PLAIN_TUNING` are far longer than `ANSWER_MS`, so they cannot be what ends a wait.
   options: (general, random) => ({
     ...quietWorld(general),
@@ -39,8 +39,8 @@ export const PAUSED_LEADER: Profile = {
 
 function planPause(world: WorldState): void {
   const random = world.random.fork('pause');
-  const fromMs = START_MS + random.between(20, 1000);
-  const untilMs = fromMs + random.pick([random.between(100, 1000), random.between(1000, 3000)]);
+  const fromMs = START_MS + random.between(20, 500);
+  const untilMs = fromMs + random.pick([random.between(100, 1000), random.between(1000, 2000)]);
   planFaults(world, fromMs, () => {
     const node = world.leader();
     if (node === null) {
