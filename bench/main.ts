@@ -1,12 +1,14 @@
 /** `npm run bench -- NAME`: the benchmarks. They are separate from the tests because they need a quiet machine. */
 
 import { ProcessCluster } from '../test/process/cluster.ts';
+import { benchApp } from './app.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
+import { benchPaired } from './paired.ts';
 import { benchQueue } from './queue.ts';
 import { benchReads } from './reads.ts';
 import { benchRebuild } from './rebuild.ts';
@@ -19,6 +21,8 @@ const BENCHES: Readonly<
 > = {
   engine: { what: 'the embedded store against classic-level and lmdb', run: benchEngine },
   cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
+  app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
+  paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
   scale: { what: 'how cost grows with keys, values, connections and nodes', run: benchScale },
   queue: { what: 'the embedded store as a queue, beside classic-level', run: benchQueue },
   reads: { what: 'reads by a round of messages, by lease, and stale', run: benchReads },

@@ -1,0 +1,115 @@
+/**
+ * `npm run bench -- paired`: compares this checkout with another. The machine's noise exceeds most gains, so two clusters
+ * take many short turns, and several fresh pairs of clusters show the spread that remains.
+ */
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { count, UsageError } from '../sim/cli/arguments.ts';
+import { ProcessCluster } from '../test/process/cluster.ts';
+import { APP_WORKLOADS, fillForApps, runApp } from './app_load.ts';
+import { BUILT_MAIN } from './built.ts';
+import { DataSet } from './data_set.ts';
+import { type LoadResult, type Script, withLoad } from './load.ts';
+import { processorUs, type Server, startCluster } from './servers.ts';
+import { formatTable } from './table.ts';
+
+const USAGE = `Usage: npm run bench -- paired --against BUILT_CHECKOUT [--pairs 4] [--turns 16] [--only PATTERN]
+
+  --only PATTERN  a regular expression for the names of the workloads
+
+Each figure is this checkout's divided by the other's: the geometric mean of the pairs, and its standard error.
+`;
+const TURN_SECONDS = 0.2;
+const WARM_UP_SECONDS = 1.5;
+const DATA = new DataSet({ keys: 20_000, valueBytes: 100 });
+
+interface Workload {
+  readonly name: string;
+  readonly run: (port: number, seconds: number) => Promise<LoadResult>;
+}
+
+const WORKLOADS: readonly Workload[] = [
+  onFiftyConnections('SET', DATA.sets()),
+  onFiftyConnections('GET', DATA.gets()),
+  onFiftyConnections('SET pipelined', DATA.sets(16)),
+  onFiftyConnections('GET pipelined', DATA.gets(16)),
+  ...APP_WORKLOADS.map(
+    (workload): Workload => ({
+      name: `app: ${workload.name}`,
+      run: (port, seconds) => runApp(port, workload, seconds),
+    }),
+  ),
+];
+
+export async function benchPaired(args: readonly string[]): Promise<void> {
+  const text = { type: 'string' } as const;
+  const options = { against: text, pairs: text, turns: text, only: text, help: { type: 'boolean' } } as const;
+  const { values } = parseArgs({ args: [...args], options });
+  if (values.help === true) {
+    process.stdout.write(USAGE);
+    return;
+  }
+  if (values.against === undefined) throw new UsageError('name the other checkout with --against');
+  const [pairs, turns] = [count(values.pairs, 'pairs', 4, 2), count(values.turns, 'turns', 16, 1)];
+  const workloads = WORKLOADS.filter(({ name }) => new RegExp(values.only ?? '').test(name));
+  const programs = [BUILT_MAIN, join(values.against, 'dist/src/cli/main.js')];
+  const ratios = workloads.map((): number[][] => []);
+  for (let pair = 1; pair <= pairs; pair++) {
+    const servers: Server[] = [];
+    try {
+      for (const program of programs) {
+        ProcessCluster.program = [program];
+        servers.push(await startCluster());
+      }
+      for (const { ports } of servers) await Promise.all([DATA.fill(ports[0]), fillForApps(ports[0])]);
+      for (const [at, workload] of workloads.entries()) {
+        process.stderr.write(`pair ${pair}/${pairs}: ${workload.name}\n`);
+        const [here, there] = await measurePair(servers, workload, turns);
+        ratios[at].push(here.map((figure, column) => figure / there[column]));
+      }
+    } finally {
+      for (const server of servers) await server.stop();
+    }
+  }
+  const lines = workloads.map(({ name }, at) => [
+    name,
+    ...ratios[at][0].map((_none, column) => describeMean(ratios[at].map((ofPair) => ofPair[column]))),
+  ]);
+  process.stdout.write(
+    formatTable([['here / there', 'ops/s', 'leader us', 'follower us', 'all nodes us'], ...lines]),
+  );
+}
+
+/** Returns each server's figures. Its processor time includes the other's turns, in which its compactions go on. */
+async function measurePair(
+  servers: readonly Server[],
+  { run }: Workload,
+  turns: number,
+): Promise<number[][]> {
+  for (const { ports } of servers) await run(ports[0], WARM_UP_SECONDS);
+  const totals = servers.map(({ pids }) => ({ operations: 0, seconds: 0, beforeUs: pids.map(processorUs) }));
+  for (let turn = 0; turn < turns; turn++) {
+    for (const at of turn % 2 === 0 ? [0, 1] : [1, 0]) {
+      const { operations, seconds } = await run(servers[at].ports[0], TURN_SECONDS);
+      totals[at].operations += operations;
+      totals[at].seconds += seconds;
+    }
+  }
+  return totals.map(({ operations, seconds, beforeUs }, at) => {
+    const [leader, one, other] = servers[at].pids.map(
+      (pid, node) => (processorUs(pid) - beforeUs[node]) / operations,
+    );
+    return [operations / seconds, leader, (one + other) / 2, leader + one + other];
+  });
+}
+
+function onFiftyConnections(name: string, script: Script): Workload {
+  return { name, run: (port, seconds) => withLoad([port], 50, (load) => load.run(script, seconds)) };
+}
+
+function describeMean(ratios: readonly number[]): string {
+  const logs = ratios.map(Math.log);
+  const mean = logs.reduce((sum, log) => sum + log) / logs.length;
+  const variance = logs.reduce((sum, log) => sum + (log - mean) ** 2, 0) / (logs.length - 1);
+  return `${Math.exp(mean).toFixed(2)} ± ${(100 * Math.sqrt(variance / logs.length)).toFixed(0)} %`;
+}
