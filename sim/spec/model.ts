@@ -183,6 +183,14 @@ export class ReferenceModel {
     return answers;
   }
 
+  /** Calls `task`, and undoes its writes. Time that it has advanced stays. */
+  withoutEffect<T>(task: () => T): T {
+    const cells = new Map(this.#cells);
+    const result = task();
+    this.#cells = cells;
+    return result;
+  }
+
   #step(step: ModelStep): Answer {
     if (step.type === 'denied') return refused('NOPERM');
     if (step.type === 'calls') return this.run(this.#revision, step.steps);

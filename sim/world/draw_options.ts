@@ -16,6 +16,7 @@ import { type FaultMix, NO_FAULTS, type Surroundings, type WorldOptions } from '
 /** The rare code paths that a run may force to be taken often, by their name in `maybe`; see `src/base/rare.ts`. */
 const MAYBES = [
   'slow-script',
+  'unpredicted-read',
   'short-append',
   'earlier-fetch',
   'equal-election-timeout',

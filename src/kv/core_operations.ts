@@ -49,7 +49,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     is: 'large-write',
     fields: { guards, success: pointsField, failure: pointsField },
     revision: ({ success, failure }) => Math.max(highestRevision(success), highestRevision(failure)),
-    answersValues: true,
+    answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
     apply: ({ keys }, transaction) => runTransaction(keys, transaction),
   }),
   operation('drop-bucket', {

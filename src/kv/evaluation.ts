@@ -3,8 +3,6 @@
  * the log: a plain transaction of the writes that were made, guarded by the revisions of the keys that were named. So replicas
  * need no interpreter, and end in the same state whatever version they run.
  *
- * An evaluation that writes nothing, or fails, still has its entry: once that commits, the answer is known to be linearizable.
- *
  * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one cannot pause
  * in time there, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a fork.
  */

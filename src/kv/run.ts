@@ -1,10 +1,20 @@
 /** A run is a batch of one client's pipelined requests, which are forwarded together and take effect in order. */
 
-import { isWrite } from './operation.ts';
-import { bytesOfFields, ITEM_BYTES, type Request } from './request.ts';
+import { isPoint, isWrite } from './operation.ts';
+import {
+  bytesOfFields,
+  ITEM_BYTES,
+  isEvaluated,
+  type PointRead,
+  type Read,
+  type Request,
+} from './request.ts';
 import type { Result } from './result.ts';
 
-/** Consecutive writes, or reads at the same consistency. Any other request forms its own run. Never empty. */
+/**
+ * Writes, scripts and reads, in any order. All its reads have the same consistency, and beside a write or a script each must be
+ * a rider. Any other request forms its own run. Never empty.
+ */
 export type Run = readonly Request[];
 
 /** The outcome of a batch of requests: a prefix of them was executed, and the rest certainly was not. */
@@ -20,6 +30,24 @@ export type RunDone = (outcome: RunOutcome) => void;
 /** The client that sent a batch. Once it gives up, writes not yet proposed are dropped, since it may have resent them. */
 export interface Caller {
   readonly hasGivenUp: boolean;
+}
+
+/** Whether the read may share a run with writes. */
+export function isRider(read: Read): read is PointRead {
+  return isPoint(read) && read.terms?.consistency !== 'stale';
+}
+
+/** The longest prefix that has only reads, only writes or only scripts. An EXEC with a script or a scan stands alone. */
+export function unmixedPrefix(run: Run): Run {
+  const [first] = run;
+  if (run.length === 1) return run;
+  if (first.type === 'program') return [first];
+  const end = isEvaluated(first)
+    ? run.findIndex(({ type }) => type !== 'script')
+    : isWrite(first)
+      ? run.findIndex((request) => !isWrite(request) || isEvaluated(request))
+      : run.findIndex(isWrite);
+  return end < 0 ? run : run.slice(0, end);
 }
 
 /** Whether the request was refused without being executed. */

@@ -321,8 +321,20 @@ export class StateMachine {
   readInSlices(request: PointRead, groupMs: number): SteppedRead | Result | 'due' {
     const result = this.#readPoint(request, groupMs, firstSlice);
     if (result !== null) return result;
-    if (this.#mayMeetDue(groupMs)) return 'due';
+    if (this.mayMeetDue(groupMs)) return 'due';
     return new GuardedRead(new PinnedRead(this.reading(), request), this.#guarded);
+  }
+
+  /** Answers a read as an entry with that time would. Returns null if it takes more than one time slice, or meets damage. */
+  readAt(request: PointRead, timeMs: number): Result | null {
+    const state = this.#state;
+    const { nowMs } = state;
+    state.nowMs = Math.max(nowMs, timeMs);
+    const result = this.#readPoint(request, 0, firstSlice);
+    state.nowMs = nowMs;
+    const isFailure =
+      result === 'due' || (result?.type === 'error' && ['corruption', 'internal'].includes(result.code));
+    return isFailure ? null : result;
   }
 
   #readPoint<T extends Result | null>(
@@ -341,13 +353,14 @@ export class StateMachine {
     return keys.metDue ? 'due' : result;
   }
 
-  #mayMeetDue(groupMs: number): boolean {
+  /** Whether a key that is still live here may have expired by that time. */
+  mayMeetDue(groupMs: number): boolean {
     return this.#state.nowMs < Math.floor(groupMs) && this.#state.nextDueMs <= groupMs;
   }
 
   /** Like `read`, for scans and change feeds. */
   readLong(request: LongRead, groupMs: number): SteppedRead | Result | 'due' {
-    if (this.#mayMeetDue(groupMs)) return 'due';
+    if (this.mayMeetDue(groupMs)) return 'due';
     if (request.type === 'feed') {
       this.#keys.asOfMs = 0;
       return this.#guarded(() => readFeed(this.#keys, this.#journal, this.#store.appliedIndex, request));

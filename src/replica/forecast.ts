@@ -1,17 +1,17 @@
 /**
  * Predicts the leader's state after its whole log is applied, by applying the pending entries to a fork of the state
- * machine. Scripts run on that fork. An entry can commit only after the same predecessors, so a script's guards still hold
+ * machine. Scripts and the reads of mixed runs use that fork. An entry can commit only after the same predecessors, so a script's guards still hold
  * when it is applied. Scripts on one key therefore neither wait for each other nor run twice.
  *
  * The fork reads through to the store, which keeps applying entries while an evaluation pauses. That is invisible as long as
- * the store applies only entries that the fork has. Otherwise `script_queue.ts` aborts the evaluation.
+ * the store applies only entries that the fork has. Otherwise `run_queue.ts` aborts the evaluation.
  */
 
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
-import { type Effects, evaluate } from '../kv/evaluation.ts';
-import type { Evaluated } from '../kv/request.ts';
+import { evaluate } from '../kv/evaluation.ts';
+import type { Evaluated, PointRead, Transaction } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
@@ -38,6 +38,15 @@ const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with i
 
 type ForecastOptions = Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'interpret' | 'clock'>;
 
+/** What a read or a script will answer if the log commits as it is. */
+export interface Prediction {
+  readonly result: Result;
+  /** The effects of a script, or null if there are none. */
+  readonly write: Transaction | null;
+  /** A key may have expired since the last entry. An entry must commit that time before a client sees the result. */
+  readonly needsTime: boolean;
+}
+
 interface Fork {
   readonly machine: StateMachine;
   readonly term: Term;
@@ -50,6 +59,7 @@ interface Fork {
 export class Forecast {
   readonly #options: ForecastOptions;
   #fork: Fork | null = null;
+  #steps = 0;
 
   constructor(options: ForecastOptions) {
     this.#options = options;
@@ -60,19 +70,53 @@ export class Forecast {
    * meanwhile.
    * @param deadlineMs Limits the wait for the store.
    */
-  *evaluate(request: Evaluated, term: Term, timeMs: number, deadlineMs: number): Work<Effects | Result> {
-    const { store, interpret, clock } = this.#options;
+  *evaluate(request: Evaluated, term: Term, timeMs: number, deadlineMs: number): Work<Prediction | Result> {
+    const { interpret, clock } = this.#options;
     try {
       const fork = yield* this.#catchUp(term, deadlineMs);
       if ('type' in fork) return fork;
-      return yield* evaluate(fork.machine, request, { index: fork.index + 1, timeMs, interpret, clock });
+      const needsTime = fork.machine.mayMeetDue(timeMs);
+      const options = { index: fork.index + 1, timeMs, interpret, clock };
+      const { write, result } = yield* evaluate(fork.machine, request, options);
+      return { result, write: write.success.length > 0 ? write : null, needsTime };
     } catch (error) {
-      this.#fork = null;
-      if (error instanceof DiskError) return errorResult('internal', error.message);
-      if (!(error instanceof CorruptionError)) throw error;
-      store.noteDamage(error);
-      return errorResult('corruption', error.message);
+      return this.#failureOf(error);
     }
+  }
+
+  /** Evaluates a read after the whole log, without a pause. Returns null if that would take long, or meets damage. */
+  read(request: PointRead, term: Term, timeMs: number): Prediction | null {
+    try {
+      const fork = this.#currentFork(term);
+      while (fork.index < this.#options.log.lastIndex) {
+        const steps = this.#steps > SLICE_COST ? null : this.#advance(fork);
+        if (typeof steps !== 'number') return null;
+        this.#steps += steps;
+      }
+      const { machine } = fork;
+      const result = machine.readAt(request, timeMs);
+      this.#steps += result === null ? SLICE_COST : machine.touchedBytes / BYTES_PER_STEP;
+      return result === null ? null : { result, write: null, needsTime: machine.mayMeetDue(timeMs) };
+    } catch (error) {
+      this.#failureOf(error);
+      return null;
+    }
+  }
+
+  /** The cost of the calls of `read` since the last call of this method. */
+  takeSteps(): number {
+    const steps = this.#steps;
+    this.#steps = 0;
+    return steps;
+  }
+
+  /** @throws the error, unless a disk has caused it. */
+  #failureOf(error: unknown): Result {
+    this.#fork = null;
+    if (error instanceof DiskError) return errorResult('internal', error.message);
+    if (!(error instanceof CorruptionError)) throw error;
+    this.#options.store.noteDamage(error);
+    return errorResult('corruption', error.message);
   }
 
   /** Drops the fork if the term has changed or the store has overtaken it. */
@@ -90,20 +134,28 @@ export class Forecast {
       const fork = this.#currentFork(term);
       if (fork.index === log.lastIndex) return fork;
       sometimes('a script runs ahead of the applied entries');
-      const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
-      const entries = log.entries(fork.index + 1, until + 1, READ_BYTES.value);
-      if (entries.length === 0) return LEADER_REFETCHING;
-      const steps = applyToFork(fork, entries);
+      const steps = this.#advance(fork);
+      if (steps === 'damaged') return LEADER_REFETCHING;
       if (steps !== 'left-to-store') yield steps;
       else {
-        // The fork may hold a partly applied entry.
-        this.#fork = null;
         while (store.appliedIndex <= fork.index) {
           if (clock.monotonicMs() > deadlineMs) return CATCHING_UP;
           yield 'wait';
         }
       }
     }
+  }
+
+  /** Applies the next entries of the log to the fork, and returns the cost. */
+  #advance(fork: Fork): number | 'damaged' | 'left-to-store' {
+    const { log } = this.#options;
+    const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
+    const entries = log.entries(fork.index + 1, until + 1, READ_BYTES.value);
+    if (entries.length === 0) return 'damaged';
+    const steps = applyToFork(fork, entries);
+    // The fork may hold a partly applied entry.
+    if (steps === 'left-to-store') this.#fork = null;
+    return steps;
   }
 
   #currentFork(term: Term): Fork {

@@ -18,9 +18,9 @@ import { Histogram } from '../base/histogram.ts';
 import { maybe, rarely } from '../base/rare.ts';
 import type { Timer } from '../io/clock.ts';
 import { isAdministration, isWrite } from '../kv/operation.ts';
-import { type Administration, type Evaluated, isEvaluated, type Read, type Write } from '../kv/request.ts';
+import { type Administration, isEvaluated, type Read, type Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
-import { type Caller, type Run, type RunDone, singleRequestOutcome } from '../kv/run.ts';
+import { type Caller, type Run, type RunDone, singleRequestOutcome, unmixedPrefix } from '../kv/run.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -148,7 +148,17 @@ export class Replica {
       transferLeadership: (to: NodeId | null) => this.transferLeadership(to),
       planTurn,
     };
-    this.#writes = new ReplicaWrites(options, { ...parts, time: this.#time, counts: this.counts });
+    this.#writes = new ReplicaWrites(options, {
+      ...parts,
+      time: this.#time,
+      counts: this.counts,
+      read: (reads, done) => this.read(reads, done),
+      confirmThrough: (index, done) => {
+        const refusal = this.#refusalToRead();
+        if (refusal === null) this.#reads.confirmThrough(index, done);
+        else done({ results: [], refusal });
+      },
+    });
     this.#administrator = new Administrator({ ...options, ...parts, reads: this.#reads });
     this.#applier = new Applier({
       ...options,
@@ -224,10 +234,7 @@ export class Replica {
   /** No request is pending. */
   get isIdle(): boolean {
     return (
-      this.#proposals.isIdle &&
-      this.#writes.scripts.isIdle &&
-      this.#administrator.isIdle &&
-      this.#reads.isIdle
+      this.#proposals.isIdle && this.#writes.queue.isIdle && this.#administrator.isIdle && this.#reads.isIdle
     );
   }
 
@@ -247,13 +254,15 @@ export class Replica {
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
   execute(run: Run, done: RunDone, caller: Caller | null = null): void {
     const [first] = run;
+    const unmixed = unmixedPrefix(run);
     if (isAdministration(first))
       this.administer(first, (result) => done(singleRequestOutcome(first, result)));
     // Return the error as each request's result. A refusal would make the router wait for another leader.
-    else if (this.#disks.blocks(first)) done({ results: run.map(() => LEADER_DISK_HUNG), refusal: null });
-    else if (isEvaluated(first)) this.#writes.scripts.add(run as readonly Evaluated[], done, caller);
-    else if (isWrite(first)) this.#writes.propose(run as readonly Write[], done, caller);
-    else this.read(run as readonly Read[], done);
+    else if (this.#disks.blocks(first)) done({ results: unmixed.map(() => LEADER_DISK_HUNG), refusal: null });
+    else if (isEvaluated(first) || (unmixed !== run && !this.#disks.blocks(run[unmixed.length])))
+      this.#writes.queue.add(run, done, caller);
+    else if (isWrite(first)) this.#writes.propose(unmixed as readonly Write[], done, caller);
+    else this.read(unmixed as readonly Read[], done);
   }
 
   /**
@@ -335,7 +344,7 @@ export class Replica {
     this.#applier.abandon();
     this.#outbox.stop();
     this.maintenance.stop();
-    this.#writes.scripts.stop();
+    this.#writes.queue.stop();
     this.#proposals.stop();
     this.#administrator.stop();
     this.#reads.stop();
@@ -373,7 +382,7 @@ export class Replica {
     if (output.isUnfinished) this.#planTurn();
     this.#options.flush();
     if (this.appliedIndex < this.#raft.commitIndex) this.#apply();
-    this.#writes.scripts.onApplied();
+    this.#writes.queue.onApplied();
     this.maintenance.review(nowMs);
     this.#reads.review(output.reads, nowMs);
     this.#time.review(nowMs);

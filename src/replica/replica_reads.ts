@@ -38,6 +38,8 @@ interface ReadBatch {
   readonly runs: readonly PendingRun[];
   /** Set only on a batch without reads, which `confirm` creates to check that this node still leads. */
   readonly onConfirmed?: Done;
+  /** This entry must be applied too, whatever the read index is. */
+  readonly throughIndex: Index;
   readonly basis: ReadBasis;
   readonly askedAtMs: number;
   readonly deadlineMs: number;
@@ -53,6 +55,9 @@ export class ReplicaReads {
   readonly #options: ReplicaReadsOptions;
   /** The reads that arrived in this event-loop turn, by how they are confirmed: a heartbeat round or the lease. */
   readonly #arriving: Record<ReadBasis, PendingRun[]> = { round: [], lease: [] };
+  /** The calls of `confirmThrough` in this turn, as runs without reads, and their highest index. */
+  readonly #barriers: PendingRun[] = [];
+  #barrierIndex: Index = 0;
   #nextId = 1;
   /** Batches that wait for a read index, oldest first. */
   readonly #unconfirmed = new Map<number, ReadBatch>();
@@ -75,6 +80,7 @@ export class ReplicaReads {
     return (
       this.#arriving.round.length === 0 &&
       this.#arriving.lease.length === 0 &&
+      this.#barriers.length === 0 &&
       this.#unconfirmed.size === 0 &&
       this.#confirmed.length === 0 &&
       this.#runs.isIdle &&
@@ -113,6 +119,7 @@ export class ReplicaReads {
     this.#unconfirmed.set(id, {
       runs: [],
       onConfirmed: done,
+      throughIndex: 0,
       basis: 'round',
       askedAtMs: nowMs,
       deadlineMs,
@@ -121,14 +128,23 @@ export class ReplicaReads {
     planTurn();
   }
 
+  /** Like a linearizable read of nothing, which also waits until entry `index` is applied. */
+  confirmThrough(index: Index, done: RunDone): void {
+    this.#barriers.push({ reads: [], done });
+    this.#barrierIndex = Math.max(this.#barrierIndex, index);
+    this.#options.planTurn();
+  }
+
   addStale(reads: readonly Read[], terms: StaleTerms, done: RunDone): void {
     this.#stale.read(reads, terms, this.#options.clock.monotonicMs(), done);
   }
 
   /** Requests a read index for this turn's reads. */
   ask(nowMs: number): void {
-    this.#ask('round', nowMs);
-    this.#ask('lease', nowMs);
+    this.#ask(this.#arriving.round, 'round', 0, nowMs);
+    this.#ask(this.#arriving.lease, 'lease', 0, nowMs);
+    this.#ask(this.#barriers, 'round', this.#barrierIndex, nowMs);
+    this.#barrierIndex = 0;
   }
 
   /** Takes this turn's read indices and runs the reads that are ready. Call after applying entries. */
@@ -157,9 +173,7 @@ export class ReplicaReads {
   /** Refuses all pending reads. */
   stop(): void {
     const batches = [...this.#unconfirmed.values(), ...this.#confirmed.map(({ batch }) => batch)];
-    const waiting = Object.values(this.#arriving).flat();
-    this.#arriving.round = [];
-    this.#arriving.lease = [];
+    const waiting = [...Object.values(this.#arriving), this.#barriers].flatMap((runs) => runs.splice(0));
     this.#unconfirmed.clear();
     this.#confirmed = [];
     for (const { done } of waiting) done({ results: [], refusal: STOPPING });
@@ -168,13 +182,12 @@ export class ReplicaReads {
     this.#stale.stop(STOPPING);
   }
 
-  #ask(basis: ReadBasis, nowMs: number): void {
-    const runs = this.#arriving[basis];
-    if (runs.length === 0) return;
-    this.#arriving[basis] = [];
+  #ask(arrived: PendingRun[], basis: ReadBasis, throughIndex: Index, nowMs: number): void {
+    if (arrived.length === 0) return;
+    const runs = arrived.splice(0);
     const id = this.#nextId++;
     const deadlineMs = nowMs + this.#options.answerTimeoutMs;
-    this.#unconfirmed.set(id, { runs, basis, askedAtMs: nowMs, deadlineMs });
+    this.#unconfirmed.set(id, { runs, throughIndex, basis, askedAtMs: nowMs, deadlineMs });
     this.#options.raft.readIndex(id, basis, nowMs);
   }
 
@@ -197,7 +210,7 @@ export class ReplicaReads {
       if (batch.basis === 'round' && index !== null) this.#stale.onProof(batch.askedAtMs, index, nowMs);
       if (index === null) refuse(batch, NOT_LEADER);
       else if (batch.onConfirmed !== undefined) batch.onConfirmed({ type: 'ok' });
-      else this.#confirmed.push({ index, batch });
+      else this.#confirmed.push({ index: Math.max(index, batch.throughIndex), batch });
     }
   }
 

@@ -11,9 +11,9 @@ import type { Maintenance } from './maintenance.ts';
 import type { Proposals } from './proposals.ts';
 import { CALLER_GONE, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
-import { ScriptQueue } from './script_queue.ts';
+import { RunQueue, type RunQueueOptions } from './run_queue.ts';
 
-interface ReplicaWritesParts {
+interface ReplicaWritesParts extends Pick<RunQueueOptions, 'read' | 'confirmThrough'> {
   readonly raft: Raft;
   readonly proposals: Proposals;
   readonly time: GroupTime;
@@ -25,16 +25,18 @@ interface ReplicaWritesParts {
 }
 
 export class ReplicaWrites {
-  readonly scripts: ScriptQueue;
+  readonly queue: RunQueue;
   readonly #options: ReplicaOptions;
   readonly #parts: ReplicaWritesParts;
 
   constructor(options: ReplicaOptions, parts: ReplicaWritesParts) {
     this.#options = options;
     this.#parts = parts;
-    this.scripts = new ScriptQueue({
+    this.queue = new RunQueue({
       ...options,
       refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal,
+      read: parts.read,
+      confirmThrough: parts.confirmThrough,
       term: () => parts.raft.term,
       timeMs: () => parts.time.nowMs(),
       propose: (write, timeMs, done) => this.#proposeRun([write], done, timeMs),
@@ -43,11 +45,11 @@ export class ReplicaWrites {
 
   /** Proposes a batch of writes. It waits while a script runs, because the script's effects must be the next entry. */
   propose(writes: readonly Write[], done: RunDone, caller: Caller | null): void {
-    if (!this.scripts.isRunning) {
+    if (!this.queue.isRunning) {
       this.#proposeRun(writes, done);
       return;
     }
-    this.scripts.hold(() => {
+    this.queue.hold(() => {
       if (caller?.hasGivenUp === true) done({ results: [], refusal: CALLER_GONE });
       else this.#proposeRun(writes, done);
     });

@@ -75,7 +75,7 @@ it('batches commands, orders replies and keeps statistics for a custom codec', (
   session.onData(utf8('GaGbDaG'));
   session.onData(utf8('c'));
   expect(seen).toEqual({
-    runs: [['get', 'get'], ['delete'], ['get']],
+    runs: [['get', 'get', 'delete'], ['get']],
     written: '["a"]["b"]["integer"]["c"]',
   });
   expect(door.statistics.all.map(({ name, durations }) => `${name} ${durations.count}`)).toEqual([
@@ -86,6 +86,7 @@ it('batches commands, orders replies and keeps statistics for a custom codec', (
 
 it('tells a custom codec the error code, and whether a retry is safe', () => {
   const { seen, session } = connect(() => errorResult('unavailable', 'no leader'));
-  session.onData(utf8('DaGa'));
+  session.onData(utf8('DaG'));
+  session.onData(utf8('a'));
   expect(seen.written).toBe('["unavailable","unsafe"]["unavailable","now"]');
 });

@@ -185,7 +185,7 @@ describe('a node', () => {
     for (const node of [1, 2, 3]) if (node !== leader) rig.kill(node);
     expect(say('INCR n')).toMatch(/^-ERR unknown outcome/);
     expect(say('INCR n')).toBe('-CLUSTERDOWN no leader');
-    expect(say.client.ask('GET n\nINCR n\n', 7000)).toMatch(/^-ERR no leader/);
+    expect(say.client.ask('DBSIZE\nINCR n\n', 7000)).toMatch(/^-ERR no leader/);
     expect(say('CLUSTER SLOTS')).toMatch(/^-CLUSTERDOWN/);
   });
 

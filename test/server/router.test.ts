@@ -542,6 +542,14 @@ describe('a router that learns of a new leader', () => {
 });
 
 describe('while a member runs an earlier version', () => {
+  it('sends a leader that cannot mix requests only the reads or only the writes', () => {
+    const bench = new Bench();
+    bench.ask(READ, READ, write(1), READ);
+    expect(bench.lastRun).toEqual([READ, READ]);
+    bench.ask(write(1), write(2), READ, write(3));
+    expect(bench.lastRun).toEqual([write(1), write(2)]);
+  });
+
   const of = { bucket: 'b', key: new Uint8Array(1) };
   const known = { type: 'persist', ...of } as const;
   const recent = { type: 'add-decimal', by: of.key, ...of } as const;

@@ -66,14 +66,30 @@ class Waiting {
 }
 
 describe('the commands of a connection', () => {
-  it('share a batch while they all write, or all read at the same consistency level', () => {
-    const rig = new Waiting();
-    expect(rig.ask('SET a 1\nDEL b\nPING\nINCR c\nGET a\nGET b\nREAD STALE GET a\nDBSIZE\nGET d\n')).toEqual([
+  it('share a batch whether they read, write, run a script or end a transaction', () => {
+    expect(new Waiting().ask('GET a\nSET a 1\nMULTI\nINCR a\nEXEC\nEVAL return 0\nGET a\n')).toEqual([
+      'get',
       'set',
-      'delete',
-      'add',
+      'transaction',
+      'script',
+      'get',
     ]);
-    expect(rig.answer()).toEqual(['get', 'get']);
+  });
+
+  it('share no batch if they read at different levels, even with a refused write between them', () => {
+    const rig = new Waiting();
+    expect(rig.ask('READ LEASE GET a\nEVALSHA 0 0\nGET a\nSET a 1\nREAD LEASE GET a\n')).toEqual(['get']);
+    expect(rig.answer()).toEqual(['get', 'set']);
+    expect(rig.answer()).toEqual(['get']);
+  });
+
+  it('share no batch with a write if they are stale reads or scans', () => {
+    const rig = new Waiting();
+    expect(rig.ask('DEL b\nPING\nREAD STALE GET a\nSET a 1\nREAD STALE GET a\nDBSIZE\nGET d\n')).toEqual([
+      'delete',
+    ]);
+    expect(rig.answer()).toEqual(['get']);
+    expect(rig.answer()).toEqual(['set']);
     expect(rig.answer()).toEqual(['get']);
     expect(rig.answer()).toEqual(['count']);
     expect(rig.answer()).toEqual(['get']);
@@ -106,7 +122,7 @@ describe('the commands of a connection', () => {
     const rig = new Waiting();
     let closed = 0;
     Object.assign(rig.connection, { close: () => closed++ });
-    rig.ask('SET a 1\nGET a\n');
+    rig.ask('SET a 1\nREAD STALE GET a\n');
     rig.session.onEnd();
     expect([rig.answer(), closed]).toEqual([['get'], 0]);
     expect([rig.answer(), closed]).toEqual([[], 1]);

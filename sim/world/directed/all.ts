@@ -15,6 +15,7 @@ import { testLogin } from './login.ts';
 import { testLongWork } from './long_work.ts';
 import { testLostDisk } from './lost_disk.ts';
 import { testOperator } from './operator.ts';
+import { testPipelines } from './pipelines.ts';
 import { testRetries } from './retries.ts';
 import { testScripts } from './scripts.ts';
 import { testSlowLink } from './slow_link.ts';
@@ -36,6 +37,10 @@ const REPLICATION_MAYBES = ['short-append', 'needless-snapshot', 'slow-install']
 export const DIRECTED_PROFILES: readonly Profile[] = [
   directed('access', 600, testAccess, (random, { tinySizes }) => ({ nodes: random.pick([1, 2]), tinySizes })),
   directed('scripts', 400, testScripts, (random) => ({ maybes: drawMaybes(['slow-script'], random) })),
+  // A new segment or a flush would cost further syncs.
+  directed('pipelines', 300, testPipelines, () => ({
+    tuning: { ...TUNING, segmentBytes: 1 << 18, memtableBytes: 1 << 18 },
+  })),
   directed('vectors', 500, testVectors, (random) => ({ maybes: drawMaybes(REPLICATION_MAYBES, random) })),
   directed('lost-disk', 400, testLostDisk),
   directed('divergence', 500, testDivergence, (random) => ({

@@ -18,6 +18,10 @@ export class Caller {
     this.#waitFor = waitFor;
   }
 
+  get hasAnswer(): boolean {
+    return this.#client.answers.length > 0;
+  }
+
   send(...commands: readonly (readonly string[])[]): void {
     this.#client.send(commands.map((words) => format(words, 'resp')).join(''));
   }

@@ -189,7 +189,7 @@ export class Conversation {
         return problem;
       }
       case 'evaluated':
-        return this.#judge.evaluated(step.watched, step.steps, actual, step.form);
+        return this.#judge.evaluated(step.watched, step.steps, actual, window, step.form);
       case 'denied':
         return actual === refused('NOPERM')
           ? null

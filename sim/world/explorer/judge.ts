@@ -6,6 +6,7 @@
 import type { LongRead, PointRead, Read, Write } from '../../../src/kv/request.ts';
 import { type Answer, describeAnswer, isRefusal, sameAnswer } from '../../spec/answer.ts';
 import { feedProblem } from '../../spec/feed.ts';
+import { isRead } from '../../spec/meaning.ts';
 import { type ModelStep, ReferenceModel } from '../../spec/model.ts';
 import type { OwnBuckets } from './buckets.ts';
 import { bucketsOf, type CommittedWrite, type EntryLog } from './entry_log.ts';
@@ -70,23 +71,42 @@ export class Judge {
 
   /**
    * Checks the reply to a script, or to a transaction with a script or a scan. The model runs the steps at the entry's
-   * index. Later reads show whether the entry had the same effect.
+   * index. Later reads show whether the entry had the same effect. Without an effect there is no entry, as for a read.
    */
   evaluated(
     watched: readonly Watched[],
     steps: readonly ModelStep[],
     actual: Answer,
+    window: Window,
     form: Form,
   ): string | null {
+    const problemAt = (index: number, timeMs: number, judged = form): string | null => {
+      this.model.advance(timeMs);
+      const matches = watched.map((key) =>
+        key.revisions.map((revision) => revision === (this.model.find(key)?.revision ?? 0)),
+      );
+      const isChanged = matches.some((each) =>
+        actual === null ? each.includes(false) : !each.includes(true),
+      );
+      return this.#compare(actual, isChanged ? null : judged(this.model.run(index, steps), actual), PLAIN);
+    };
+    const calls = steps.flatMap((step) => (step.type === 'calls' ? step.steps : [step]));
+    if (actual === null || isRefusal(actual) || !calls.some(isWriteStep)) {
+      const hasTtl = calls.some((step) => step.type === 'expiry' && step.from === 'now');
+      const judged: Form = (right) =>
+        hasTtl ? withLowerNumbers(form(right, actual), actual) : form(right, actual);
+      const lowMs = Math.max(this.model.nowMs, this.#log.timeAt(window.askedAt));
+      let problem: string | null = null;
+      for (const atMs of this.#timesFrom(lowMs, window.answeredAt)) {
+        problem = this.model.withoutEffect(() => problemAt(this.model.revision, atMs, judged));
+        if (problem === null) break;
+      }
+      return problem;
+    }
     const found = this.#log.next(this.#writtenAt, ({ write }) => this.#isInOwnBucket(write));
     if (found === null) return `was answered ${describeAnswer(actual)} and is not committed`;
     this.#writtenAt = found.index;
-    this.model.advance(this.#log.timeAt(found.index));
-    const matches = watched.map((key) =>
-      key.revisions.map((revision) => revision === (this.model.find(key)?.revision ?? 0)),
-    );
-    const isChanged = matches.some((each) => (actual === null ? each.includes(false) : !each.includes(true)));
-    return this.#compare(actual, isChanged ? null : form(this.model.run(found.index, steps), actual), PLAIN);
+    return problemAt(found.index, this.#log.timeAt(found.index));
   }
 
   /** Checks the reply to a linearizable read. */
@@ -171,6 +191,19 @@ export class Judge {
     if (sameAnswer(actual, right)) return null;
     return `was answered ${describeAnswer(actual)}, and not ${describeAnswer(right)}`;
   }
+}
+
+function isWriteStep(step: ModelStep): boolean {
+  return step.type !== 'denied' && step.type !== 'calls' && !isRead(step);
+}
+
+/** A reported TTL may be lower than the model's, because the leader's clock may be ahead of the last entry. */
+function withLowerNumbers(right: Answer, actual: Answer): Answer {
+  if (Array.isArray(right) && Array.isArray(actual))
+    return right.map((item, at) => withLowerNumbers(item, actual[at]));
+  return typeof right === 'number' && typeof actual === 'number' && actual >= 0 && actual <= right
+    ? actual
+    : right;
 }
 
 /** Deep equality that ignores the order of fields. */

@@ -30,8 +30,9 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
  * - 4: the cluster secret, and more requests (see `revisionNeeded`)
  * - 5: vectors
  * - 6: erasing entries
+ * - 7: runs that mix reads, writes and scripts
  */
-export const PEER_REVISION = 6;
+export const PEER_REVISION = 7;
 
 export const FrameKind = {
   Hello: 0,

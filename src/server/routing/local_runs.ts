@@ -1,9 +1,9 @@
 /** Executes runs on this node's replica, for its own clients and for peers that forward theirs. */
 import { isWrite } from '../../kv/operation.ts';
+import type { Request } from '../../kv/request.ts';
 import type { Run, RunDone } from '../../kv/run.ts';
-import { PEER_REVISION } from '../peers/peer_protocol.ts';
 import { LargeWrites } from './large_writes.ts';
-import { prefixUnderstoodBy, type Requester, STOPPING } from './router_job.ts';
+import { type Requester, STOPPING } from './router_job.ts';
 import type { RouterOptions } from './router_options.ts';
 import { upgradeRefusal } from './run_frames.ts';
 
@@ -21,10 +21,13 @@ export class LocalRuns {
   /** Proposes only writes that every member understands: an unknown entry would stop that member. */
   execute(run: Run, done: RunDone, requester: Requester | null = null): void {
     const { replica, earliestMember } = this.#options;
-    const earliest = isWrite(run[0]) ? earliestMember() : null;
-    const refused = upgradeRefusal(run[0], earliest);
-    if (refused !== null) done({ results: [refused], refusal: null });
-    else replica.execute(prefixUnderstoodBy(earliest?.revision ?? PEER_REVISION, run), done, requester);
+    const earliest = earliestMember();
+    const isRefused = (request: Request): boolean =>
+      isWrite(request) && upgradeRefusal(request, earliest) !== null;
+    const end = earliest === null ? -1 : run.findIndex(isRefused);
+    const refusal = end === 0 ? upgradeRefusal(run[0], earliest) : null;
+    if (refusal !== null) done({ results: [refusal], refusal: null });
+    else replica.execute(end < 0 ? run : run.slice(0, end), done, requester);
   }
 
   /** A run that this node cannot execute returns to the peer. It is never forwarded again, so runs cannot loop. */

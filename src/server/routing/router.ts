@@ -1,6 +1,6 @@
 /**
  * Sends each run (a batch of one client's requests) to a node that can execute it. That is this node if it leads, or if the
- * run reads and this follower is up to date (the replica then asks the leader for a read index). Otherwise it is the leader.
+ * run only reads and this follower is up to date (the replica then asks the leader for a read index). Otherwise it is the leader.
  * Without a leader the run waits for a bounded time.
  *
  * A node may execute only a prefix of a run. The caller gets those results and routes the rest again. The router retries a
@@ -17,9 +17,8 @@
 import { assert } from '../../base/assert.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
 import type { Timer } from '../../io/clock.ts';
-import { isWrite } from '../../kv/operation.ts';
 import type { Result } from '../../kv/result.ts';
-import { isDamage, type Run, type RunOutcome } from '../../kv/run.ts';
+import { isDamage, type Run, type RunOutcome, unmixedPrefix } from '../../kv/run.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 import { ForwardedRuns } from './forwarded_runs.ts';
@@ -35,9 +34,17 @@ import {
   prefixUnderstoodBy,
   type Requester,
   STOPPING,
+  unknownResults,
 } from './router_job.ts';
 import type { RouterOptions } from './router_options.ts';
-import { type Question, type Response, responsesTo, runOf, upgradeRefusal } from './run_frames.ts';
+import {
+  MIXED_RUNS_REVISION,
+  type Question,
+  type Response,
+  responsesTo,
+  runOf,
+  upgradeRefusal,
+} from './run_frames.ts';
 
 const SWEEP_MS = 50;
 
@@ -208,7 +215,7 @@ export class Router {
     job.peer = null;
     const isForThisNode =
       replica.isLeader ||
-      (!isWrite(first) && !job.isForLeader && (isStaleRead(first) || replica.servesReads));
+      (!isWriting(job) && !job.isForLeader && (isStaleRead(first) || replica.servesReads));
     if (this.#stopped) this.#wait(job);
     else if (job.requester?.hasGivenUp === true && !isStaleRead(first)) {
       sometimes('a run is dropped since its client has given up');
@@ -230,6 +237,7 @@ export class Router {
   /** Returns false if the job was neither sent nor answered. */
   #forward(job: Job, leader: NodeId): boolean {
     const { revisionOf, earliestMember } = this.#options;
+    if (revisionOf(leader) < MIXED_RUNS_REVISION) job.run = unmixedPrefix(job.run);
     const run = prefixUnderstoodBy(revisionOf(leader), job.run);
     if (run.length === 0) {
       const refused = upgradeRefusal(job.run[0], earliestMember());
@@ -313,7 +321,7 @@ export class Router {
 
   /** Fails a forwarded job that got no response. */
   #lose(job: Job, why: Result): void {
-    if (isWriting(job)) this.#finish(job, Array<Result>(job.sent - job.results.length).fill(why));
+    if (isWriting(job)) this.#finish(job, unknownResults(job.run.slice(job.results.length, job.sent), why));
     else if (job.results.length > 0) this.#finish(job, []);
     else this.#giveUp(job, this.#stopped ? STOPPING : NO_LEADER);
   }
@@ -335,7 +343,7 @@ export class Router {
       if (!this.#isStranded(job, nowMs)) continue;
       sometimes('a proposed write is given up for lack of a leader');
       this.#proposed.delete(job);
-      this.#giveUp(job, LOST);
+      this.#finish(job, unknownResults(job.run, LOST));
     }
     this.#forwarded.expire(nowMs, (job) => this.#isStranded(job, nowMs));
     if (this.#waiting.length > 0 || this.#forwarded.size > 0 || this.#hasUndecided) this.#planSweep();

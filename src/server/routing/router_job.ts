@@ -25,7 +25,8 @@ export interface Requester {
 export type Done = (results: readonly Result[]) => void;
 
 export interface Job {
-  readonly run: Run;
+  /** The requests to execute. It may be cut to the prefix that a leader understands. */
+  run: Run;
   /** The results received so far, for the first requests of the batch. */
   readonly results: Result[];
   readonly done: Done;
@@ -57,7 +58,12 @@ export function prefixUnderstoodBy(revision: number, run: Run): Run {
 }
 
 export function isWriting({ run }: Job): boolean {
-  return isWrite(run[0]);
+  return run.some(isWrite);
+}
+
+/** The results of requests whose outcome is unknown. A read among them has simply failed. */
+export function unknownResults(requests: Run, why: Result): Result[] {
+  return requests.map((request) => (isWrite(request) ? why : NO_LEADER));
 }
 
 /** A stale read asks for this node's own state, so it is never forwarded. */

@@ -16,6 +16,8 @@ import type { PeerFrame } from '../peers/peer_protocol.ts';
 
 /** The first protocol revision in which one frame can carry several requests. */
 export const RUNS_REVISION = 3;
+/** An earlier leader judges a whole run by its first request, so it gets only reads, only writes or only scripts. */
+export const MIXED_RUNS_REVISION = 7;
 
 export interface OutdatedMember {
   readonly id: number;

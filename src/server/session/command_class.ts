@@ -1,31 +1,25 @@
 /** Classifies commands by which others they may share a run with, and estimates their size. */
 
-import {
-  isCollectionScan,
-  isPoint,
-  isWrite,
-  maxItemsOfScan,
-  answersValues as requestAnswersValues,
-} from '../../kv/operation.ts';
+import { isCollectionScan, isPoint, isWrite, maxItemsOfScan } from '../../kv/operation.ts';
 import { bytesOfFields, type Request } from '../../kv/request.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 
 /** A `local` command is answered without the group, and joins any run. An `alone` command shares its run with no request. */
-export type CommandClass = 'read' | 'write' | 'script' | 'alone' | 'local';
+export type CommandClass = 'read' | 'write' | 'alone' | 'local';
 
 /** A scan that may return more items than this is not batched with other commands, since batches limit only bytes. */
 const SCAN_ITEMS_MAX = 1000;
 
+/** `Conversation.classOf` decides for EXEC and for the commands that MULTI queues. */
 export function classOf(command: ClientCommand): CommandClass {
   switch (command.verb) {
     case 'ask':
       return classOfRequest(command.request);
     case 'eval':
     case 'evalsha':
-      return 'script';
+      return 'write';
     case 'scan-on':
     case 'watch':
-    case 'exec':
     case 'task':
     case 'reset':
     case 'group':
@@ -40,11 +34,6 @@ function classOfRequest(request: Request): CommandClass {
   if (isPoint(request)) return isWrite(request) ? 'write' : 'read';
   if (isCollectionScan(request)) return maxItemsOfScan(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';
   return request.type === 'transaction' ? 'write' : 'alone';
-}
-
-/** Whether the reply may be as long as a value, or longer. */
-export function answersValues(command: ClientCommand): boolean {
-  return command.verb === 'exec' || (command.verb === 'ask' && requestAnswersValues(command.request));
 }
 
 /** Bytes of keys and values in a command. */

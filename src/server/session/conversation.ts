@@ -25,6 +25,7 @@ import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
+import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_run.ts';
 import { type QueuedCommand, requestOf, TransactionQueue } from './transaction_queue.ts';
 
@@ -42,8 +43,10 @@ export function isRequest(value: Request | Reply | null): value is Request {
 export class Conversation {
   readonly #client: ClientState;
   readonly #door: FrontDoor;
-  /** Null if nothing is watched or queued. The transaction lasts until EXEC is answered. */
+  /** Null if nothing is watched or queued. */
   #transaction: TransactionQueue | null = null;
+  /** The commands of each EXEC that is not answered yet, oldest first. */
+  readonly #executing: (readonly QueuedCommand[])[] = [];
 
   constructor(client: ClientState, door: FrontDoor) {
     this.#client = client;
@@ -58,6 +61,20 @@ export class Conversation {
   /** Between MULTI and EXEC. */
   get isQueueing(): boolean {
     return this.#transaction?.isOpen === true;
+  }
+
+  classOf(command: ClientCommand): CommandClass {
+    if (!this.isQueueing) return classOf(command);
+    if (command.verb !== 'exec') return command.verb === 'reset' ? 'alone' : 'local';
+    // Commands such as SELECT change the connection when EXEC succeeds, so later commands must wait for that.
+    const isPlain = this.#queue().commands.every(({ command: { verb } }) => verb === 'ask' || verb === 'say');
+    return isPlain && this.#client.rights !== null ? 'write' : 'alone';
+  }
+
+  /** The request of a command that is about to join a run, as far as its size and type are concerned. */
+  preview(command: ClientCommand): Request | null {
+    if (command.verb === 'exec') return requestOf(this.#queue(), this.#rights);
+    return 'request' in command ? command.request : null;
   }
 
   /** Interprets the command just parsed. Returns a request for the group, a reply, or null if a local task may start. */
@@ -234,18 +251,17 @@ export class Conversation {
     // The user's rights may have changed since the commands were queued and the keys watched.
     for (const { command, used } of queue.commands) refusal ??= this.#refusalOf(command, used);
     refusal ??= this.#refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);
-    if (refusal === null && once === null) return write;
-    if (refusal === null && once !== null && write.type === 'transaction')
-      return this.#rights.restrict({ type: 'session-write', ...once, write });
-    this.#endTransaction();
-    return (
-      refusal ??
-      errorReply('SESSION DO takes a write of named keys, not a transaction with a script or a scan')
-    );
+    const commands = this.#endTransaction();
+    if (refusal !== null) return refusal;
+    if (once !== null && write.type !== 'transaction')
+      return errorReply('SESSION DO takes a write of named keys, not a transaction with a script or a scan');
+    this.#executing.push(commands);
+    if (once === null || write.type !== 'transaction') return write;
+    return this.#rights.restrict({ type: 'session-write', ...once, write });
   }
 
   #onExecuted(dialect: Dialect, result: Result): Reply {
-    const commands = this.#endTransaction();
+    const commands = this.#executing.shift() ?? [];
     if (result.type !== 'transaction') return answer(dialect, 'plain', result, null);
     // A guard failed, so a watched key has changed.
     if (result.branch === 'failure') return NO_LIST;

@@ -1,17 +1,16 @@
 /**
  * The run (a batch of commands) that a connection is collecting or executing, and the rules for which commands may share a
- * run: consecutive writes, or consecutive reads at the same consistency level. Local commands join any run, to keep their
- * place among the replies.
+ * run (see `Run`). Local commands join any run, to keep their place among the replies.
  */
 import { size } from '../../base/sizes.ts';
-import { isLongRead } from '../../kv/operation.ts';
-import { bytesOfFields, type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
+import { answersValues, isLongRead } from '../../kv/operation.ts';
+import { bytesOfFields, isEvaluated, type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
 import type { Dialect } from '../../protocol/answer.ts';
 import type { ReplyStyle } from '../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import type { CommandCounts } from '../front/command_statistics.ts';
-import { answersValues, bytesOfCommand, bytesOfRequest, type CommandClass } from './command_class.ts';
+import { bytesOfRequest, type CommandClass } from './command_class.ts';
 
 const MIB = 1024 * 1024;
 const RUN_COMMANDS = size('run-commands', 1024, 3);
@@ -40,7 +39,10 @@ export class PendingRun {
   slots: Slot[] = [];
   /** The requests to send to the group, in order. Commands that are answered locally have none. */
   requests: Request[] = [];
-  kind: CommandClass = 'local';
+  #isAlone = false;
+  #hasWrites = false;
+  #hasReads = false;
+  /** The consistency of the reads. */
   #terms: ReadTerms | undefined;
   #bytes = 0;
   #longReads = 0;
@@ -58,30 +60,39 @@ export class PendingRun {
   }
 
   get isFull(): boolean {
-    return this.kind === 'alone' || this.hasMaxCommands || this.#bytes >= RUN_BYTES.value;
+    return this.#isAlone || this.hasMaxCommands || this.#bytes >= RUN_BYTES.value;
   }
 
-  /** Whether the command may join a run that already has a request. */
-  accepts(command: ClientCommand, kind: CommandClass, terms: ReadTerms | undefined): boolean {
-    if (kind !== this.kind || this.#bytes + bytesOfCommand(command) > RUN_BYTES.value) return false;
+  /** Whether a request may join a run that already has one. @param terms The consistency of a read. */
+  accepts(request: Request, kind: CommandClass, terms: ReadTerms | undefined): boolean {
+    if (kind === 'alone' || this.#bytes + bytesOfRequest(request) > RUN_BYTES.value) return false;
     // A batch reports a single revision, and a read after a long read may see a later one. So a long read ends it.
     if (this.#longReads >= (reportsRevision(this.#terms) ? 1 : RUN_LONG_READS.value)) return false;
-    if (kind === 'read') return sameTerms(terms, this.#terms);
-    return !answersValues(command) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;
+    if (kind === 'read') {
+      if (this.#hasReads && !sameTerms(terms, this.#terms)) return false;
+      return !this.#hasWrites || (terms?.consistency !== 'stale' && !isLongRead(request));
+    }
+    if (this.#longReads > 0 || this.#terms?.consistency === 'stale') return false;
+    return !returnsValuesLate(request) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;
   }
 
   add(slot: Slot, kind: CommandClass, terms: ReadTerms | undefined): void {
-    const { command, request, reply } = slot;
+    const { request, reply } = slot;
     this.slots.push(slot);
-    if (kind !== 'local') this.kind = kind;
+    this.#isAlone ||= kind === 'alone';
     if (request === null) {
       this.#bytes += bytesOfFields(reply);
       return;
     }
-    if (kind === 'write' && answersValues(command)) this.#valueWrites++;
-    if (kind === 'read' && isLongRead(request)) this.#longReads++;
+    if (kind === 'write') {
+      this.#hasWrites = true;
+      if (returnsValuesLate(request)) this.#valueWrites++;
+    } else if (kind === 'read') {
+      this.#hasReads = true;
+      this.#terms = terms;
+      if (isLongRead(request)) this.#longReads++;
+    }
     this.#bytes += bytesOfRequest(request);
-    this.#terms = terms;
     this.requests.push(request);
   }
 
@@ -92,11 +103,19 @@ export class PendingRun {
     this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);
     this.requests = this.slots.length === 0 ? [] : this.requests.slice(requests);
     if (this.slots.length > 0) return;
-    this.kind = 'local';
+    this.#isAlone = false;
+    this.#hasWrites = false;
+    this.#hasReads = false;
+    this.#terms = undefined;
     this.#bytes = 0;
     this.#valueWrites = 0;
     this.#longReads = 0;
   }
+}
+
+/** Whether the write may return values whose size is known only after later writes are logged. A script's is known at once. */
+function returnsValuesLate(write: Request): boolean {
+  return !isEvaluated(write) && answersValues(write);
 }
 
 export function reportsRevision(terms: ReadTerms | undefined): boolean {

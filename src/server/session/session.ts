@@ -28,7 +28,7 @@ import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
 import { TASKS } from '../handlers/handlers.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
-import { bytesOfCommand, type CommandClass, classOf } from './command_class.ts';
+import { bytesOfCommand, type CommandClass } from './command_class.ts';
 import { CommandReader } from './command_reader.ts';
 import { Conversation, isRequest } from './conversation.ts';
 import { PendingRun } from './pending_run.ts';
@@ -223,8 +223,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       const command = this.#blocked ?? (isFull ? this.#reader.nextShort() : this.#reader.next());
       if (command === null) return;
       if (run.slots.length === 0) this.#client.wait.onRun(this.#client.parser.unreadBytes);
-      const isQueued = this.#conversation.isQueueing && command.verb !== 'exec' && command.verb !== 'reset';
-      const kind = isQueued ? 'local' : classOf(command);
+      const kind = this.#conversation.classOf(command);
       this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
       if (this.#blocked !== null) {
         sometimes('a command waits for the next run');
@@ -235,9 +234,10 @@ export class Session implements ConnectionHandler, MemoryHolder {
   }
 
   #mayJoin(command: ClientCommand, kind: CommandClass): boolean {
-    if (this.#run.requests.length > 0)
-      return this.#run.accepts(command, kind, kind === 'read' ? this.#termsOf(command) : undefined);
-    return this.#confirmation !== null || this.#conversation.hasFreshUsersFor(command);
+    if (this.#run.requests.length === 0)
+      return this.#confirmation !== null || this.#conversation.hasFreshUsersFor(command);
+    const request = kind === 'alone' ? null : this.#conversation.preview(command);
+    return request !== null && this.#run.accepts(request, kind, this.#termsOf(command));
   }
 
   #termsOf(command: ClientCommand): ReadTerms | undefined {

@@ -1,0 +1,54 @@
+/**
+ * Collects the results of a run that the leader executes request by request (`run_queue.ts`), and answers it in order.
+ *
+ * A read or a script that writes nothing has no entry. Its result is predicted from a log that may never commit, so it is
+ * held until something confirms it: an entry of the same run and term that commits, or a round of heartbeats.
+ */
+import { errorResult, type Result } from '../kv/result.ts';
+import type { RunDone, RunOutcome } from '../kv/run.ts';
+
+/** The answer to a read between writes whose outcome is unknown. It cannot be retried, since it might then see the later ones. */
+const UNCONFIRMED = errorResult('unavailable', 'no leader');
+
+export interface HeldResult {
+  /** The request's position in its run. */
+  readonly at: number;
+  readonly result: Result;
+}
+
+export class RunAnswers {
+  readonly #outcomes: RunOutcome[] = [];
+  readonly #results: Result[] = [];
+  #done: RunDone | null;
+
+  constructor(done: RunDone) {
+    this.#done = done;
+  }
+
+  has(at: number): boolean {
+    return this.#outcomes[at] !== undefined;
+  }
+
+  /** Sets the outcome of one request. The run is answered up to the first outcome without a result. */
+  set(at: number, outcome: RunOutcome): void {
+    this.#outcomes[at] = outcome;
+    for (let done = this.#done; done !== null && this.has(this.#results.length); done = this.#done) {
+      const { results, refusal } = this.#outcomes[this.#results.length];
+      if (results.length > 0) this.#results.push(results[0]);
+      else {
+        this.#done = null;
+        done({ results: this.#results, refusal });
+      }
+    }
+  }
+
+  /** Releases held results, given the outcome of the entry or heartbeat round that was to confirm them. */
+  settle(held: readonly HeldResult[], confirmation: RunOutcome): void {
+    const [applied] = confirmation.results;
+    const isUnknown = applied?.type === 'error' && applied.code === 'unknown';
+    for (const { at, result } of held) {
+      if (confirmation.refusal !== null) this.set(at, confirmation);
+      else this.set(at, { results: [isUnknown ? UNCONFIRMED : result], refusal: null });
+    }
+  }
+}

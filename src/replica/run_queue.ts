@@ -1,0 +1,361 @@
+/**
+ * Executes runs that mix reads, writes and scripts on the leader, in order of arrival. Writes are proposed at once. Reads and
+ * scripts are evaluated on the state that the whole log will produce (`forecast.ts`), so a run needs only one commit.
+ *
+ * A read is evaluated before the writes after it are proposed. So a run can end at any read that is slow, large or meets
+ * damage, and the caller sends the rest again. `run_answers.ts` holds predicted results until they are confirmed.
+ *
+ * A script may span many slices, with heartbeats, commits and plain reads in between. Its effects must be the next log entry,
+ * so other writes wait until it ends and are proposed before the next script starts. Safety does not depend on that: an
+ * evaluation restarts or fails if the log or the term changed during a pause.
+ */
+
+import { toError } from '../base/errors.ts';
+import { Queue } from '../base/queue.ts';
+import { maybe, rarely, sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
+import type { Timer } from '../io/clock.ts';
+import { resultOfEffects } from '../kv/evaluation.ts';
+import { isWrite } from '../kv/operation.ts';
+import { isEvaluated, type Read, type Write } from '../kv/request.ts';
+import { errorResult, type Result } from '../kv/result.ts';
+import {
+  answerBytes,
+  type Caller,
+  isRider,
+  type Run,
+  type RunDone,
+  singleRequestOutcome,
+  unmixedPrefix,
+} from '../kv/run.ts';
+import { cancel, type Work } from '../kv/work.ts';
+import { entryTimeOf } from '../kv/write_codec.ts';
+import type { Index, Term } from '../log/entry.ts';
+import { Forecast, type Prediction } from './forecast.ts';
+import { CALLER_GONE, NOT_LEADER } from './refusal.ts';
+import type { ReplicaOptions } from './replica_options.ts';
+import { type HeldResult, RunAnswers } from './run_answers.ts';
+
+export interface RunQueueOptions extends ReplicaOptions {
+  /** The error for writes and scripts while this node cannot run them; otherwise null. */
+  readonly refusal: () => Result | null;
+  readonly term: () => Term;
+  readonly timeMs: () => number;
+  /** Calls `done` before it returns only if no entry was appended. */
+  readonly propose: (write: Write, timeMs: number, done: RunDone) => void;
+  /** Executes reads in the usual way, on the applied state. */
+  readonly read: (reads: readonly Read[], done: RunDone) => void;
+  /** Calls `done` without a refusal once a round of heartbeats has confirmed this leader, and `index` is applied. */
+  readonly confirmThrough: (index: Index, done: RunDone) => void;
+}
+
+/** A run, and how far its execution has come. */
+interface Job {
+  readonly run: Run;
+  readonly caller: Caller | null;
+  readonly done: RunDone;
+  readonly answers: RunAnswers;
+  /** The run is refused unless it starts by this time. */
+  readonly deadlineMs: number;
+  /** The number of requests executed so far, and the bytes of their predicted replies. */
+  count: number;
+  bytes: number;
+  /** The monotonic time, the term and the group's time at the start of the run. */
+  startMs: number;
+  term: Term;
+  timeMs: number;
+  /** The results predicted since the run's last entry. */
+  held: HeldResult[];
+  /** The end of the log that the last of them saw. */
+  seenIndex: Index;
+  /** One of them may have seen a key as expired, at a time that no entry carries yet. */
+  needsTime: boolean;
+  /** The run's last entry and the results that it confirms, until it is decided. */
+  lastEntry: { readonly index: Index; readonly confirms: HeldResult[] } | null;
+}
+
+/** The evaluation in progress, and the log position that it is based on. */
+interface RunningEvaluation {
+  readonly work: Work<Prediction | Result>;
+  readonly term: Term;
+  readonly lastIndex: Index;
+  readonly timeMs: number;
+}
+
+/** Runs yield to the event loop after this time or a fixed amount of work. In the simulator only the work counts. */
+const SLICE_MS = 10;
+const SLICE_STEPS = 20_000;
+/** The cost of a read or a write, not counting its bytes. */
+const REQUEST_STEPS = 10;
+const WAIT_MS = 1;
+/** A run starts no further request after this time, so that other clients get their turn. */
+const RUN_MS = 40;
+/** A run ends early after this many reply bytes. */
+const RUN_BYTES = size('script-run-bytes', 1024 * 1024, 16);
+const OVERLOADED = errorResult('overloaded', 'overloaded: too many scripts wait');
+const TICK: Write = { type: 'tick' };
+
+export class RunQueue {
+  readonly #options: RunQueueOptions;
+  readonly #forecast: Forecast;
+  readonly #jobs = new Queue<Job>();
+  /** Callbacks that propose the writes held back by a running script. */
+  readonly #held = new Queue<() => void>();
+  #running: RunningEvaluation | null = null;
+  #isPlanned = false;
+  #pause: Timer | null = null;
+  #sliceStartMs = 0;
+  #sliceSteps = 0;
+
+  constructor(options: RunQueueOptions) {
+    this.#options = options;
+    this.#forecast = new Forecast(options);
+  }
+
+  get isIdle(): boolean {
+    return this.#jobs.size === 0 && this.#held.size === 0;
+  }
+
+  /** An evaluation is in progress, so other writes must go through `hold`. */
+  get isRunning(): boolean {
+    return this.#running !== null;
+  }
+
+  /** `done` as in `Replica.execute`. */
+  add(run: Run, done: RunDone, caller: Caller | null): void {
+    const { clock, answerTimeoutMs } = this.#options;
+    this.#jobs.push({
+      run,
+      caller,
+      done,
+      answers: new RunAnswers(done),
+      deadlineMs: clock.monotonicMs() + answerTimeoutMs / 2,
+      count: 0,
+      bytes: 0,
+      startMs: 0,
+      term: 0,
+      timeMs: 0,
+      held: [],
+      seenIndex: 0,
+      needsTime: false,
+      lastEntry: null,
+    });
+    if (!this.#isPlanned) clock.later(this.#slice);
+    this.#isPlanned = true;
+  }
+
+  /** Calls `propose` when the running evaluation has ended. */
+  hold(propose: () => void): void {
+    sometimes('a write waits for a long script');
+    this.#held.push(propose);
+  }
+
+  /** Frees the forked state that reads and scripts run on, if the store has caught up with it. */
+  onApplied(): void {
+    this.#forecast.dropIfStale(this.#options.term());
+  }
+
+  /** Refuses all runs and held writes. The replica must already be stopped. */
+  stop(): void {
+    this.#pause?.cancel();
+    this.#isPlanned = false;
+    this.#abandon();
+    while (this.#jobs.first !== null) this.#endJob(this.#jobs.first, NOT_LEADER);
+    while (this.#held.size > 0) this.#held.shift()?.();
+  }
+
+  readonly #slice = (): void => {
+    const { clock, onFailure } = this.#options;
+    this.#sliceStartMs = clock.monotonicMs();
+    this.#sliceSteps = 0;
+    try {
+      this.#abandonIfOutdated();
+      let next: 'go-on' | 'wait' = 'go-on';
+      while (!this.isIdle && next === 'go-on') {
+        next = this.#advance();
+        if (this.#isSliceOver()) break;
+      }
+      this.#isPlanned = !this.isIdle;
+      if (this.#isPlanned) this.#pause = clock.after(next === 'wait' ? WAIT_MS : 0, this.#slice);
+    } catch (error) {
+      onFailure(toError(error));
+    }
+  };
+
+  #isSliceOver(): boolean {
+    const { clock } = this.#options;
+    return (
+      this.#sliceSteps >= SLICE_STEPS ||
+      clock.monotonicMs() >= this.#sliceStartMs + SLICE_MS ||
+      maybe('slow-script')
+    );
+  }
+
+  #abandonIfOutdated(): void {
+    const { log, term, refusal } = this.#options;
+    const running = this.#running;
+    if (running === null) return;
+    if (refusal() === null && term() === running.term && log.lastIndex === running.lastIndex) return;
+    rarely('the log changes under a long script');
+    this.#abandon();
+  }
+
+  #abandon(): void {
+    if (this.#running !== null) cancel(this.#running.work);
+    this.#running = null;
+  }
+
+  /** Does the next small piece of work. */
+  #advance(): 'go-on' | 'wait' {
+    const job = this.#jobs.first;
+    const running = this.#running;
+    if (job === null || (running === null && this.#held.size > 0)) this.#held.shift()?.();
+    else if (running === null) this.#begin(job);
+    else {
+      const next = running.work.next();
+      if (next.done === true) {
+        this.#running = null;
+        this.#conclude(job, next.value, running.timeMs);
+      } else if (next.value === 'wait') return 'wait';
+      else this.#sliceSteps += next.value;
+    }
+    return 'go-on';
+  }
+
+  /** Starts the job's next request. */
+  #begin(job: Job): void {
+    const { clock, log, refusal, term, timeMs } = this.#options;
+    if (job.caller?.hasGivenUp === true) {
+      this.#endJob(job, CALLER_GONE);
+      return;
+    }
+    if (job.count === 0) {
+      job.startMs = clock.monotonicMs();
+      job.term = term();
+      job.timeMs = entryTimeOf(timeMs());
+      if (job.startMs > job.deadlineMs)
+        for (; job.count < job.run.length; job.count++)
+          job.answers.set(job.count, { results: [OVERLOADED], refusal: null });
+    }
+    // All entries of a run have one term. So if one is lost, all later ones are lost too.
+    if (job.count === job.run.length || job.term !== term() || this.#sliceStartMs > job.startMs + RUN_MS) {
+      this.#endJob(job, null);
+      return;
+    }
+    const request = job.run[job.count];
+    this.#sliceSteps += REQUEST_STEPS;
+    if (!isWrite(request)) this.#read(job, request);
+    else if (!isEvaluated(request)) this.#write(job, request as Write, timeMs(), null);
+    else {
+      const [nowMs, refused] = [entryTimeOf(timeMs()), refusal()];
+      if (refused !== null) this.#conclude(job, refused, nowMs);
+      else {
+        const work = this.#forecast.evaluate(request, job.term, nowMs, job.deadlineMs);
+        this.#running = { work, term: job.term, lastIndex: log.lastIndex, timeMs: nowMs };
+      }
+    }
+  }
+
+  #read(job: Job, read: Read): void {
+    const mayPredict = isRider(read) && this.#options.refusal() === null && !maybe('unpredicted-read');
+    const predicted = mayPredict ? this.#forecast.read(read, job.term, job.timeMs) : null;
+    this.#sliceSteps += this.#forecast.takeSteps();
+    if (predicted !== null) this.#hold(job, predicted);
+    else if (job.count > 0) this.#endJob(job, null);
+    else {
+      sometimes('the first reads of a mixed run are not predicted');
+      this.#jobs.shift();
+      this.#options.read(unmixedPrefix(job.run) as readonly Read[], job.done);
+    }
+  }
+
+  /** Takes the outcome of a script's evaluation. */
+  #conclude(job: Job, evaluated: Prediction | Result, timeMs: number): void {
+    if ('type' in evaluated) this.#fail(job, evaluated);
+    else if (evaluated.write === null) this.#hold(job, evaluated);
+    else {
+      const refused = this.#options.upgradeRefusal?.(evaluated.write) ?? null;
+      if (refused === null) this.#write(job, evaluated.write, timeMs, evaluated.result);
+      else this.#fail(job, refused);
+    }
+  }
+
+  #fail(job: Job, error: Result): void {
+    job.answers.set(job.count, singleRequestOutcome(job.run[job.count], error));
+    job.count++;
+    this.#endJob(job, null);
+  }
+
+  #hold(job: Job, { result, needsTime }: Prediction): void {
+    job.held.push({ at: job.count, result });
+    job.seenIndex = this.#options.log.lastIndex;
+    job.needsTime ||= needsTime;
+    this.#next(job, result);
+  }
+
+  /** @param predicted The reply of the script whose effects this write is; null for a client's own write. */
+  #write(job: Job, write: Write, timeMs: number, predicted: Result | null): void {
+    const at = job.count;
+    const isAppended = this.#append(job, write, timeMs, (outcome) => {
+      const [applied] = outcome.results;
+      const isOfScript = predicted !== null && applied !== undefined;
+      job.answers.set(
+        at,
+        isOfScript ? { results: [resultOfEffects(predicted, applied)], refusal: null } : outcome,
+      );
+    });
+    if (isAppended) this.#next(job, predicted);
+    else {
+      job.count++;
+      this.#endJob(job, null);
+    }
+  }
+
+  /** Proposes an entry, which confirms the results held so far. Returns false if it was refused. */
+  #append(job: Job, write: Write, timeMs: number, done: RunDone): boolean {
+    const { log, propose } = this.#options;
+    const entry = { index: log.lastIndex + 1, confirms: [] as HeldResult[] };
+    propose(write, timeMs, (outcome) => {
+      if (job.lastEntry === entry) job.lastEntry = null;
+      job.answers.settle(entry.confirms, outcome);
+      done(outcome);
+    });
+    if (log.lastIndex < entry.index) return false;
+    entry.confirms = job.held;
+    job.held = [];
+    job.needsTime = false;
+    job.lastEntry = entry;
+    return true;
+  }
+
+  #next(job: Job, predicted: Result | null): void {
+    job.count++;
+    if (predicted !== null) job.bytes += answerBytes(predicted);
+    if (job.count === job.run.length || job.bytes > RUN_BYTES.value) this.#endJob(job, null);
+  }
+
+  /** Ends the job. The caller resubmits the rest of the run. */
+  #endJob(job: Job, refusal: Result | null): void {
+    this.#jobs.shift();
+    if (job.held.length > 0) this.#confirmRest(job);
+    job.answers.set(job.count, { results: [], refusal });
+  }
+
+  /** Confirms the results that no entry of the run follows. */
+  #confirmRest(job: Job): void {
+    const { term, timeMs, confirmThrough } = this.#options;
+    const { held, answers, lastEntry } = job;
+    const refuse = (): void => answers.settle(held, { results: [], refusal: NOT_LEADER });
+    if (job.term !== term()) refuse();
+    else if (job.needsTime) {
+      sometimes('a tick commits the time that a predicted result saw');
+      if (!this.#append(job, TICK, timeMs(), () => {})) refuse();
+    } else if (lastEntry?.index === job.seenIndex) lastEntry.confirms.push(...held);
+    else {
+      // In a later term, other entries may have taken the place of those that the results saw.
+      confirmThrough(job.seenIndex, (outcome) =>
+        job.term === term() ? answers.settle(held, outcome) : refuse(),
+      );
+    }
+  }
+}
