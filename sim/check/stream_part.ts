@@ -43,6 +43,7 @@ const RETIRED_PLACES_MAX = 16;
 /** Retries raise the search limit for a piece of history by at most this factor. */
 const EFFORT_MAX = 16;
 
+const NAMES = new WeakMap<Call['op'], string>();
 const NOWHERE: Place = { values: new Map(), used: new Map(), taken: new Set() };
 
 export class StreamPart {
@@ -176,12 +177,13 @@ export class StreamPart {
     const machine = new Machine([...this.keys], null);
     const action = machine.action(call.op, call.result);
     const byName = new Map<string, Place>();
+    const alike = this.#openLike(name);
     for (const place of this.#places) {
       const count = place.used.get(name) ?? 0;
       // The state may have applied an identical operation instead. Counting that as this one never rejects a history.
       const used = withCount(place.used, name, count - 1);
       const before = machine.state(machine.keys.map((key) => place.values.get(key) ?? null));
-      const after = count < this.#openLike(name) ? machine.step(before, action) : IMPOSSIBLE;
+      const after = count < alike ? machine.step(before, action) : IMPOSSIBLE;
       for (const state of after === IMPOSSIBLE ? [before] : [before, after]) {
         const twin = { ...place, values: valuesAt(machine, state), used };
         byName.set(JSON.stringify([state, [...used], [...place.taken]]), twin);
@@ -251,7 +253,9 @@ export class StreamPart {
 
 /** The name of the call's class, as in `problem.ts`. */
 function nameOf({ op }: Call): string {
-  return JSON.stringify(op);
+  const name = NAMES.get(op) ?? JSON.stringify(op);
+  NAMES.set(op, name);
+  return name;
 }
 
 function withCount(counts: ReadonlyMap<string, number>, name: string, count: number): Map<string, number> {
