@@ -60,6 +60,8 @@ export class Forecast {
   readonly #options: ForecastOptions;
   #fork: Fork | null = null;
   #steps = 0;
+  /** The last entry that was too large or slow for a fork. */
+  #leftToStore: Index = 0;
 
   constructor(options: ForecastOptions) {
     this.#options = options;
@@ -86,24 +88,32 @@ export class Forecast {
 
   /** Evaluates a read after the whole log, without a pause. Returns null if that would take long, or meets damage. */
   read(request: PointRead, term: Term, timeMs: number): Prediction | null {
+    const machine = this.isReady(term) ? this.#fork?.machine : undefined;
+    if (machine === undefined) return null;
+    const result = machine.readAt(request, timeMs);
+    this.#steps += result === null ? SLICE_COST : machine.touchedBytes / BYTES_PER_STEP;
+    return result === null ? null : { result, write: null, needsTime: machine.mayMeetDue(timeMs) };
+  }
+
+  /** Applies the whole log to the fork. Returns false if that needs a pause, or the store, or meets damage. */
+  isReady(term: Term): boolean {
+    const { log, store } = this.#options;
+    if (store.appliedIndex < this.#leftToStore) return false;
     try {
       const fork = this.#currentFork(term);
-      while (fork.index < this.#options.log.lastIndex) {
+      while (fork.index < log.lastIndex) {
         const steps = this.#steps > SLICE_COST ? null : this.#advance(fork);
-        if (typeof steps !== 'number') return null;
+        if (typeof steps !== 'number') return false;
         this.#steps += steps;
       }
-      const { machine } = fork;
-      const result = machine.readAt(request, timeMs);
-      this.#steps += result === null ? SLICE_COST : machine.touchedBytes / BYTES_PER_STEP;
-      return result === null ? null : { result, write: null, needsTime: machine.mayMeetDue(timeMs) };
+      return true;
     } catch (error) {
       this.#failureOf(error);
-      return null;
+      return false;
     }
   }
 
-  /** The cost of the calls of `read` since the last call of this method. */
+  /** The cost of the calls of `read` and `isReady` since the last call of this method. */
   takeSteps(): number {
     const steps = this.#steps;
     this.#steps = 0;
@@ -153,8 +163,10 @@ export class Forecast {
     const entries = log.entries(fork.index + 1, until + 1, READ_BYTES.value);
     if (entries.length === 0) return 'damaged';
     const steps = applyToFork(fork, entries);
+    if (steps !== 'left-to-store') return steps;
     // The fork may hold a partly applied entry.
-    if (steps === 'left-to-store') this.#fork = null;
+    this.#fork = null;
+    this.#leftToStore = fork.index + 1;
     return steps;
   }
 

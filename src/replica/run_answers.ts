@@ -6,8 +6,9 @@
  */
 import { errorResult, type Result } from '../kv/result.ts';
 import type { RunDone, RunOutcome } from '../kv/run.ts';
+import { NOT_LEADER } from './refusal.ts';
 
-/** The answer to a read between writes whose outcome is unknown. It cannot be retried, since it might then see the later ones. */
+/** The answer to a read before a write whose outcome is unknown. It cannot be retried, since it might then see that write. */
 const UNCONFIRMED = errorResult('unavailable', 'no leader');
 
 export interface HeldResult {
@@ -25,14 +26,23 @@ export class RunAnswers {
     this.#done = done;
   }
 
-  has(at: number): boolean {
+  get isDone(): boolean {
+    return this.#done === null;
+  }
+
+  /** Gives a request the same outcome as the one before it. */
+  repeatLast(at: number): void {
+    this.set(at, this.#outcomes[at - 1]);
+  }
+
+  #has(at: number): boolean {
     return this.#outcomes[at] !== undefined;
   }
 
   /** Sets the outcome of one request. The run is answered up to the first outcome without a result. */
   set(at: number, outcome: RunOutcome): void {
     this.#outcomes[at] = outcome;
-    for (let done = this.#done; done !== null && this.has(this.#results.length); done = this.#done) {
+    for (let done = this.#done; done !== null && this.#has(this.#results.length); done = this.#done) {
       const { results, refusal } = this.#outcomes[this.#results.length];
       if (results.length > 0) this.#results.push(results[0]);
       else {
@@ -43,12 +53,15 @@ export class RunAnswers {
   }
 
   /** Releases held results, given the outcome of the entry or heartbeat round that was to confirm them. */
-  settle(held: readonly HeldResult[], confirmation: RunOutcome): void {
+  settle(
+    held: readonly HeldResult[],
+    confirmation: RunOutcome,
+    place: 'before a write' | 'at the end',
+  ): void {
     const [applied] = confirmation.results;
     const isUnknown = applied?.type === 'error' && applied.code === 'unknown';
-    for (const { at, result } of held) {
-      if (confirmation.refusal !== null) this.set(at, confirmation);
-      else this.set(at, { results: [isUnknown ? UNCONFIRMED : result], refusal: null });
-    }
+    const refusal = confirmation.refusal ?? (isUnknown && place === 'at the end' ? NOT_LEADER : null);
+    for (const { at, result } of held)
+      this.set(at, { results: refusal === null ? [isUnknown ? UNCONFIRMED : result] : [], refusal });
   }
 }

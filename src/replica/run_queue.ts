@@ -1,12 +1,12 @@
 /**
- * Executes runs that mix reads, writes and scripts on the leader, in order of arrival. Writes are proposed at once. Reads and
+ * Executes runs that mix reads, writes and scripts on the leader. Writes are proposed at once. Reads and
  * scripts are evaluated on the state that the whole log will produce (`forecast.ts`), so a run needs only one commit.
  *
  * A read is evaluated before the writes after it are proposed. So a run can end at any read that is slow, large or meets
  * damage, and the caller sends the rest again. `run_answers.ts` holds predicted results until they are confirmed.
  *
  * A script may span many slices, with heartbeats, commits and plain reads in between. Its effects must be the next log entry,
- * so other writes wait until it ends and are proposed before the next script starts. Safety does not depend on that: an
+ * so other writes wait until it ends. They, and runs without scripts, go before the next script. Safety does not depend on that: an
  * evaluation restarts or fails if the log or the term changed during a pause.
  */
 
@@ -17,7 +17,7 @@ import { size } from '../base/sizes.ts';
 import type { Timer } from '../io/clock.ts';
 import { resultOfEffects } from '../kv/evaluation.ts';
 import { isWrite } from '../kv/operation.ts';
-import { isEvaluated, type Read, type Write } from '../kv/request.ts';
+import { type Evaluated, isEvaluated, type Read, type Write } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import {
   answerBytes,
@@ -52,6 +52,7 @@ export interface RunQueueOptions extends ReplicaOptions {
 /** A run, and how far its execution has come. */
 interface Job {
   readonly run: Run;
+  readonly queue: Queue<Job>;
   readonly caller: Caller | null;
   readonly done: RunDone;
   readonly answers: RunAnswers;
@@ -60,9 +61,10 @@ interface Job {
   /** The number of requests executed so far, and the bytes of their predicted replies. */
   count: number;
   bytes: number;
-  /** The monotonic time, the term and the group's time at the start of the run. */
+  /** The monotonic time and the term at the start of the run. */
   startMs: number;
   term: Term;
+  /** The group's time at the start of the run, or of its last script. */
   timeMs: number;
   /** The results predicted since the run's last entry. */
   held: HeldResult[];
@@ -70,8 +72,15 @@ interface Job {
   seenIndex: Index;
   /** One of them may have seen a key as expired, at a time that no entry carries yet. */
   needsTime: boolean;
-  /** The run's last entry and the results that it confirms, until it is decided. */
-  lastEntry: { readonly index: Index; readonly confirms: HeldResult[] } | null;
+  /** The run's last entry, until it is decided. */
+  lastEntry: OwnEntry | null;
+}
+
+/** An entry of a run, and the held results before and after it that its commit confirms. */
+interface OwnEntry {
+  readonly index: Index;
+  before: readonly HeldResult[];
+  after: readonly HeldResult[];
 }
 
 /** The evaluation in progress, and the log position that it is based on. */
@@ -79,7 +88,6 @@ interface RunningEvaluation {
   readonly work: Work<Prediction | Result>;
   readonly term: Term;
   readonly lastIndex: Index;
-  readonly timeMs: number;
 }
 
 /** Runs yield to the event loop after this time or a fixed amount of work. In the simulator only the work counts. */
@@ -92,13 +100,18 @@ const WAIT_MS = 1;
 const RUN_MS = 40;
 /** A run ends early after this many reply bytes. */
 const RUN_BYTES = size('script-run-bytes', 1024 * 1024, 16);
+/** No read is predicted while the unanswered runs hold this many reply bytes. */
+const HELD_BYTES = size('predicted-bytes', 32 * 1024 * 1024, 64);
+const NONE: readonly HeldResult[] = [];
 const OVERLOADED = errorResult('overloaded', 'overloaded: too many scripts wait');
 const TICK: Write = { type: 'tick' };
 
 export class RunQueue {
   readonly #options: RunQueueOptions;
   readonly #forecast: Forecast;
-  readonly #jobs = new Queue<Job>();
+  readonly #withScripts = new Queue<Job>();
+  readonly #withoutScripts = new Queue<Job>();
+  #heldBytes = 0;
   /** Callbacks that propose the writes held back by a running script. */
   readonly #held = new Queue<() => void>();
   #running: RunningEvaluation | null = null;
@@ -113,7 +126,7 @@ export class RunQueue {
   }
 
   get isIdle(): boolean {
-    return this.#jobs.size === 0 && this.#held.size === 0;
+    return this.#withScripts.size + this.#withoutScripts.size + this.#held.size === 0;
   }
 
   /** An evaluation is in progress, so other writes must go through `hold`. */
@@ -124,11 +137,20 @@ export class RunQueue {
   /** `done` as in `Replica.execute`. */
   add(run: Run, done: RunDone, caller: Caller | null): void {
     const { clock, answerTimeoutMs } = this.#options;
-    this.#jobs.push({
+    if (this.isRunning && !isWrite(run[0])) {
+      // The first reads need not wait for a long script.
+      this.#options.read(unmixedPrefix(run) as readonly Read[], done);
+      return;
+    }
+    const job: Job = {
       run,
+      queue: run.some(isEvaluated) ? this.#withScripts : this.#withoutScripts,
       caller,
       done,
-      answers: new RunAnswers(done),
+      answers: new RunAnswers((outcome) => {
+        this.#heldBytes -= job.bytes;
+        done(outcome);
+      }),
       deadlineMs: clock.monotonicMs() + answerTimeoutMs / 2,
       count: 0,
       bytes: 0,
@@ -139,7 +161,8 @@ export class RunQueue {
       seenIndex: 0,
       needsTime: false,
       lastEntry: null,
-    });
+    };
+    job.queue.push(job);
     if (!this.#isPlanned) clock.later(this.#slice);
     this.#isPlanned = true;
   }
@@ -160,7 +183,8 @@ export class RunQueue {
     this.#pause?.cancel();
     this.#isPlanned = false;
     this.#abandon();
-    while (this.#jobs.first !== null) this.#endJob(this.#jobs.first, NOT_LEADER);
+    for (const jobs of [this.#withScripts, this.#withoutScripts])
+      while (jobs.first !== null) this.#endJob(jobs.first, NOT_LEADER);
     while (this.#held.size > 0) this.#held.shift()?.();
   }
 
@@ -207,15 +231,15 @@ export class RunQueue {
 
   /** Does the next small piece of work. */
   #advance(): 'go-on' | 'wait' {
-    const job = this.#jobs.first;
     const running = this.#running;
+    const job = (running === null ? this.#withoutScripts.first : null) ?? this.#withScripts.first;
     if (job === null || (running === null && this.#held.size > 0)) this.#held.shift()?.();
     else if (running === null) this.#begin(job);
     else {
       const next = running.work.next();
       if (next.done === true) {
         this.#running = null;
-        this.#conclude(job, next.value, running.timeMs);
+        this.#conclude(job, next.value);
       } else if (next.value === 'wait') return 'wait';
       else this.#sliceSteps += next.value;
     }
@@ -224,7 +248,7 @@ export class RunQueue {
 
   /** Starts the job's next request. */
   #begin(job: Job): void {
-    const { clock, log, refusal, term, timeMs } = this.#options;
+    const { clock, term, timeMs } = this.#options;
     if (job.caller?.hasGivenUp === true) {
       this.#endJob(job, CALLER_GONE);
       return;
@@ -246,36 +270,45 @@ export class RunQueue {
     this.#sliceSteps += REQUEST_STEPS;
     if (!isWrite(request)) this.#read(job, request);
     else if (!isEvaluated(request)) this.#write(job, request as Write, timeMs(), null);
+    else this.#evaluate(job, request);
+  }
+
+  #evaluate(job: Job, request: Evaluated): void {
+    const { log, refusal, timeMs } = this.#options;
+    const refused = refusal();
+    // Later reads of the run must not see an earlier time than this script.
+    job.timeMs = entryTimeOf(timeMs());
+    if (refused !== null) this.#fail(job, refused);
+    // Waiting for the store would hold up all writers, perhaps for this run's own large write.
+    else if (job.count > 0 && !this.#forecast.isReady(job.term)) this.#endJob(job, null);
     else {
-      const [nowMs, refused] = [entryTimeOf(timeMs()), refusal()];
-      if (refused !== null) this.#conclude(job, refused, nowMs);
-      else {
-        const work = this.#forecast.evaluate(request, job.term, nowMs, job.deadlineMs);
-        this.#running = { work, term: job.term, lastIndex: log.lastIndex, timeMs: nowMs };
-      }
+      const work = this.#forecast.evaluate(request, job.term, job.timeMs, job.deadlineMs);
+      this.#running = { work, term: job.term, lastIndex: log.lastIndex };
     }
+    this.#sliceSteps += this.#forecast.takeSteps();
   }
 
   #read(job: Job, read: Read): void {
-    const mayPredict = isRider(read) && this.#options.refusal() === null && !maybe('unpredicted-read');
+    const hasRoom = this.#heldBytes < HELD_BYTES.value && !maybe('unpredicted-read');
+    const mayPredict = hasRoom && isRider(read) && this.#options.refusal() === null;
     const predicted = mayPredict ? this.#forecast.read(read, job.term, job.timeMs) : null;
     this.#sliceSteps += this.#forecast.takeSteps();
     if (predicted !== null) this.#hold(job, predicted);
     else if (job.count > 0) this.#endJob(job, null);
     else {
       sometimes('the first reads of a mixed run are not predicted');
-      this.#jobs.shift();
+      job.queue.shift();
       this.#options.read(unmixedPrefix(job.run) as readonly Read[], job.done);
     }
   }
 
   /** Takes the outcome of a script's evaluation. */
-  #conclude(job: Job, evaluated: Prediction | Result, timeMs: number): void {
+  #conclude(job: Job, evaluated: Prediction | Result): void {
     if ('type' in evaluated) this.#fail(job, evaluated);
     else if (evaluated.write === null) this.#hold(job, evaluated);
     else {
       const refused = this.#options.upgradeRefusal?.(evaluated.write) ?? null;
-      if (refused === null) this.#write(job, evaluated.write, timeMs, evaluated.result);
+      if (refused === null) this.#write(job, evaluated.write, job.timeMs, evaluated.result);
       else this.#fail(job, refused);
     }
   }
@@ -304,24 +337,28 @@ export class RunQueue {
         isOfScript ? { results: [resultOfEffects(predicted, applied)], refusal: null } : outcome,
       );
     });
-    if (isAppended) this.#next(job, predicted);
-    else {
-      job.count++;
-      this.#endJob(job, null);
+    if (isAppended) {
+      this.#next(job, predicted);
+      return;
     }
+    // An overload fails all further writes at once. Otherwise the caller would send the rest again for each of them.
+    const last = job.run.findLastIndex(isWrite);
+    for (job.count++; job.count <= last; job.count++) job.answers.repeatLast(job.count);
+    this.#endJob(job, null);
   }
 
   /** Proposes an entry, which confirms the results held so far. Returns false if it was refused. */
   #append(job: Job, write: Write, timeMs: number, done: RunDone): boolean {
     const { log, propose } = this.#options;
-    const entry = { index: log.lastIndex + 1, confirms: [] as HeldResult[] };
+    const entry: OwnEntry = { index: log.lastIndex + 1, before: NONE, after: NONE };
     propose(write, timeMs, (outcome) => {
       if (job.lastEntry === entry) job.lastEntry = null;
-      job.answers.settle(entry.confirms, outcome);
+      job.answers.settle(entry.before, outcome, 'before a write');
       done(outcome);
+      job.answers.settle(entry.after, outcome, 'at the end');
     });
     if (log.lastIndex < entry.index) return false;
-    entry.confirms = job.held;
+    entry[write === TICK ? 'after' : 'before'] = job.held;
     job.held = [];
     job.needsTime = false;
     job.lastEntry = entry;
@@ -330,13 +367,15 @@ export class RunQueue {
 
   #next(job: Job, predicted: Result | null): void {
     job.count++;
-    if (predicted !== null) job.bytes += answerBytes(predicted);
+    const bytes = predicted === null || job.answers.isDone ? 0 : answerBytes(predicted);
+    job.bytes += bytes;
+    this.#heldBytes += bytes;
     if (job.count === job.run.length || job.bytes > RUN_BYTES.value) this.#endJob(job, null);
   }
 
   /** Ends the job. The caller resubmits the rest of the run. */
   #endJob(job: Job, refusal: Result | null): void {
-    this.#jobs.shift();
+    job.queue.shift();
     if (job.held.length > 0) this.#confirmRest(job);
     job.answers.set(job.count, { results: [], refusal });
   }
@@ -345,16 +384,16 @@ export class RunQueue {
   #confirmRest(job: Job): void {
     const { term, timeMs, confirmThrough } = this.#options;
     const { held, answers, lastEntry } = job;
-    const refuse = (): void => answers.settle(held, { results: [], refusal: NOT_LEADER });
+    const refuse = (): void => answers.settle(held, { results: [], refusal: NOT_LEADER }, 'at the end');
     if (job.term !== term()) refuse();
     else if (job.needsTime) {
       sometimes('a tick commits the time that a predicted result saw');
       if (!this.#append(job, TICK, timeMs(), () => {})) refuse();
-    } else if (lastEntry?.index === job.seenIndex) lastEntry.confirms.push(...held);
+    } else if (lastEntry?.index === job.seenIndex) lastEntry.after = held;
     else {
       // In a later term, other entries may have taken the place of those that the results saw.
       confirmThrough(job.seenIndex, (outcome) =>
-        job.term === term() ? answers.settle(held, outcome) : refuse(),
+        job.term === term() ? answers.settle(held, outcome, 'at the end') : refuse(),
       );
     }
   }

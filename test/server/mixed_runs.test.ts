@@ -88,6 +88,25 @@ describe.each(['leader', 'follower'])('a mixed pipeline at the %s', (role) => {
     expect(entries()).toBe(before);
   });
 
+  it('never shows a key again that a script of the same pipeline saw as expired', () => {
+    const { client } = start();
+    const slow = ['EVAL', "string.gsub('a', '.', function() for i = 1, 31000 do end end) return 0", '0'];
+    client.ask(pipeline(slow));
+    client.ask(pipeline('SET k v PX 30'), 10);
+    const answers = client.ask(pipeline('GET k', slow, ['EVAL', READ_SCRIPT, '1', 'k'], 'GET k'));
+    expect(lines(answers)).toBe('v :0 $-1 $-1');
+  });
+
+  it('is not held up by the queued scripts of other clients', () => {
+    const { rig, client } = start();
+    const slow = ['EVAL', "string.gsub('a', '.', function() for i = 1, 50000 do end end) return 0", '0'];
+    const others = Array.from({ length: 8 }, () => rig.connect(rig.leader()));
+    for (const other of others) other.send(pipeline(slow));
+    rig.run(20);
+    expect(lines(client.ask(pipeline('GET k', 'SET k v', 'GET k'), 250))).toBe('$-1 +OK v');
+    expect(others.filter((other) => other.take() === '').length).toBeGreaterThan(0);
+  });
+
   it('reports unknown outcomes for its writes and no leader for its reads, when the majority is gone', () => {
     const { rig, client } = start();
     const leader = rig.leader();

@@ -541,6 +541,38 @@ describe('a router that learns of a new leader', () => {
   });
 });
 
+describe('a run of writes and reads', () => {
+  function atLeader(): { bench: Bench; answer: (outcome: RunOutcome) => void } {
+    const bench = new Bench();
+    const here: RunDone[] = [];
+    Object.assign(bench, { leader: 1, here });
+    return { bench, answer: (outcome) => here.shift()?.(outcome) };
+  }
+
+  it('gets its reads answered after a full disk has refused its write', () => {
+    const { bench, answer } = atLeader();
+    bench.ask(write(1), READ);
+    for (let ms = 0; bench.lastRun.length > 1 && ms < 5000; ms += 50) {
+      answer({ results: [], refusal: LEADER_OUT_OF_SPACE });
+      bench.scheduler.runUntil(bench.scheduler.nowUs + 50 * US_PER_MS);
+    }
+    answer({ results: [COUNT], refusal: null });
+    expect(bench.answers).toEqual([[1, 'unavailable count']]);
+  });
+
+  it('fails the reads before its last write when the leader is lost, and sends those after it again', () => {
+    const { bench } = atLeader();
+    bench.ask(READ, write(1), READ);
+    bench.leader = null;
+    bench.router.onLeaderChange();
+    bench.scheduler.runUntil(bench.scheduler.nowUs + 3100 * US_PER_MS);
+    bench.leader = 1;
+    bench.router.onLeaderChange();
+    bench.here?.at(-1)?.({ results: [COUNT], refusal: null });
+    expect(bench.answers).toEqual([[1, 'unavailable unknown count']]);
+  });
+});
+
 describe('while a member runs an earlier version', () => {
   it('sends a leader that cannot mix requests only the reads or only the writes', () => {
     const bench = new Bench();

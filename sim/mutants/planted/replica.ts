@@ -313,8 +313,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'rider-of-a-lost-write',
     what: 'a predicted read counts although its entry was replaced',
     file: 'src/replica/run_answers.ts',
-    find: 'if (confirmation.refusal !== null) this',
-    replace: 'if (confirmation.refusal === result) this',
+    find: 'confirmation.refusal ?? (isUnknown',
+    replace: '(isUnknown',
   },
   {
     name: 'reading-script-unconfirmed',
@@ -349,8 +349,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'rider-misses-own-write',
     what: 'a read is predicted before the fork has the writes of its run',
     file: 'src/replica/forecast.ts',
-    find: 'while (fork.index < this.#options.log.lastIndex) {',
-    replace: 'while (fork.index < this.#options.log.lastIndex - 1) {',
+    find: 'while (fork.index < log.lastIndex) {',
+    replace: 'while (fork.index < log.lastIndex - 1) {',
   },
   {
     name: 'pipeline-pays-per-write',

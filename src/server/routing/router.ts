@@ -315,14 +315,16 @@ export class Router {
 
   /** Fails a job that no node accepted in time. */
   #end(job: Job): void {
+    // A cause such as a full disk may stop only the writes, so the reads after them get their own chance.
+    if (job.refusal !== NO_LEADER) job.run = unmixedPrefix(job.run);
     if (job.damage === null) this.#giveUp(job, job.refusal);
     else this.#finish(job, [job.damage]);
   }
 
   /** Fails a forwarded job that got no response. */
   #lose(job: Job, why: Result): void {
-    if (isWriting(job)) this.#finish(job, unknownResults(job.run.slice(job.results.length, job.sent), why));
-    else if (job.results.length > 0) this.#finish(job, []);
+    const unknown = unknownResults(job.run.slice(job.results.length, job.sent), why);
+    if (job.results.length + unknown.length > 0) this.#finish(job, unknown);
     else this.#giveUp(job, this.#stopped ? STOPPING : NO_LEADER);
   }
 

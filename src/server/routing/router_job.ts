@@ -61,9 +61,11 @@ export function isWriting({ run }: Job): boolean {
   return run.some(isWrite);
 }
 
-/** The results of requests whose outcome is unknown. A read among them has simply failed. */
+/** The results up to the last write, when the outcome is unknown. Reads before it fail; those after it can be sent again. */
 export function unknownResults(requests: Run, why: Result): Result[] {
-  return requests.map((request) => (isWrite(request) ? why : NO_LEADER));
+  return requests
+    .slice(0, requests.findLastIndex(isWrite) + 1)
+    .map((request) => (isWrite(request) ? why : NO_LEADER));
 }
 
 /** A stale read asks for this node's own state, so it is never forwarded. */

@@ -27,7 +27,7 @@ import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
 import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_run.ts';
-import { type QueuedCommand, requestOf, TransactionQueue } from './transaction_queue.ts';
+import { requestOf, TransactionQueue } from './transaction_queue.ts';
 
 type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
@@ -45,8 +45,9 @@ export class Conversation {
   readonly #door: FrontDoor;
   /** Null if nothing is watched or queued. */
   #transaction: TransactionQueue | null = null;
-  /** The commands of each EXEC that is not answered yet, oldest first. */
-  readonly #executing: (readonly QueuedCommand[])[] = [];
+  /** The transactions whose EXEC is not answered yet, oldest first, and their memory. */
+  readonly #executing: TransactionQueue[] = [];
+  #executingBytes = 0;
 
   constructor(client: ClientState, door: FrontDoor) {
     this.#client = client;
@@ -55,7 +56,7 @@ export class Conversation {
 
   /** Memory of the watched keys and queued commands. */
   get heldBytes(): number {
-    return this.#transaction?.bytes ?? 0;
+    return (this.#transaction?.bytes ?? 0) + this.#executingBytes;
   }
 
   /** Between MULTI and EXEC. */
@@ -251,17 +252,21 @@ export class Conversation {
     // The user's rights may have changed since the commands were queued and the keys watched.
     for (const { command, used } of queue.commands) refusal ??= this.#refusalOf(command, used);
     refusal ??= this.#refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);
-    const commands = this.#endTransaction();
+    this.#endTransaction();
     if (refusal !== null) return refusal;
     if (once !== null && write.type !== 'transaction')
       return errorReply('SESSION DO takes a write of named keys, not a transaction with a script or a scan');
-    this.#executing.push(commands);
+    this.#executing.push(queue);
+    this.#executingBytes += queue.bytes;
     if (once === null || write.type !== 'transaction') return write;
     return this.#rights.restrict({ type: 'session-write', ...once, write });
   }
 
   #onExecuted(dialect: Dialect, result: Result): Reply {
-    const commands = this.#executing.shift() ?? [];
+    const queue = this.#executing.shift();
+    assert(queue !== undefined, 'each EXEC is answered once');
+    const { commands, bytes } = queue;
+    this.#executingBytes -= bytes;
     if (result.type !== 'transaction') return answer(dialect, 'plain', result, null);
     // A guard failed, so a watched key has changed.
     if (result.branch === 'failure') return NO_LIST;
@@ -278,13 +283,12 @@ export class Conversation {
     return { type: 'array', items };
   }
 
-  /** Undoes a queued SELECT, and returns the queued commands. */
-  #endTransaction(): readonly QueuedCommand[] {
+  /** Also undoes a queued SELECT. */
+  #endTransaction(): void {
     const queue = this.#transaction;
     const { parser } = this.#client;
     this.#transaction = null;
     parser.bucket = queue?.bucketBefore ?? parser.bucket;
-    return queue?.commands ?? [];
   }
 
   #reset(): Reply {
