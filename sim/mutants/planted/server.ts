@@ -77,7 +77,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     what: 'a session continues without waiting for its writes',
     file: 'src/server/session/session.ts',
     find: "    this.#inFlight = 'request';\n    if (command.verb",
-    replace: "    if (this.#run.kind !== 'write') this.#inFlight = 'request';\n    if (command.verb",
+    replace: "    if (!requests.some(isWrite)) this.#inFlight = 'request';\n    if (command.verb",
   },
   {
     name: 'answers-out-of-order',

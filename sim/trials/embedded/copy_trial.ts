@@ -261,9 +261,12 @@ class CopyTrial {
     const machine = this.#machine;
     const random = this.#random;
     let isClosed = false;
+    // Unflushed writes give the copies and the repair a log to handle, but closing may then leave files behind.
+    const writes = random.chance(500) ? random.between(1, this.#scale.writesMax) : 0;
     machine.guarded(() => {
-      for (let count = random.between(0, this.#scale.writesMax); count > 0; count--) this.#write(engine);
+      for (let count = 0; count < writes; count++) this.#write(engine);
     });
+    machine.pass(SETTLING_US);
     machine.guarded(() =>
       engine.close((error) => {
         if (error !== null) throw error;
@@ -271,7 +274,7 @@ class CopyTrial {
       }),
     );
     machine.waitFor('close', () => isClosed);
-    machine.guarded(() => checkNoUselessFiles(machine, engine, 'closed'));
+    if (writes === 0) machine.guarded(() => checkNoUselessFiles(machine, engine, 'closed'));
     machine.checkReleased(0);
     const contents = this.#history.current.entries;
     if (this.#scale === SMALL)

@@ -5,7 +5,7 @@
  */
 import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { type Answer, describeAnswer } from '../../spec/answer.ts';
+import { type Answer, describeAnswer, isRefusal } from '../../spec/answer.ts';
 import type { Machine } from '../machine.ts';
 import type { DirectedRun } from './directed_run.ts';
 
@@ -27,7 +27,8 @@ export function testPipelines(run: DirectedRun): void {
   checkReadsWriteNothing(run, leader);
   checkExpiry(run, leader);
   checkUncommittedWrite(run, leader);
-  checkDeposedLeader(run, leader);
+  if (run.random.chance(500)) checkDeposedLeader(run, leader);
+  else checkUndecidedWrites(run, leader);
 }
 
 function checkRounds(run: DirectedRun, machine: Machine, counters: Map<string, number>): void {
@@ -84,6 +85,7 @@ function checkExpiry(run: DirectedRun, leader: Machine): void {
       ['DEL', 'other'],
     ],
   ]) {
+    run.advance(4 * SYNC_MS);
     caller.expect(['SET', 'brief', 'v', 'PX', String(TTL_MS)], 'OK');
     const dueMs = committedMs() + TTL_MS;
     run.advance(TTL_MS - SYNC_MS + 2);
@@ -135,4 +137,17 @@ function checkDeposedLeader(run: DirectedRun, leader: Machine): void {
   // A run that certainly did not execute goes to the next leader, where its writes do take effect.
   if (answers.includes('lost') && run.call(run.settle()).ask('GET', 'x') !== 'lost')
     throw new Error(`a read saw a write that never committed: ${describeAnswer(answers)}`);
+}
+
+/** The followers' disks hang, so the leader's writes time out. A read between them has seen what may never commit. */
+function checkUndecidedWrites(run: DirectedRun, leader: Machine): void {
+  const followers = run.machines.filter((machine) => machine !== leader);
+  for (const { disk } of followers) disk.setSickness({ of: 'any', delayUs: Number.POSITIVE_INFINITY });
+  const caller = run.call(leader);
+  caller.send(['SET', 'x', 'undecided'], ['GET', 'x'], ['SET', 'y', 'undecided']);
+  const answers = [caller.next(), caller.next(), caller.next()];
+  if (!answers.every(isRefusal))
+    throw new Error(`without a commit, a pipeline got ${describeAnswer(answers)}`);
+  for (const { disk } of followers) disk.setSickness(null);
+  run.settle();
 }

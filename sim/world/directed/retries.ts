@@ -69,10 +69,8 @@ function failOverInPipeline(run: DirectedRun): void {
   const { network } = run.world;
   const leader = run.settle();
   network.setFaults({ latencyUs: { min: 8000, max: 10_000 } });
-  const client = run.connect(
-    run.machines[leader.id % 3],
-    'INCR long\nGET long\n'.repeat(LONG_PIPELINE_PAIRS),
-  );
+  // A scan ends a run, so each pair costs a commit.
+  const client = run.connect(run.machines[leader.id % 3], 'INCR long\nDBSIZE\n'.repeat(LONG_PIPELINE_PAIRS));
   client.endSending();
   run.advance(DEFAULT_TIMEOUTS.noLeaderMs + run.random.between(100, 500));
   network.setFaults({ latencyUs: { min: 50, max: 500 }, crashResetPermille: 1000 });
