@@ -55,7 +55,9 @@ function injure(machine: StoreMachine, directory: string, random: SimRandom): In
   const tables = files.filter((path) => path.includes('/table-'));
   const kind = tables.length === 0 ? 'bit' : random.pick(['bit', 'bit', 'name', 'footer', 'footer and bit']);
   const path = random.pick(kind.startsWith('footer') ? tables : files);
-  if (kind === 'name') {
+  // Nothing shows that the log went on after its remaining segments.
+  const isEndOfLog = path.endsWith('.log') && !files.some((other) => other.endsWith('.log') && other > path);
+  if (kind === 'name' && !isEndOfLog) {
     disk.loseName(path);
     return { path, offset: null, isHarmless: false };
   }

@@ -14,7 +14,8 @@ const COMMANDS = 100;
 const KEYS = ['a', 'b', 'c'];
 const READ_SCRIPT = "return redis.call('GET', KEYS[1])";
 const INCREMENT_SCRIPT = "return redis.call('INCR', KEYS[1])";
-const TTL_MS = 30;
+/** Between two heartbeats, so that the leader has not begun to delete the key when it is read. */
+const TTL_MS = 40;
 
 type Exchange = readonly [words: readonly string[], answer: Answer];
 
@@ -27,8 +28,8 @@ export function testPipelines(run: DirectedRun): void {
   checkReadsWriteNothing(run, leader);
   checkExpiry(run, leader);
   checkUncommittedWrite(run, leader);
-  if (run.random.chance(500)) checkDeposedLeader(run, leader);
-  else checkUndecidedWrites(run, leader);
+  checkDeposedLeader(run, leader);
+  checkUndecidedWrites(run, run.settle());
 }
 
 function checkRounds(run: DirectedRun, machine: Machine, counters: Map<string, number>): void {
@@ -131,7 +132,7 @@ function checkDeposedLeader(run: DirectedRun, leader: Machine): void {
   run.advance(4 * SYNC_MS);
   if (callers.some((caller) => caller.hasAnswer))
     throw new Error('a leader that is cut off answers a pipeline');
-  run.advance(run.random.pick([400, 2500]));
+  run.advance(run.random.pick([300, 400, 500, 2500]));
   run.heal();
   const answers = callers.flatMap((caller, at) => pipelines[at].map(() => caller.next()));
   // A run that certainly did not execute goes to the next leader, where its writes do take effect.
