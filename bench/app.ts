@@ -13,6 +13,8 @@ const USAGE = `Usage: npm run bench -- app [--rounds 5] [--seconds 1] [--only TE
 
   --only TEXT  the workloads whose name contains it
 `;
+/** On two busy cores, the nodes take this long to compile the code of a new workload. */
+const WARM_UP_SECONDS = 8;
 const TITLES = ['leader', 'follower', 'Redis', 'leader / Redis', 'follower / Redis', 'leader us', 'MB'];
 
 export async function benchApp(args: readonly string[]): Promise<void> {
@@ -39,6 +41,7 @@ export async function benchApp(args: readonly string[]): Promise<void> {
         name: `${workload.name}: ${TITLES[at]}`,
         run: () => measure(server, () => runApp(port, workload, seconds)),
       }));
+      await runApp(targets[0].port, workload, WARM_UP_SECONDS);
       const [leader, follower, redis] = await measureInTurns(rows, rounds);
       lines.push([
         workload.name,

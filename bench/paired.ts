@@ -20,7 +20,7 @@ const USAGE = `Usage: npm run bench -- paired --against BUILT_CHECKOUT [--pairs 
 Each figure is this checkout's divided by the other's: the geometric mean of the pairs, and its standard error.
 `;
 const TURN_SECONDS = 0.2;
-const WARM_UP_SECONDS = 1.5;
+const WARM_UP_SECONDS = 4;
 const DATA = new DataSet({ keys: 20_000, valueBytes: 100 });
 
 interface Workload {

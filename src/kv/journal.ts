@@ -38,7 +38,8 @@ export class Journal {
   constructor(start: Index, limits: JournalLimits) {
     this.#limits = limits;
     this.#start = start;
-    this.#newer = new Part(limits);
+    // Each script makes a fork without a journal, so that case allocates nothing.
+    this.#newer = limits.changes === 0 ? NO_PART : new Part(limits);
   }
 
   /** The journal holds all changes after this index. */
@@ -149,3 +150,5 @@ class Part {
     this.#bytes = bytes;
   }
 }
+
+const NO_PART = new Part(NO_JOURNAL);

@@ -147,7 +147,8 @@ function checkUndecidedWrites(run: DirectedRun, leader: Machine): void {
   const caller = run.call(leader);
   caller.send(['SET', 'x', 'undecided'], ['GET', 'x'], ['SET', 'y', 'undecided']);
   const answers = [caller.next(), caller.next(), caller.next()];
-  if (!answers.every(isRefusal))
+  // The read may see the old value, if the pipeline arrives in pieces and its first write times out alone.
+  if (answers[1] === 'undecided' || !isRefusal(answers[0]) || !isRefusal(answers[2]))
     throw new Error(`without a commit, a pipeline got ${describeAnswer(answers)}`);
   for (const { disk } of followers) disk.setSickness(null);
   run.settle();

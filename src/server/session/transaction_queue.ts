@@ -112,5 +112,7 @@ function deepCopy(part: unknown): unknown {
   if (part instanceof Uint8Array) return part.slice();
   if (Array.isArray(part)) return part.map(deepCopy);
   if (typeof part !== 'object' || part === null) return part;
-  return Object.fromEntries(Object.entries(part).map(([name, field]) => [name, deepCopy(field)]));
+  const copy: Record<string, unknown> = { ...part };
+  for (const name in copy) if (typeof copy[name] === 'object') copy[name] = deepCopy(copy[name]);
+  return copy;
 }
