@@ -76,7 +76,8 @@ it('a leader without a quorum refuses a whole pipeline before the client times o
 }, async () => {
   await start();
   setFollowers('freeze');
-  const socket = send('SET x 1\nGET x\nINCR n\nGET x\nINCR n\nQUIT\n');
+  // DBSIZE ends the first batch, so the later writes are never proposed.
+  const socket = send('SET x 1\nDBSIZE\nINCR n\nGET x\nINCR n\nQUIT\n');
   const answers = await Promise.race([text(socket), delay(PATIENCE_MS, 'timed out', { ref: false })]);
   socket.destroy();
   expect(answers).toMatch(/^-ERR (unknown outcome|no leader).*\r\n(-ERR no leader\r\n){4}\+OK\r\n$/);

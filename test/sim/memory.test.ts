@@ -1,7 +1,7 @@
 /** A long campaign runs thousands of worlds in one thread, so finished worlds must be collectable. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 500;
@@ -22,9 +22,13 @@ describe('memory', () => {
   it('of a finished world is released, with its disks and history', async () => {
     const collect = collector();
     const worlds = SEEDS.map(runAndForget);
-    // A WeakRef keeps its target alive until the current turn of the event loop ends.
-    await new Promise((resolve) => setImmediate(resolve));
-    collect();
-    expect(worlds.filter((world) => world.deref() !== undefined)).toHaveLength(0);
+    // A WeakRef keeps its target until the turn of the event loop ends, and a pending job of V8's compiler may keep one too.
+    await vi.waitFor(
+      () => {
+        collect();
+        expect(worlds.filter((world) => world.deref() !== undefined)).toHaveLength(0);
+      },
+      { timeout: 20_000, interval: 100 },
+    );
   });
 });

@@ -217,7 +217,9 @@ export class Atlas {
     if (operation === 'view' && errno === 'EIO' && fileKindOf(path) === 'table' && this.#machines > 1) {
       return { right: false, why: `${path} is a table, which other replicas could have repaired` };
     }
-    const kinds = KINDS_OF_ERRNO.get(errno) ?? [];
+    // A lack of space in the sync of a parent directory is reported as EIO, see `io/path_sync.ts`.
+    const errnos = operation === 'syncDirectory' && errno === 'EIO' ? [errno, 'EDQUOT'] : [errno];
+    const kinds = errnos.flatMap((each) => KINDS_OF_ERRNO.get(each) ?? []);
     const cause = this.#find(machine, path, ({ kind }) => kinds.includes(kind));
     if (cause === null) {
       return { right: false, why: `nothing on node ${machine} explains ${errno} at ${path}` };
