@@ -40,8 +40,9 @@ export async function generatedCommand(options: GeneratedOptions): Promise<numbe
 
   const unseen = hunted.filter(({ name }) => verdicts.of(name) === undefined);
   const hunter = new Hunter(unseen);
-  await runInParallel(unseen, jobs, async (mutant) => add(await judgeBySimulator(mutant, hunter, limits)));
-  hunter.end();
+  const judge = async (mutant: GeneratedMutant): Promise<void> =>
+    add(await judgeBySimulator(mutant, hunter, limits));
+  await runInParallel(unseen, jobs, judge).finally(() => hunter.end());
 
   const left = hunted.flatMap((mutant) => {
     const verdict = verdicts.of(mutant.name);

@@ -100,8 +100,7 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
       if (values.json !== true) process.stdout.write(`${formatHunt(hunt, width)}\n`);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(jobs, chosen.length) }, work));
-  hunter.end();
+  await Promise.all(Array.from({ length: Math.min(jobs, chosen.length) }, work)).finally(() => hunter.end());
   if (values.json === true) process.stdout.write(`${JSON.stringify(hunts, null, 2)}\n`);
   else process.stdout.write(summarize(hunts, (performance.now() - startedAt) / 1000));
   return hunts.every(({ found }) => found) ? 0 : 1;
