@@ -67,7 +67,7 @@ interface Job {
   /** The group's time at the start of the run, or of its last script. */
   timeMs: number;
   /** The results predicted since the run's last entry. */
-  held: HeldResult[];
+  unconfirmed: HeldResult[];
   /** The end of the log that the last of them saw. */
   seenIndex: Index;
   /** One of them may have seen a key as expired, at a time that no entry carries yet. */
@@ -101,7 +101,7 @@ const RUN_MS = 40;
 /** A run ends early after this many reply bytes. */
 const RUN_BYTES = size('script-run-bytes', 1024 * 1024, 16);
 /** No read is predicted while the unanswered runs hold this many reply bytes. */
-const HELD_BYTES = size('predicted-bytes', 32 * 1024 * 1024, 64);
+const PREDICTED_BYTES = size('predicted-bytes', 32 * 1024 * 1024, 64);
 const NONE: readonly HeldResult[] = [];
 const OVERLOADED = errorResult('overloaded', 'overloaded: too many scripts wait');
 const TICK: Write = { type: 'tick' };
@@ -111,9 +111,9 @@ export class RunQueue {
   readonly #forecast: Forecast;
   readonly #withScripts = new Queue<Job>();
   readonly #withoutScripts = new Queue<Job>();
-  #heldBytes = 0;
+  #predictedBytes = 0;
   /** Callbacks that propose the writes held back by a running script. */
-  readonly #held = new Queue<() => void>();
+  readonly #waitingWrites = new Queue<() => void>();
   #running: RunningEvaluation | null = null;
   #isPlanned = false;
   #pause: Timer | null = null;
@@ -126,7 +126,7 @@ export class RunQueue {
   }
 
   get isIdle(): boolean {
-    return this.#withScripts.size + this.#withoutScripts.size + this.#held.size === 0;
+    return this.#withScripts.size + this.#withoutScripts.size + this.#waitingWrites.size === 0;
   }
 
   /** An evaluation is in progress, so other writes must go through `hold`. */
@@ -148,7 +148,7 @@ export class RunQueue {
       caller,
       done,
       answers: new RunAnswers((outcome) => {
-        this.#heldBytes -= job.bytes;
+        this.#predictedBytes -= job.bytes;
         done(outcome);
       }),
       deadlineMs: clock.monotonicMs() + answerTimeoutMs / 2,
@@ -157,7 +157,7 @@ export class RunQueue {
       startMs: 0,
       term: 0,
       timeMs: 0,
-      held: [],
+      unconfirmed: [],
       seenIndex: 0,
       needsTime: false,
       lastEntry: null,
@@ -170,7 +170,7 @@ export class RunQueue {
   /** Calls `propose` when the running evaluation has ended. */
   hold(propose: () => void): void {
     sometimes('a write waits for a long script');
-    this.#held.push(propose);
+    this.#waitingWrites.push(propose);
   }
 
   /** Frees the forked state that reads and scripts run on, if the store has caught up with it. */
@@ -185,7 +185,7 @@ export class RunQueue {
     this.#abandon();
     for (const jobs of [this.#withScripts, this.#withoutScripts])
       while (jobs.first !== null) this.#endJob(jobs.first, NOT_LEADER);
-    while (this.#held.size > 0) this.#held.shift()?.();
+    while (this.#waitingWrites.size > 0) this.#waitingWrites.shift()?.();
   }
 
   readonly #slice = (): void => {
@@ -233,7 +233,7 @@ export class RunQueue {
   #advance(): 'go-on' | 'wait' {
     const running = this.#running;
     const job = (running === null ? this.#withoutScripts.first : null) ?? this.#withScripts.first;
-    if (job === null || (running === null && this.#held.size > 0)) this.#held.shift()?.();
+    if (job === null || (running === null && this.#waitingWrites.size > 0)) this.#waitingWrites.shift()?.();
     else if (running === null) this.#begin(job);
     else {
       const next = running.work.next();
@@ -289,11 +289,11 @@ export class RunQueue {
   }
 
   #read(job: Job, read: Read): void {
-    const hasRoom = this.#heldBytes < HELD_BYTES.value && !maybe('unpredicted-read');
+    const hasRoom = this.#predictedBytes < PREDICTED_BYTES.value && !maybe('unpredicted-read');
     const mayPredict = hasRoom && isRider(read) && this.#options.refusal() === null;
     const predicted = mayPredict ? this.#forecast.read(read, job.term, job.timeMs) : null;
     this.#sliceSteps += this.#forecast.takeSteps();
-    if (predicted !== null) this.#hold(job, predicted);
+    if (predicted !== null) this.#addPrediction(job, predicted);
     else if (job.count > 0) this.#endJob(job, null);
     else {
       sometimes('the first reads of a mixed run are not predicted');
@@ -305,7 +305,7 @@ export class RunQueue {
   /** Takes the outcome of a script's evaluation. */
   #conclude(job: Job, evaluated: Prediction | Result): void {
     if ('type' in evaluated) this.#fail(job, evaluated);
-    else if (evaluated.write === null) this.#hold(job, evaluated);
+    else if (evaluated.write === null) this.#addPrediction(job, evaluated);
     else {
       const refused = this.#options.upgradeRefusal?.(evaluated.write) ?? null;
       if (refused === null) this.#write(job, evaluated.write, job.timeMs, evaluated.result);
@@ -319,8 +319,8 @@ export class RunQueue {
     this.#endJob(job, null);
   }
 
-  #hold(job: Job, { result, needsTime }: Prediction): void {
-    job.held.push({ at: job.count, result });
+  #addPrediction(job: Job, { result, needsTime }: Prediction): void {
+    job.unconfirmed.push({ at: job.count, result });
     job.seenIndex = this.#options.log.lastIndex;
     job.needsTime ||= needsTime;
     this.#next(job, result);
@@ -358,8 +358,8 @@ export class RunQueue {
       job.answers.settle(entry.after, outcome, 'at the end');
     });
     if (log.lastIndex < entry.index) return false;
-    entry[write === TICK ? 'after' : 'before'] = job.held;
-    job.held = [];
+    entry[write === TICK ? 'after' : 'before'] = job.unconfirmed;
+    job.unconfirmed = [];
     job.needsTime = false;
     job.lastEntry = entry;
     return true;
@@ -369,31 +369,32 @@ export class RunQueue {
     job.count++;
     const bytes = predicted === null || job.answers.isDone ? 0 : answerBytes(predicted);
     job.bytes += bytes;
-    this.#heldBytes += bytes;
+    this.#predictedBytes += bytes;
     if (job.count === job.run.length || job.bytes > RUN_BYTES.value) this.#endJob(job, null);
   }
 
   /** Ends the job. The caller resubmits the rest of the run. */
   #endJob(job: Job, refusal: Result | null): void {
     job.queue.shift();
-    if (job.held.length > 0) this.#confirmRest(job);
+    if (job.unconfirmed.length > 0) this.#confirmRest(job);
     job.answers.set(job.count, { results: [], refusal });
   }
 
   /** Confirms the results that no entry of the run follows. */
   #confirmRest(job: Job): void {
     const { term, timeMs, confirmThrough } = this.#options;
-    const { held, answers, lastEntry } = job;
-    const refuse = (): void => answers.settle(held, { results: [], refusal: NOT_LEADER }, 'at the end');
+    const { unconfirmed, answers, lastEntry } = job;
+    const refuse = (): void =>
+      answers.settle(unconfirmed, { results: [], refusal: NOT_LEADER }, 'at the end');
     if (job.term !== term()) refuse();
     else if (job.needsTime) {
       sometimes('a tick commits the time that a predicted result saw');
       if (!this.#append(job, TICK, timeMs(), () => {})) refuse();
-    } else if (lastEntry?.index === job.seenIndex) lastEntry.after = held;
+    } else if (lastEntry?.index === job.seenIndex) lastEntry.after = unconfirmed;
     else {
       // In a later term, other entries may have taken the place of those that the results saw.
       confirmThrough(job.seenIndex, (outcome) =>
-        job.term === term() ? answers.settle(held, outcome, 'at the end') : refuse(),
+        job.term === term() ? answers.settle(unconfirmed, outcome, 'at the end') : refuse(),
       );
     }
   }
