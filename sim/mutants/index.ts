@@ -3,6 +3,7 @@
 import type { Mutant } from './mutant.ts';
 import { EMBEDDED_MUTANTS } from './planted/embedded.ts';
 import { KV_MUTANTS } from './planted/kv.ts';
+import { LARGE_VALUE_MUTANTS } from './planted/large_values.ts';
 import { LOG_MUTANTS } from './planted/log.ts';
 import { LSM_MUTANTS } from './planted/lsm.ts';
 import { RAFT_MUTANTS } from './planted/raft.ts';
@@ -17,6 +18,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPLICA_MUTANTS,
   ...LOG_MUTANTS,
   ...LSM_MUTANTS,
+  ...LARGE_VALUE_MUTANTS,
   ...KV_MUTANTS,
   ...SERVER_MUTANTS,
   ...EMBEDDED_MUTANTS,

@@ -75,6 +75,7 @@ export function drawOptions(random: SimRandom): WorldOptions {
       cacheBytes: 1 << tuning.between(10, 18),
       memtableBytes: 1 << tuning.between(11, 16),
       blockBytes: 1 << tuning.between(7, 12),
+      largeValueBytes: random.fork('large values').pick([33, 200, 8192]),
       mergeAtTables: tuning.between(2, 6),
       immutableMemtablesMax: tuning.pick([1, 2, 4]),
       stepBytes: 1 << tuning.between(8, 14),

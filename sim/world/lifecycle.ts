@@ -3,6 +3,7 @@
 import { isShortage } from '../../src/base/shortage.ts';
 import type { LogFields, Logger, LogLevel } from '../../src/io/logger.ts';
 import type { Address } from '../../src/io/network.ts';
+import { DEFAULTS } from '../../src/lsm/store_options.ts';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
 import { Node } from '../../src/server/node.ts';
 import { SimCrash } from '../env/process.ts';
@@ -153,6 +154,7 @@ export class Lifecycle implements NodeControl {
       store: {
         memtableBytes: tuning.memtableBytes,
         blockBytes: tuning.blockBytes,
+        largeValueBytes: tuning.largeValueBytes ?? DEFAULTS.largeValueBytes,
         mergeAtTables: tuning.mergeAtTables,
         tableBytes: tuning.memtableBytes,
         levelBytes: 2 * tuning.memtableBytes,

@@ -56,6 +56,8 @@ export interface Tuning {
   readonly clockDriftPpmMax: number | null;
   /** See `NodeOptions`. */
   readonly clockSettlingMs: number;
+  /** Default: that of production. */
+  readonly largeValueBytes?: number;
   /** Default: levelled. */
   readonly compaction?: 'levelled' | 'size-tiered';
   /** Replicas compare their digests after this many entries. Default: 8. */

@@ -29,11 +29,11 @@ export function optionsProblem(options: WorldOptions): string | null {
   for (const [name, permille] of Object.entries(options.maybes)) {
     if (!isCount(permille)) return `\`options.maybes.${name}\` is not a whole number`;
   }
-  const { compaction = 'levelled', digestWindowEntries = 1 } = options.tuning;
-  const optional = { compaction, digestWindowEntries };
+  const { compaction = 'levelled', digestWindowEntries = 1, largeValueBytes = 1 } = options.tuning;
+  const optional = { compaction, digestWindowEntries, largeValueBytes };
   return (
     problemIn({ ...options }, PLAIN, 'options') ??
-    problemIn(optional, { compaction: '', digestWindowEntries: 0 }, 'options.tuning')
+    problemIn(optional, { compaction: '', digestWindowEntries: 0, largeValueBytes: 0 }, 'options.tuning')
   );
 }
 

@@ -41,6 +41,7 @@ const STORE = {
   memtableBytes: 'A memtable of this size is flushed',
   immutableMemtablesMax: 'Writes stall when this many memtables wait for their flush',
   blockBytes: 'Size of the blocks of a table',
+  largeValueBytes: 'Values this long are kept apart from their keys',
   restartInterval: 'Records between restart points of a block',
   filterBitsPerKey: 'Size of Bloom filters; 0: none',
   tableBytes: 'Size of a table',

@@ -332,7 +332,7 @@ export class Bucket<K, V> {
     let last: Uint8Array | null = null;
     try {
       while (count < keysMax && iterator.next()) {
-        if (live(iterator.value(), timeMs) === null) {
+        if (live(iterator.peek(), timeMs) === null) {
           iterator.leaveOut();
           continue;
         }

@@ -14,7 +14,7 @@ export function bucketNames(engine: Engine, moment: Moment): string[] {
   const iterator = engine.iterator(userRange, moment);
   try {
     while (iterator.next()) {
-      if (live(iterator.value(), moment.timeMs) === null) continue;
+      if (live(iterator.peek(), moment.timeMs) === null) continue;
       const { bucket, end } = bucketOf(iterator.key());
       // A store converted from a node's directory contains that node's users.
       if (bucket !== SYSTEM_BUCKET) names.push(bucket);

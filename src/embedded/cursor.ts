@@ -8,7 +8,7 @@
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { concatBytes } from '../codec/bytes.ts';
-import { decodeStoredAt, NEVER, type StoredValue } from '../kv/stored_value.ts';
+import { decodePlaced, NEVER, type StoredValue } from '../kv/stored_value.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import { ValuePlace } from '../lsm/value_place.ts';
 import { decodeRange, type Encoding, withKeyInError } from './encoding.ts';
@@ -71,7 +71,7 @@ export class Cursor<K, V> {
       const found = iterator.nextWithin(recordsMax - iterator.records);
       if (found !== 'key') return found;
       iterator.placeValue(value);
-      const stored = decodeStoredAt(value.bytes, value.start, value.end);
+      const stored = decodePlaced(value);
       if (stored.expiresAtMs === NEVER || stored.expiresAtMs > timeMs) {
         this.#stored = stored;
         this.#left--;
@@ -88,7 +88,7 @@ export class Cursor<K, V> {
     return decodeRange(keys, this.#iterator.keyBuffer, prefix.length, this.#iterator.keyLength);
   }
 
-  /** The current value. @throws as `key` */
+  /** The current value. @throws as `key`; CorruptionError, DiskError if the value is large */
   get value(): V {
     const { bytes, start, end } = this.#current();
     try {

@@ -18,7 +18,7 @@ import type { Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { StateMachine } from '../kv/state_machine.ts';
 import { SteadyTime } from '../kv/steady_time.ts';
-import { decodeStoredAt, NEVER, type StoredValue } from '../kv/stored_value.ts';
+import { decodePlaced, NEVER, type StoredValue } from '../kv/stored_value.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
 import { EntryKind } from '../log/entry.ts';
 import type { Log } from '../log/log.ts';
@@ -169,7 +169,7 @@ export class Engine {
     this.assertOpen();
     const place = snapshot === null ? this.#store.find(name) : snapshot.view.find(name);
     if (place === null) return null;
-    const stored = decodeStoredAt(place.bytes, place.start, place.end);
+    const stored = decodePlaced(place);
     // Most values never expire, so avoid reading the clock.
     if (stored.expiresAtMs === NEVER) return stored;
     return stored.expiresAtMs > (snapshot?.timeMs ?? this.timeMs) ? stored : null;

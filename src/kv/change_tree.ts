@@ -2,12 +2,14 @@
  * The writes of a draft in key order, as a persistent AVL tree. A write copies one path, so an iterator
  * keeps its snapshot. A write, a lookup and a seek cost O(log n).
  */
+
 import { compareBytes } from '../codec/bytes.ts';
+import type { Peeked } from '../lsm/large_value.ts';
 
 export interface Change {
   readonly key: Uint8Array;
   /** Null for a delete. */
-  readonly value: Uint8Array | null;
+  readonly value: Peeked | null;
   /** The position of this change among the transaction's uncommitted writes. */
   readonly sequence: number;
 }

@@ -102,7 +102,7 @@ export function* eraseRecords(
   try {
     while (iterator.next()) {
       keys.push(new Uint8Array(iterator.key()));
-      yield 2 * recordCost(iterator.key().length, iterator.value().length);
+      yield 2 * recordCost(iterator.key().length, iterator.peek().length);
     }
   } finally {
     iterator.close();

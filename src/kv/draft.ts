@@ -3,8 +3,12 @@
  *
  * A transaction commits its draft or drops it. A script runs on a fork of the state machine whose whole store is a draft.
  */
+
+import { assert } from '../base/assert.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import { crc32 } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
+import { LargeValue, type Peeked, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, withItem } from './change_tree.ts';
 import { DraftIterator } from './draft_iterator.ts';
 import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draft_ranges.ts';
@@ -40,17 +44,32 @@ export class Draft implements KeyValueStore {
   }
 
   get(key: Uint8Array): Uint8Array | null {
+    const value = this.peek(key);
+    return value === null ? null : wholeOf(value);
+  }
+
+  peek(key: Uint8Array): Peeked | null {
     const change = this.#changes.get(nameOf(key));
     if (change !== undefined) return this.#valueOf(change);
-    return rangeContaining(this.#deleted, key) === null ? this.#base.get(key) : null;
+    return rangeContaining(this.#deleted, key) === null ? this.#base.peek(key) : null;
   }
 
   has(key: Uint8Array): boolean {
-    return this.get(key) !== null;
+    return this.peek(key) !== null;
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
-    this.#write(key, value.slice());
+  put(key: Uint8Array, value: Peeked): void {
+    this.#write(key, value instanceof LargeValue ? this.#lasting(key.slice(), value) : value.slice());
+  }
+
+  /** A draft outlives the turn in which a large value can be read. So it reads the tail from its base, which still has it. */
+  #lasting(key: Uint8Array, { head, tail }: LargeValue): LargeValue {
+    return new LargeValue(head, tail, () => {
+      const current = this.#base.get(key);
+      const isSame = current !== null && crc32(current.subarray(-tail.length)) === tail.crc;
+      assert(isSame, 'the base of a draft keeps a large value until the draft replaces it');
+      return current;
+    });
   }
 
   delete(key: Uint8Array): void {
@@ -86,11 +105,11 @@ export class Draft implements KeyValueStore {
     }
   }
 
-  #valueOf(change: Change): Uint8Array | null {
+  #valueOf(change: Change): Peeked | null {
     return isHidden(change, this.#deleted) ? null : change.value;
   }
 
-  #write(key: Uint8Array, value: Uint8Array | null): void {
+  #write(key: Uint8Array, value: Peeked | null): void {
     const change = { key: key.slice(), value, sequence: ++this.#sequence };
     this.#changes.set(nameOf(key), change);
     if (this.#sorted !== undefined) this.#sorted = withItem(this.#sorted, change);

@@ -1,6 +1,7 @@
 /** Merges the changes of a draft with an iterator of its base. It sees the draft as it was when it was created. */
 
 import { compareBytes } from '../codec/bytes.ts';
+import { LargeValue, type Peeked, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, findIn, itemAbove, itemBelow } from './change_tree.ts';
 import { type DeletedRanges, isHidden, rangeContaining } from './draft_ranges.ts';
 import type { IteratorRange, KeyValueIterator } from './key_value_store.ts';
@@ -20,7 +21,7 @@ export class DraftIterator implements KeyValueIterator {
   /** The base iterator's state: on a `key` that has not been returned yet, at its `end`, or needing `more` steps. */
   #baseState: 'key' | 'end' | 'more' = 'more';
   /** A copy of the base iterator's value, kept while earlier uncommitted writes are returned. A view could go stale. */
-  #heldValue: Uint8Array | null = null;
+  #heldValue: Peeked | null = null;
   /** The current entry, or null if it comes from the base iterator. */
   #change: Change | null = null;
 
@@ -63,7 +64,7 @@ export class DraftIterator implements KeyValueIterator {
       this.#baseState === 'end' ? -1 : this.#direction * compareBytes(change.key, this.#base.key());
     if (order > 0) return this.#takeBase();
     if (order === 0) this.#baseState = 'more';
-    else if (this.#baseState === 'key') this.#heldValue ??= this.#base.value().slice();
+    else if (this.#baseState === 'key') this.#heldValue ??= lastingCopy(this.#base.peek());
     return this.#takeChange(change);
   }
 
@@ -72,7 +73,11 @@ export class DraftIterator implements KeyValueIterator {
   }
 
   value(): Uint8Array {
-    return this.#change?.value ?? this.#heldValue ?? this.#base.value();
+    return wholeOf(this.peek());
+  }
+
+  peek(): Peeked {
+    return this.#change?.value ?? this.#heldValue ?? this.#base.peek();
   }
 
   /** A reverse iterator seeks to the last key at or below `key`. */
@@ -116,4 +121,9 @@ export class DraftIterator implements KeyValueIterator {
     if (change === null || compareBytes(change.key, this.#gte) < 0) return null;
     return this.#lt === undefined || compareBytes(change.key, this.#lt) < 0 ? change : null;
   }
+}
+
+/** The large value of an iterator needs no copy: it can be read until the iterator is closed. */
+function lastingCopy(value: Peeked): Peeked {
+  return value instanceof LargeValue ? value : value.slice();
 }

@@ -7,6 +7,7 @@
 
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import type { Peeked } from '../lsm/large_value.ts';
 import { keyAfter, keysIn } from './collections.ts';
 import { expiryRange, isUserKey, parseExpiryKey, sessionRange, userRange } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
@@ -44,7 +45,7 @@ export function pruneExpiryIndex(store: KeyValueStore, keys: LiveKeys, from: Uin
   const stale: Uint8Array[] = [];
   let seen = 0;
   for (let bytes = 0; seen < entries.length && bytes < PRUNED_BYTES_MAX; seen++) {
-    const value = store.get(parseExpiryKey(entries[seen]).key);
+    const value = store.peek(parseExpiryKey(entries[seen]).key);
     bytes += value?.length ?? 0;
     keys.touchedBytes += value?.length ?? 0;
     if (isStale(entries[seen], value)) stale.push(entries[seen]);
@@ -66,14 +67,14 @@ export function isWorthPruning(store: KeyValueStore): boolean {
   if (indexBytes <= bytesMin) return false;
   const samples = store.sampleKeys?.(expiryRange.gte, expiryRange.lt, SAMPLES) ?? [];
   const stale = samples.filter(
-    (entry) => store.has(entry) && isStale(entry, store.get(parseExpiryKey(entry).key)),
+    (entry) => store.has(entry) && isStale(entry, store.peek(parseExpiryKey(entry).key)),
   );
   const share = stale.length / Math.max(1, samples.length);
   return share >= STALE_SHARE_MIN && share * indexBytes > bytesMin;
 }
 
 /** A session moves its expiry without a new entry, so its entry is never stale. */
-function isStale(entry: Uint8Array, value: Uint8Array | null): boolean {
+function isStale(entry: Uint8Array, value: Peeked | null): boolean {
   const { key, expiresAtMs } = parseExpiryKey(entry);
   return isUserKey(key) && (value === null || decodeStored(value).expiresAtMs !== expiresAtMs);
 }

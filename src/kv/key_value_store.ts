@@ -1,16 +1,21 @@
 /** What the state machine needs from a store. The LSM `Store` and a `Draft` implement it. */
+
 import type { Index } from '../log/entry.ts';
+import type { Peeked } from '../lsm/large_value.ts';
 
 export interface KeyValueStore {
   readonly appliedIndex: Index;
   /** The writes that follow belong to this log entry. */
   beginEntry(index: Index): void;
-  put(key: Uint8Array, value: Uint8Array): void;
+  /** A large value must be the key's current one, perhaps with another head. */
+  put(key: Uint8Array, value: Peeked): void;
   delete(key: Uint8Array): void;
   /** Deletes the keys `[gte, lt)` with one range tombstone. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void;
   /** Returns a view that is valid until control returns to the event loop, or null for a missing key. */
   get(key: Uint8Array): Uint8Array | null;
+  /** Like `get`, but does not read a large value. */
+  peek(key: Uint8Array): Peeked | null;
   has(key: Uint8Array): boolean;
   iterator(range?: IteratorRange): KeyValueIterator;
   /** Takes a snapshot. A store without this method must not change during a read. */
@@ -20,7 +25,7 @@ export interface KeyValueStore {
   sampleKeys?(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[];
 }
 
-export type StoreView = Pick<KeyValueStore, 'get' | 'iterator'>;
+export type StoreView = Pick<KeyValueStore, 'get' | 'peek' | 'iterator'>;
 /** The records that a command reads and writes: the store, or a draft over it. Writes copy their keys and values. */
 export type Cells = StoreView & Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange'>;
 
@@ -46,6 +51,8 @@ export interface KeyValueIterator {
   readonly bytes?: number;
   key(): Uint8Array;
   value(): Uint8Array;
+  /** Like `value`, but does not read a large value. */
+  peek(): Peeked;
   /** The following `next` moves to the first key at or above `key`. */
   seek(key: Uint8Array): void;
   close(): void;

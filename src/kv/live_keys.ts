@@ -8,12 +8,14 @@
 
 import { EnvelopeError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
+import type { Peeked } from '../lsm/large_value.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import type { Result } from './result.ts';
 import { FAILURES, failure } from './result.ts';
 import {
   decodeStored,
+  encodeRenewed,
   encodeStoredRange,
   encodeWithHead,
   KNOWN_TAGS,
@@ -76,7 +78,7 @@ export class LiveKeys {
 
   /** @throws CorruptionError, DiskError */
   find(bucket: string, key: Uint8Array): StoredValue | null {
-    const bytes = this.cells.get(lentStoreKey(bucket, key, 0, key.length));
+    const bytes = this.cells.peek(lentStoreKey(bucket, key, 0, key.length));
     if (bytes === null) return null;
     this.touchedBytes += bytes.length;
     return this.live(bucket, bytes);
@@ -90,7 +92,7 @@ export class LiveKeys {
   }
 
   /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */
-  live(bucket: string, bytes: Uint8Array): StoredValue | null {
+  live(bucket: string, bytes: Peeked): StoredValue | null {
     const stored = decodeStored(bytes);
     if (stored.tag !== 0 && !KNOWN_TAGS.has(stored.tag)) throw unknownKind(stored.tag);
     const { drops, nowMs } = this.state;
@@ -104,8 +106,16 @@ export class LiveKeys {
 
   /** @param expiresAtMs `NEVER` or a point in time. A time in the past deletes the key. */
   put(bucket: string, key: Uint8Array, value: Uint8Array, expiresAtMs: number, head = PLAIN): void {
+    this.#put(bucket, key, encodeWithHead(head, value, this.revision, expiresAtMs), expiresAtMs);
+  }
+
+  /** Like `put` of the key's current value, `found`. It does not read a large value. */
+  setExpiry(bucket: string, key: Uint8Array, found: StoredValue, expiresAtMs: number): void {
+    this.#put(bucket, key, encodeRenewed(found, this.revision, expiresAtMs), expiresAtMs);
+  }
+
+  #put(bucket: string, key: Uint8Array, stored: Peeked, expiresAtMs: number): void {
     const name = lentStoreKey(bucket, key, 0, key.length);
-    const stored = encodeWithHead(head, value, this.revision, expiresAtMs);
     if (expiresAtMs === NEVER) {
       this.cells.put(name, stored);
     } else if (expiresAtMs <= this.state.nowMs) {

@@ -72,7 +72,7 @@ export class Walk implements SteppedRead {
       const key = iterator.key();
       bytesMax -= KEY_WEIGHT * key.length;
       if (!this.#visibility.isAll && !this.#visibility.shows(userKeyOf(key).key)) continue;
-      const found = this.#live.live(gatherer.bucketAt(key), iterator.value());
+      const found = this.#live.live(gatherer.bucketAt(key), iterator.peek());
       if (found !== null && gatherer.take(key, found, iterator) === 'end') return this.#finish();
     }
     this.unspent = end - iterator.records;

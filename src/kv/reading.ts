@@ -35,6 +35,7 @@ export class Reading {
   constructor(store: KeyValueStore, state: MachineState, indexes: DerivedIndexes | null) {
     const view = store.pin?.() ?? {
       get: (key) => store.get(key),
+      peek: (key) => store.peek(key),
       iterator: (range) => store.iterator(range),
       release: () => {},
     };
@@ -44,6 +45,7 @@ export class Reading {
     this.keys = new LiveKeys(
       {
         get: (key) => view.get(key),
+        peek: (key) => view.peek(key),
         iterator: (range) => view.iterator(range),
         put: refuse,
         delete: refuse,

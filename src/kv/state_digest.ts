@@ -13,9 +13,11 @@
  * Cost on Node 20 per put of a 16-byte key: 0.08 us with a 32-byte value, 0.15 us with 128, 0.5 us with 1 KiB, and 4 ns on a
  * node without peers.
  */
+
 import { assert } from '../base/assert.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
+import { LargeValue, type Peeked } from '../lsm/large_value.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
 export const DEFAULT_DIGEST_WINDOW_ENTRIES = 1024;
@@ -75,7 +77,7 @@ export class StateDigest {
     if (this.#isWhole) this.#digest = mix(this.#digest, index);
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
+  put(key: Uint8Array, value: Peeked): void {
     if (this.#isWhole) this.#add(Mutation.Put, key, value);
   }
 
@@ -123,10 +125,12 @@ export class StateDigest {
     this.#digest = 0;
   }
 
-  #add(kind: number, key: Uint8Array, value: Uint8Array): void {
+  #add(kind: number, key: Uint8Array, value: Peeked): void {
     // Mixes in the lengths, so that moving a byte between key and value changes the digest.
     const seed = mix(mix(this.#digest, kind + 4 * key.length), value.length);
-    this.#digest = crc32(value, crc32(key, seed));
+    const ofKey = crc32(key, seed);
+    // Replicas differ in which values they have moved to value tables, so both ways must give the same digest.
+    this.#digest = value instanceof LargeValue ? value.crc(ofKey) : crc32(value, ofKey);
   }
 }
 
@@ -154,7 +158,7 @@ export class DigestedStore implements KeyValueStore {
     this.#store.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
+  put(key: Uint8Array, value: Peeked): void {
     this.#digest.put(key, value);
     this.#store.put(key, value);
   }
@@ -171,6 +175,10 @@ export class DigestedStore implements KeyValueStore {
 
   get(key: Uint8Array): Uint8Array | null {
     return this.#store.get(key);
+  }
+
+  peek(key: Uint8Array): Peeked | null {
+    return this.#store.peek(key);
   }
 
   has(key: Uint8Array): boolean {

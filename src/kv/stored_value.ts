@@ -10,10 +10,12 @@
  */
 
 import { CorruptionError } from '../base/errors.ts';
-import { copyRange, copyWords, WORDS_BYTES_MAX } from '../codec/bytes.ts';
+import { concatBytes, copyRange, copyWords, WORDS_BYTES_MAX } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
+import { headOf, LargeValue, type Peeked } from '../lsm/large_value.ts';
+import type { ValuePlace } from '../lsm/value_place.ts';
 
 const Form = { Lasting: 1, Expiring: 2 } as const;
 const FORM_MASK = 3;
@@ -27,6 +29,8 @@ const scratch = new Uint8Array(SCRATCH_BYTES);
 const scratchView = new DataView(scratch.buffer);
 /** The view returned last. It is reused, since consecutive values often have the same length. */
 let lent = scratch.subarray(0, 0);
+
+const EMPTY = new Uint8Array(0);
 
 export const NEVER = 0;
 
@@ -45,14 +49,16 @@ export class StoredValue implements Head {
   /** `NEVER` or a point in time. */
   readonly expiresAtMs: number;
   /** The value is `bytes[start, end)`. */
-  readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
+  /** Set if the record is large. It is read when `bytes` are first needed. */
+  readonly large: LargeValue | null;
+  #record: Peeked;
   readonly tag: number;
   readonly collection: number;
 
   constructor(
-    bytes: Uint8Array,
+    record: Peeked,
     start: number,
     end: number,
     revision: Index,
@@ -62,11 +68,18 @@ export class StoredValue implements Head {
   ) {
     this.tag = tag;
     this.collection = collection;
-    this.bytes = bytes;
+    this.#record = record;
+    this.large = record instanceof LargeValue ? record : null;
     this.start = start;
     this.end = end;
     this.revision = revision;
     this.expiresAtMs = expiresAtMs;
+  }
+
+  /** @throws CorruptionError, DiskError if the record is large, as do `value` and `copy`. */
+  get bytes(): Uint8Array {
+    if (this.#record instanceof LargeValue) this.#record = this.#record.read();
+    return this.#record;
   }
 
   get length(): number {
@@ -133,9 +146,17 @@ export function encodeWithHead(
   return bytes;
 }
 
+/** The record of `found` with another revision and expiry. It is valid until the next call. A large one is not read. */
+export function encodeRenewed(found: StoredValue, revision: Index, expiresAtMs: number): Peeked {
+  const { large } = found;
+  if (large === null) return encodeWithHead(found, found.value, revision, expiresAtMs);
+  const header = encodeWithHead(found, EMPTY, revision, expiresAtMs);
+  return large.withHead(concatBytes([header, large.head.subarray(found.start)]));
+}
+
 /** Whether the record has a type tag, that is, holds something other than a plain string. */
-export function isTagged(bytes: Uint8Array): boolean {
-  return bytes[0] > FORM_MASK;
+export function isTagged(record: Peeked): boolean {
+  return headOf(record)[0] > FORM_MASK;
 }
 
 /** Whether the record has an expiry time. */
@@ -144,12 +165,20 @@ export function mayExpire(bytes: Uint8Array): boolean {
 }
 
 /** @throws CorruptionError if the header is invalid. */
-export function decodeStored(bytes: Uint8Array): StoredValue {
-  return decodeStoredAt(bytes, 0, bytes.length);
+export function decodeStored(record: Peeked): StoredValue {
+  return decodeRange(record, headOf(record), 0, record.length);
 }
 
-/** Like `decodeStored` of `bytes.subarray(start, end)`. The varints are decoded inline, because every read of a key runs this. */
-export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): StoredValue {
+/** Like `decodeStored(place.peeked)`, without creating a view. */
+export function decodePlaced({ large, bytes, start, end }: ValuePlace): StoredValue {
+  return large === null ? decodeRange(bytes, bytes, start, end) : decodeStored(large);
+}
+
+/**
+ * Decodes `record[start, end)`, whose header is in `bytes`. The varints are decoded inline, because every read of a key runs
+ * this.
+ */
+function decodeRange(record: Peeked, bytes: Uint8Array, start: number, end: number): StoredValue {
   const form = start < end ? bytes[start] & FORM_MASK : 0;
   const headerEnd = Math.min(end, start + HEADER_BYTES_MAX);
   let at = start + 1;
@@ -177,10 +206,10 @@ export function decodeStoredAt(bytes: Uint8Array, start: number, end: number): S
     throw new CorruptionError('a stored value', 0, 'it has no valid header');
   }
   const tag = bytes[start] >> TAG_SHIFT;
-  if (tag === 0) return new StoredValue(bytes, at, end, revision, expiresAtMs, 0, 0);
+  if (tag === 0) return new StoredValue(record, at, end, revision, expiresAtMs, 0, 0);
   const reader = new VarintReader(bytes, at);
   const collection = reader.read();
-  return new StoredValue(bytes, Math.min(reader.offset, end), end, revision, expiresAtMs, tag, collection);
+  return new StoredValue(record, Math.min(reader.offset, end), end, revision, expiresAtMs, tag, collection);
 }
 
 /** The tags of the installed kinds. `kind.ts` adds to it. */

@@ -7,6 +7,7 @@
  */
 
 import type { Index } from '../log/entry.ts';
+import type { Peeked } from '../lsm/large_value.ts';
 import { loadCatalogue } from './collections.ts';
 import {
   bucketOf,
@@ -29,7 +30,7 @@ import { decodeStored, encodeStored, isTagged, NEVER } from './stored_value.ts';
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
 const COLLECTION_KEYS = 64;
-/** The sweep reads each value, so under the newer rules it charges one extra key per this many bytes of a value. */
+/** Under the newer rules the sweep charges one extra key per this many bytes of a value, since it may have to read them. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
 /** Loads the in-memory state from the store. */
@@ -93,7 +94,7 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
   for (const entry of due) {
     if (left <= 0) break;
     const { key } = parseExpiryKey(entry);
-    const bytes = store.get(key);
+    const bytes = store.peek(key);
     left -= bytes !== null && isTagged(bytes) ? COLLECTION_KEYS : 1;
     left -= Math.floor((bytes?.length ?? 0) / bytesPerKey);
     keys.touchedBytes += bytes?.length ?? 0;
@@ -104,7 +105,7 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
   return left;
 }
 
-function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: Uint8Array): void {
+function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: Peeked): void {
   const { expiresAtMs } = decodeStored(bytes);
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
@@ -134,10 +135,10 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
   });
   try {
     while (seen < keysMax && iterator.next()) {
-      seen += 1 + Math.floor(iterator.value().length / bytesPerKey);
+      seen += 1 + Math.floor(iterator.peek().length / bytesPerKey);
       last = iterator.key().slice();
-      if (decodeStored(iterator.value()).revision <= dropped) gone.push(last);
-      if (gone.at(-1) === last && isTagged(iterator.value())) seen += COLLECTION_KEYS - 1;
+      if (decodeStored(iterator.peek()).revision <= dropped) gone.push(last);
+      if (gone.at(-1) === last && isTagged(iterator.peek())) seen += COLLECTION_KEYS - 1;
     }
   } finally {
     iterator.close();

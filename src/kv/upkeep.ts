@@ -8,6 +8,7 @@
 
 import { equalBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
+import { type Peeked, wholeOf } from '../lsm/large_value.ts';
 import {
   decodeOwner,
   encodeOwner,
@@ -65,8 +66,8 @@ export class Upkeep implements FollowerHost {
     this.unwatched.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
-    if (!isUserKey(key)) this.#noteRecord(key, value);
+  put(key: Uint8Array, value: Peeked): void {
+    if (!isUserKey(key)) this.#noteRecord(key, wholeOf(value));
     else if (isTagged(value) || this.#matters(key)) this.#noteKey(key);
     this.unwatched.put(key, value);
   }
@@ -84,6 +85,10 @@ export class Upkeep implements FollowerHost {
 
   get(key: Uint8Array): Uint8Array | null {
     return this.unwatched.get(key);
+  }
+
+  peek(key: Uint8Array): Peeked | null {
+    return this.unwatched.peek(key);
   }
 
   has(key: Uint8Array): boolean {
@@ -138,7 +143,7 @@ export class Upkeep implements FollowerHost {
     const held = new Set<number>();
     let { sets } = this.state.catalogue;
     for (const key of this.#keys) {
-      const bytes = store.get(key);
+      const bytes = store.peek(key);
       const now: Head = bytes === null ? PLAIN : decodeStored(bytes);
       const before = sets === 0 ? PLAIN : decodeOwner(store.get(ownerKey(key)));
       held.add(now.collection);

@@ -6,9 +6,13 @@
 import type { Version } from './version.ts';
 
 /** Table bytes of the keys `[low, end)`. A null bound is open. */
-export function approximateBytes({ runs }: Version, low: Uint8Array | null, end: Uint8Array | null): number {
+export function approximateBytes(
+  { allRuns }: Version,
+  low: Uint8Array | null,
+  end: Uint8Array | null,
+): number {
   let bytes = 0;
-  for (const run of runs) {
+  for (const run of allRuns) {
     for (const { readerOrNull } of run.overlapping(low, end)) {
       if (readerOrNull === null) continue;
       const from = low === null ? 0 : readerOrNull.offsetFor(low);

@@ -1,6 +1,6 @@
 /**
- * Coordinates the background jobs of a store: one flush, one compaction, a range repair, the reclaimer and the scrubber. It
- * starts the jobs that are due, derives the write pressure from their backlog, and stops them all after a failure.
+ * Coordinates the background jobs of a store: one flush, one compaction, a range repair, the value collector, the reclaimer
+ * and the scrubber. It starts the jobs that are due, derives the write pressure from their backlog, and stops them all after a failure.
  */
 import { type CorruptionError, EnvelopeError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
@@ -16,6 +16,7 @@ import type { OpenedFiles } from './store_files.ts';
 import type { StoreSettings, WritePressure } from './store_options.ts';
 import type { Table } from './table.ts';
 import { type OpenedTable, TableSet } from './table_set.ts';
+import { ValueCollector } from './value_collector.ts';
 
 type Done = (error: Error | null) => void;
 
@@ -32,6 +33,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
   readonly flusher: Flusher;
   readonly compactor: Compactor;
   readonly repair: RangeRepair;
+  readonly collector: ValueCollector;
   readonly reclaimer: Reclaimer;
   readonly scrubber: Scrubber | null;
   /** Sequence numbers of the held snapshots, ascending, one element for each snapshot. */
@@ -62,6 +64,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
     this.compactor = new Compactor(settings, tables, this);
     this.flusher = new Flusher(settings, tables, memtables, this);
     this.repair = new RangeRepair(settings, tables, this);
+    this.collector = new ValueCollector(settings, tables, this);
     this.reclaimer = new Reclaimer(settings, tables, memtables, this, (done) => store.flush(done));
     // Log the tables that could not be opened. They raise no event: the owner finds them in `Store.quarantined`.
     for (const table of tables.version.quarantined)
@@ -125,6 +128,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
   }
 
   onFlushed(): void {
+    this.collector.onFlushed();
     this.reclaimer.wake();
     this.work();
   }
@@ -174,6 +178,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
   #stopJobs(error: Error): void {
     this.flusher.stop();
     this.repair.stop();
+    this.collector.stop();
     this.reclaimer.stop();
     this.compactor.stop(error);
   }

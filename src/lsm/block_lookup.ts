@@ -19,7 +19,7 @@ import type { Index } from '../log/entry.ts';
 import { type BlockForm, damagedRecord } from './block_reader.ts';
 import { fingerprintOf, HINT_BYTES, hintsIn, restartsIn } from './block_trailer.ts';
 import { readUint32 } from './bytes.ts';
-import { RecordKind } from './record.ts';
+import { isRecordKind, RecordKind } from './record.ts';
 
 /** The continuation bit of a varint. */
 const MORE = 0x80;
@@ -181,7 +181,7 @@ export class BlockLookup {
       this.valueEnd = valueEnd;
       const kind = bytes[kindAt];
       if (this.#crcOf(bytes, key, kindAt, keyAt - 4) !== readUint32(bytes, keyAt - 4)) return false;
-      if (kind !== RecordKind.Put && kind !== RecordKind.Tombstone) return false;
+      if (!isRecordKind(kind)) return false;
       this.kind = kind;
       return true;
     }
@@ -262,7 +262,7 @@ export class BlockLookup {
     const crc = this.#crcOf(bytes, key, kindAt, crcAt);
     if (crc !== readUint32(bytes, crcAt)) this.#corrupt('the checksum of a record does not match', record);
     const kind = bytes[kindAt];
-    if (kind !== RecordKind.Put && kind !== RecordKind.Tombstone) {
+    if (!isRecordKind(kind)) {
       this.#corrupt(`unknown kind of record ${kind}`, record);
     }
     this.kind = kind;

@@ -13,7 +13,7 @@ import { fingerprintOf, HINT_BYTES, hintsIn, restartsIn } from './block_trailer.
 import { recordCrc } from './block_writer.ts';
 import { hashKey } from './bloom_filter.ts';
 import { readUint32 } from './bytes.ts';
-import { RecordKind } from './record.ts';
+import { isRecordKind, RecordKind } from './record.ts';
 import type { ValuePlace } from './value_place.ts';
 
 /** `each`: verify every record the reader stops on. `none`: the block is already verified and cannot change. */
@@ -257,7 +257,7 @@ export class BlockReader {
     }
     const valueStart = crcAt + 4 + rest;
     if (valueStart + valueLength > this.#recordsEnd) this.#corrupt('a record is cut short', start);
-    if (kind !== RecordKind.Put && kind !== RecordKind.Tombstone) {
+    if (!isRecordKind(kind)) {
       this.#corrupt(`unknown kind of record ${kind}`, start);
     }
     this.#setKey(shared, crcAt + 4, rest);

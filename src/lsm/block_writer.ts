@@ -9,6 +9,7 @@
  */
 import { copyRange } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
+import { crc32Combine } from '../codec/crc32_combine.ts';
 import { crc32Range } from '../codec/crc32_range.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
@@ -21,7 +22,7 @@ import {
 } from './block_trailer.ts';
 import { hashKey } from './bloom_filter.ts';
 import { writeUint32 } from './bytes.ts';
-import type { RecordKind } from './record.ts';
+import { RecordKind } from './record.ts';
 
 const RECORD_OVERHEAD_BYTES = 4 * VARINT_BYTES_MAX + 1 + 4;
 const scratch = new Uint8Array(VARINT_BYTES_MAX + 1);
@@ -87,6 +88,34 @@ export class BlockWriter {
   ): number {
     this.#reserve(RECORD_OVERHEAD_BYTES + key.length + value.length);
     if (this.#records < HINTS_MAX) this.#addHint(hash);
+    const order = this.#addKey(key, sequence, kind, value.length, crc);
+    this.#end = copyRange(this.#bytes, this.#end, value, 0, value.length);
+    return order;
+  }
+
+  /**
+   * Returns the bytes before and after the value in a block that holds only this record. `before` is valid until the next
+   * call. The block has no hints. `order` is as for `add`.
+   */
+  frame(
+    key: Uint8Array,
+    sequence: Index,
+    valueLength: number,
+    { crc, valueCrc, seed }: { readonly crc: number; readonly valueCrc: number; readonly seed: number },
+  ): { readonly order: number; readonly before: Uint8Array; readonly after: Uint8Array } {
+    this.#reserve(RECORD_OVERHEAD_BYTES + key.length);
+    const order = this.#addKey(key, sequence, RecordKind.Put, valueLength, crc);
+    const before = this.#bytes.subarray(0, this.#end);
+    // One restart point at offset 0, the counts, and the block's CRC.
+    const after = new Uint8Array(12);
+    writeUint32(after, 4, packTrailerCounts(1, 0));
+    writeUint32(after, 8, crc32Range(after, 0, 8, crc32Combine(crc32(before, seed), valueCrc, valueLength)));
+    this.#reset();
+    return { order, before, after };
+  }
+
+  /** Writes a record up to its value. */
+  #addKey(key: Uint8Array, sequence: Index, kind: RecordKind, valueLength: number, crc: number): number {
     const bytes = this.#bytes;
     const last = this.#last;
     const length = Math.min(key.length, this.#lastLength);
@@ -100,12 +129,11 @@ export class BlockWriter {
     }
     let at = writeVarint(bytes, this.#end, shared);
     at = writeVarint(bytes, at, key.length - shared);
-    at = writeVarint(bytes, at, value.length);
+    at = writeVarint(bytes, at, valueLength);
     bytes[at++] = kind;
     at = writeVarint(bytes, at, sequence);
     writeUint32(bytes, at, crc);
-    at = copyRange(bytes, at + 4, key, shared, key.length);
-    this.#end = copyRange(bytes, at, value, 0, value.length);
+    this.#end = copyRange(bytes, at + 4, key, shared, key.length);
     if (key.length > last.length) {
       this.#last = new Uint8Array(2 * key.length);
       this.#last.set(key);
@@ -140,11 +168,14 @@ export class BlockWriter {
     }
     at += HINT_BYTES * hints;
     writeUint32(bytes, at, packTrailerCounts(this.#restarts.length, hints));
-    at += 4;
+    this.#reset();
+    return bytes.subarray(0, at + 4);
+  }
+
+  #reset(): void {
     this.#end = 0;
     this.#restarts = [];
     this.#records = 0;
-    return bytes.subarray(0, at);
   }
 
   #addHint(hash: number): void {

@@ -43,8 +43,11 @@ export interface Compaction {
   readonly run: number;
   /** The older runs, which are not compacted. */
   readonly below: readonly Run[];
-  /** `move`: the inputs change level without being rewritten. `drop`: the inputs are deleted unread. */
-  readonly kind: 'merge' | 'move' | 'drop';
+  /**
+   * `move`: the inputs change level without being rewritten. `drop`: the inputs are deleted unread. `values`: the inputs are
+   * value tables, whose live values are copied.
+   */
+  readonly kind: 'merge' | 'move' | 'drop' | 'values';
 }
 
 /** Determines which values a compaction may drop as expired. */

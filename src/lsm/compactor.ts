@@ -20,12 +20,13 @@ import {
 } from './compaction.ts';
 import type { Reclaimer } from './reclaimer.ts';
 import { ALL_VISIBLE } from './record.ts';
-import { type Build, startBuild } from './run_build.ts';
+import { type Build, type FlushOrMerge, startBuild } from './run_build.ts';
 import type { CompactionProgress, StoreSettings } from './store_options.ts';
-import { getFromRuns } from './store_reads.ts';
+import { getFromTables } from './store_reads.ts';
 import type { Table } from './table.ts';
 import type { TableReader } from './table_reader.ts';
 import type { TableSet } from './table_set.ts';
+import { collectionOf, type ValueCollector } from './value_collector.ts';
 import type { Version } from './version.ts';
 
 type Done = (error: Error | null) => void;
@@ -33,6 +34,8 @@ type Done = (error: Error | null) => void;
 export interface CompactorHost extends BackgroundHost {
   /** Supplies optional jobs, which only free space, when nothing else is due. */
   readonly reclaimer: Pick<Reclaimer, 'nextJob' | 'endRound'>;
+  readonly collector: Pick<ValueCollector, 'nextJob' | 'findLive'>;
+  readonly flusher: { readonly isBusy: boolean };
 }
 
 export class Compactor {
@@ -52,6 +55,10 @@ export class Compactor {
   #waiters: Done[] = [];
   /** The `mergeAll` callbacks to call when the running compaction ends. */
   #waitedFor: readonly Done[] = [];
+  /** A `mergeAll` that has merged the keys, and the value tables that it has yet to collect. */
+  #finishing: { readonly waiters: readonly Done[]; readonly tables: readonly Table[] } | null = null;
+  /** Keys and values take turns, so that neither starves. */
+  #isTurnOfValues = false;
   #job: Omit<CompactionProgress, 'doneBytes'> | null = null;
   merges = 0;
   moves = 0;
@@ -72,7 +79,7 @@ export class Compactor {
     return this.#isPaused;
   }
 
-  /** Merges all tables into one run. Calls `done` later, or at once if there is nothing to merge. */
+  /** Merges all tables into one run, and then drops all dead values. Calls `done` later, or at once if there is nothing to merge. */
   mergeAll(done: Done): void {
     this.#waiters.push(done);
     this.work();
@@ -102,11 +109,17 @@ export class Compactor {
     if (this.#waiters.length === 0) {
       const expired = this.#expiredIn(version);
       const visible = this.#host.snapshots()[0] ?? ALL_VISIBLE;
-      const due = chooseDrop(version, visible) ?? chooseCompaction(version, this.#options, expired);
+      const ofKeys = chooseDrop(version, visible) ?? chooseCompaction(version, this.#options, expired);
+      const ofValues = this.#host.collector.nextJob(this.#host.flusher.isBusy ? 'forbidden' : 'allowed');
+      const due = this.#isTurnOfValues ? (ofValues ?? ofKeys) : (ofKeys ?? ofValues);
       if (due === null) this.outOfSpace = null;
       const choice = due ?? this.#host.reclaimer.nextJob();
       this.#isOptional = choice !== due;
       if (choice !== null) this.#start(choice, expired, []);
+      return;
+    }
+    if (this.#finishing !== null) {
+      this.#finishMerge(this.#finishing.waiters, this.#finishing.tables);
       return;
     }
     // Copy the list. Later callers need a merge of their own, since snapshots may be released after this one begins.
@@ -118,8 +131,28 @@ export class Compactor {
       this.#start(choice, expired, waiters);
       return;
     }
-    this.#waiters = [];
-    for (const done of waiters) done(damaged?.table.damage ?? null);
+    if (damaged === undefined) this.#finishMerge(waiters, version.valueTables);
+    else this.#endMerge(waiters, damaged.table.damage);
+  }
+
+  /** Collects the first of the value tables that still exists. */
+  #finishMerge(waiters: readonly Done[], unchecked: readonly Table[]): void {
+    const current = new Set(this.#tables.version.valueTables);
+    const tables = unchecked.filter((table) => current.has(table));
+    const [table] = tables;
+    if (table === undefined || table.damage !== null) this.#endMerge(waiters, table?.damage ?? null);
+    else if (!waiters.some((done) => this.#waiters.includes(done))) this.#endMerge(waiters, null);
+    else {
+      this.#finishing = { waiters, tables };
+      this.#start(collectionOf([table]), { timeMs: 0, heldSequence: 0 }, waiters);
+    }
+  }
+
+  #endMerge(waiters: readonly Done[], error: Error | null): void {
+    const ready = waiters.filter((done) => this.#waiters.includes(done));
+    this.#waiters = this.#waiters.filter((done) => !waiters.includes(done));
+    this.#finishing = null;
+    for (const done of ready) done(error);
     this.work();
   }
 
@@ -165,7 +198,7 @@ export class Compactor {
     const snapshots = this.#host.snapshots();
     const heldSequence = snapshots[snapshots.length - 1] ?? -1;
     try {
-      const timeMs = expiry.timeIn((key) => getFromRuns(version.runs, key, ALL_VISIBLE));
+      const timeMs = expiry.timeIn((key) => getFromTables(version, key, ALL_VISIBLE));
       return { timeMs, heldSequence };
     } catch {
       rarely('the time in the tables cannot be read');
@@ -176,7 +209,8 @@ export class Compactor {
   #start(choice: Compaction, { timeMs }: ExpiryCutoff, waiters: readonly Done[]): void {
     this.#isBusy = true;
     this.#waitedFor = waiters;
-    const { inputs, below } = choice;
+    this.#isTurnOfValues = choice.kind !== 'values';
+    const { inputs } = choice;
     const inputBytes = inputs.flat().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     this.#job = { level: choice.level, inputBytes, isOfAll: waiters.length > 0 };
     if (choice.kind === 'drop') {
@@ -190,12 +224,38 @@ export class Compactor {
       this.#commit(choice, [], waiters);
       return;
     }
-    sometimes('tables are merged');
+    if (choice.kind === 'values') this.#collect(choice, waiters);
+    else {
+      sometimes('tables are merged');
+      this.#write(choice, inputs, timeMs, waiters);
+    }
+  }
+
+  #collect(choice: Compaction, waiters: readonly Done[]): void {
+    const [tables] = choice.inputs;
+    const stop = this.#host.collector.findLive(tables, (live) => {
+      this.#build = null;
+      const [first] = tables;
+      if (tables.length === 1 && live[0].length === first.reader.blocks && !first.hasDamagedValues) {
+        first.deadShare = 0;
+        this.#onDone(choice, waiters);
+        return;
+      }
+      sometimes('dead values are collected');
+      const kept = tables.map((table, at) => ({ table, blocks: live[at] }));
+      if (live.every((blocks) => blocks.length === 0)) this.#commit(choice, [], waiters);
+      else this.#write(choice, { valueId: choice.run, kept }, 0, waiters);
+    });
+    this.#build = { steps: 0, stop, discard: () => {} };
+  }
+
+  #write(choice: Compaction, source: FlushOrMerge['source'], timeMs: number, waiters: readonly Done[]): void {
+    const { inputs, below } = choice;
     try {
       const { nextNumber } = this.#tables;
       const { isUrgent } = this.#host;
       const snapshots = this.#host.snapshots();
-      const job = { source: inputs, below, snapshots, timeMs, nextNumber, isUrgent };
+      const job = { source, below, snapshots, timeMs, nextNumber, isUrgent };
       this.#build = startBuild(this.#options, job, (outcome) => {
         const build = this.#build;
         this.#build = null;
@@ -213,11 +273,8 @@ export class Compactor {
     }
   }
 
-  #commit(
-    { inputs, level, run, kind }: Compaction,
-    built: readonly TableReader[],
-    waiters: readonly Done[],
-  ): void {
+  #commit(choice: Compaction, built: readonly TableReader[], waiters: readonly Done[]): void {
+    const { inputs, level, run, kind } = choice;
     const removed = inputs.flat();
     if (built.length + removed.length > 1 && level > 0) sometimes('a deeper level is rewritten');
     this.#tables.change({
@@ -228,17 +285,24 @@ export class Compactor {
       removed,
       moved: kind === 'move' ? removed : [],
       onDurable: () => {
-        this.#isBusy = false;
-        this.outOfSpace = null;
-        if (kind === 'merge') this.merges++;
+        if (kind === 'merge' || kind === 'values') this.merges++;
         for (const { sizeBytes } of built) this.mergedBytes += sizeBytes;
-        const ready = waiters.filter((done) => this.#waiters.includes(done));
-        this.#waiters = this.#waiters.filter((done) => !waiters.includes(done));
-        for (const done of ready) done(null);
-        this.work();
-        this.#host.work();
+        this.#onDone(choice, waiters);
       },
     });
+  }
+
+  #onDone({ kind }: Compaction, waiters: readonly Done[]): void {
+    this.#isBusy = false;
+    this.outOfSpace = null;
+    if (waiters.length > 0) {
+      const tables =
+        kind === 'values' ? (this.#finishing?.tables.slice(1) ?? []) : this.#tables.version.valueTables;
+      if (tables.length === 0) this.#endMerge(waiters, null);
+      else this.#finishing = { waiters, tables };
+    }
+    this.work();
+    this.#host.work();
   }
 
   #onError(failure: Error, inputs: readonly Table[]): void {

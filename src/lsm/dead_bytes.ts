@@ -14,8 +14,10 @@ import { ALL_VISIBLE, RecordKind } from './record.ts';
 import { findInMemtable } from './store_reads.ts';
 import type { Table } from './table.ts';
 import type { TableReader } from './table_reader.ts';
+import { isValueLive } from './value_liveness.ts';
 import { ValuePlace } from './value_place.ts';
-import type { Run } from './version.ts';
+import { leadingBytes } from './value_reference.ts';
+import type { Version } from './version.ts';
 
 /** With this many samples, a dead share of 1/16 is estimated with a standard error of about 1% of all bytes. */
 const SAMPLES = 512;
@@ -27,7 +29,7 @@ const LARGE_BLOCK_BYTES = 256 * 1024;
 const GOLDEN_RATIO = 0.6180339887498949;
 
 export interface SurveyedState {
-  readonly runs: readonly Run[];
+  readonly version: Version;
   readonly memtables: () => readonly Memtable[];
   readonly snapshots: readonly Index[];
   /** Null if the store has no expiry rule. */
@@ -42,54 +44,72 @@ export interface DeadSpot {
 
 export interface DeadBytes {
   readonly bytes: number;
-  /** At most one for each table. */
+  /** At most one for each table. Value tables come last, since compacting keys may let their values die. */
   readonly spots: readonly DeadSpot[];
 }
 
 /** Yields after each sample. The tables must stay open until it ends. */
 export function* surveyDeadBytes(state: SurveyedState): Generator<void, DeadBytes> {
-  const stride = Math.max(SAMPLE_BYTES_MIN, bytesOfRuns(state.runs) / SAMPLES);
+  const stride = Math.max(SAMPLE_BYTES_MIN, state.version.sizeBytes / SAMPLES);
   const positionOf = (sample: number): number => (sample + (((sample + 1) * GOLDEN_RATIO) % 1)) * stride;
   const spots = new Map<Table, DeadSpot>();
   let [sample, start, bytes] = [0, 0, 0];
-  for (const [run, { tables }] of state.runs.entries()) {
+  for (const [run, { tables }] of state.version.allRuns.entries()) {
     for (const table of tables) {
       for (; positionOf(sample) < start + table.sizeBytes; sample++) {
-        const key = deadKeyAt(state, run, table, (positionOf(sample) - start) / table.sizeBytes);
-        if (key !== null) {
-          bytes += stride;
-          spots.set(table, { table, key });
-        }
+        const found = deadSpotsAt(state, run, table, (positionOf(sample) - start) / table.sizeBytes);
+        if (found.length > 0) bytes += stride;
+        for (const spot of found) spots.set(spot.table, spot);
         yield;
       }
       start += table.sizeBytes;
     }
   }
-  return { bytes, spots: [...spots.values()] };
+  const rank = ({ table }: DeadSpot): number => Math.sign(table.reader.properties.valueId);
+  return { bytes, spots: [...spots.values()].sort((a, b) => rank(a) - rank(b)) };
 }
 
-export function bytesOfRuns(runs: readonly Run[]): number {
-  return runs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-}
-
-/** Returns the key of the record at this fraction of the table, if the record is dead. Unreadable records count as live. */
-function deadKeyAt(state: SurveyedState, run: number, table: Table, fraction: number): Uint8Array | null {
-  if (table.damage !== null || table.reader.blocks === 0) return null;
+/** Returns what to compact if the record at this fraction of the table is dead. Unreadable records count as live. */
+function deadSpotsAt(state: SurveyedState, run: number, table: Table, fraction: number): DeadSpot[] {
+  if (table.damage !== null || table.reader.blocks === 0) return [];
   const { reader } = table;
   const offset = fraction * reader.dataBytes;
   const block = reader.blockAt(offset);
   try {
+    if (reader.properties.valueId > 0) return deadValueSpots(state, table, block);
     if (reader.bytesOf(block) >= LARGE_BLOCK_BYTES && !mayHoldDeadValues(reader, state)) {
       const key = reader.keysOf(block).to;
-      return isShadowed(state, run, key) ? key : null;
+      return isShadowed(state, run, key) ? [{ table, key }] : [];
     }
     const record = recordAt(reader, block, (offset - reader.startOf(block)) / reader.bytesOf(block));
-    return isShadowed(state, run, record.key) || isDeadInTable(state, reader, record) ? record.key : null;
+    const { key } = record;
+    return isShadowed(state, run, key) || isDeadInTable(state, reader, record) ? [{ table, key }] : [];
   } catch (error) {
     // Ignore damage here. Reads and the scrubber report it.
-    if (error instanceof CorruptionError || error instanceof DiskError) return null;
+    if (error instanceof CorruptionError || error instanceof DiskError) return [];
     throw error;
   }
+}
+
+/** An expired value dies only when a compaction drops its reference, so the reference's table is a spot too. */
+function deadValueSpots(state: SurveyedState, table: Table, block: number): DeadSpot[] {
+  const { version, snapshots, expiry } = state;
+  const key = table.reader.keysOf(block).to;
+  if (!isValueLive({ version, memtables: state.memtables(), snapshots }, table, block))
+    return [{ table, key }];
+  if (expiry === null) return [];
+  for (const run of version.runs) {
+    const holder = run.tableFor(key);
+    const record = holder?.reader.find(key, hashKey(key), ALL_VISIBLE) ?? null;
+    if (holder === null || record === null) continue;
+    return record.kind === RecordKind.Reference && hasExpired(state, key, record)
+      ? [
+          { table: holder, key },
+          { table, key },
+        ]
+      : [];
+  }
+  return [];
 }
 
 interface Sample {
@@ -112,25 +132,33 @@ function recordAt(reader: TableReader, block: number, fraction: number): Sample 
 }
 
 /** Whether a memtable or a newer run has a version or a deletion of the key that every reader sees. */
-function isShadowed({ runs, memtables, snapshots }: SurveyedState, run: number, key: Uint8Array): boolean {
+function isShadowed({ version, memtables, snapshots }: SurveyedState, run: number, key: Uint8Array): boolean {
   const visible = snapshots[0] ?? ALL_VISIBLE;
   const place = new ValuePlace();
   if (memtables().some((memtable) => findInMemtable(memtable, key, visible, place) !== 'nothing'))
     return true;
-  return runs.slice(0, run).some((newer) => {
+  return version.runs.slice(0, run).some((newer) => {
     const table = newer.tableFor(key);
     return table !== null && newestIn(table.reader, key, visible) > 0;
   });
 }
 
-function isDeadInTable({ snapshots, expiry }: SurveyedState, reader: TableReader, record: Sample): boolean {
-  const { key, sequence, kind, value } = record;
-  const visible = snapshots[0] ?? ALL_VISIBLE;
+function isDeadInTable(state: SurveyedState, reader: TableReader, record: Sample): boolean {
+  const { key, sequence, kind } = record;
+  const visible = state.snapshots[0] ?? ALL_VISIBLE;
   if (kind === RecordKind.Tombstone) return sequence <= visible;
   const { superseded, rangeTombstones } = reader.properties;
   if (superseded + rangeTombstones > 0 && newestIn(reader, key, visible) > sequence) return true;
-  if (expiry === null || sequence <= (snapshots.at(-1) ?? -1)) return false;
-  const expiresAtMs = expiry.rule.expiresAtMs(key, value);
+  return hasExpired(state, key, record);
+}
+
+function hasExpired(
+  { snapshots, expiry }: SurveyedState,
+  key: Uint8Array,
+  record: Omit<Sample, 'key'>,
+): boolean {
+  if (expiry === null || record.sequence <= (snapshots.at(-1) ?? -1)) return false;
+  const expiresAtMs = expiry.rule.expiresAtMs(key, leadingBytes(record));
   return expiresAtMs > 0 && expiresAtMs <= expiry.timeMs;
 }
 

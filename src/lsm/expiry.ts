@@ -14,7 +14,10 @@ export interface ExpiryRule {
    * @throws any error of `get`.
    */
   timeIn(get: (key: Uint8Array) => Uint8Array | null): number;
-  /** When the record expires, or 0 for never. Must depend only on its arguments, never throw, and keep no view of them. */
+  /**
+   * When the record expires, or 0 for never. Must depend only on its arguments, never throw, and keep no view of them. It may
+   * get only the head of a large value.
+   */
   expiresAtMs(key: Uint8Array, value: Uint8Array): number;
 }
 

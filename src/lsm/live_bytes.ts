@@ -3,7 +3,8 @@
  *
  * The upper bound leaves out each table's share of tombstones and superseded records, and every table that a newer range
  * tombstone covers. The lower bound also leaves out each table that overlaps an older one, as if it held only overwrites
- * (RocksDB's `estimate-live-data-size`). With a single run the bounds are equal.
+ * (RocksDB's `estimate-live-data-size`). With a single run the bounds are equal. Value tables count with their
+ * estimated live share in both.
  */
 import { compareBytes } from '../codec/bytes.ts';
 import type { RangeTombstones } from './range_tombstones.ts';
@@ -16,7 +17,7 @@ export interface LiveBytes {
 }
 
 /** @param covers Range tombstones of memtables. */
-export function liveBytes({ runs }: Version, covers: readonly RangeTombstones[]): LiveBytes {
+export function liveBytes({ runs, valueTables }: Version, covers: readonly RangeTombstones[]): LiveBytes {
   const newer = [...covers];
   const live = new Map<Table, number>();
   for (const { tables } of runs) {
@@ -28,9 +29,9 @@ export function liveBytes({ runs }: Version, covers: readonly RangeTombstones[])
       if (readerOrNull !== null && readerOrNull.ranges !== null) newer.push(readerOrNull.ranges);
     }
   }
-  let max = 0;
+  let max = valueTables.reduce((sum, { sizeBytes, deadShare }) => sum + sizeBytes * (1 - deadShare), 0);
+  let min = max;
   for (const bytes of live.values()) max += bytes;
-  let min = 0;
   /** The tables counted so far, sorted and disjoint. */
   const counted: KeySpan[] = [];
   for (let at = runs.length - 1; at >= 0; at--) {

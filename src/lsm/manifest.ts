@@ -23,7 +23,8 @@ import { placeSeed } from './table_format.ts';
 const RECORD_HEADER_BYTES = 9;
 /** A longer payload means that the record is damaged. */
 const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024;
-const LEVELS_MAX = 64;
+/** The highest level lists the value tables. Versions that predate them refuse such a manifest. */
+export const VALUE_LEVEL = 64;
 /** Kind 1 was an edit without levels and key ranges. */
 export const ManifestRecord = { Seal: 2, Edit: 3 } as const;
 const EMPTY = new Uint8Array(0);
@@ -31,7 +32,7 @@ const EMPTY = new Uint8Array(0);
 export interface TableEntry {
   readonly number: number;
   readonly level: number;
-  /** Orders the runs of level 0: higher is newer. */
+  /** In level 0, a higher run is newer. For a value table, this is its id. */
   readonly run: number;
   readonly low: Uint8Array;
   readonly end: Uint8Array;
@@ -235,7 +236,7 @@ export function decodeEdit(payload: Uint8Array, path: string, at: number): Versi
   };
   const readTable = (): TableEntry => {
     const table = { number: read(), level: read(), run: read(), low: readKey(), end: readKey() };
-    if (table.level >= LEVELS_MAX || compareBytes(table.low, table.end) >= 0) {
+    if (table.level > VALUE_LEVEL || compareBytes(table.low, table.end) >= 0) {
       throw new CorruptionError(path, at, `what the manifest says of table ${table.number} makes no sense`);
     }
     return table;

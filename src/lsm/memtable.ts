@@ -174,7 +174,7 @@ export class Memtable implements NodeKeys {
     let looked = 0;
     for (let node = since; node < this.#end; node += nodeWords(words[node] + words[node + 1])) {
       if (++looked > recordsMax) return true;
-      if (this.kindAt(node) !== RecordKind.Put) continue;
+      if (this.kindAt(node) === RecordKind.Tombstone) continue;
       if (this.compareKey(node, gte) >= 0 && this.compareKey(node, lt) < 0) return true;
     }
     return false;

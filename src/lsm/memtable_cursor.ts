@@ -40,7 +40,7 @@ export class MemtableCursor implements TwoWayCursor {
   }
 
   get value(): Uint8Array {
-    this.#value ??= this.kind === RecordKind.Put ? this.#memtable.valueAt(this.#node) : EMPTY;
+    this.#value ??= this.kind === RecordKind.Tombstone ? EMPTY : this.#memtable.valueAt(this.#node);
     return this.#value;
   }
 

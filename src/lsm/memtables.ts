@@ -177,14 +177,14 @@ export class Memtables {
     this.#activeSince = ++this.#writes;
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
+  put(key: Uint8Array, value: Uint8Array, kind: RecordKind = RecordKind.Put): void {
     this.#assertEntryIsOpen();
     touches(key.length + value.length);
     this.writtenBytes += key.length + value.length;
     this.#writes++;
     if (!this.#withoutValues.isEmpty) this.#withoutValues.cutAt(key);
     if (!this.#withoutLive.isEmpty) this.#withoutLive.cutAt(key);
-    this.#active.add(key, this.#appliedIndex, RecordKind.Put, value);
+    this.#active.add(key, this.#appliedIndex, kind, value);
   }
 
   delete(key: Uint8Array): void {

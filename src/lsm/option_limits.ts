@@ -1,5 +1,6 @@
 /** Valid ranges of the store's options. A bad value causes an error that names the option. */
 import { EnvelopeError } from '../base/errors.ts';
+import { HEAD_BYTES } from './value_reference.ts';
 
 const MIB = 1024 * 1024;
 const DAY_MS = 86_400_000;
@@ -9,6 +10,7 @@ const ANY = Number.POSITIVE_INFINITY;
 export const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
   memtableBytes: [0, 1024 * MIB],
   blockBytes: [1, 64 * MIB],
+  largeValueBytes: [HEAD_BYTES + 1, ANY],
   restartInterval: [1, ANY],
   filterBitsPerKey: [0, 1000],
   immutableMemtablesMax: [1, ANY],

@@ -4,10 +4,11 @@
  */
 import type { Index } from '../log/entry.ts';
 import type { IteratorRange } from './iterator_range.ts';
+import type { Peeked } from './large_value.ts';
 import type { Memtable } from './memtable.ts';
 import type { ReadCounters } from './read_counters.ts';
 import type { StoreIterator } from './store_iterator.ts';
-import { findInMemtable, findInRuns } from './store_reads.ts';
+import { findInMemtables, finishLookup } from './store_reads.ts';
 import { ValuePlace } from './value_place.ts';
 import type { Version } from './version.ts';
 
@@ -37,12 +38,17 @@ export class PinnedState {
 
   /** See `Store.get`. */
   get(key: Uint8Array): Uint8Array | null {
-    const place = this.#place;
-    for (const memtable of this.#memtables) {
-      const found = findInMemtable(memtable, key, this.#visible, place);
-      if (found !== 'nothing') return found === 'value' ? place.view : null;
-    }
-    return findInRuns(this.#version.runs, key, this.#visible, this.#counters, place) ? place.view : null;
+    return this.#find(key)?.view ?? null;
+  }
+
+  /** See `Store.peek`. */
+  peek(key: Uint8Array): Peeked | null {
+    return this.#find(key)?.peeked ?? null;
+  }
+
+  #find(key: Uint8Array): ValuePlace | null {
+    const found = findInMemtables(this.#memtables, key, this.#visible, this.#place);
+    return finishLookup(found, this.#version, key, this.#visible, this.#counters, this.#place);
   }
 
   release(): void {

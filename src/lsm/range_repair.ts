@@ -101,9 +101,10 @@ export class RangeRepair {
       );
       // Keep damaged tables that are newer than the repair. They hold writes that the replica's records lack, and need their
       // own repair.
-      const removed = this.#tables.version.quarantined.filter(
-        (table) => table.number < run && isWithin(table, low, end),
+      const repaired = this.#tables.version.quarantined.filter(
+        (table) => table.number < run && isWithin(table.damagedKeys, low, end),
       );
+      const removed = repaired.filter((table) => isWithin(table, low, end));
       this.#isCommitted = true;
       this.#tables.change({
         flushedIndex: null,
@@ -114,6 +115,7 @@ export class RangeRepair {
         moved: [],
         onDurable: () => {
           this.#isCommitted = false;
+          for (const table of repaired) if (!removed.includes(table)) table.onValuesReplaced();
           done(null);
           this.#host.resumeCompactions();
           this.#host.work();

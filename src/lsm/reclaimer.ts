@@ -13,10 +13,11 @@ import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import type { BackgroundHost } from './background_host.ts';
 import { type Compaction, chooseForDeadSpot } from './compaction.ts';
-import { bytesOfRuns, type DeadBytes, type DeadSpot, surveyDeadBytes } from './dead_bytes.ts';
+import { type DeadBytes, type DeadSpot, surveyDeadBytes } from './dead_bytes.ts';
 import type { Memtables } from './memtables.ts';
 import type { StoreSettings } from './store_options.ts';
 import type { TableSet } from './table_set.ts';
+import { collectionOf } from './value_collector.ts';
 import type { Version } from './version.ts';
 
 /**
@@ -106,7 +107,8 @@ export class Reclaimer {
   /** Signals that bytes may have become dead. Called for every log entry. */
   wake(): void {
     this.#isStale = true;
-    if (this.#state === 'asleep' && this.#tables.version.runs.length > 0) this.#beginInterval();
+    const { runs, valueRuns } = this.#tables.version;
+    if (this.#state === 'asleep' && runs.length + valueRuns.length > 0) this.#beginInterval();
   }
 
   stop(): void {
@@ -120,7 +122,13 @@ export class Reclaimer {
     const spots = this.#round?.spots ?? null;
     if (spots === null) return null;
     for (; spots.length > 0 && this.#load() !== 'busy'; spots.shift()) {
-      const job = chooseForDeadSpot(this.#tables.version, this.#settings, spots[0]);
+      const { version } = this.#tables;
+      const [spot] = spots;
+      if (spot.table.damage === null && version.valueTables.includes(spot.table)) {
+        spots.shift();
+        return collectionOf([spot.table]);
+      }
+      const job = chooseForDeadSpot(version, this.#settings, spot);
       if (job !== null) return job;
     }
     this.endRound();
@@ -130,7 +138,7 @@ export class Reclaimer {
   endRound(): void {
     if (this.#round === null) return;
     const { version, flushedIndex } = this.#tables;
-    const tableBytes = bytesOfRuns(version.runs);
+    const tableBytes = version.sizeBytes;
     const hasFreed = tableBytes < this.#round.tableBytes;
     this.#round = null;
     if (hasFreed) this.reclaimed = { flushedIndex, tableBytes };
@@ -151,7 +159,7 @@ export class Reclaimer {
   #onIntervalEnd(): void {
     const load = this.#load();
     const { version } = this.#tables;
-    if (bytesOfRuns(version.runs) <= this.#deadBytesMin) this.#state = 'asleep';
+    if (version.sizeBytes <= this.#deadBytesMin) this.#state = 'asleep';
     else if (load === 'busy' || !this.#host.isIdle()) this.#beginInterval();
     else this.#survey(version, load);
   }
@@ -160,7 +168,7 @@ export class Reclaimer {
     const { clock, expiry: rule } = this.#settings;
     const timeMs = rule === null ? 0 : this.owner.timeMs();
     const steps = surveyDeadBytes({
-      runs: version.runs,
+      version,
       memtables: () => this.#memtables.list(),
       snapshots: this.#host.snapshots(),
       expiry: rule === null ? null : { rule, timeMs },
@@ -184,7 +192,7 @@ export class Reclaimer {
   }
 
   #onSurveyed(dead: DeadBytes, load: Load, timeMs: number): void {
-    const tableBytes = bytesOfRuns(this.#tables.version.runs);
+    const tableBytes = this.#tables.version.sizeBytes;
     // While writes continue, reclaiming also forces an early flush. Count those bytes as part of its cost.
     const flushBytes = load === 'idle' ? 0 : this.#memtables.filled * this.#settings.memtableBytes;
     const liveBytes = tableBytes - dead.bytes + flushBytes;

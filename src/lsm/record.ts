@@ -2,8 +2,13 @@
 import type { Index } from '../log/entry.ts';
 import type { ValuePlace } from './value_place.ts';
 
-export const RecordKind = { Put: 1, Tombstone: 2 } as const;
+/** A `Reference` stands for a large value in a value table: see `value_reference.ts`. */
+export const RecordKind = { Put: 1, Tombstone: 2, Reference: 3 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
+
+export function isRecordKind(byte: number): byte is RecordKind {
+  return byte >= RecordKind.Put && byte <= RecordKind.Reference;
+}
 
 /** Reading at this sequence number sees every version. */
 export const ALL_VISIBLE: Index = Number.MAX_SAFE_INTEGER;

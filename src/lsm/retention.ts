@@ -13,6 +13,7 @@ import type { Index } from '../log/entry.ts';
 import type { Expiry } from './expiry.ts';
 import { type RangeTombstone, RangeTombstones } from './range_tombstones.ts';
 import { ALL_VISIBLE, type Cursor, RecordKind } from './record.ts';
+import { leadingBytes } from './value_reference.ts';
 
 /** The runs that are older than a merge's inputs. */
 export interface OlderRuns {
@@ -58,7 +59,8 @@ export class Retention {
     if (!isSameKey) this.#remember(key);
     this.#stripe = stripe;
     if (this.#covers !== null && this.#covers.coverAt(key, this.#lastOf(stripe)) > sequence) return null;
-    if (record.kind === RecordKind.Put && !this.#hasExpired(record, stripe)) return RecordKind.Put;
+    const { kind } = record;
+    if (kind !== RecordKind.Tombstone && !this.#hasExpired(record, stripe)) return kind;
     return stripe > 0 || this.#below.mayHold(key, null) ? RecordKind.Tombstone : null;
   }
 
@@ -81,7 +83,7 @@ export class Retention {
   #hasExpired(record: Cursor, stripe: number): boolean {
     if (this.#expiry === null) return false;
     const { rule, timeMs } = this.#expiry;
-    this.expiresAtMs = rule.expiresAtMs(record.key, record.value);
+    this.expiresAtMs = rule.expiresAtMs(record.key, leadingBytes(record));
     return this.expiresAtMs > 0 && this.expiresAtMs <= timeMs && stripe === this.#snapshots.length;
   }
 

@@ -9,14 +9,16 @@ import { rarely } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
 import type { AppendFile } from '../io/disk.ts';
 import type { Index } from '../log/entry.ts';
-import type { Memtable } from './memtable.ts';
+import { Memtable } from './memtable.ts';
 import type { BuildOrder, BuildSource, RunBuilder, StartedBuild } from './run_builder.ts';
 import { flushInput, mergeInput, type RunInput } from './run_input.ts';
-import { RunWriter } from './run_writer.ts';
+import { writerOf } from './run_writer.ts';
 import { tablePath } from './store_files.ts';
 import type { StoreSettings } from './store_options.ts';
-import type { KeySpan, Table } from './table.ts';
+import type { KeySpan, Table, TableIdentity } from './table.ts';
+import type { TablesWriter } from './table_outputs.ts';
 import { openTableInSteps, type TableReader, type TableReadOptions } from './table_reader.ts';
+import type { KeptValues } from './value_writers.ts';
 
 export interface RunBuildJob {
   readonly nextNumber: () => number;
@@ -24,9 +26,15 @@ export interface RunBuildJob {
   readonly isUrgent: () => boolean;
 }
 
+/** The live blocks of the value tables that are rewritten as table `valueId`. */
+interface LiveValues {
+  readonly valueId: number;
+  readonly kept: readonly { readonly table: Table; readonly blocks: readonly number[] }[];
+}
+
 export interface FlushOrMerge extends RunBuildJob {
-  /** The memtable to flush, or the runs to merge, newest first. */
-  readonly source: Memtable | readonly (readonly Table[])[];
+  /** The memtable to flush, the runs to merge (newest first), or the values to copy. */
+  readonly source: Memtable | readonly (readonly Table[])[] | LiveValues;
   /** The runs that are older than the source, newest first. */
   readonly below: readonly { readonly tables: readonly KeySpan[] }[];
   readonly snapshots: readonly Index[];
@@ -49,22 +57,30 @@ type Done = (outcome: Outcome<TableReader[]>) => void;
 const SPARE_NUMBERS = 64;
 
 /**
- * Calls `done` later with the new tables in key order. After an error, partial files may remain: see `discard`.
+ * Calls `done` later with the new tables. After an error, partial files may remain: see `discard`.
  * @throws CorruptionError if an input table could not be opened.
  */
 export function startBuild(options: StoreSettings, job: FlushOrMerge, done: Done): Build {
   if (options.runBuilder !== null) return new OtherThreadBuild(options, options.runBuilder, job, done);
-  const { source, snapshots, timeMs } = job;
-  const context = { snapshots, timeMs, below: job.below.map(({ tables }) => tables) };
-  const rule = options.expiry;
-  const input = isMemtable(source) ? flushInput(source, context, rule) : mergeInput(source, context, rule);
-  return new SameThreadBuild(options, job, input, done);
+  return new SameThreadBuild(options, job, inputOf(job, options), done);
+}
+
+function inputOf(
+  { source, snapshots, timeMs, below }: FlushOrMerge,
+  { expiry }: StoreSettings,
+): RunInput | KeptValues {
+  if ('kept' in source)
+    return { ...source, kept: source.kept.map(({ table, blocks }) => ({ reader: table.reader, blocks })) };
+  const context = { snapshots, timeMs, below: below.map(({ tables }) => tables) };
+  return source instanceof Memtable
+    ? flushInput(source, context, expiry)
+    : mergeInput(source, context, expiry);
 }
 
 export class SameThreadBuild implements Build {
   readonly #options: StoreSettings;
   readonly #job: RunBuildJob;
-  readonly #writer: RunWriter;
+  readonly #writer: TablesWriter;
   readonly #done: Done;
   readonly #losses: number;
   #steps: Generator<AppendFile | null, void> | null = null;
@@ -72,10 +88,10 @@ export class SameThreadBuild implements Build {
   #stopped = false;
   steps = 0;
 
-  constructor(options: StoreSettings, job: RunBuildJob, input: RunInput, done: Done) {
+  constructor(options: StoreSettings, job: RunBuildJob, input: RunInput | KeptValues, done: Done) {
     this.#options = options;
     this.#job = job;
-    this.#writer = new RunWriter(options.disk, options, input, job.nextNumber);
+    this.#writer = writerOf({ disk: options.disk, options, nextNumber: job.nextNumber }, input);
     this.#done = done;
     this.#losses = options.names.losses;
     options.clock.after(0, this.#step);
@@ -140,12 +156,17 @@ class OtherThreadBuild implements Build {
   #isBuilt = false;
 
   constructor(options: StoreSettings, builder: RunBuilder, job: FlushOrMerge, done: Done) {
-    const { directory, tableBytes, stepBytes, blockBytes, restartInterval, filterBitsPerKey } = options;
+    const {
+      directory,
+      tableBytes,
+      stepBytes,
+      blockBytes,
+      restartInterval,
+      filterBitsPerKey,
+      largeValueBytes,
+    } = options;
     const { source, snapshots, timeMs, below } = job;
-    const bytes = isMemtable(source)
-      ? source.usedBytes
-      : source.flat().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const count = SPARE_NUMBERS * (1 + Math.ceil(bytes / tableBytes));
+    const count = SPARE_NUMBERS * (1 + Math.ceil(bytesOf(source) / tableBytes));
     const first = job.nextNumber();
     for (let n = 1; n < count; n++) {
       const number = job.nextNumber();
@@ -154,7 +175,15 @@ class OtherThreadBuild implements Build {
     this.#options = options;
     this.#numbers = { first, count };
     const order = {
-      options: { directory, tableBytes, stepBytes, blockBytes, restartInterval, filterBitsPerKey },
+      options: {
+        directory,
+        tableBytes,
+        stepBytes,
+        blockBytes,
+        restartInterval,
+        filterBitsPerKey,
+        largeValueBytes,
+      },
       compression: options.compression?.name ?? null,
       source: sourceOf(source),
       below: below.map(({ tables }) => tables.map(spanOf)),
@@ -277,8 +306,11 @@ function discard({ disk, directory }: StoreSettings, numbers: readonly number[])
   }
 }
 
-function isMemtable(source: FlushOrMerge['source']): source is Memtable {
-  return !Array.isArray(source);
+/** The input bytes that may be spread over several tables. */
+function bytesOf(source: FlushOrMerge['source']): number {
+  if ('kept' in source) return 0;
+  if (source instanceof Memtable) return source.usedBytes;
+  return source.flat().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
 /** Copies the keys, because sending a view to another thread would copy its whole buffer. */
@@ -286,10 +318,13 @@ function spanOf({ low, end }: KeySpan): KeySpan {
   return { low: low.slice(), end: end.slice() };
 }
 
+function identityOf(table: Table): TableIdentity {
+  return { number: table.number, path: table.path, ...spanOf(table) };
+}
+
 function sourceOf(source: FlushOrMerge['source']): BuildSource {
-  if (isMemtable(source)) return { type: 'memtable', memtable: source.share() };
-  const runs = source.map((tables) =>
-    tables.map((table) => ({ number: table.number, path: table.path, ...spanOf(table) })),
-  );
-  return { type: 'runs', runs };
+  if (source instanceof Memtable) return { type: 'memtable', memtable: source.share() };
+  if (!('kept' in source)) return { type: 'runs', runs: source.map((tables) => tables.map(identityOf)) };
+  const kept = source.kept.map(({ table, blocks }) => ({ table: identityOf(table), blocks }));
+  return { type: 'values', valueId: source.valueId, kept };
 }

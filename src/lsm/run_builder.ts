@@ -9,9 +9,11 @@ import type { Disk } from '../io/disk.ts';
 import type { ExpiryRule } from './expiry.ts';
 import { Memtable, type SharedMemtable } from './memtable.ts';
 import { flushInput, type InputContext, mergeInput, type RunInput } from './run_input.ts';
-import { RunWriter, type RunWriterOptions } from './run_writer.ts';
+import { writerOf } from './run_writer.ts';
 import type { TableIdentity } from './table.ts';
+import type { RunWriterOptions, TablesWriter } from './table_outputs.ts';
 import { openTable, type TableReader } from './table_reader.ts';
+import type { KeptValues } from './value_writers.ts';
 
 export interface RunBuilder {
   /** Announces that `build` will be called soon, so that slow start-up work can begin now. */
@@ -42,7 +44,13 @@ export interface BuildOrder extends InputContext {
 export type BuildSource =
   | { readonly type: 'memtable'; readonly memtable: SharedMemtable }
   /** The runs to merge, newest first. Their files exist until the build ends. */
-  | { readonly type: 'runs'; readonly runs: readonly (readonly TableIdentity[])[] };
+  | { readonly type: 'runs'; readonly runs: readonly (readonly TableIdentity[])[] }
+  /** The value tables to rewrite, and their live blocks. */
+  | {
+      readonly type: 'values';
+      readonly valueId: number;
+      readonly kept: readonly { readonly table: TableIdentity; readonly blocks: readonly number[] }[];
+    };
 
 /** Code that cannot be sent to another thread. The builder thread must supply the same code as the store uses. */
 export interface BuilderParts {
@@ -52,7 +60,7 @@ export interface BuilderParts {
 
 /** Executes a build order on the builder's thread. */
 export class BuildOrderExecution {
-  readonly writer: RunWriter;
+  readonly writer: TablesWriter;
   readonly #readers: TableReader[] = [];
 
   /** @throws CorruptionError, DiskError when a table cannot be opened. */
@@ -67,7 +75,7 @@ export class BuildOrderExecution {
     const compression = parts.compressions.find((one) => one.name === name) ?? null;
     assert(name === null || compression !== null, 'the builder thread has the compression', { name });
     const options = { ...order.options, compression };
-    this.writer = new RunWriter(disk, options, this.#inputOf(disk, order, parts), nextNumber);
+    this.writer = writerOf({ disk, options, nextNumber }, this.#inputOf(disk, order, parts));
   }
 
   /** Closes all files. */
@@ -76,17 +84,20 @@ export class BuildOrderExecution {
     for (const reader of this.#readers) reader.close();
   }
 
-  #inputOf(disk: Disk, order: BuildOrder, parts: BuilderParts): RunInput {
+  #inputOf(disk: Disk, order: BuildOrder, parts: BuilderParts): RunInput | KeptValues {
     const { source } = order;
     const rule = order.expires ? parts.rule : null;
     if (source.type === 'memtable') return flushInput(Memtable.of(source.memtable), order, rule);
+    const open = ({ path, number }: TableIdentity): TableReader => {
+      const reader = openTable(disk, path, number, { cache: null, ...parts });
+      this.#readers.push(reader);
+      return reader;
+    };
     try {
+      if (source.type === 'values')
+        return { ...source, kept: source.kept.map(({ table, blocks }) => ({ reader: open(table), blocks })) };
       const runs = source.runs.map((tables) =>
-        tables.map(({ path, number, end }) => {
-          const reader = openTable(disk, path, number, { cache: null, ...parts });
-          this.#readers.push(reader);
-          return { reader, end };
-        }),
+        tables.map((table) => ({ reader: open(table), end: table.end })),
       );
       return mergeInput(runs, order, rule);
     } catch (error) {

@@ -1,116 +1,105 @@
 /**
- * Writes the tables of a run, as a generator. The caller schedules the steps and syncs the finished files.
+ * Writes the tables of a run, and moves its large values into value tables.
  *
  * A table ends at the first new key after it has reached `tableBytes`. Range tombstones are split at that key. So all
  * versions of a key are in one table, and the tables of a run never overlap.
  */
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
-import type { AppendFile, Disk } from '../io/disk.ts';
+import type { AppendFile } from '../io/disk.ts';
 import { clipTombstones, type RangeTombstone } from './range_tombstones.ts';
 import { RecordKind } from './record.ts';
 import type { RunInput } from './run_input.ts';
-import { tablePath } from './store_files.ts';
-import { TableWriter, type TableWriterOptions } from './table_writer.ts';
-
-export interface RunWriterOptions extends TableWriterOptions {
-  readonly directory: string;
-  /** A new table is started once the current one has this many bytes of data. */
-  readonly tableBytes: number;
-  /** How many bytes of records the writer processes before it yields. */
-  readonly stepBytes: number;
-}
+import { type TableFiles, TableOutputs, type TablesWriter, type TableWriting } from './table_outputs.ts';
+import { type KeptValues, separateValue, ValueCopier } from './value_writers.ts';
 
 const EMPTY = new Uint8Array(0);
 
-interface Output {
-  readonly number: number;
-  readonly file: AppendFile;
-  readonly writer: TableWriter;
+export function writerOf(files: TableFiles, input: RunInput | KeptValues): TablesWriter {
+  return 'kept' in input ? new ValueCopier(files, input) : new RunWriter(files, input);
 }
 
-export class RunWriter {
-  readonly numbers: number[] = [];
-  readonly #disk: Disk;
-  readonly #options: RunWriterOptions;
+class RunWriter implements TablesWriter {
+  readonly #outputs: TableOutputs;
   readonly #input: RunInput;
-  readonly #nextNumber: () => number;
-  #file: AppendFile | null = null;
+  readonly #tableBytes: number;
+  readonly #largeValueBytes: number;
+  #keys: TableWriting | null = null;
+  #values: TableWriting | null = null;
 
-  /** @param nextNumber Returns an unused file number. */
-  constructor(disk: Disk, options: RunWriterOptions, input: RunInput, nextNumber: () => number) {
-    this.#disk = disk;
-    this.#options = options;
+  constructor(files: TableFiles, input: RunInput) {
+    this.#outputs = new TableOutputs(files);
     this.#input = input;
-    this.#nextNumber = nextNumber;
+    this.#tableBytes = files.options.tableBytes;
+    this.#largeValueBytes = files.options.largeValueBytes;
   }
 
-  /**
-   * Yields null between steps, and yields each finished file. The caller must sync and close it before the next step.
-   * @throws CorruptionError, DiskError
-   */
+  get numbers(): readonly number[] {
+    return this.#outputs.numbers;
+  }
+
   *steps(): Generator<AppendFile | null, void> {
     const { records, retention } = this.#input;
-    const { tableBytes, stepBytes } = this.#options;
     const tombstones = retention.keptTombstones();
     let low: Uint8Array | null = null;
-    let output: Output | null = null;
-    let bytes = 0;
     for (records.seekToFirst(); records.isValid; records.next()) {
-      let { key } = records;
-      let recordBytes = key.length;
+      let bytes = records.key.length;
       const kind = retention.kindKept(records);
       // Verify a record before dropping it or turning it into a tombstone, since corruption may have caused that decision.
       // Kept records carry their checksums along.
       if (kind !== records.kind && !retention.isSuperseded) records.verify?.();
       if (kind !== null) {
-        if (output !== null && output.writer.sizeBytes >= tableBytes) {
-          if (compareBytes(key, output.writer.lastKey) !== 0) {
-            sometimes('a run is cut into several tables');
-            const bound = key.slice();
-            yield* finishOutput(output, clipTombstones(tombstones, low, bound));
-            output = null;
-            low = bound;
-            key = records.key;
-          }
+        if (this.#isFull(this.#keys) && compareBytes(records.key, this.#keys.writer.lastKey) !== 0) {
+          sometimes('a run is cut into several tables');
+          const bound = records.key.slice();
+          yield* this.#finishKeys(clipTombstones(tombstones, low, bound));
+          low = bound;
         }
-        output ??= this.#begin();
-        const value = kind === RecordKind.Put ? records.value : EMPTY;
-        const crc = kind === records.kind ? records.crc : undefined;
-        output.writer.add(key, records.sequence, kind, value, crc);
-        if (kind === RecordKind.Put) output.writer.noteExpiry(retention.expiresAtMs);
-        else if (records.kind === RecordKind.Put) sometimes('an expired value becomes a tombstone');
-        recordBytes += value.length;
+        bytes += this.#add(kind);
+        if (this.#isFull(this.#values)) yield* this.#finishValues();
       }
-      bytes += recordBytes;
-      if (bytes >= stepBytes) {
-        bytes = 0;
-        yield null;
-      }
+      if (this.#outputs.spend(bytes)) yield null;
     }
+    yield* this.#finishValues();
     const rest = clipTombstones(tombstones, low, null);
-    if (output === null && rest.length > 0) output = this.#begin();
-    if (output !== null) yield* finishOutput(output, rest);
+    if (this.#keys !== null || rest.length > 0) yield* this.#finishKeys(rest);
   }
 
   close(): void {
-    this.#file?.close();
+    this.#outputs.close();
   }
 
-  #begin(): Output {
-    const number = this.#nextNumber();
-    this.numbers.push(number);
-    const file = this.#disk.create(tablePath(this.#options.directory, number));
-    this.#file = file;
-    return { number, file, writer: new TableWriter(file, number, this.#options) };
+  /** Writes the current record as `kind`, and returns the length of its value. */
+  #add(kind: RecordKind): number {
+    const { records, retention } = this.#input;
+    const { key, sequence } = records;
+    this.#keys ??= this.#outputs.beginKeys();
+    const { writer } = this.#keys;
+    const value = kind === RecordKind.Tombstone ? EMPTY : records.value;
+    if (kind === RecordKind.Put && value.length >= this.#largeValueBytes) {
+      sometimes('a large value goes into a value table');
+      this.#values ??= this.#outputs.beginValues(null);
+      writer.add(key, sequence, RecordKind.Reference, separateValue(records, this.#values));
+    } else writer.add(key, sequence, kind, value, kind === records.kind ? records.crc : undefined);
+    if (kind !== RecordKind.Tombstone) writer.noteExpiry(retention.expiresAtMs);
+    else if (records.kind !== kind) sometimes('an expired value becomes a tombstone');
+    return value.length;
   }
-}
 
-function* finishOutput(
-  { writer, file }: Output,
-  tombstones: readonly RangeTombstone[],
-): Generator<AppendFile | null, void> {
-  writer.setRangeTombstones(tombstones);
-  for (const _step of writer.finish()) yield null;
-  yield file;
+  #isFull(output: TableWriting | null): output is TableWriting {
+    return output !== null && output.writer.sizeBytes >= this.#tableBytes;
+  }
+
+  *#finishKeys(tombstones: readonly RangeTombstone[]): Generator<AppendFile | null, void> {
+    const output = this.#keys ?? this.#outputs.beginKeys();
+    this.#keys = null;
+    output.writer.setRangeTombstones(tombstones);
+    yield* this.#outputs.finish(output);
+  }
+
+  *#finishValues(): Generator<AppendFile | null, void> {
+    const output = this.#values;
+    this.#values = null;
+    if (output !== null) yield* this.#outputs.finish(output);
+  }
 }

@@ -95,7 +95,8 @@ export class Scrubber {
     let found: Table | null = null;
     for (const { table } of version.placed()) {
       const { number, damage } = table;
-      if (number < this.#table || damage !== null || this.#damaged.has(number)) continue;
+      if (number < this.#table || damage !== null || table.hasDamagedValues || this.#damaged.has(number))
+        continue;
       if (found === null || number < found.number) found = table;
     }
     if (found !== null && found.number !== this.#table) {

@@ -14,6 +14,7 @@ import { approximateBytes, sampleKeys } from './approximate_bytes.ts';
 import { BackgroundWork, type StoreEvents } from './background_work.ts';
 import { DeadRun } from './dead_run.ts';
 import type { IteratorRange } from './iterator_range.ts';
+import { LargeValue, type Peeked } from './large_value.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
 import { PinnedState } from './pinned_state.ts';
@@ -21,7 +22,7 @@ import type { RepairPlace } from './range_repair.ts';
 import { ReadCounters } from './read_counters.ts';
 import { ReadSnapshot, type SnapshotSource } from './read_snapshot.ts';
 import type { Reclaimed, ReclaimOwner } from './reclaimer.ts';
-import type { Cursor } from './record.ts';
+import { type Cursor, RecordKind } from './record.ts';
 import { type OpenedFiles, readState, renewManifest } from './store_files.ts';
 import { StoreIterator } from './store_iterator.ts';
 import {
@@ -32,11 +33,12 @@ import {
   settingsOf,
   type WritePressure,
 } from './store_options.ts';
-import { findInRuns, iteratorSources } from './store_reads.ts';
+import { finishLookup, iteratorSources } from './store_reads.ts';
 import { statisticsOf } from './store_statistics.ts';
 import type { KeySpan, Table } from './table.ts';
 import { closeOpenedTables, type OpenedTable, openTables, type TableSet } from './table_set.ts';
 import { ValuePlace } from './value_place.ts';
+import { decodeReference, encodeReference } from './value_reference.ts';
 
 export type { RepairPlace } from './range_repair.ts';
 export type { ReadSnapshot } from './read_snapshot.ts';
@@ -200,9 +202,26 @@ export class Store implements StoreEvents {
     this.#memtables.abandon();
   }
 
-  /** Copies the bytes. The entry must be open: returning to the event loop closes it, unless it is suspended. */
-  put(key: Uint8Array, value: Uint8Array): void {
-    this.#memtables.put(key, value);
+  /**
+   * Copies the bytes. The entry must be open: returning to the event loop closes it, unless it is suspended. A large value
+   * that only gives the key's current one another head is usually not read.
+   * @throws CorruptionError, DiskError, only for a `LargeValue`.
+   */
+  put(key: Uint8Array, value: Peeked): void {
+    if (value instanceof LargeValue) this.#putLarge(key, value);
+    else this.#memtables.put(key, value);
+  }
+
+  #putLarge(key: Uint8Array, value: LargeValue): void {
+    const current = this.find(key);
+    const isSameTail =
+      current?.large?.tail.crc === value.tail.crc && current.large.tail.length === value.tail.length;
+    // A repair may remove the value table, and it replaces only the references that are older than itself.
+    if (isSameTail && !this.#background.repair.isActive) {
+      sometimes('a large value gets a new head');
+      const reference = encodeReference({ ...decodeReference(current.record), head: value.head });
+      this.#memtables.put(key, reference, RecordKind.Reference);
+    } else this.#memtables.put(key, value.read());
   }
 
   delete(key: Uint8Array): void {
@@ -222,7 +241,12 @@ export class Store implements StoreEvents {
     return this.#findAt(key, this.#memtables.visible)?.view ?? null;
   }
 
-  /** Like `get`, but allocates no view. The next lookup overwrites the result, even a lookup through a snapshot. */
+  /** Like `get`, but does not read a large value. The result can be read until control returns to the event loop. */
+  peek(key: Uint8Array): Peeked | null {
+    return this.#findAt(key, this.#memtables.visible)?.peeked ?? null;
+  }
+
+  /** Like `peek`, but allocates no view. The next lookup overwrites the result, even a lookup through a snapshot. */
   find(key: Uint8Array): ValuePlace | null {
     return this.#findAt(key, this.#memtables.visible);
   }
@@ -411,8 +435,7 @@ export class Store implements StoreEvents {
   #findAt(key: Uint8Array, visible: Index): ValuePlace | null {
     const place = this.#place;
     const found = this.#memtables.find(key, visible, place);
-    if (found !== 'nothing') return found === 'value' ? place : null;
-    return findInRuns(this.#tables.version.runs, key, visible, this.#reads, place) ? place : null;
+    return finishLookup(found, this.#tables.version, key, visible, this.#reads, place);
   }
 
   #iteratorAt(

@@ -10,11 +10,13 @@ import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import type { DeadRun } from './dead_run.ts';
 import { boundsOf, higher, type IteratorRange, lower } from './iterator_range.ts';
+import { LargeValue, type Peeked, wholeOf } from './large_value.ts';
 import { MergeCursor } from './merge_cursor.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
-import type { IteratorSources } from './store_reads.ts';
+import { type IteratorSources, readReferenced } from './store_reads.ts';
 import { keyAfter } from './table_format.ts';
 import { ValuePlace } from './value_place.ts';
+import { decodeReference } from './value_reference.ts';
 
 /**
  * - `before`: the cursors are at the next candidate, or are not positioned yet.
@@ -58,6 +60,8 @@ export class StoreIterator {
   /** The current value in reverse iteration, where the cursors have already moved on. */
   readonly #value = new ValuePlace();
   #sequence: Index = 0;
+  /** The current record is a reference to a large value. */
+  #isReference = false;
 
   constructor(
     sources: IteratorSources,
@@ -112,9 +116,25 @@ export class StoreIterator {
     return this.#key.subarray(0, Math.max(0, this.#keyLength));
   }
 
+  /** @throws CorruptionError, DiskError if the value is large. */
   value(): Uint8Array {
-    if (!this.#isReverse) return this.#merged.value;
-    return this.#value.view;
+    return wholeOf(this.peek());
+  }
+
+  /** Like `value`, but does not read a large value. That can be read until the iterator is closed. */
+  peek(): Peeked {
+    const record = this.#isReverse ? this.#value.record : this.#merged.value;
+    return this.#isReference ? this.#largeValue(record) : record;
+  }
+
+  #largeValue(record: Uint8Array): LargeValue {
+    const reference = decodeReference(record);
+    const key = this.key().slice();
+    return new LargeValue(reference.head, reference.tail, () => {
+      this.bytes += reference.tail.length;
+      // Copy it, like the blocks of small values, since a cursor's owner may keep it for more than one turn.
+      return readReferenced(this.#sources.version, key, reference).slice();
+    });
   }
 
   /** A buffer whose first bytes are the current key. Read-only, and valid until the iterator moves. */
@@ -129,6 +149,7 @@ export class StoreIterator {
   placeValue(place: ValuePlace): void {
     if (!this.#isReverse) this.#merged.placeValue(place);
     else place.set(this.#value.bytes, this.#value.start, this.#value.end);
+    if (this.#isReference) place.large = this.#largeValue(place.record);
   }
 
   sequence(): Index {
@@ -210,7 +231,7 @@ export class StoreIterator {
       } else {
         versions = 0;
         this.#remember(key);
-        if (cursor.kind === RecordKind.Put && !this.#isCovered(key, cursor.sequence)) return 'key';
+        if (this.#isLive(cursor, key)) return 'key';
         this.#pass();
       }
     }
@@ -281,7 +302,7 @@ export class StoreIterator {
       while (!decided && cursor.isValid && compareBytes(cursor.key, key) === 0) {
         if (cursor.sequence <= visible) {
           decided = true;
-          isLive = cursor.kind === RecordKind.Put && !this.#isCovered(key, cursor.sequence);
+          isLive = this.#isLive(cursor, key);
           cursor.placeValue(this.#value);
           this.#sequence = cursor.sequence;
         } else cursor.next();
@@ -320,6 +341,13 @@ export class StoreIterator {
 
   #seekBelow(end: Uint8Array): void {
     for (const cursor of this.#sources.cursors) cursor.seekBelow(end);
+  }
+
+  /** Decides on a key by its newest visible version, on which the cursor stands. */
+  #isLive(cursor: Pick<TwoWayCursor, 'kind' | 'sequence'>, key: Uint8Array): boolean {
+    const { kind } = cursor;
+    this.#isReference = kind === RecordKind.Reference;
+    return kind !== RecordKind.Tombstone && !this.#isCovered(key, cursor.sequence);
   }
 
   #isCovered(key: Uint8Array, sequence: Index): boolean {

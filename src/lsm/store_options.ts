@@ -27,6 +27,8 @@ export interface StoreOptions {
   readonly memtableBytes?: number;
   /** Data blocks are closed when they reach this many bytes. */
   readonly blockBytes?: number;
+  /** Values of at least this many bytes are kept apart from their keys, so that compactions do not rewrite them. */
+  readonly largeValueBytes?: number;
   /** How many records lie between two restart points of a block. */
   readonly restartInterval?: number;
   /** 0 disables the Bloom filter. */
@@ -114,6 +116,9 @@ export type StoreSettings = Omit<StoreOptions, 'compression'> &
 export interface StoreStatistics {
   readonly tables: number;
   readonly tableBytes: number;
+  /** The part of `tables` and `tableBytes` that holds large values. It belongs to no level. */
+  readonly valueTables: number;
+  readonly valueTableBytes: number;
   readonly memtableBytes: number;
   readonly flushes: number;
   /** How many compactions wrote tables, and how many tables were only moved down a level. */
@@ -163,6 +168,7 @@ const GIB = 1024 * MIB;
 export const DEFAULTS = {
   memtableBytes: 16 * MIB,
   blockBytes: 4 * KIB,
+  largeValueBytes: 8 * KIB,
   restartInterval: 16,
   filterBitsPerKey: 10,
   immutableMemtablesMax: 2,

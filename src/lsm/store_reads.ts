@@ -2,9 +2,12 @@
  * The read path: memtables newest first, then runs newest first. The first source that has a version of the key, or a range
  * tombstone over it, decides. All later sources are older.
  */
+import { CorruptionError } from '../base/errors.ts';
+import { sometimes, touches } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
 import { boundsOf, type IteratorRange } from './iterator_range.ts';
+import { LargeValue } from './large_value.ts';
 import type { Memtable } from './memtable.ts';
 import { MemtableCursor } from './memtable_cursor.ts';
 import type { RangeTombstones } from './range_tombstones.ts';
@@ -12,6 +15,7 @@ import { type ReadCounters, UNCOUNTED } from './read_counters.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
 import { RunCursor } from './run_cursor.ts';
 import { ValuePlace } from './value_place.ts';
+import { decodeReference, type ValueReference } from './value_reference.ts';
 import type { Run, Version } from './version.ts';
 
 /** The sources of an iterator, newest first. */
@@ -23,12 +27,14 @@ export interface IteratorSources {
   readonly olderFrom: readonly number[];
   /** Records above this sequence number are invisible. */
   readonly visible: Index;
+  readonly version: Version;
 }
 
 /**
- * `value`: the value is in the given `ValuePlace`. `deleted`: older sources must be ignored. `nothing`: ask older sources.
+ * `value`, `reference`: the record is in the given `ValuePlace`. `deleted`: older sources must be ignored. `nothing`: ask
+ * older sources.
  */
-export type Lookup = 'value' | 'deleted' | 'nothing';
+export type Lookup = 'value' | 'reference' | 'deleted' | 'nothing';
 
 export function findInMemtable(
   memtable: Memtable,
@@ -41,22 +47,34 @@ export function findInMemtable(
   const cover = memtable.rangeTombstones.coverAt(key, visible);
   if (cover > 0 && (node === 0 || cover > memtable.sequenceAt(node))) return 'deleted';
   if (node === 0) return 'nothing';
-  if (memtable.kindAt(node) !== RecordKind.Put) return 'deleted';
+  const kind = memtable.kindAt(node);
+  if (kind === RecordKind.Tombstone) return 'deleted';
   memtable.placeValue(node, place);
-  return 'value';
+  return kind === RecordKind.Put ? 'value' : 'reference';
 }
 
-/**
- * Returns true, and sets `place`, if the runs hold a value for the key.
- * @throws CorruptionError, DiskError
- */
+/** @param memtables Newest first. */
+export function findInMemtables(
+  memtables: readonly Memtable[],
+  key: Uint8Array,
+  visible: Index,
+  place: ValuePlace,
+): Lookup {
+  for (const memtable of memtables) {
+    const found = findInMemtable(memtable, key, visible, place);
+    if (found !== 'nothing') return found;
+  }
+  return 'nothing';
+}
+
+/** @throws CorruptionError, DiskError */
 export function findInRuns(
   runs: readonly Run[],
   key: Uint8Array,
   visible: Index,
   counters: ReadCounters,
   place: ValuePlace,
-): boolean {
+): Lookup {
   if (runs.length > 0) counters.reads++;
   const hash = hashKey(key);
   for (let at = 0; at < runs.length; at++) {
@@ -66,20 +84,57 @@ export function findInRuns(
     const record = reader.find(key, hash, visible, counters);
     if (reader.ranges !== null) {
       const cover = reader.ranges.coverAt(key, visible);
-      if (cover > 0 && (record === null || cover > record.sequence)) return false;
+      if (cover > 0 && (record === null || cover > record.sequence)) return 'deleted';
     }
     if (record === null) continue;
-    if (record.kind !== RecordKind.Put) return false;
+    if (record.kind === RecordKind.Tombstone) return 'deleted';
     place.set(record.bytes, record.valueStart, record.valueEnd);
-    return true;
+    return record.kind === RecordKind.Put ? 'value' : 'reference';
   }
-  return false;
+  return 'nothing';
 }
 
-/** A view of the value, or null if the key is deleted or absent. @throws CorruptionError, DiskError */
-export function getFromRuns(runs: readonly Run[], key: Uint8Array, visible: Index): Uint8Array | null {
-  const place = new ValuePlace();
-  return findInRuns(runs, key, visible, UNCOUNTED, place) ? place.view : null;
+/**
+ * Continues a lookup that the memtables have answered with `inMemtables`. Returns `place`, or null if the key is absent.
+ * @throws CorruptionError, DiskError
+ */
+export function finishLookup(
+  inMemtables: Lookup,
+  version: Version,
+  key: Uint8Array,
+  visible: Index,
+  counters: ReadCounters,
+  place: ValuePlace,
+): ValuePlace | null {
+  const found =
+    inMemtables === 'nothing' ? findInRuns(version.runs, key, visible, counters, place) : inMemtables;
+  if (found === 'value') return place;
+  if (found !== 'reference') return null;
+  const reference = decodeReference(place.record);
+  const ownKey = key.slice();
+  place.large = new LargeValue(reference.head, reference.tail, () =>
+    readReferenced(version, ownKey, reference),
+  );
+  return place;
+}
+
+/** A view of the value in the tables, or null if the key is deleted or absent. @throws CorruptionError, DiskError */
+export function getFromTables(version: Version, key: Uint8Array, visible: Index): Uint8Array | null {
+  return finishLookup('nothing', version, key, visible, UNCOUNTED, new ValuePlace())?.view ?? null;
+}
+
+/** A view of a large value as it was first written. @throws CorruptionError, DiskError */
+export function readReferenced(version: Version, key: Uint8Array, reference: ValueReference): Uint8Array {
+  const { valueId, sequence, tail } = reference;
+  const table = version.valueTableOf(valueId);
+  const record = table?.reader.find(key, hashKey(key), sequence) ?? null;
+  if (record === null || record.sequence !== sequence || record.valueEnd - record.valueStart < tail.length) {
+    const path = table?.path ?? `value table ${valueId}`;
+    throw new CorruptionError(path, table?.sizeBytes ?? 0, `it lacks a value that entry ${sequence} wrote`);
+  }
+  sometimes('a large value is read');
+  touches(tail.length);
+  return record.value;
 }
 
 /** Collects the sources for an iterator over the range. @throws CorruptionError if a table in it could not be opened. */
@@ -109,5 +164,5 @@ export function iteratorSources(
     cursors.push(new RunCursor(tables, range.verify === true ? 'each' : 'none'));
     for (const { reader } of tables) addCover(reader.ranges);
   }
-  return { cursors, covers, olderFrom, visible };
+  return { cursors, covers, olderFrom, visible, version };
 }

@@ -14,16 +14,19 @@ export function statisticsOf(
 ): StoreStatistics {
   const { flusher, compactor, scrubber } = background;
   const { version } = background.tables;
+  const { valueTables } = version;
   const memtables = all.list();
   const totals = {
-    tables: 0,
-    tableBytes: 0,
+    tables: valueTables.length,
+    tableBytes: version.sizeBytes,
+    valueTables: valueTables.length,
+    valueTableBytes: valueTables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
     memtableBytes: 0,
     entries: 0,
     tombstones: 0,
     rangeTombstones: 0,
-    quarantinedTables: 0,
-    indexBytes: 0,
+    quarantinedTables: version.quarantined.length,
+    indexBytes: valueTables.reduce((sum, { readerOrNull }) => sum + (readerOrNull?.indexBytes ?? 0), 0),
     filterBytes: 0,
   };
   for (const { entries, usedBytes } of memtables) {
@@ -40,9 +43,7 @@ export function statisticsOf(
       bytes: before.bytes + sizeBytes,
     });
     totals.tables += tables.length;
-    totals.tableBytes += sizeBytes;
-    for (const { readerOrNull, damage } of tables) {
-      if (damage !== null) totals.quarantinedTables++;
+    for (const { readerOrNull } of tables) {
       const properties = readerOrNull?.properties;
       totals.entries += properties?.records ?? 0;
       totals.tombstones += properties?.tombstones ?? 0;

@@ -5,6 +5,7 @@
 import { assert } from '../base/assert.ts';
 import type { CorruptionError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import { keyAfter } from './table_format.ts';
 import type { TableReader } from './table_reader.ts';
 
 /** The keys `[low, end)`. */
@@ -30,6 +31,10 @@ export class Table {
   #damage: CorruptionError | null;
   readonly #onUnused: (table: Table) => void;
   #holders = 0;
+  /** How many repairs have replaced damaged values of this value table. */
+  #repairs = 0;
+  /** For a value table, the estimated share of its bytes that is dead. */
+  deadShare = 0;
 
   constructor(
     identity: TableIdentity,
@@ -62,6 +67,30 @@ export class Table {
 
   quarantine(damage: CorruptionError): void {
     this.#damage ??= damage;
+  }
+
+  /**
+   * The keys that a repair must fetch. A value table may span the whole store, so its repair begins with one key. Each
+   * further repair covers four times as many of its values.
+   */
+  get damagedKeys(): KeySpan {
+    const reader = this.#reader;
+    const offset = this.#damage?.offset ?? Number.POSITIVE_INFINITY;
+    if (reader === null || reader.properties.valueId === 0 || offset >= reader.dataBytes) return this;
+    const first = reader.blockAt(offset);
+    const last = Math.min(reader.blocks, first + 4 ** this.#repairs) - 1;
+    return { low: reader.keysOf(first).to, end: keyAfter(reader.keysOf(last).to) };
+  }
+
+  /** Ends the quarantine of a value table whose damaged values are now dead. */
+  onValuesReplaced(): void {
+    this.#damage = null;
+    this.#repairs++;
+  }
+
+  /** The table must be rewritten, although no reader needs its damaged values. */
+  get hasDamagedValues(): boolean {
+    return this.#repairs > 0;
   }
 
   get sizeBytes(): number {

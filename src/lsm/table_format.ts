@@ -16,8 +16,12 @@ import type { RangeTombstone } from './range_tombstones.ts';
 
 /** "ETBL" */
 const MAGIC = 0x4c425445;
-/** The table format's version. Version 3 lacks lookup hints; version 2 also lacks compression and some properties. */
-const VERSION = 4;
+/**
+ * The table format's version. Version 4 has no references and no value tables, and is still written for a table that needs
+ * neither. Version 3 lacks lookup hints; version 2 also lacks compression and some properties.
+ */
+export const VERSION = 5;
+export const VERSION_WITHOUT_VALUES = 4;
 const OLDEST_VERSION = 2;
 export const FOOTER_BYTES = 64;
 export const CRC_BYTES = 4;
@@ -53,6 +57,8 @@ export interface Properties {
   readonly expiring: number;
   readonly firstExpiryMs: number;
   readonly lastExpiryMs: number;
+  /** The id by which references name this value table. 0 in a table of keys. */
+  readonly valueId: number;
 }
 
 /** The checksum seed for the bytes at `offset` of the file with this number. */
@@ -60,7 +66,7 @@ export function placeSeed(file: number, offset: number): number {
   return (Math.imul(file, 0x9e3779b1) ^ (offset % TWO_TO_32)) >>> 0;
 }
 
-export function encodeFooter(footer: Omit<Footer, 'version'>): Uint8Array {
+export function encodeFooter(footer: Footer): Uint8Array {
   const bytes = new Uint8Array(FOOTER_BYTES);
   writeUint64(bytes, 0, footer.filterOffset);
   writeUint64(bytes, 8, footer.indexOffset);
@@ -69,7 +75,7 @@ export function encodeFooter(footer: Omit<Footer, 'version'>): Uint8Array {
   writeUint64(bytes, 32, footer.footerOffset);
   writeUint64(bytes, 40, footer.table);
   writeUint32(bytes, 48, footer.compression);
-  writeUint32(bytes, 52, VERSION);
+  writeUint32(bytes, 52, footer.version);
   writeUint32(bytes, CRC_AT, crc32(bytes.subarray(0, CRC_AT)));
   writeUint32(bytes, CRC_AT + 4, MAGIC);
   return bytes;
@@ -116,15 +122,16 @@ export function decodeFooter(bytes: Uint8Array, path: string, at: number, table:
 }
 
 /** Encodes the numbers as varints. Each key is prefixed with its length. */
-export function encodeProperties(properties: Properties): Uint8Array {
+export function encodeProperties(properties: Properties, version: number): Uint8Array {
   const { records, tombstones, superseded, rangeTombstones, blocks, minSequence, maxSequence } = properties;
   const { minKey, maxKey, expiring, firstExpiryMs, lastExpiryMs } = properties;
-  const bytes = new Uint8Array(12 * VARINT_BYTES_MAX + minKey.length + maxKey.length);
+  const bytes = new Uint8Array(13 * VARINT_BYTES_MAX + minKey.length + maxKey.length);
   let at = 0;
   for (const number of [records, tombstones, superseded, rangeTombstones, blocks, minSequence, maxSequence])
     at = writeVarint(bytes, at, number);
   at = writeKey(bytes, writeKey(bytes, at, minKey), maxKey);
   for (const number of [expiring, firstExpiryMs, lastExpiryMs]) at = writeVarint(bytes, at, number);
+  if (version > VERSION_WITHOUT_VALUES) at = writeVarint(bytes, at, properties.valueId);
   return bytes.subarray(0, at);
 }
 
@@ -150,6 +157,7 @@ export function decodeProperties(
     expiring: hasExpiry ? reader.read() : 0,
     firstExpiryMs: hasExpiry ? reader.read() : 0,
     lastExpiryMs: hasExpiry ? reader.read() : 0,
+    valueId: version > VERSION_WITHOUT_VALUES ? reader.read() : 0,
   };
   const { records, tombstones, superseded, rangeTombstones, blocks, minSequence, maxSequence } = properties;
   const { expiring, firstExpiryMs, lastExpiryMs } = properties;
@@ -168,6 +176,7 @@ export function decodeProperties(
     expiring <= records - tombstones &&
     firstExpiryMs >= Math.min(1, expiring) &&
     lastExpiryMs >= firstExpiryMs &&
+    properties.valueId >= 0 &&
     reader.offset === bytes.length;
   if (!isSound) throw new CorruptionError(path, offset, 'the properties are malformed');
   return properties;

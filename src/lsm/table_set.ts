@@ -13,7 +13,7 @@ import { compareBytes } from '../codec/bytes.ts';
 import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import type { BackgroundHost } from './background_host.ts';
-import type { ManifestState, ManifestWriter } from './manifest.ts';
+import { type ManifestState, type ManifestWriter, type TableEntry, VALUE_LEVEL } from './manifest.ts';
 import { unknownCompression } from './packed_block.ts';
 import { type OpenedFiles, tablePath } from './store_files.ts';
 import type { StoreSettings } from './store_options.ts';
@@ -24,7 +24,7 @@ import { type PlacedTable, Version } from './version.ts';
 export interface VersionChange {
   /** The new flushed index, or null to keep the current one. */
   readonly flushedIndex: Index | null;
-  /** The new tables, all of one run. The set takes ownership of them, even if the change fails. */
+  /** The new tables: one run, and any value tables. The set takes ownership of them, even if the change fails. */
   readonly built: readonly TableReader[];
   readonly level: number;
   readonly run: number;
@@ -102,7 +102,10 @@ export class TableSet {
   }
 
   #append({ built, level, run, flushedIndex, removed, moved }: VersionChange): void {
-    const added = [...built, ...moved].map(({ number, low, end }) => ({ number, level, run, low, end }));
+    const added = [
+      ...built.map((reader) => entryOf(reader, level, run)),
+      ...moved.map(({ number, low, end }) => ({ number, level, run, low, end })),
+    ];
     const edit = {
       flushedIndex: flushedIndex ?? this.#flushedIndex,
       nextFile: this.#nextFile,
@@ -140,7 +143,7 @@ export class TableSet {
     const dropped = new Set(removed);
     const placed: PlacedTable[] = this.#version.placed().filter(({ table }) => !dropped.has(table));
     for (const reader of built) {
-      placed.push({ level, run, table: new Table(reader, reader, this.#onTableUnused) });
+      placed.push({ ...entryOf(reader, level, run), table: new Table(reader, reader, this.#onTableUnused) });
     }
     for (const table of moved) {
       dropped.delete(table);
@@ -165,6 +168,18 @@ export class TableSet {
       this.#options.logger.log('warn', 'table-not-removed', { path: table.path, why });
     }
   };
+}
+
+/** The manifest entry of a new table. `level` and `run` do not apply to a value table. */
+export function entryOf(
+  { number, low, end, properties }: TableReader,
+  level: number,
+  run: number,
+): TableEntry {
+  const { valueId } = properties;
+  return valueId === 0
+    ? { number, level, run, low, end }
+    : { number, level: VALUE_LEVEL, run: valueId, low, end };
 }
 
 /**

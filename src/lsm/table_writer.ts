@@ -5,6 +5,7 @@
 
 import { assert } from '../base/assert.ts';
 import { size } from '../base/sizes.ts';
+import { equalBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
 import type { Compression } from '../io/compression.ts';
@@ -22,6 +23,8 @@ import {
   encodeProperties,
   encodeRangeTombstones,
   placeSeed,
+  VERSION,
+  VERSION_WITHOUT_VALUES,
 } from './table_format.ts';
 
 export interface TableWriterOptions {
@@ -29,6 +32,8 @@ export interface TableWriterOptions {
   readonly restartInterval: number;
   readonly filterBitsPerKey: number;
   readonly compression: Compression | null;
+  /** Set for a value table. */
+  readonly valueId?: number;
 }
 
 /** The size of one write to the disk: several blocks, or a piece of a large section. */
@@ -52,6 +57,7 @@ export class TableWriter {
   #records = 0;
   #tombstones = 0;
   #superseded = 0;
+  #hasReferences = false;
   #blocks = 0;
   #lastSequence: Index = 0;
   #rangeTombstones: readonly RangeTombstone[] = [];
@@ -91,7 +97,36 @@ export class TableWriter {
    */
   add(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array, crc?: number): void {
     const hash = hashKey(key);
-    const order = this.#block.add(key, sequence, kind, value, crc, hash);
+    this.#count(key, sequence, kind, hash, this.#block.add(key, sequence, kind, value, crc, hash));
+    if (this.#block.sizeBytes >= this.#options.blockBytes) this.#finishBlock();
+  }
+
+  /**
+   * Like `add` of a value that gets a block of its own. It neither copies nor reads the value, unless it compresses it.
+   * @param crc The record's `recordCrc`.
+   * @param valueCrc The CRC of the value alone.
+   */
+  addAlone(key: Uint8Array, sequence: Index, value: Uint8Array, crc: number, valueCrc: number): void {
+    assert(this.#block.isEmpty && this.#options.blockBytes === 1, 'a value table has one value in a block');
+    if (this.#options.compression !== null) {
+      this.add(key, sequence, RecordKind.Put, value, crc);
+      return;
+    }
+    const seed = placeSeed(this.#number, this.#offset);
+    const { order, before, after } = this.#block.frame(key, sequence, value.length, { crc, valueCrc, seed });
+    this.#count(key, sequence, RecordKind.Put, hashKey(key), order);
+    this.#addAnchor(key, before.length + value.length + after.length);
+    for (const part of [before, value, after]) this.#append(part);
+    this.#blocks++;
+  }
+
+  /** Whether this version was the last one added. */
+  endsWith(key: Uint8Array, sequence: Index): boolean {
+    return this.#records > 0 && sequence === this.#lastSequence && equalBytes(key, this.lastKey);
+  }
+
+  /** @param order The result of comparing the key with the previous one. */
+  #count(key: Uint8Array, sequence: Index, kind: RecordKind, hash: number, order: number): void {
     if (this.#records === 0) this.#minKey = key.slice();
     else if (order <= 0) {
       assert(
@@ -104,9 +139,9 @@ export class TableWriter {
     this.#filter.add(hash);
     this.#records++;
     if (kind === RecordKind.Tombstone) this.#tombstones++;
+    else if (kind === RecordKind.Reference) this.#hasReferences = true;
     this.#minSequence = Math.min(this.#minSequence, sequence);
     this.#maxSequence = Math.max(this.#maxSequence, sequence);
-    if (this.#block.sizeBytes >= this.#options.blockBytes) this.#finishBlock();
   }
 
   /** Records the expiry time of the value added last. 0 means never. */
@@ -141,26 +176,32 @@ export class TableWriter {
     const rangesOffset = this.#offset;
     yield* this.#section(encodeRangeTombstones(this.#rangeTombstones));
     const propertiesOffset = this.#offset;
+    const { valueId = 0, compression } = this.#options;
+    const version = valueId > 0 || this.#hasReferences ? VERSION : VERSION_WITHOUT_VALUES;
     yield* this.#section(
-      encodeProperties({
-        records: this.#records,
-        tombstones: this.#tombstones,
-        superseded: this.#superseded,
-        rangeTombstones: this.#rangeTombstones.length,
-        blocks: this.#blocks,
-        minSequence: this.#minSequence,
-        maxSequence: this.#maxSequence,
-        minKey: this.#minKey,
-        maxKey: this.#block.lastKey,
-        expiring: this.#expiring,
-        firstExpiryMs: this.#expiring === 0 ? 0 : this.#firstExpiryMs,
-        lastExpiryMs: this.#lastExpiryMs,
-      }),
+      encodeProperties(
+        {
+          records: this.#records,
+          tombstones: this.#tombstones,
+          superseded: this.#superseded,
+          rangeTombstones: this.#rangeTombstones.length,
+          blocks: this.#blocks,
+          minSequence: this.#minSequence,
+          maxSequence: this.#maxSequence,
+          minKey: this.#minKey,
+          maxKey: this.#block.lastKey,
+          expiring: this.#expiring,
+          firstExpiryMs: this.#expiring === 0 ? 0 : this.#firstExpiryMs,
+          lastExpiryMs: this.#lastExpiryMs,
+          valueId,
+        },
+        version,
+      ),
     );
     const footerOffset = this.#offset;
     const table = this.#number;
     const places = { filterOffset, indexOffset, rangesOffset, propertiesOffset, footerOffset };
-    this.#append(encodeFooter({ ...places, table, compression: this.#options.compression?.id ?? 0 }));
+    this.#append(encodeFooter({ ...places, version, table, compression: compression?.id ?? 0 }));
     this.#flush();
   }
 

@@ -4,9 +4,12 @@
  *
  * A run is a sorted list of disjoint tables. Level 0 has any number of runs, and a higher run number is newer. Each deeper
  * level is one run, older than all levels above it. A newer run always has the newer version of a key.
+ *
+ * Value tables stand apart from the levels. Each is a run of its own, whose number is the table's id.
  */
 import { assert } from '../base/assert.ts';
 import { commonPrefixLength, compareAfterPrefix, compareBytes } from '../codec/bytes.ts';
+import { VALUE_LEVEL } from './manifest.ts';
 import { firstEndingAfter, type Table } from './table.ts';
 
 export class Run {
@@ -73,18 +76,21 @@ export interface PlacedTable {
 export class Version {
   /** Newest first. */
   readonly runs: readonly Run[];
+  /** By ascending id. */
+  readonly valueRuns: readonly Run[];
   #holders = 1;
 
   /** The creator holds the first reference. */
   constructor(runs: readonly Run[]) {
-    this.runs = runs;
+    this.runs = runs.filter(({ level }) => level !== VALUE_LEVEL);
+    this.valueRuns = runs.filter(({ level }) => level === VALUE_LEVEL).sort((a, b) => a.number - b.number);
     for (const run of runs) for (const table of run.tables) table.hold();
   }
 
   static of(placed: readonly PlacedTable[]): Version {
     const groups = new Map<string, PlacedTable[]>();
     for (const one of placed) {
-      const name = one.level === 0 ? `0 ${one.run}` : `${one.level}`;
+      const name = one.level === 0 || one.level === VALUE_LEVEL ? `${one.level} ${one.run}` : `${one.level}`;
       const group = groups.get(name);
       if (group === undefined) groups.set(name, [one]);
       else group.push(one);
@@ -96,8 +102,35 @@ export class Version {
     return new Version(runs.sort((a, b) => a.level - b.level || b.number - a.number));
   }
 
+  /** The runs of keys, then the value tables. */
+  get allRuns(): Run[] {
+    return [...this.runs, ...this.valueRuns];
+  }
+
+  get sizeBytes(): number {
+    return this.allRuns.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  /** By ascending id. */
+  get valueTables(): Table[] {
+    return this.valueRuns.map(({ tables }) => tables[0]);
+  }
+
+  /** The table that has inherited the values of this id: the one with the highest id that is not above it. */
+  valueTableOf(valueId: number): Table | null {
+    const runs = this.valueRuns;
+    let low = 0;
+    let high = runs.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (runs[middle].number <= valueId) low = middle + 1;
+      else high = middle;
+    }
+    return low === 0 ? null : runs[low - 1].tables[0];
+  }
+
   placed(): PlacedTable[] {
-    return this.runs.flatMap(({ level, number, tables }) =>
+    return this.allRuns.flatMap(({ level, number, tables }) =>
       tables.map((table) => ({ level, run: number, table })),
     );
   }
@@ -118,6 +151,6 @@ export class Version {
     this.#holders--;
     assert(this.#holders >= 0, 'a version is released as often as it was held');
     if (this.#holders > 0) return;
-    for (const run of this.runs) for (const table of run.tables) table.release();
+    for (const run of this.allRuns) for (const table of run.tables) table.release();
   }
 }

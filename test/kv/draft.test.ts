@@ -22,10 +22,15 @@ const NOTHING: KeyValueIterator = {
   nextWithin: () => 'end',
   key: () => expect.unreachable(),
   value: () => expect.unreachable(),
+  peek: () => new Uint8Array(0),
   seek: () => {},
   close: () => {},
 };
-const EMPTY_STORE = { appliedIndex: 0, get: () => null, iterator: () => NOTHING } as unknown as KeyValueStore;
+const EMPTY_STORE = {
+  appliedIndex: 0,
+  peek: () => null,
+  iterator: () => NOTHING,
+} as unknown as KeyValueStore;
 
 function entriesOf(iterator: KeyValueIterator): number[][] {
   const entries: number[][] = [];

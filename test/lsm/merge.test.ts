@@ -7,7 +7,7 @@ import { MergeCursor } from '../../src/lsm/merge_cursor.ts';
 import { ALL_VISIBLE, RecordKind } from '../../src/lsm/record.ts';
 import { RunCursor } from '../../src/lsm/run_cursor.ts';
 import { mergeInput } from '../../src/lsm/run_input.ts';
-import { RunWriter } from '../../src/lsm/run_writer.ts';
+import { writerOf } from '../../src/lsm/run_writer.ts';
 import { StoreIterator } from '../../src/lsm/store_iterator.ts';
 import { iteratorSources } from '../../src/lsm/store_reads.ts';
 import { Table } from '../../src/lsm/table.ts';
@@ -59,7 +59,14 @@ class Tables {
   merge(number: number, runs: readonly TableReader[]): TableReader {
     const tables = runs.map((reader) => [{ reader, end: BEHIND_ALL }]);
     const input = mergeInput(tables, { below: [], snapshots: [], timeMs: 50 }, RULE);
-    const writer = new RunWriter(this.#disk, OPTIONS, input, () => number);
+    const writer = writerOf(
+      {
+        disk: this.#disk,
+        options: { ...OPTIONS, largeValueBytes: Number.POSITIVE_INFINITY },
+        nextNumber: () => number,
+      },
+      input,
+    );
     for (const _step of writer.steps()) {
       // Run all steps.
     }

@@ -153,8 +153,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'getex-only-prolongs',
     what: 'GETEX cannot shorten or remove an expiry',
     file: 'src/kinds/string/get_and_set.ts',
-    find: '  if (expiresAtMs !== found.expiresAtMs) keys.put(',
-    replace: '  if (expiresAtMs > found.expiresAtMs) keys.put(',
+    find: '  if (expiresAtMs !== found.expiresAtMs) keys.setExpiry(',
+    replace: '  if (expiresAtMs > found.expiresAtMs) keys.setExpiry(',
   },
   {
     name: 'counter-forgets-its-expiry',
@@ -252,8 +252,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'keys-not-digested',
     what: 'the digest of a window omits the written keys',
     file: 'src/kv/state_digest.ts',
-    find: 'crc32(value, crc32(key, seed))',
-    replace: 'crc32(value, seed)',
+    find: 'const ofKey = crc32(key, seed);',
+    replace: 'const ofKey = seed;',
   },
   {
     name: 'deletes-not-digested',

@@ -277,8 +277,8 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'versions-torn-apart',
     what: 'a run is cut between two versions of a key',
     file: 'src/lsm/run_writer.ts',
-    find: '          if (compareBytes(key, output.writer.lastKey) !== 0) {',
-    replace: '          if (compareBytes(key, output.writer.lastKey) >= 0) {',
+    find: 'compareBytes(records.key, this.#keys.writer.lastKey) !== 0',
+    replace: 'compareBytes(records.key, this.#keys.writer.lastKey) >= 0',
   },
   {
     name: 'below-ignores-runs',
@@ -348,8 +348,8 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'mended-away',
     what: 'a range repair also removes newer damaged tables',
     file: 'src/lsm/range_repair.ts',
-    find: '(table) => table.number < run && isWithin(table, low, end)',
-    replace: '(table) => isWithin(table, low, end)',
+    find: 'table.number < run && isWithin(',
+    replace: 'isWithin(',
   },
   {
     name: 'mended-range-keeps-the-past',

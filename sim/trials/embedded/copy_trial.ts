@@ -65,6 +65,7 @@ class CopyTrial {
       store: {
         memtableBytes: 1 << (this.#scale === LARGE ? 23 : random.between(8, 11)),
         blockBytes: 1 << random.between(6, 9),
+        largeValueBytes: random.pick([33, 8192]),
         mergeAtTables: random.between(2, 4),
         tableBytes: 1 << random.between(8, 11),
         levelBytes: 1 << random.between(9, 12),

@@ -156,6 +156,7 @@ class EmbeddedTrial {
       ...sizes,
       immutableMemtablesMax: random.pick([1, 2, 4]),
       blockBytes: power([6, 9]),
+      largeValueBytes: random.pick([33, 8192]),
       compaction: random.pick(['levelled', 'levelled', 'size-tiered'] as const),
       mergeAtTables: random.between(2, 4),
       slowAtRuns: random.pick([4, 12]),

@@ -19,8 +19,8 @@ const REPAIRED = '/repaired';
 const REPAIR_US = 3_000_000;
 const FOOTER_BYTES = 64;
 const ROUNDS = 4;
-/** A flipped bit, the footer, and the parts that only the footer locates. */
-const REPORTS_MAX = 3;
+/** A flipped bit, the large value lost with it, the footer, and the parts that only the footer locates. */
+const REPORTS_MAX = 4;
 
 interface Injury {
   readonly path: string;

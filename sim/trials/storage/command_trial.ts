@@ -82,6 +82,7 @@ class CommandTrial {
     this.#tuning = {
       memtableBytes: 1 << random.between(8, 12),
       blockBytes: 1 << random.between(6, 10),
+      largeValueBytes: random.pick([33, 33, 8192]),
       immutableMemtablesMax: random.pick([1, 2, 4]),
       mergeAtTables: random.between(2, 5),
       compaction: random.pick(['levelled', 'size-tiered']),

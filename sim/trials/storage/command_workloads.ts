@@ -1,6 +1,6 @@
 /** The two workloads of `command_trial.ts`. */
 import { utf8 } from '../../../src/codec/bytes.ts';
-import type { OnceWrite, Read, Write } from '../../../src/kv/request.ts';
+import type { OnceWrite, Point, Read, Write } from '../../../src/kv/request.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { drawKeyCommand, drawWords, meaningOf } from '../../spec/connection_commands.ts';
 import { ALL_KEYS, Draws } from '../../spec/draws.ts';
@@ -81,9 +81,18 @@ export class TimeWorkload implements Workload {
     const [bucket, key, value] = [
       random.pick(this.buckets),
       random.pick(this.keys),
-      utf8(`${model.revision + 1}`),
+      utf8(`${model.revision + 1}`.padEnd(random.pick([0, 60]), `${model.revision}`)),
     ];
     const draw = random.below(1000);
+    if (draw < 150) {
+      const expiry = { type: 'after' as const, ms: random.between(1, 4 * TTL_MS_MAX) };
+      const write: Point =
+        draw < 40
+          ? { type: 'persist', bucket, key }
+          : { type: 'expire', bucket, key, expiry, when: 'always' };
+      if (random.chance(700)) return write;
+      return { type: 'transaction', guards: [], success: [write, { type: 'get', bucket, key }], failure: [] };
+    }
     if (draw < 500) {
       const condition = { type: random.chance(300) ? ('absent' as const) : ('always' as const) };
       const expiry = { type: 'after' as const, ms: random.between(1, TTL_MS_MAX) };

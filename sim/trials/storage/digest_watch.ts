@@ -2,10 +2,12 @@
  * `DigestWatch` checks that a window of the log has the same digest every time it is applied. `FailingReads` fails a read in
  * the middle of an entry, as a damaged table would, so that the entry is rolled back and applied again.
  */
+
 import { CorruptionError } from '../../../src/base/errors.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from '../../../src/kv/key_value_store.ts';
 import type { StateDigest } from '../../../src/kv/state_digest.ts';
 import type { Index } from '../../../src/log/entry.ts';
+import type { Peeked } from '../../../src/lsm/large_value.ts';
 
 /** Remembers the digest of each window of log entries, keyed by the window's last index. */
 export class DigestWatch {
@@ -58,7 +60,7 @@ export class FailingReads implements KeyValueStore {
     this.#store.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
+  put(key: Uint8Array, value: Peeked): void {
     this.#store.put(key, value);
   }
 
@@ -73,6 +75,11 @@ export class FailingReads implements KeyValueStore {
   get(key: Uint8Array): Uint8Array | null {
     this.#countRead();
     return this.#store.get(key);
+  }
+
+  peek(key: Uint8Array): Peeked | null {
+    this.#countRead();
+    return this.#store.peek(key);
   }
 
   has(key: Uint8Array): boolean {

@@ -1,14 +1,19 @@
 /** Writes to an open store and compares every read with the model. */
+
 import { CorruptionError } from '../../../src/base/errors.ts';
+import { crc32 } from '../../../src/codec/crc32.ts';
 import type { IteratorRange } from '../../../src/lsm/iterator_range.ts';
+import { LargeValue } from '../../../src/lsm/large_value.ts';
 import type { ReadSnapshot, Store } from '../../../src/lsm/store.ts';
 import type { StoreIterator } from '../../../src/lsm/store_iterator.ts';
+import { HEAD_BYTES } from '../../../src/lsm/value_reference.ts';
 import type { SimRandom } from '../../env/random.ts';
 import {
   bytesOf,
   type Change,
   expectEqual,
   type KeyRange,
+  NEVER,
   OrderedModel,
   type Pair,
   textOf,
@@ -133,10 +138,25 @@ export class StoreClient {
     const { store } = this;
     store.beginEntry(index);
     for (const change of changes) {
-      if (change.type === 'put') store.put(bytesOf(change.key), bytesOf(change.value));
+      if (change.type === 'put') this.#put(bytesOf(change.key), bytesOf(change.value));
       else if (change.type === 'delete') store.delete(bytesOf(change.key));
       else store.deleteRange(bytesOf(change.range.gte ?? ''), bytesOf(change.range.lt ?? ''));
     }
+  }
+
+  /** Keeps the tail of the key's large value if the new value ends with it, as a change of expiry does. */
+  #put(key: Uint8Array, value: Uint8Array): void {
+    let isWritten = false;
+    this.#allowingDamage(() => {
+      const current = this.store.peek(key);
+      // An expired value counts as absent, so it must not be kept.
+      if (!(current instanceof LargeValue) || expiryOf(textOf(current.head)) !== NEVER) return;
+      const headBytes = value.length - current.tail.length;
+      if (headBytes < HEAD_BYTES / 2 || crc32(value.subarray(headBytes)) !== current.tail.crc) return;
+      this.store.put(key, current.withHead(value.subarray(0, headBytes)));
+      isWritten = true;
+    });
+    if (!isWritten) this.store.put(key, value);
   }
 
   #read(what: string, reader: Reader, model: OrderedModel): void {

@@ -1,5 +1,9 @@
 /** The full merges of a store trial, and the statistics that must hold after them. */
-import type { StoreStatistics } from '../../../src/lsm/store.ts';
+import { LargeValue } from '../../../src/lsm/large_value.ts';
+import { VALUE_LEVEL } from '../../../src/lsm/manifest.ts';
+import type { Store, StoreStatistics } from '../../../src/lsm/store.ts';
+import { tablePath } from '../../../src/lsm/store_files.ts';
+import { openTable } from '../../../src/lsm/table_reader.ts';
 import { uselessTables } from '../../world/checks/leftovers.ts';
 import { bytesOf, expectEqual } from './ordered_model.ts';
 import { DIRECTORY, type StoreClient, timeOf } from './store_client.ts';
@@ -83,6 +87,7 @@ export function mergeAtRest(client: StoreClient): void {
       [entries, tombstones, rangeTombstones],
       [live, 0, 0],
     );
+    expectEqual('large values after a merge', largeValuesIn(client), referencesIn(store));
     expectEqual('the flushed index after a merge', store.flushedIndex, history.writes.length);
     client.read();
   });
@@ -118,11 +123,41 @@ export function mergeAtRest(client: StoreClient): void {
   });
 }
 
+/** Counts the records of all value tables. */
+function largeValuesIn({ store, run }: StoreClient): number {
+  const { tables, release } = store.holdTables();
+  release();
+  const counts = tables
+    .filter(({ level }) => level === VALUE_LEVEL)
+    .map(({ number }) => {
+      const table = openTable(run.machine.seams.disk, tablePath(DIRECTORY, number), number);
+      table.close();
+      return table.properties.records;
+    });
+  return sum(counts);
+}
+
+function referencesIn(store: Store): number {
+  const iterator = store.iterator();
+  let count = 0;
+  while (iterator.next()) if (iterator.peek() instanceof LargeValue) count++;
+  iterator.close();
+  return count;
+}
+
 /** Checks the invariants of statistics that hold at any time. `before` is an earlier reading from the same open store. */
 export function checkStatistics(now: StoreStatistics, before: StoreStatistics): void {
   const { levels, liveBytes, tableBytes, isFlushing, compaction } = now;
-  expectEqual('the tables of all levels', sum(levels.map(({ tables }) => tables)), now.tables);
-  expectEqual('the bytes of all levels', sum(levels.map(({ bytes }) => bytes)), tableBytes);
+  expectEqual(
+    'the tables of all levels',
+    sum(levels.map(({ tables }) => tables)),
+    now.tables - now.valueTables,
+  );
+  expectEqual(
+    'the bytes of all levels',
+    sum(levels.map(({ bytes }) => bytes)),
+    tableBytes - now.valueTableBytes,
+  );
   const invariants = {
     'counters never fall': COUNTERS.every((name) => now[name] >= before[name]),
     'each run has a table': levels.every(({ runs, tables }) => runs >= 1 && runs <= tables),

@@ -10,7 +10,7 @@ import { bytesOf, isInRange, type Pair, textOf } from './ordered_model.ts';
 import { DIRECTORY, type StoreClient } from './store_client.ts';
 
 const TABLES = `${DIRECTORY}/table-`;
-const REPAIRS_MAX = 10;
+const REPAIRS_MAX = 20;
 
 /** Corrupts every block of one table, other than the `spared` ones, and reads the store so that it notices. */
 export function corruptTable(client: StoreClient, spared: readonly string[] = []): void {
@@ -47,6 +47,7 @@ function repairTable(client: StoreClient, earlierRepairs: number): 'finished' | 
   const { store } = client;
   const { machine, random, history } = client.run;
   const [table] = store.quarantined;
+  const { damagedKeys, damage } = table;
   const writePermille = random.pick([0, 200, 500]);
   const work = (events: number): void => {
     if (random.chance(writePermille)) machine.guarded(() => client.write(random.below(4)));
@@ -58,7 +59,7 @@ function repairTable(client: StoreClient, earlierRepairs: number): 'finished' | 
   };
   machine.disk.restoreSpace();
   work(random.below(20));
-  const records = new ModelCursor(history.current.scan({}, 0), table);
+  const records = new ModelCursor(history.current.scan({}, 0), damagedKeys);
   const olderTables = machine.files(TABLES);
   let begun: RepairPlace | null = null;
   machine.guarded(() => {
@@ -75,7 +76,7 @@ function repairTable(client: StoreClient, earlierRepairs: number): 'finished' | 
     // A newer table holds writes that the fetched range lacks, so this repair must not remove it.
     if (earlierRepairs === 0 && random.chance(500)) corruptTable(client, olderTables);
     if (begun === null) return;
-    store.replaceRange(table, begun, records, (error) => {
+    store.replaceRange(damagedKeys, begun, records, (error) => {
       if (error !== null) throw error;
       isReplaced = true;
     });
@@ -85,7 +86,7 @@ function repairTable(client: StoreClient, earlierRepairs: number): 'finished' | 
   else for (let left = random.below(40); left > 0 && !isReplaced; left--) machine.step(1);
   if (fate === 'power loss') machine.isHalted = true;
   machine.guarded(() => store.endRepair());
-  if (isReplaced && store.quarantined.includes(table))
+  if (isReplaced && store.quarantined.includes(table) && table.damage === damage)
     machine.fail(`${table.path} is still quarantined after its repair`);
   // A cancelled repair may already be on its way into the manifest.
   if (!isReplaced) for (let left = 6; left > 0; left--) work(random.below(40));

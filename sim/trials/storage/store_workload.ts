@@ -20,7 +20,7 @@ export const TIME_KEY = 'time';
 /** The time advances by this much with each entry. */
 const ENTRY_MS = 10;
 
-/** The value `text@90` expires at time 90. */
+/** The value `text@90@padding` expires at time 90. */
 export function expiryOf(value: string): number {
   return Number(value.split('@')[1] ?? NEVER);
 }
@@ -74,7 +74,8 @@ export class StoreWorkload {
     };
     this.#newKey = profile === 'many keys' ? random.pick(KEY_SHAPES)(random) : numbered;
     const isDense = profile === 'many keys' || profile === 'versions';
-    this.#valueBytesMax = profile === 'plain' ? random.pick([4, 60, 400]) : isDense ? 8 : 60;
+    this.#valueBytesMax =
+      profile === 'plain' ? random.pick([4, 60, 400]) : isDense ? random.pick([8, 8, 50]) : 60;
     this.#writesMax = profile === 'many keys' ? 12 : profile === 'waves' ? 6 : random.pick([2, 6]);
     this.#deletePermille = profile === 'waves' ? 200 : random.pick([200, 200, 500]);
     this.#ttlMsMax = random.pick(profile === 'waves' ? [10, 30] : [25, 100, 200]);
@@ -123,10 +124,14 @@ export class StoreWorkload {
     if (this.profile === 'plain' && random.chance(20))
       return { type: 'delete-range', range: { gte: 'k', lt: 'l' } };
     if (random.chance(this.#deletePermille)) return { type: 'delete', key };
-    const value = name.padEnd(random.below(this.#valueBytesMax), '.');
-    if (!random.chance(this.#expiringPermille)) return put(key, value);
-    const expiresAtMs = nowMs + random.below(this.#ttlMsMax);
-    return put(key, `${value}@${expiresAtMs}`, expiresAtMs);
+    const expiresAtMs = random.chance(this.#expiringPermille) ? nowMs + random.below(this.#ttlMsMax) : NEVER;
+    // With few kinds of padding, a large value often ends like the key's previous one.
+    const start = expiresAtMs === NEVER ? name : `${name}@${expiresAtMs}@`;
+    return put(
+      key,
+      start.padEnd(random.below(this.#valueBytesMax), random.pick(['.', '.', ':-'])),
+      expiresAtMs,
+    );
   }
 }
 
@@ -137,6 +142,7 @@ function drawOptions(random: SimRandom, profile: Profile): Partial<StoreOptions>
     expiry: profile === 'expiry' || profile === 'waves' ? EXPIRY_RULE : null,
     memtableBytes: 1 << random.between(8, 11),
     blockBytes: 1 << random.between(5, 10),
+    largeValueBytes: random.pick([33, 33, 50, 8192]),
     restartInterval: random.pick([1, 2, 3, 16]),
     filterBitsPerKey: random.pick([0, 1, 10]),
     immutableMemtablesMax: random.pick([1, 2, 4]),

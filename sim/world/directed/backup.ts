@@ -55,6 +55,7 @@ class BackupTest {
       memtableBytes: 2048,
       tableBytes: 1024,
       blockBytes: 256,
+      largeValueBytes: 33,
       mergeAtTables: 2,
       compaction: run.random.pick(['levelled', 'size-tiered'] as const),
     };

@@ -12,6 +12,7 @@ import type { Write } from '../../../src/kv/request.ts';
 import { decodeStored, encodeStored } from '../../../src/kv/stored_value.ts';
 import { decodeWrite, encodeWrite } from '../../../src/kv/write_codec.ts';
 import { type Entry, EntryKind, type Index } from '../../../src/log/entry.ts';
+import { wholeOf } from '../../../src/lsm/large_value.ts';
 import { describeReplicas, haveConverged } from '../checks/replica_equality.ts';
 import type { Machine } from '../machine.ts';
 import type { DirectedRun } from './directed_run.ts';
@@ -144,7 +145,7 @@ class DriftTest {
     store.put = (key, value) => {
       if (!isUserKey(key)) put(key, value);
       else if (this.#goesWrong('a lost write')) this.#hasDrifted = true;
-      else put(key, this.#misstore(value));
+      else put(key, this.#misstore(wholeOf(value)));
     };
   }
 

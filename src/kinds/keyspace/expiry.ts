@@ -92,7 +92,7 @@ export const EXPIRY = [
     run(keys, { bucket, key }) {
       const found = keys.find(bucket, key);
       if (found === null || found.expiresAtMs === NEVER) return ZERO;
-      keys.put(bucket, key, found.value, NEVER, found);
+      keys.setExpiry(bucket, key, found, NEVER);
       return ONE;
     },
   }),
@@ -130,7 +130,7 @@ function expire(keys: LiveKeys, write: RequestOf<'expire'>): Result {
     (write.when === 'later' && expiresAtMs > before) ||
     (write.when === 'sooner' && expiresAtMs < before);
   if (!mayChange) return ZERO;
-  keys.put(write.bucket, write.key, found.copy(), expiresAtMs, found);
+  keys.setExpiry(write.bucket, write.key, found, expiresAtMs);
   return ONE;
 }
 

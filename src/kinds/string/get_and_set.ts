@@ -219,7 +219,7 @@ function getExpire(keys: LiveKeys, write: RequestOf<'get-expire'>): Result {
   if (found === null) return NO_VALUE;
   const value = found.copy();
   const expiresAtMs = resolveExpiry(write.expiry, keys.state.nowMs, found);
-  if (expiresAtMs !== found.expiresAtMs) keys.put(write.bucket, write.key, value, expiresAtMs);
+  if (expiresAtMs !== found.expiresAtMs) keys.setExpiry(write.bucket, write.key, found, expiresAtMs);
   return { type: 'value', value };
 }
 

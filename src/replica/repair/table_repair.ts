@@ -253,7 +253,7 @@ export class TableRepair {
       else this.#pause();
       return;
     }
-    const range = isWhole ? null : { low: damaged.low, end: damaged.end };
+    const range = isWhole ? null : { low: damaged.damagedKeys.low, end: damaged.damagedKeys.end };
     const request = random.below(2 ** 32);
     // Count a partly applied (suspended) entry as applied, or every repair attempt would roll it back.
     const atLeast = store.begunIndex + (this.#isBlocked ? 1 : 0);

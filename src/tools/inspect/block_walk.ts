@@ -9,7 +9,7 @@ import { crc32Range } from '../../codec/crc32_range.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import { HINT_BYTES, hintsIn, packTrailerCounts } from '../../lsm/block_trailer.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
-import { RecordKind } from '../../lsm/record.ts';
+import { isRecordKind } from '../../lsm/record.ts';
 import { CRC_BYTES, placeSeed } from '../../lsm/table_format.ts';
 
 export interface FoundBlock {
@@ -52,7 +52,7 @@ function blockLengthAt(bytes: Uint8Array, offset: number, end: number, table: nu
     const sequence = varints.read();
     const next = varints.offset + 4 + rest + valueLength;
     const isRecord = rest >= 0 && valueLength >= 0 && sequence >= 0 && next <= end;
-    if (!isRecord || (kind !== RecordKind.Put && kind !== RecordKind.Tombstone)) break;
+    if (!isRecord || !isRecordKind(kind)) break;
     records++;
     recordsEnd = next;
   }

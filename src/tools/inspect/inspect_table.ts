@@ -4,6 +4,7 @@ import { isUserKey } from '../../kv/key_space.ts';
 import { decodeStored, NEVER } from '../../kv/stored_value.ts';
 import { BlockReader } from '../../lsm/block_reader.ts';
 import { RecordKind } from '../../lsm/record.ts';
+import { decodeReference } from '../../lsm/value_reference.ts';
 import { damaged, type Fields, type InspectOptions, type Item, part, record } from './item.ts';
 import type { BlockPart, TableParts } from './table_parts.ts';
 
@@ -17,8 +18,13 @@ export function* inspectTable(table: TableParts, options: InspectOptions): Gener
     yield part('footer', footer.offset, { table: footer.value.table, ...places });
     if (!properties.ok) yield damaged(properties.damage);
     else {
-      const { minKey, maxKey, ...numbers } = properties.value;
-      yield part('properties', properties.offset, { ...numbers, minKey, maxKey });
+      const { minKey, maxKey, valueId, ...numbers } = properties.value;
+      yield part('properties', properties.offset, {
+        ...numbers,
+        minKey,
+        maxKey,
+        ...(valueId > 0 && { valueId }),
+      });
     }
     if (!filter.ok) yield damaged(filter.damage);
     else {
@@ -61,6 +67,16 @@ function recordOf(records: BlockReader, block: number, { values }: InspectOption
   const key = records.key.slice();
   const offset = block + records.offset;
   if (records.kind === RecordKind.Tombstone) return record('tombstone', offset, { sequence, key });
+  if (records.kind === RecordKind.Reference) {
+    const { valueId, sequence: valueSequence, head, tail } = decodeReference(records.value);
+    return record('reference', offset, {
+      sequence,
+      key,
+      valueBytes: head.length + tail.length,
+      valueId,
+      valueSequence,
+    });
+  }
   const value = records.value.slice();
   const fields: Fields = { sequence, key, valueBytes: value.length };
   return record('put', offset, values === 'shown' ? { ...fields, ...storedFields(key, value) } : fields);

@@ -19,20 +19,28 @@ import type { Disk } from '../../io/disk.ts';
 import { configurationKey } from '../../kv/key_space.ts';
 import { decodeWrite } from '../../kv/write_codec.ts';
 import { type Entry, EntryKind, type Index } from '../../log/entry.ts';
-import type { TableEntry } from '../../lsm/manifest.ts';
+import { type TableEntry, VALUE_LEVEL } from '../../lsm/manifest.ts';
 import type { RangeTombstone } from '../../lsm/range_tombstones.ts';
 import type { Cursor } from '../../lsm/record.ts';
 import { Retention } from '../../lsm/retention.ts';
-import { RunWriter } from '../../lsm/run_writer.ts';
+import { writerOf } from '../../lsm/run_writer.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { openTable } from '../../lsm/table_reader.ts';
+import { entryOf } from '../../lsm/table_set.ts';
 import { causeOf } from './item.ts';
 import { ANY_KEY, type Loss } from './loss.ts';
 import { GROUP, TERM, writeManifest, writeVotes } from './new_store.ts';
 import { repairVectors } from './repair_vectors.ts';
 import { type LogSalvage, salvageLog } from './salvage_log.ts';
-import { SalvageCursor, type SurveyedTable, surveyTable } from './salvage_tables.ts';
+import {
+  LOST_VALUES_ARE_NAMED,
+  SalvageCursor,
+  type SalvageOptions,
+  type SurveyedTable,
+  surveyTable,
+} from './salvage_tables.ts';
+import { ResolvingCursor, SalvagedValues } from './salvage_values.ts';
 import { isStore, tablesIn, verify } from './verify.ts';
 import '../../kinds/index.ts';
 
@@ -176,6 +184,14 @@ class StoreRepairer {
     for (const entry of tables) {
       const path = tablePath(directory, entry.number);
       if (there.has(entry.number)) surveyed.push(this.#survey(path, entry.number, entry));
+      else if (entry.level === VALUE_LEVEL)
+        this.#losses.push({
+          path,
+          offset: 0,
+          what: 'the table is missing',
+          effect: LOST_VALUES_ARE_NAMED,
+          keys: null,
+        });
       else {
         const effect = 'what it held is lost, and older values, deleted ones too, may have come back';
         const keys = { from: entry.low, to: entry.end };
@@ -199,8 +215,9 @@ class StoreRepairer {
       causeOf(damage),
       `the store was put together from the ${tables.length} tables that are there: keys that were deleted may have come back, with their last values or older ones`,
     );
-    const highest = tables.reduce((max, { maxSequence }) => Math.max(max, maxSequence), 0);
-    const flushedIndex = this.#lowestStart(tables, highest, log);
+    const ofKeys = tables.filter(({ valueId }) => valueId === 0);
+    const highest = ofKeys.reduce((max, { maxSequence }) => Math.max(max, maxSequence), 0);
+    const flushedIndex = this.#lowestStart(ofKeys, highest, log);
     return { tables: tables.filter(({ minSequence }) => minSequence <= flushedIndex), flushedIndex };
   }
 
@@ -224,7 +241,7 @@ class StoreRepairer {
   *#writeTables({ tables }: Start): Steps<TableEntry[]> {
     const disk = this.#disk;
     const totalBytes = tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const records = new SalvageCursor(tables, {
+    const options: SalvageOptions = {
       disk,
       compressions: this.#options.compressions ?? [],
       // The new store belongs to no group, so the Raft configuration is dropped.
@@ -234,12 +251,14 @@ class StoreRepairer {
         this.#bytes += bytes;
         this.#options.onProgress(Math.min(this.#bytes, totalBytes), totalBytes);
       },
-    });
+    };
+    const values = new SalvagedValues(options);
+    yield* values.scan(tables.filter(({ valueId }) => valueId > 0));
+    const ofKeys = tables.filter(({ valueId }) => valueId === 0);
+    const tombstones = ofKeys.flatMap(({ ranges }) => ranges);
+    const records = new SalvageCursor(ofKeys, options);
     try {
-      return yield* this.#writeRun(
-        records,
-        tables.flatMap(({ ranges }) => ranges),
-      );
+      return yield* this.#writeRun(new ResolvingCursor(records, values, tombstones), tombstones);
     } finally {
       records.close();
     }
@@ -266,12 +285,8 @@ class StoreRepairer {
       expiry: null,
     });
     this.#recordsKept = 0;
-    const writer = new RunWriter(
-      disk,
-      { ...DEFAULTS, directory, compression: null },
-      { records, retention },
-      () => ++this.#lastTable,
-    );
+    const options = { ...DEFAULTS, directory, compression: null };
+    const writer = writerOf({ disk, options, nextNumber: () => ++this.#lastTable }, { records, retention });
     try {
       for (const file of writer.steps()) {
         if (file === null) {
@@ -286,10 +301,9 @@ class StoreRepairer {
     }
     return writer.numbers.map((number) => {
       const table = openTable(disk, tablePath(directory, number), number);
-      const { low, end } = table;
-      this.#recordsKept += table.properties.records;
+      if (table.properties.valueId === 0) this.#recordsKept += table.properties.records;
       table.close();
-      return { number, level: LEVEL, run: 0, low, end };
+      return entryOf(table, LEVEL, 0);
     });
   }
 

@@ -6,7 +6,7 @@ import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Index } from '../../log/entry.ts';
 import type { BlockReader } from '../../lsm/block_reader.ts';
-import type { TableEntry } from '../../lsm/manifest.ts';
+import { type TableEntry, VALUE_LEVEL } from '../../lsm/manifest.ts';
 import type { RangeTombstone } from '../../lsm/range_tombstones.ts';
 import type { Cursor, RecordKind } from '../../lsm/record.ts';
 import { causeOf } from './item.ts';
@@ -17,11 +17,16 @@ const EMPTY = new Uint8Array(0);
 const RECORDS_ARE_LOST =
   'what was written to these keys may be lost, and older values of them, deleted ones too, may have come back';
 const RANGES_ARE_LOST = 'what it deleted by ranges may have come back';
+export const LOST_VALUES_ARE_NAMED = 'each large value that is lost with it is reported separately';
 
 export interface SurveyedTable {
   readonly number: number;
   readonly path: string;
   readonly sizeBytes: number;
+  /** The id of a value table, or 0. A table whose id is lost counts as a table of keys. */
+  readonly valueId: number;
+  /** The id of its compression, or 0. */
+  readonly compression: number;
   /** A lower bound of the table's keys, or null if unknown. */
   readonly lowKey: Uint8Array | null;
   /** The sequence range of the readable records and range tombstones. */
@@ -52,15 +57,18 @@ export function surveyTable(
     const span = entry === null ? ANY_KEY : { from: entry.low, to: entry.end };
     const { minSequence, maxSequence } = known ?? sequencesIn(table);
     const lowKey = entry?.low ?? (known !== null && known.records > 0 ? known.minKey : null);
+    const valueId = entry?.level === VALUE_LEVEL ? entry.run : (known?.valueId ?? 0);
     return {
       number,
       path,
       sizeBytes: table.sizeBytes,
+      valueId,
+      compression: table.footer.ok ? table.footer.value.compression : 0,
       lowKey,
       minSequence,
       maxSequence,
       ranges: ranges.ok ? ranges.value : [],
-      losses: lossesOf(table, span),
+      losses: lossesOf(table, valueId === 0 ? span : null),
       span,
     };
   } finally {
@@ -68,19 +76,21 @@ export function surveyTable(
   }
 }
 
-function lossesOf(table: TableParts, span: KeySpan): Loss[] {
+/** @param span Null for a value table, which has no range tombstones. */
+function lossesOf(table: TableParts, span: KeySpan | null): Loss[] {
   const { footer, properties, filter, index, ranges } = table;
   const lossOf = (damage: CorruptionError, effect: string, keys: KeySpan | null): Loss => {
     const what = causeOf(damage);
     return { path: damage.path, offset: damage.offset, what, effect, keys };
   };
-  if (!footer.ok) return [lossOf(footer.damage, RANGES_ARE_LOST, span)];
+  if (!footer.ok)
+    return [lossOf(footer.damage, span === null ? LOST_VALUES_ARE_NAMED : RANGES_ARE_LOST, span)];
   const losses: Loss[] = [];
   for (const part of [properties, filter, index]) {
     if (!part.ok) losses.push(lossOf(part.damage, 'it was made again, nothing is lost', null));
   }
   if (!ranges.ok) {
-    const hadNone = properties.ok && properties.value.rangeTombstones === 0;
+    const hadNone = span === null || (properties.ok && properties.value.rangeTombstones === 0);
     if (hadNone) losses.push(lossOf(ranges.damage, 'it held none, nothing is lost', null));
     else losses.push(lossOf(ranges.damage, RANGES_ARE_LOST, span));
   }

@@ -1,0 +1,61 @@
+/**
+ * A large value that has not been read. Only its first bytes, the head, are at hand. That is enough to find a key's kind,
+ * expiry and length, and to store the value again with another head.
+ */
+import { concatBytes, equalBytes } from '../codec/bytes.ts';
+import { crc32 } from '../codec/crc32.ts';
+import { crc32Combine } from '../codec/crc32_combine.ts';
+
+/** A value as a store hands it out and takes it back. */
+export type Peeked = Uint8Array | LargeValue;
+
+/** The bytes of a large value after its head. They never change. */
+export interface Tail {
+  readonly length: number;
+  readonly crc: number;
+}
+
+export class LargeValue {
+  readonly head: Uint8Array;
+  readonly tail: Tail;
+  readonly #load: () => Uint8Array;
+
+  /** @param load Reads bytes that end with the tail. */
+  constructor(head: Uint8Array, tail: Tail, load: () => Uint8Array) {
+    this.head = head;
+    this.tail = tail;
+    this.#load = load;
+  }
+
+  get length(): number {
+    return this.head.length + this.tail.length;
+  }
+
+  /** The whole value, valid until control returns to the event loop. @throws CorruptionError, DiskError */
+  read(): Uint8Array {
+    const { head } = this;
+    const stored = this.#load();
+    const tailStart = stored.length - this.tail.length;
+    if (equalBytes(head, stored.subarray(0, tailStart))) return stored;
+    return concatBytes([head, stored.subarray(tailStart)]);
+  }
+
+  withHead(head: Uint8Array): LargeValue {
+    return new LargeValue(head, this.tail, this.#load);
+  }
+
+  /** Equals `crc32(this.read(), seed)`. */
+  crc(seed: number): number {
+    return crc32Combine(crc32(this.head, seed), this.tail.crc, this.tail.length);
+  }
+}
+
+/** @throws CorruptionError, DiskError */
+export function wholeOf(value: Peeked): Uint8Array {
+  return value instanceof LargeValue ? value.read() : value;
+}
+
+/** The value's first bytes: all of them, unless it is large. */
+export function headOf(value: Peeked): Uint8Array {
+  return value instanceof LargeValue ? value.head : value;
+}
