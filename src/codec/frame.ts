@@ -8,11 +8,13 @@ import { EnvelopeError } from '../base/errors.ts';
 import { size } from '../base/sizes.ts';
 import { concatBytes } from './bytes.ts';
 import { crc32 } from './crc32.ts';
+import { crc32Combine } from './crc32_combine.ts';
 import { slabBytes } from './slab.ts';
 
 export const FRAME_HEADER_BYTES = 8;
 /** Once this much of a frame has arrived, memory for all of it is allocated. A header alone reserves nothing. */
 const LONG_FRAME_BYTES = size('long-frame-bytes', 128 * 1024, 32);
+const REMEMBERED_BYTES_MIN = size('frame-part-crc-bytes', 64 * 1024, 48);
 
 export class FrameError extends EnvelopeError {
   constructor(message: string) {
@@ -28,7 +30,7 @@ export function writeFrame(body: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** Frames a body that is given in parts, without copying them. */
+/** Frames a body that is given in parts, without copying them. They must never change. */
 export function writeFrameInParts(parts: readonly Uint8Array[]): Uint8Array[] {
   const header = slabBytes(FRAME_HEADER_BYTES);
   writeUint32(
@@ -36,12 +38,18 @@ export function writeFrameInParts(parts: readonly Uint8Array[]): Uint8Array[] {
     0,
     parts.reduce((length, part) => length + part.length, 0),
   );
-  writeUint32(
-    header,
-    4,
-    parts.reduce((crc, part) => crc32(part, crc), 0),
-  );
+  writeUint32(header, 4, parts.reduce(extendCrc, 0));
   return [header, ...parts];
+}
+
+/** A leader frames the same entries for each follower, so the checksums of long parts are remembered. */
+const partCrcs = new WeakMap<Uint8Array, number>();
+
+function extendCrc(seed: number, part: Uint8Array): number {
+  if (part.length < REMEMBERED_BYTES_MIN.value) return crc32(part, seed);
+  const crc = partCrcs.get(part) ?? crc32(part);
+  partCrcs.set(part, crc);
+  return crc32Combine(seed, crc, part.length);
 }
 
 /** A long frame. It is copied and checksummed as it arrives, to keep each event-loop turn short. */

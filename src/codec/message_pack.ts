@@ -1,5 +1,5 @@
 /**
- * Encodes MessagePack in parts, so that a very long byte string is sent without a copy. Copying 16 MiB blocks the event loop
+ * Encodes MessagePack in parts, so that a long byte string is sent without a copy. Copying 16 MiB blocks the event loop
  * for 12 ms. The concatenated parts equal the library's own output.
  */
 
@@ -7,7 +7,7 @@ import { Encoder } from '@msgpack/msgpack';
 import { size } from '../base/sizes.ts';
 
 /** A byte string of at least this length becomes a separate part. */
-const UNCOPIED_BYTES = size('uncopied-message-bytes', 2 * 1024 * 1024, 48);
+const UNCOPIED_BYTES = size('uncopied-message-bytes', 64 * 1024, 48);
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 const [FIXARRAY, ARRAY_16, ARRAY_32, BIN_32] = [0x90, 0xdc, 0xdd, 0xc6];
 
@@ -21,14 +21,14 @@ export function packIntoSharedBuffer(value: unknown): Uint8Array {
   return bytes;
 }
 
-/** Whether the value is a very long byte string, or an array that contains one at any depth. */
+/** Whether the value is a long byte string, or an array that contains one at any depth. */
 export function holdsLongBytes(value: unknown): boolean {
   if (typeof value !== 'object') return false;
   if (Array.isArray(value)) return value.some(holdsLongBytes);
   return value instanceof Uint8Array && value.length >= UNCOPIED_BYTES.value;
 }
 
-/** Very long byte strings are not copied, and must not change while the parts are in use. */
+/** Long byte strings are not copied, and must not change while the parts are in use. */
 export function packInParts(value: unknown, parts: Uint8Array[] = []): Uint8Array[] {
   if (!holdsLongBytes(value)) parts.push(packIntoSharedBuffer(value).slice());
   else if (value instanceof Uint8Array) parts.push(header32(BIN_32, value.length), value);

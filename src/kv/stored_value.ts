@@ -11,6 +11,7 @@
 
 import { CorruptionError } from '../base/errors.ts';
 import { concatBytes, copyRange, copyWords, WORDS_BYTES_MAX } from '../codec/bytes.ts';
+import { Scratch } from '../codec/scratch.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
@@ -23,9 +24,10 @@ const TAG_SHIFT = 2;
 export const TAG_MAX = 0xff >> TAG_SHIFT;
 const HEADER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
 
-/** Most values fit into this buffer, so encoding them allocates nothing. The store copies its input. */
+/** Most values fit into this buffer, so encoding them allocates not even a view. The store copies its input. */
 const SCRATCH_BYTES = 16 * 1024;
 const scratch = new Uint8Array(SCRATCH_BYTES);
+const longScratch = new Scratch();
 const scratchView = new DataView(scratch.buffer);
 /** The view returned last. It is reused, since consecutive values often have the same length. */
 let lent = scratch.subarray(0, 0);
@@ -119,7 +121,7 @@ export function encodeStoredRange(
 ): Uint8Array {
   const length = end - start;
   const size = HEADER_BYTES_MAX + length;
-  const bytes = size <= SCRATCH_BYTES ? scratch : new Uint8Array(size);
+  const bytes = size <= SCRATCH_BYTES ? scratch : longScratch.lend(size);
   bytes[0] = expiresAtMs === NEVER ? Form.Lasting : Form.Expiring;
   let at = writeVarint(bytes, 1, revision);
   if (expiresAtMs !== NEVER) at = writeVarint(bytes, at, expiresAtMs);

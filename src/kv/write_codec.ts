@@ -15,6 +15,7 @@
 import { Decoder, Encoder } from '@msgpack/msgpack';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
+import { Scratch } from '../codec/scratch.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import { checkEdits } from './batch.ts';
 import { CHUNK_BYTES, decodeRequestInSlices, unpackInSlices } from './long_payloads.ts';
@@ -56,18 +57,14 @@ export function entryTimeOf(timeMs: number): number {
   return Math.min(Math.max(0, Math.floor(timeMs)), TIME_MS_MAX);
 }
 
-/** Large enough for most writes, including batches. */
-const SCRATCH_BYTES = 128 * 1024;
-let scratch: Uint8Array | null = null;
+const scratch = new Scratch();
 
 function makeBytes(length: number): Uint8Array {
   return new Uint8Array(length);
 }
 
 function lendBytes(length: number): Uint8Array {
-  if (length > SCRATCH_BYTES) return new Uint8Array(length);
-  scratch ??= new Uint8Array(SCRATCH_BYTES);
-  return scratch;
+  return scratch.lend(length);
 }
 
 /** @param allocate Returns at least that many bytes, possibly uninitialised. */

@@ -64,6 +64,8 @@ const MIB = 1024 * 1024;
 const SEGMENT_BYTES_DEFAULT = 16 * MIB;
 const SEGMENT_BYTES_MIN = 64;
 export const CACHE_BYTES_DEFAULT = 8 * MIB;
+/** With longer batches on average, writing a segment's zeros ahead costs more than its few syncs gain. */
+const PREALLOCATED_BATCH_BYTES_MAX = 64 * 1024;
 /** An idle log writes its marker this long after a sync. A busy log has written another batch by then. */
 const MARKER_DELAY_MS = 5;
 
@@ -87,6 +89,9 @@ export class Log {
   /** True if the log ends with a marker or a segment header, and that has itself been synced. */
   #endIsDurable: boolean;
   #isSpareRequested = false;
+  /** The batches that this process has written to the current segment, and their bytes. */
+  #segmentBatches = 0;
+  #segmentBatchBytes = 0;
 
   #lifecycle: 'open' | 'closing' | 'closed' = 'open';
   #failure: Error | null = null;
@@ -274,7 +279,10 @@ export class Log {
     if (segment !== this.#tail.segment) {
       this.#segments.seal(this.#tail.end);
       this.#isSpareRequested = false;
+      [this.#segmentBatches, this.#segmentBatchBytes] = [0, 0];
     }
+    this.#segmentBatches++;
+    this.#segmentBatchBytes += this.#batch.batchBytes;
     this.#tail.append(segment, this.#builder.take());
     this.#tail.sync();
     this.#prepareSpare();
@@ -284,7 +292,7 @@ export class Log {
   #prepareSpare(): void {
     if (this.#isSpareRequested || this.#tail.end * 2 < this.#segmentBytes) return;
     this.#isSpareRequested = true;
-    this.#spare.prepare();
+    if (this.#segmentBatchBytes <= this.#segmentBatches * PREALLOCATED_BATCH_BYTES_MAX) this.#spare.prepare();
   }
 
   #onRecovered(): void {

@@ -4,7 +4,8 @@
  * with the writing thread.
  *
  * Node, in 32-bit words: key length | value length | low 32 bits of the sequence | high bits of the sequence, and kind |
- * word address of the next node, or 0. The key and the value follow, padded to a word.
+ * word address of the next node, or 0. The key and the value follow, padded to a word. A long value starts at a
+ * multiple of eight bytes.
  *
  * Versions of a key are ordered newest first. Only the links of a node ever change, and addresses survive when the arena
  * grows, so cursors stay valid during writes.
@@ -57,6 +58,9 @@ const SAMPLES = 32;
 const SAMPLE_STEP = 61;
 /** For up to this many bytes, copying in a loop is faster than calling `set`. */
 const LOOP_BYTES_MAX = 16;
+/** V8 copies into shared memory byte by byte, ten times slower, unless source and target are aligned alike. */
+const ALIGNED_BYTES_MIN = 256;
+const ALIGNMENT = 8;
 
 /** An immutable memtable in a form that can be sent to another thread without copying its bytes. */
 export interface SharedMemtable {
@@ -172,7 +176,7 @@ export class Memtable implements NodeKeys {
   mayHaveNewValue(since: number, gte: Uint8Array, lt: Uint8Array, recordsMax: number): boolean {
     const words = this.#words;
     let looked = 0;
-    for (let node = since; node < this.#end; node += nodeWords(words[node] + words[node + 1])) {
+    for (let node = since; node < this.#end; node += nodeWords(words[node], words[node + 1])) {
       if (++looked > recordsMax) return true;
       if (this.kindAt(node) === RecordKind.Tombstone) continue;
       if (this.compareKey(node, gte) >= 0 && this.compareKey(node, lt) < 0) return true;
@@ -208,8 +212,8 @@ export class Memtable implements NodeKeys {
     words[before + LINK] = node;
     const keyStart = (node + NODE_WORDS) * WORD_BYTES;
     this.#put(key, keyStart);
-    this.#put(value, keyStart + key.length);
-    this.#end = node + nodeWords(key.length + value.length);
+    this.#put(value, this.#valueStart(node));
+    this.#end = node + nodeWords(key.length, value.length);
     index.insert(abbrev, node);
     if (before === this.#tail) {
       this.#tail = node;
@@ -239,7 +243,7 @@ export class Memtable implements NodeKeys {
     const words = this.#words;
     const keys: Uint8Array[] = [];
     if (this.#end - this.#entryStart <= SHORT_ENTRY_WORDS.value) {
-      for (let node = this.#entryStart; node < this.#end; node += nodeWords(words[node] + words[node + 1]))
+      for (let node = this.#entryStart; node < this.#end; node += nodeWords(words[node], words[node + 1]))
         if (this.compareKey(node, gte) >= 0 && this.compareKey(node, lt) < 0)
           keys.push(this.keyAt(node).slice());
     } else {
@@ -317,12 +321,12 @@ export class Memtable implements NodeKeys {
   }
 
   valueAt(node: number): Uint8Array {
-    const start = (node + NODE_WORDS) * WORD_BYTES + this.#words[node];
+    const start = this.#valueStart(node);
     return this.#bytes.subarray(start, start + this.#words[node + 1]);
   }
 
   placeValue(node: number, place: ValuePlace): void {
-    const start = (node + NODE_WORDS) * WORD_BYTES + this.#words[node];
+    const start = this.#valueStart(node);
     place.set(this.#bytes, start, start + this.#words[node + 1]);
   }
 
@@ -348,6 +352,11 @@ export class Memtable implements NodeKeys {
       if (difference !== 0) return difference;
     }
     return length - key.length;
+  }
+
+  #valueStart(node: number): number {
+    const keyEnd = (node + NODE_WORDS) * WORD_BYTES + this.#words[node];
+    return this.#words[node + 1] < ALIGNED_BYTES_MIN ? keyEnd : Math.ceil(keyEnd / ALIGNMENT) * ALIGNMENT;
   }
 
   #locate(key: Uint8Array): void {
@@ -389,7 +398,7 @@ export class Memtable implements NodeKeys {
 
   /** A log entry never spans two memtables, so the arena grows if the entry does not fit. */
   #reserve(payloadBytes: number): void {
-    const needed = (this.#end + NODE_WORDS + 1) * WORD_BYTES + payloadBytes;
+    const needed = (this.#end + NODE_WORDS + 1) * WORD_BYTES + ALIGNMENT + payloadBytes;
     if (needed <= this.#bytes.length) return;
     const capacity = Math.ceil(Math.max(needed, 1.5 * this.#bytes.length) / WORD_BYTES) * WORD_BYTES;
     const buffer = new SharedArrayBuffer(capacity);
@@ -401,8 +410,8 @@ export class Memtable implements NodeKeys {
   }
 }
 
-/** @param bytes The length of key plus value. */
-function nodeWords(bytes: number): number {
+function nodeWords(keyBytes: number, valueBytes: number): number {
+  const bytes = keyBytes + valueBytes + (valueBytes < ALIGNED_BYTES_MIN ? 0 : ALIGNMENT);
   return NODE_WORDS + ((bytes + WORD_BYTES - 1) >>> WORD_SHIFT);
 }
 

@@ -116,7 +116,7 @@ export function encodePeerFrame(frame: PeerFrame): Uint8Array {
 }
 
 /**
- * Produces the same bytes as `encodePeerFrame` without copying very long byte strings, which must therefore never change.
+ * Produces the same bytes as `encodePeerFrame` without copying long byte strings, which must therefore never change.
  */
 export function encodePeerFrameInParts(frame: PeerFrame): Uint8Array[] {
   const fields = fieldsOf(frame);
