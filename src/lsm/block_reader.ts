@@ -7,6 +7,7 @@
  */
 import { CorruptionError } from '../base/errors.ts';
 import { crc32 } from '../codec/crc32.ts';
+import { slabBytes } from '../codec/slab.ts';
 import { VarintReader } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
 import { fingerprintOf, HINT_BYTES, hintsIn, restartsIn } from './block_trailer.ts';
@@ -68,7 +69,7 @@ export class BlockReader {
   readonly #recordsEnd: number;
   readonly #varints: VarintReader;
   readonly #checks: RecordChecks;
-  #keyBytes = new Uint8Array(64);
+  #keyBytes = slabBytes(64);
   #keyView: Uint8Array = this.#keyBytes;
   #keyLength = 0;
   /** Offsets of the current record, its checksum and its value. */
@@ -76,6 +77,7 @@ export class BlockReader {
   #crcAt = 0;
   #valueStart = 0;
   #valueLength = 0;
+  #valueView: Uint8Array | null = null;
   /** Offset of the next record. */
   #next = 0;
   /** For reverse iteration: the records between the last restart point and `#groupEnd`, in order. */
@@ -113,7 +115,8 @@ export class BlockReader {
   }
 
   get value(): Uint8Array {
-    return this.#block.subarray(this.#valueStart, this.#valueStart + this.#valueLength);
+    this.#valueView ??= this.#block.subarray(this.#valueStart, this.#valueStart + this.#valueLength);
+    return this.#valueView;
   }
 
   /** The stored checksum, not verified. */
@@ -266,6 +269,7 @@ export class BlockReader {
     this.#crcAt = crcAt;
     this.#valueStart = valueStart;
     this.#valueLength = valueLength;
+    this.#valueView = null;
     this.#next = valueStart + valueLength;
     this.isValid = true;
   }

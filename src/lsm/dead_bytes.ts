@@ -119,14 +119,15 @@ interface Sample {
   readonly value: Uint8Array;
 }
 
-/** Returns the record that lies `fraction` (0 to 1) of the way through the block, measured in key and value bytes. */
+/** Returns the record that lies `fraction` (0 to 1) of the way through the block's records. */
 function recordAt(reader: TableReader, block: number, fraction: number): Sample {
   const records = reader.copyBlock(block, 'none', null);
-  const sizeOfRecord = (): number => 1 + records.key.length + records.value.length;
-  let total = 0;
-  for (records.seekToFirst(); records.isValid; records.next()) total += sizeOfRecord();
-  let left = Math.min(fraction * total, total - 1);
-  for (records.seekToFirst(); left >= sizeOfRecord(); records.next()) left -= sizeOfRecord();
+  const starts: number[] = [];
+  for (records.seekToFirst(); records.isValid; records.next()) starts.push(records.offset);
+  // Past the last record, the offset is where the records end.
+  const offset = fraction * records.offset;
+  const start = starts.findLast((at) => at <= offset) ?? 0;
+  for (records.seekToFirst(); records.offset < start; ) records.next();
   const { key, sequence, kind, value } = records;
   return { key: key.slice(), sequence, kind, value };
 }
@@ -158,7 +159,7 @@ function hasExpired(
   record: Omit<Sample, 'key'>,
 ): boolean {
   if (expiry === null || record.sequence <= (snapshots.at(-1) ?? -1)) return false;
-  const expiresAtMs = expiry.rule.expiresAtMs(key, leadingBytes(record));
+  const expiresAtMs = expiry.rule.expiresAtMs(key, leadingBytes(record.kind, record.value));
   return expiresAtMs > 0 && expiresAtMs <= expiry.timeMs;
 }
 

@@ -7,10 +7,11 @@
  */
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import type { Cursor, RecordKind, TwoWayCursor } from './record.ts';
+import { type Cursor, RecordKind, type TwoWayCursor } from './record.ts';
 import type { ValuePlace } from './value_place.ts';
 
 const NONE = -1;
+const EMPTY = new Uint8Array(0);
 
 export class MergeCursor implements Cursor {
   readonly #sources: readonly TwoWayCursor[];
@@ -19,27 +20,16 @@ export class MergeCursor implements Cursor {
   #current = NONE;
   #second = NONE;
   #secondKey: Uint8Array | null = null;
+  /** Copied from the current source, since each is read several times for a record. */
+  isValid = false;
+  key: Uint8Array = EMPTY;
+  sequence: Index = 0;
+  kind: RecordKind = RecordKind.Put;
 
   /** @param sources Newest first. For equal keys the earlier source wins. */
   constructor(sources: readonly TwoWayCursor[]) {
     this.#sources = sources;
     this.#keys = sources.map(() => null);
-  }
-
-  get isValid(): boolean {
-    return this.#current !== NONE;
-  }
-
-  get key(): Uint8Array {
-    return this.#source().key;
-  }
-
-  get sequence(): Index {
-    return this.#source().sequence;
-  }
-
-  get kind(): RecordKind {
-    return this.#source().kind;
   }
 
   get value(): Uint8Array {
@@ -63,13 +53,26 @@ export class MergeCursor implements Cursor {
     current.next();
     const key = current.isValid ? current.key : null;
     this.#keys[this.#current] = key;
-    if (key !== null) {
-      if (this.#secondKey === null) return;
-      const order = compareBytes(key, this.#secondKey);
-      if (order < 0 || (order === 0 && this.#current < this.#second)) return;
+    if (key === null || !this.#staysAhead(key)) {
+      this.#current = this.#second;
+      this.#findSecond();
     }
-    this.#current = this.#second;
-    this.#findSecond();
+    this.#load();
+  }
+
+  #staysAhead(key: Uint8Array): boolean {
+    if (this.#secondKey === null) return true;
+    const order = compareBytes(key, this.#secondKey);
+    return order < 0 || (order === 0 && this.#current < this.#second);
+  }
+
+  #load(): void {
+    this.isValid = this.#current !== NONE;
+    if (!this.isValid) return;
+    const source = this.#sources[this.#current];
+    this.key = this.#keys[this.#current] ?? EMPTY;
+    this.sequence = source.sequence;
+    this.kind = source.kind;
   }
 
   seekToFirst(): void {
@@ -102,6 +105,7 @@ export class MergeCursor implements Cursor {
     this.#findSecond();
     this.#current = this.#second;
     this.#findSecond();
+    this.#load();
   }
 
   /** Finds the source with the lowest key, other than the current one. */

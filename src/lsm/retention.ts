@@ -83,7 +83,7 @@ export class Retention {
   #hasExpired(record: Cursor, stripe: number): boolean {
     if (this.#expiry === null) return false;
     const { rule, timeMs } = this.#expiry;
-    this.expiresAtMs = rule.expiresAtMs(record.key, leadingBytes(record));
+    this.expiresAtMs = rule.expiresAtMs(record.key, leadingBytes(record.kind, record.value));
     return this.expiresAtMs > 0 && this.expiresAtMs <= timeMs && stripe === this.#snapshots.length;
   }
 

@@ -7,6 +7,7 @@
  */
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import { slabBytes } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
 import type { DeadRun } from './dead_run.ts';
 import { boundsOf, higher, type IteratorRange, lower } from './iterator_range.ts';
@@ -54,7 +55,7 @@ export class StoreIterator {
   #isPlaced = false;
   #failure: unknown = null;
   /** A copy of the last key examined. The cursors move on while its older versions are skipped. */
-  #key = new Uint8Array(64);
+  #key = slabBytes(64);
   /** -1 if there is no key yet. */
   #keyLength = -1;
   /** The current value in reverse iteration, where the cursors have already moved on. */

@@ -3,6 +3,7 @@
  * reuses one buffer, so views expire when it moves to the next block. Backwards each block gets its own buffer, because a
  * reverse iterator returns a value after moving its cursors.
  */
+import { slabBytes } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
 import type { BlockReader, RecordChecks } from './block_reader.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
@@ -127,7 +128,7 @@ export class TableCursor implements TwoWayCursor {
     if (!this.#isForward) return this.#open(block);
     const bytes = this.#table.bytesOf(block);
     if (this.#buffer === null || this.#buffer.length < bytes)
-      this.#buffer = new Uint8Array(bytes + (bytes >>> 3));
+      this.#buffer = slabBytes(bytes + (bytes >>> 3));
     const reader = this.#table.copyBlock(block, this.#checks, this.#buffer);
     this.#block = block;
     this.#reader = reader;
@@ -136,7 +137,7 @@ export class TableCursor implements TwoWayCursor {
 
   #open(block: number): BlockReader {
     if (this.#reader !== null && this.#block === block) return this.#reader;
-    const reader = this.#table.copyBlock(block, this.#checks, null);
+    const reader = this.#table.copyBlock(block, this.#checks, slabBytes(this.#table.bytesOf(block)));
     this.#block = block;
     this.#reader = reader;
     return reader;

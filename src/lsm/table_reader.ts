@@ -273,7 +273,7 @@ export class TableReader {
 function copyOf(bytes: Uint8Array, into: Uint8Array | null): Uint8Array {
   if (into === null) return bytes.slice();
   into.set(bytes);
-  return into.subarray(0, bytes.length);
+  return into.length === bytes.length ? into : into.subarray(0, bytes.length);
 }
 
 function boundsOf(

@@ -2,9 +2,11 @@
 import { touches } from '../base/rare.ts';
 import type { LargeValue, Peeked } from './large_value.ts';
 
+const EMPTY = new Uint8Array(0);
+
 export class ValuePlace {
   /** `bytes[start, end)` is the value, or the reference to it if `large` is set. */
-  bytes: Uint8Array = new Uint8Array(0);
+  bytes: Uint8Array = EMPTY;
   start = 0;
   end = 0;
   large: LargeValue | null = null;

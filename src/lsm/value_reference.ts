@@ -10,7 +10,7 @@ import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts'
 import type { Index } from '../log/entry.ts';
 import { readUint32, writeUint32 } from './bytes.ts';
 import type { Tail } from './large_value.ts';
-import { type Cursor, RecordKind } from './record.ts';
+import { RecordKind } from './record.ts';
 
 /** A new reference copies this many bytes of its value. The owner's header must fit in. */
 export const HEAD_BYTES = 32;
@@ -45,6 +45,6 @@ export function decodeReference(bytes: Uint8Array): ValueReference {
 }
 
 /** The record's value, or its head if the record is a reference. */
-export function leadingBytes({ kind, value }: Pick<Cursor, 'kind' | 'value'>): Uint8Array {
+export function leadingBytes(kind: RecordKind, value: Uint8Array): Uint8Array {
   return kind === RecordKind.Reference ? decodeReference(value).head : value;
 }
