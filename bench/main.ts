@@ -4,6 +4,7 @@ import { ProcessCluster } from '../test/process/cluster.ts';
 import { benchApp } from './app.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
+import { benchCounts } from './counts.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
 import { benchMemory } from './memory.ts';
@@ -23,6 +24,7 @@ const BENCHES: Readonly<
   cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
   app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
+  counts: { what: 'system calls, hand-offs, messages and bytes per operation', run: benchCounts },
   scale: { what: 'how cost grows with keys, values, connections and nodes', run: benchScale },
   queue: { what: 'the embedded store as a queue, beside classic-level', run: benchQueue },
   reads: { what: 'reads by a round of messages, by lease, and stale', run: benchReads },
