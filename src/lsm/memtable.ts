@@ -15,6 +15,7 @@ import { assert } from '../base/assert.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
+import { hashKey } from './bloom_filter.ts';
 import { KeyAbbreviator, keysForCommonPrefix } from './key_abbreviator.ts';
 import { MemtableFilter } from './memtable_filter.ts';
 import { MemtableRanges } from './memtable_ranges.ts';
@@ -277,15 +278,15 @@ export class Memtable implements NodeKeys {
   }
 
   /** Address of the key's newest version, or 0. */
-  find(key: Uint8Array): number {
-    if (this.#hasIndex && !this.#filter.mayHold(key)) return 0;
+  find(key: Uint8Array, hash = hashKey(key)): number {
+    if (this.#hasIndex && !this.#filter.mayHold(hash)) return 0;
     const node = this.seek(key);
     return node !== 0 && this.#words[node] === key.length && this.compareKey(node, key) === 0 ? node : 0;
   }
 
   /** Address of the key's newest version at or below `visible`, or 0. */
-  findVisible(key: Uint8Array, visible: Index): number {
-    let node = this.find(key);
+  findVisible(key: Uint8Array, visible: Index, hash = hashKey(key)): number {
+    let node = this.find(key, hash);
     while (node !== 0 && this.sequenceAt(node) > visible) {
       node = this.after(node);
       if (node !== 0 && this.compareKey(node, key) !== 0) node = 0;

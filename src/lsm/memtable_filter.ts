@@ -23,8 +23,8 @@ export class MemtableFilter {
     this.#words[hash & (this.#words.length - 1)] |= bitsOf(hash);
   }
 
-  mayHold(key: Uint8Array): boolean {
-    const hash = hashKey(key);
+  /** @param hash The key's `hashKey`. */
+  mayHold(hash: number): boolean {
     const bits = bitsOf(hash);
     return (this.#words[hash & (this.#words.length - 1)] & bits) === bits;
   }

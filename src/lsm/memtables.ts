@@ -10,6 +10,7 @@ import { rarely, sometimes, touches } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
+import { hashKey } from './bloom_filter.ts';
 import { EmptyRanges } from './empty_ranges.ts';
 import type { ReadValues } from './iterator_range.ts';
 import { Memtable } from './memtable.ts';
@@ -205,11 +206,11 @@ export class Memtables {
   }
 
   /** Looks the key up in the memtables, newest first. */
-  find(key: Uint8Array, visible: Index, place: ValuePlace): Lookup {
-    const found = findInMemtable(this.#active, key, visible, place);
+  find(key: Uint8Array, visible: Index, place: ValuePlace, hash = hashKey(key)): Lookup {
+    const found = findInMemtable(this.#active, key, visible, place, hash);
     if (found !== 'nothing') return found;
     for (let at = this.#immutables.length - 1; at >= 0; at--) {
-      const older = findInMemtable(this.#immutables[at].memtable, key, visible, place);
+      const older = findInMemtable(this.#immutables[at].memtable, key, visible, place, hash);
       if (older !== 'nothing') return older;
     }
     return 'nothing';

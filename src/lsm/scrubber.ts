@@ -7,6 +7,7 @@
  */
 
 import { CorruptionError, toError } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import type { Timer } from '../io/clock.ts';
 import type { BackgroundHost } from './background_host.ts';
 import type { StoreSettings } from './store_options.ts';
@@ -15,6 +16,8 @@ import type { TableSet } from './table_set.ts';
 import type { Version } from './version.ts';
 
 const TICK_MS = 100;
+/** A pass begins at most this often, or a small store would spend its time on rereading the same blocks. */
+const PASS_MS_MIN = size('scrub-pass-ms', 5000, 0);
 
 export class Scrubber {
   readonly #options: StoreSettings;
@@ -24,6 +27,7 @@ export class Scrubber {
   #lastMs: number;
   /** How many more bytes the rate limit allows. Negative if the last block was larger than what was left. */
   #budget = 0;
+  #passBeganMs = 0;
   #table = 0;
   #block = 0;
   /** Caches the current table while the version is unchanged. */
@@ -52,8 +56,11 @@ export class Scrubber {
     const elapsedMs = Math.min(nowMs - this.#lastMs, 2 * TICK_MS);
     this.#lastMs = nowMs;
     this.#budget = Math.min(this.#budget, 0) + (elapsedMs * bytesPerSecond) / 1000;
+    if (this.#table === 0) this.#passBeganMs = nowMs;
+    const { passes } = this;
     while (this.#budget > 0 && this.#step()) {}
-    this.#timer = clock.after(TICK_MS, this.#tick);
+    const restMs = this.passes > passes ? this.#passBeganMs + PASS_MS_MIN.value - nowMs : 0;
+    this.#timer = clock.after(Math.max(TICK_MS, restMs), this.#tick);
   };
 
   /** Verifies one block, or the sections after a table's blocks. Returns false at the end of a pass. */

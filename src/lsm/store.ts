@@ -12,6 +12,7 @@ import { sometimes } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
 import { approximateBytes, sampleKeys } from './approximate_bytes.ts';
 import { BackgroundWork, type StoreEvents } from './background_work.ts';
+import { hashKey } from './bloom_filter.ts';
 import { DeadRun } from './dead_run.ts';
 import type { IteratorRange } from './iterator_range.ts';
 import { LargeValue, type Peeked } from './large_value.ts';
@@ -434,8 +435,9 @@ export class Store implements StoreEvents {
 
   #findAt(key: Uint8Array, visible: Index): ValuePlace | null {
     const place = this.#place;
-    const found = this.#memtables.find(key, visible, place);
-    return finishLookup(found, this.#tables.version, key, visible, this.#reads, place);
+    const hash = hashKey(key);
+    const found = this.#memtables.find(key, visible, place, hash);
+    return finishLookup(found, this.#tables.version, key, visible, this.#reads, place, hash);
   }
 
   #iteratorAt(

@@ -41,9 +41,10 @@ export function findInMemtable(
   key: Uint8Array,
   visible: Index,
   place: ValuePlace,
+  hash = hashKey(key),
 ): Lookup {
   if (memtable.isEmpty) return 'nothing';
-  const node = memtable.findVisible(key, visible);
+  const node = memtable.findVisible(key, visible, hash);
   const cover = memtable.rangeTombstones.coverAt(key, visible);
   if (cover > 0 && (node === 0 || cover > memtable.sequenceAt(node))) return 'deleted';
   if (node === 0) return 'nothing';
@@ -74,9 +75,9 @@ export function findInRuns(
   visible: Index,
   counters: ReadCounters,
   place: ValuePlace,
+  hash = hashKey(key),
 ): Lookup {
   if (runs.length > 0) counters.reads++;
-  const hash = hashKey(key);
   for (let at = 0; at < runs.length; at++) {
     const table = runs[at].tableFor(key);
     if (table === null) continue;
@@ -105,9 +106,10 @@ export function finishLookup(
   visible: Index,
   counters: ReadCounters,
   place: ValuePlace,
+  hash = hashKey(key),
 ): ValuePlace | null {
   const found =
-    inMemtables === 'nothing' ? findInRuns(version.runs, key, visible, counters, place) : inMemtables;
+    inMemtables === 'nothing' ? findInRuns(version.runs, key, visible, counters, place, hash) : inMemtables;
   if (found === 'value') return place;
   if (found !== 'reference') return null;
   const reference = decodeReference(place.record);

@@ -8,12 +8,14 @@ export function majorityOf(voters: number): number {
 
 /** The largest value that a majority has reached, which is the lower median. Sorts `values` in place. */
 export function quorumValue(values: number[]): number {
-  values.sort(ascending);
+  // An insertion sort, because `sort` allocates and this runs several times for each commit.
+  for (let end = 1; end < values.length; end++) {
+    const value = values[end];
+    let at = end;
+    for (; at > 0 && values[at - 1] > value; at--) values[at] = values[at - 1];
+    values[at] = value;
+  }
   return values[values.length - majorityOf(values.length)];
-}
-
-function ascending(a: number, b: number): number {
-  return a - b;
 }
 
 /** Whether `holds` is true for a majority of the voters; in a joint configuration, for a majority of each half. */
