@@ -69,7 +69,7 @@ export class Rights {
     return {
       ...request,
       ...(visible && { visible }),
-      ...(buckets && operationOf(request).fields.some(([name]) => name === 'buckets') && { buckets }),
+      ...(buckets && operationOf(request).fields.some(({ name }) => name === 'buckets') && { buckets }),
     };
   }
 

@@ -6,7 +6,7 @@ import { crc32 } from './crc32.ts';
 
 const POLYNOMIAL = 0xedb88320;
 /** From this length on, native code is faster. */
-const NATIVE_FROM_BYTES = 512;
+const NATIVE_FROM_BYTES = 256;
 const ROW = 256;
 
 /** Row r holds the CRC of each byte value followed by r zero bytes. */

@@ -41,6 +41,13 @@ export function slabBytes(length: number): Uint8Array {
   return new Uint8Array(shared.buffer, at, length);
 }
 
+/** A short-lived copy. */
+export function slabCopy(bytes: Uint8Array): Uint8Array {
+  const copy = slabBytes(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
 /** Concatenates the parts. A single part is returned without a copy. */
 export function joinInSlab(parts: readonly Uint8Array[]): Uint8Array {
   if (parts.length === 1) return parts[0];

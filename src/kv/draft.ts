@@ -5,8 +5,10 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
+import { slabCopy } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
 import { LargeValue, type Peeked, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, withItem } from './change_tree.ts';
@@ -17,6 +19,9 @@ import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './ke
 import { recordCost } from './slices.ts';
 import type { Work } from './work.ts';
 
+/** Beyond this many keys a fork sorts each write at once, so that a scan after many writes causes no long pause. */
+const FORK_UNSORTED_MAX = size('fork-unsorted-keys', 1024, 2);
+
 export class Draft implements KeyValueStore {
   appliedIndex: Index = 0;
   readonly #base: Cells;
@@ -24,6 +29,7 @@ export class Draft implements KeyValueStore {
   readonly #changes = new Map<string, Change>();
   /** The same changes in key order. Undefined until an iterator needs them, since most transactions use none. */
   #sorted: ChangeTree | undefined;
+  #unsortedMax = Number.POSITIVE_INFINITY;
   #deleted: DeletedRanges = [];
   #sequence = 0;
 
@@ -31,11 +37,11 @@ export class Draft implements KeyValueStore {
     this.#base = base;
   }
 
-  /** A draft of a whole store. It sorts each write at once, so that a scan after many writes causes no long pause. */
+  /** A draft of a whole store. */
   static fork(store: KeyValueStore): Draft {
     const draft = new Draft(store);
     draft.appliedIndex = store.appliedIndex;
-    draft.#sorted = null;
+    draft.#unsortedMax = FORK_UNSORTED_MAX.value;
     return draft;
   }
 
@@ -59,7 +65,7 @@ export class Draft implements KeyValueStore {
   }
 
   put(key: Uint8Array, value: Peeked): void {
-    this.#write(key, value instanceof LargeValue ? this.#lasting(key.slice(), value) : value.slice());
+    this.#write(key, value instanceof LargeValue ? this.#lasting(key.slice(), value) : slabCopy(value));
   }
 
   /** A draft outlives the turn in which a large value can be read. So it reads the tail from its base, which still has it. */
@@ -83,7 +89,7 @@ export class Draft implements KeyValueStore {
   }
 
   iterator(range: IteratorRange = {}): KeyValueIterator {
-    this.#sorted ??= [...this.#changes.values()].reduce<ChangeTree>(withItem, null);
+    this.#sorted ??= this.#sort();
     return new DraftIterator(this.#base.iterator(range), range, this.#sorted, this.#deleted);
   }
 
@@ -113,5 +119,10 @@ export class Draft implements KeyValueStore {
     const change = { key: key.slice(), value, sequence: ++this.#sequence };
     this.#changes.set(nameOf(key), change);
     if (this.#sorted !== undefined) this.#sorted = withItem(this.#sorted, change);
+    else if (this.#changes.size > this.#unsortedMax) this.#sorted = this.#sort();
+  }
+
+  #sort(): ChangeTree {
+    return [...this.#changes.values()].reduce<ChangeTree>(withItem, null);
   }
 }

@@ -20,7 +20,7 @@ export type FieldCodecs<Variant> = {
   // The consistency level of a read is not forwarded: the leader may always give a stronger one.
   readonly [Name in Exclude<keyof Variant, 'type' | 'terms'>]-?: Codec<Variant[Name]>;
 };
-export type FieldList = readonly (readonly [name: string, codec: Codec<unknown>])[];
+export type FieldList = readonly { readonly name: string; readonly codec: Codec<unknown> }[];
 
 export const text: Codec<string> = { encode: same, decode: decodeText };
 export const bytes: Codec<Uint8Array> = { encode: same, decode: decodeBytes };
@@ -47,13 +47,13 @@ export const ofKeys = { bucket: text, keys: list(bytes) };
 export const patterns = optional(list(bytes));
 
 export function fieldList(codecs: object): FieldList {
-  return Object.entries(codecs);
+  return Object.entries(codecs).map(([name, codec]) => ({ name, codec }));
 }
 
 export function encodeFields(value: { readonly type: string }, fields: FieldList): unknown[] {
   const array: unknown[] = [value.type];
   const record = value as Record<string, unknown>;
-  for (const [name, codec] of fields) array.push(codec.encode(record[name]));
+  for (const field of fields) array.push(field.codec.encode(record[field.name]));
   // Optional fields come last, and take no room where they are missing.
   while (array[array.length - 1] === undefined) array.pop();
   return array;
@@ -62,7 +62,7 @@ export function encodeFields(value: { readonly type: string }, fields: FieldList
 export function decodeFields(type: unknown, fields: FieldList, array: readonly unknown[]): object {
   const record: Record<string, unknown> = { type };
   for (let at = 0; at < fields.length; at++) {
-    const [name, codec] = fields[at];
+    const { name, codec } = fields[at];
     const decoded = codec.decode(array[at + 1]);
     if (decoded !== undefined) record[name] = decoded;
   }

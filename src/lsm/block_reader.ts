@@ -45,10 +45,12 @@ export interface BlockPlace {
   readonly form: BlockForm;
 }
 
+/** The CRC-32 of any bytes followed by their own CRC. Checking for it spares a view of the block without its end. */
+const CRC_RESIDUE = 0x2144df1c;
+
 /** @throws CorruptionError if the block's checksum does not match. */
 export function verifyBlock(block: Uint8Array, place: BlockPlace): void {
-  const end = block.length - 4;
-  if (end < 4 || crc32(block.subarray(0, end), place.seed) !== readUint32(block, end)) {
+  if (block.length < 8 || crc32(block, place.seed) !== CRC_RESIDUE) {
     throw new CorruptionError(place.path, place.offset, 'the checksum of a data block does not match');
   }
 }
@@ -144,8 +146,7 @@ export class BlockReader {
     let high = this.#restarts - 1;
     while (low < high) {
       const middle = (low + high + 1) >> 1;
-      this.#goTo(this.#restartAt(middle));
-      if (this.#compare(key) < 0) low = middle;
+      if (this.#isRestartBelow(this.#restartAt(middle), key)) low = middle;
       else high = middle - 1;
     }
     this.#goTo(this.#restartAt(low));
@@ -219,6 +220,22 @@ export class BlockReader {
       if (difference !== 0) return difference;
     }
     return length - key.length;
+  }
+
+  /** Compares the key of a restart point where it lies, unless its lengths need more than a byte each. */
+  #isRestartBelow(start: number, key: Uint8Array): boolean {
+    const block = this.#block;
+    const length = block[start + 1];
+    let at = start + 4;
+    while (block[at++] >= 0x80);
+    at += 4;
+    if (block[start] !== 0 || (length | block[start + 2]) >= 0x80 || !(at + length <= this.#recordsEnd)) {
+      this.#goTo(start);
+      return this.#compare(key) < 0;
+    }
+    const shared = Math.min(length, key.length);
+    for (let n = 0; n < shared; n++) if (block[at + n] !== key[n]) return block[at + n] < key[n];
+    return length < key.length;
   }
 
   #restartAt(restart: number): number {

@@ -72,12 +72,12 @@ function addHashesToFilter(filter: Uint8Array, hashes: Uint32Array): void {
   const bits = ((filter.length - 1) * 8) >>> 0;
   const probes = filter[filter.length - 1];
   for (let i = 0; i < hashes.length; i++) {
-    let probe = hashes[i];
-    const step = rotate(probe);
+    let probe = hashes[i] | 0;
+    const step = rotate(probe) | 0;
     for (let n = 0; n < probes; n++) {
-      const bit = probe % bits;
+      const bit = (probe >>> 0) % bits;
       filter[bit >>> 3] |= 1 << (bit & 7);
-      probe = (probe + step) >>> 0;
+      probe = (probe + step) | 0;
     }
   }
 }

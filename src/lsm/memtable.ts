@@ -58,9 +58,9 @@ const FIRST_FIT_NODES = size('memtable-first-fit-nodes', 64, 4);
 const SAMPLES = 32;
 const SAMPLE_STEP = 61;
 /** For up to this many bytes, copying in a loop is faster than calling `set`. */
-const LOOP_BYTES_MAX = 16;
+const LOOP_BYTES_MAX = 32;
 /** V8 copies into shared memory byte by byte, ten times slower, unless source and target are aligned alike. */
-const ALIGNED_BYTES_MIN = 256;
+const ALIGNED_BYTES_MIN = 64;
 const ALIGNMENT = 8;
 
 /** An immutable memtable in a form that can be sent to another thread without copying its bytes. */

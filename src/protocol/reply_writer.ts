@@ -5,13 +5,14 @@
 
 import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
-import { itemsInResp2, OK, PONG, type Reply } from './reply.ts';
+import { itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
 const CRLF = utf8('\r\n');
 const OK_BYTES = utf8('+OK\r\n');
 const PONG_BYTES = utf8('+PONG\r\n');
+const QUEUED_BYTES = utf8('+QUEUED\r\n');
 const NONE_BYTES = utf8('$-1\r\n');
 const NO_ARRAY_BYTES = utf8('*-1\r\n');
 const NULL_BYTES = utf8('_\r\n');
@@ -25,6 +26,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
   switch (reply.type) {
     case 'simple':
       if (reply === OK) return OK_BYTES;
+      if (reply === QUEUED) return QUEUED_BYTES;
       if (reply === PONG) return PONG_BYTES;
       return utf8(`+${oneLine(reply.text)}\r\n`);
     case 'error':

@@ -27,7 +27,7 @@ import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
 import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_run.ts';
-import { requestOf, TransactionQueue } from './transaction_queue.ts';
+import { TransactionQueue } from './transaction_queue.ts';
 
 type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
@@ -74,7 +74,7 @@ export class Conversation {
 
   /** The request of a command that is about to join a run, as far as its size and type are concerned. */
   preview(command: ClientCommand): Request | null {
-    if (command.verb === 'exec') return requestOf(this.#queue(), this.#rights);
+    if (command.verb === 'exec') return this.#queue().requestFor(this.#rights);
     return 'request' in command ? command.request : null;
   }
 
@@ -248,7 +248,7 @@ export class Conversation {
     const queue = this.#transaction;
     if (queue === null || !queue.isOpen) return errorReply('EXEC without MULTI');
     let refusal = queue.isBroken ? DISCARDED : null;
-    const write = requestOf(queue, this.#rights);
+    const write = queue.requestFor(this.#rights);
     // The user's rights may have changed since the commands were queued and the keys watched.
     for (const { command, used } of queue.commands) refusal ??= this.#refusalOf(command, used);
     refusal ??= this.#refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);

@@ -10,6 +10,7 @@ import {
   type Evaluated,
   type Guard,
   type OfKeys,
+  type Step,
   type Transaction,
 } from '../../kv/request.ts';
 import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../protocol/command.ts';
@@ -36,6 +37,8 @@ export class TransactionQueue {
   isBroken = false;
   readonly #bytesMax: number;
   #bytes = 0;
+  /** EXEC needs its request twice: to see whether it fits into the run, and to send it. */
+  #built: { readonly rights: Rights; readonly request: Transaction | Evaluated } | null = null;
 
   constructor({ keyBytes, valueBytes }: ProtocolLimits) {
     this.#bytesMax = keyBytes + valueBytes + SPARE_BYTES;
@@ -78,11 +81,26 @@ export class TransactionQueue {
     return refusal ?? QUEUED;
   }
 
+  /** Commands on named keys go into the log unchanged. With a script or a scan among them, the leader evaluates them first. */
+  requestFor(rights: Rights): Transaction | Evaluated {
+    if (this.#built?.rights === rights) return this.#built.request;
+    const steps: Step[] = [];
+    for (const { command } of this.commands)
+      if (command.verb === 'ask' && isStep(command.request)) steps.push(rights.restrict(command.request));
+    const guards = this.watched;
+    const request: Transaction | Evaluated = steps.every(isPoint)
+      ? { type: 'transaction', guards, success: steps, failure: [] }
+      : { type: 'program', guards, steps };
+    this.#built = { rights, request };
+    return request;
+  }
+
   refuse(): void {
     this.isBroken = true;
   }
 
   #count(bytes: number): Reply | null {
+    this.#built = null;
     this.#bytes += COMMAND_OVERHEAD_BYTES + bytes;
     if (this.#bytes <= this.#bytesMax) return null;
     // The transaction will never execute, so free its memory now.
@@ -92,19 +110,6 @@ export class TransactionQueue {
     this.refuse();
     return errorReply(`the transaction is longer than ${this.#bytesMax} bytes (max transaction bytes)`);
   }
-}
-
-/** Commands on named keys go into the log unchanged. With a script or a scan among them, the leader evaluates them first. */
-export function requestOf(
-  { watched: guards, commands }: TransactionQueue,
-  rights: Rights,
-): Transaction | Evaluated {
-  const steps = commands.flatMap(({ command }) =>
-    command.verb === 'ask' && isStep(command.request) ? [rights.restrict(command.request)] : [],
-  );
-  return steps.every(isPoint)
-    ? { type: 'transaction', guards, success: steps, failure: [] }
-    : { type: 'program', guards, steps };
 }
 
 /** Makes a deep copy. A small command is a view of a network chunk, and must not keep the whole chunk alive while queued. */
