@@ -29,16 +29,18 @@ interface Workload {
 }
 
 const WORKLOADS: readonly Workload[] = [
-  onFiftyConnections('SET', DATA.sets()),
-  onFiftyConnections('GET', DATA.gets()),
-  onFiftyConnections('SET pipelined', DATA.sets(16)),
-  onFiftyConnections('GET pipelined', DATA.gets(16)),
+  onConnections(50, 'SET', DATA.sets()),
+  onConnections(50, 'GET', DATA.gets()),
+  onConnections(50, 'SET pipelined', DATA.sets(16)),
+  onConnections(50, 'GET pipelined', DATA.gets(16)),
+  onConnections(500, 'SET, 500 connections', DATA.sets()),
   ...APP_WORKLOADS.map(
     (workload): Workload => ({
       name: `app: ${workload.name}`,
       run: (port, seconds) => runApp(port, workload, seconds),
     }),
   ),
+  onConnections(8, 'SET of 1 MiB', new DataSet({ keys: 500, valueBytes: 1024 * 1024 }).sets()),
 ];
 
 export async function benchPaired(args: readonly string[]): Promise<void> {
@@ -103,8 +105,8 @@ async function measurePair(
   });
 }
 
-function onFiftyConnections(name: string, script: Script): Workload {
-  return { name, run: (port, seconds) => withLoad([port], 50, (load) => load.run(script, seconds)) };
+function onConnections(connections: number, name: string, script: Script): Workload {
+  return { name, run: (port, seconds) => withLoad([port], connections, (load) => load.run(script, seconds)) };
 }
 
 function describeMean(ratios: readonly number[]): string {

@@ -47,6 +47,8 @@ class Envelope implements Contender {
       compaction: this.#compaction,
       compression: this.#compression,
       memtableBytes: WRITE_BUFFER_BYTES,
+      // The store would otherwise compact itself while it waits for the other stores' turns.
+      reclaimAfterMs: 0,
     };
     const { open }: typeof import('../../src/index.ts') = await import(BUILT_INDEX);
     this.#database = await open(directory, { tuning });

@@ -153,14 +153,19 @@ export function findOperation(type: unknown): Operation | undefined {
   return OPERATIONS.get(type);
 }
 
+/** A request is looked up about ten times on its way, and its neighbours in a pipeline often have its type. */
+let lastFound: Operation | undefined;
+
 export function operationOf({ type }: Request): Operation {
+  if (lastFound?.type === type) return lastFound;
   const found = OPERATIONS.get(type);
   if (found === undefined) throw new TypeError(`no operation '${type}' is installed: import kinds/index.ts`);
+  lastFound = found;
   return found;
 }
 
 export function isRequestType(type: string): type is Request['type'] {
-  return findOperation(type) !== undefined;
+  return lastFound?.type === type || findOperation(type) !== undefined;
 }
 
 /** Whether the request may change something, so that its outcome is unknown if the answer is lost. */

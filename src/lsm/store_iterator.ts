@@ -28,6 +28,7 @@ import { decodeReference } from './value_reference.ts';
 type State = 'before' | 'on' | 'end' | 'failed' | 'closed';
 
 const EMPTY = new Uint8Array(0);
+const weighed = new ValuePlace();
 /** After skipping this many versions of one key, the iterator seeks past the rest. */
 const VERSIONS_SKIPPED_MAX = size('iterator-versions-before-seek', 8, 2);
 /** For up to this many bytes, copying in a loop is faster than calling `set`. */
@@ -48,7 +49,6 @@ export class StoreIterator {
   records = 0;
   /** The bytes of long records examined, and of blocks read by `seek`. */
   bytes = 0;
-  readonly #weighed = new ValuePlace();
   #left: number;
   #state: State = 'before';
   /** False until the first seek of the cursors. */
@@ -318,8 +318,9 @@ export class StoreIterator {
   }
 
   #weigh(cursor: Pick<TwoWayCursor, 'placeValue'>, key: Uint8Array): void {
-    cursor.placeValue(this.#weighed);
-    const bytes = key.length + this.#weighed.end - this.#weighed.start;
+    cursor.placeValue(weighed);
+    const bytes = key.length + weighed.end - weighed.start;
+    weighed.bytes = EMPTY;
     if (bytes > BYTES_PER_RECORD) this.bytes += bytes;
   }
 

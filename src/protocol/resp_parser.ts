@@ -27,6 +27,9 @@ const SPARE_BYTES = 1024 * 1024;
 const VIEW_BYTES = 100;
 const POINTER_BYTES = 8;
 
+/** Stands in between commands, and is never changed. */
+const NO_WORDS: Uint8Array[] = [];
+
 /** What `#readHeader` returns in place of a number when the header is incomplete or malformed. */
 const INCOMPLETE = -2;
 const MALFORMED = -3;
@@ -37,7 +40,7 @@ export class RespParser {
   readonly #commandBytesMax: number;
   /** Number of elements of the current command, or -1 between commands. */
   #elements = -1;
-  #args: Uint8Array[] = [];
+  #args = NO_WORDS;
   #argBytes = 0;
   /** Length of the current bulk string, or -1 before its header. */
   #bulk = -1;
@@ -94,7 +97,7 @@ export class RespParser {
   #finish(): ClientCommand {
     const args = this.#args;
     this.#elements = -1;
-    this.#args = [];
+    this.#args = NO_WORDS;
     if (this.#error !== null) {
       return this.#mayBeWatch ? unwatched(this.#error) : invalid(this.#error);
     }
