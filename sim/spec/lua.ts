@@ -46,6 +46,9 @@ const FIXED: readonly LuaCall[] = [
   [`('abc'):rep(2):upper():reverse():sub(2.9) .. ('a1b22'):gsub('%d+', '<%0>')`, 'BACBAa<1>b<22>'],
   [String.raw`({ ['\1\35'] = 'a', ['\18\3'] = 'b' })['\1\35']`, 'a'],
   [`(function() local s = '' for _, v in pairs({ 'a', 'b', 'c' }) do s = s .. v end return s end)()`, 'abc'],
+  [`('a.b'):gsub('%.', '%-') .. tonumber('inf') .. ('abc'):sub(2, 1e10)`, 'a-binfbc'],
+  [`cjson.encode(cmsgpack.unpack(cmsgpack.pack({ 1, -200, 0.5, { k = 'v' } })))`, '[1,-200,0.5,{"k":"v"}]'],
+  [`table.concat({ struct.unpack('>hs', struct.pack('>hs', -2, 'ab')) }, ' ')`, '-2 ab 6'],
   // Replies become Lua values, and Lua values replies.
   [`{ 1.9, -1.9, true, false, { 'a', nil, 'b' }, { ok = 'FINE' } }`, [1, -1, 1, null, ['a'], 'FINE']],
   [
@@ -69,7 +72,7 @@ export const FAILING_SCRIPTS: readonly (readonly [source: string, error: string]
   ['return (', 'Error compiling script'],
   ['x = 1', 'Attempt to modify a readonly table'],
   ['string.rep = nil', 'Attempt to modify a readonly table'],
-  ['return os', "nonexistent global variable 'os'"],
+  ['return io', "nonexistent global variable 'io'"],
   [`error('stopped')`, 'user_script:1: stopped'],
   [`error({ err = 'MINE stopped' })`, 'MINE stopped'],
   [`return redis.error_reply('MINE returned')`, 'MINE returned'],

@@ -123,6 +123,7 @@ export class ReplyReader {
       case '_':
         return { type: 'bulk', value: null };
       case ',':
+      case '(':
         return { type: 'bulk', value: Buffer.from(rest) };
       case '=':
       case '$': {

@@ -75,10 +75,10 @@ export interface Effects {
 }
 
 /**
- * The step limit of a script, or of all scripts of a transaction. A step is one instruction, or as much work in a library
- * function.
+ * The step limit of a script, or of all scripts of a transaction. A step is a little under a microsecond of work:
+ * see `script/budget.ts`.
  */
-export const STEPS_MAX = 1_000_000;
+export const STEPS_MAX = 3_000_000;
 const MIB = 1024 * 1024;
 /** These limits are needed because writes wait for an evaluation, and its effects are one entry. */
 const SCANNED_RECORDS_MAX = 200_000;
@@ -89,6 +89,10 @@ const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
  * check: the entry can commit only after exactly the entries that the fork has applied (`replica/forecast.ts`).
  */
 const GUARDS_MAX = 4096;
+/** Deletes are merged up to this many keys, because one command is decoded without a pause. */
+const MERGED_KEYS_MAX = 1024;
+/** Smaller costs are reported together with the next one: each yield passes through all generators above. */
+const UNREPORTED_STEPS_MAX = 100;
 /** A scan is charged for this many records at a time. It yields more often, since each record may hold a large value. */
 const LOT_RECORDS = 32;
 const STEP_RECORDS = 4;
@@ -98,6 +102,8 @@ const BYTES_PER_STEP = 512;
 /** Pattern matching makes a scan dearer: each record is charged once more for every this many bytes of the pattern. */
 const PATTERN_BYTES = 64;
 const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
+/** The cheapest request there is. */
+const NO_READ: Point = { type: 'revisions', bucket: '', keys: [] };
 const CONFLICT = errorResult(
   'unavailable',
   'a key changed while the script ran: nothing was written, try again',
@@ -146,10 +152,12 @@ class Evaluation implements ScriptStore {
   readonly #timeMs: number;
   readonly #interpret: Interpreter;
   readonly #place: Place;
-  /** The keys that the evaluation has used so far, each with its bucket. */
-  readonly #named = new Set<string>();
+  /** The keys that have a guard, each with its bucket. */
+  readonly #guarded = new Set<string>();
   readonly #guards: Guard[] = [];
   readonly #writes: Point[] = [];
+  /** The keys of the last delete among the writes. */
+  #deletedKeys: Uint8Array[] = [];
   #effectBytes = 0;
   #touchedBytes = 0;
   #changedBytes = 0;
@@ -164,7 +172,7 @@ class Evaluation implements ScriptStore {
     this.#interpret = interpret;
     this.#place = place;
     // Advance the fork's time to the log entry's timestamp, as applying the entry will.
-    finished(machine.attempt(index, timeMs, NO_EFFECTS));
+    finished(machine.attempt(index, timeMs, NO_READ));
   }
 
   get nowMs(): number {
@@ -183,7 +191,9 @@ class Evaluation implements ScriptStore {
   *runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>): Work<Effects> {
     for (const { bucket, key } of guards) yield this.#guard(bucket, key);
     for (const guard of guards) {
-      const compared = yield* this.#apply({ ...NO_EFFECTS, guards: [guard] });
+      const started = this.#machine.attempt(this.#index, this.#timeMs, { ...NO_EFFECTS, guards: [guard] });
+      const compared = this.#metered(finished(started));
+      yield KEY_STEPS + (this.#machine.touchedBytes + bytesOfFields(guard)) / BYTES_PER_STEP;
       if (compared.type !== 'transaction' || compared.branch === 'failure')
         return this.#effects([], compared);
     }
@@ -209,23 +219,40 @@ class Evaluation implements ScriptStore {
   *call(step: Exclude<Step, Script>): Work<Result> {
     if (step.type === 'drop-bucket') return yield* this.#empty(step.bucket);
     if (isLongRead(step)) return yield* this.#scan(step);
-    for (const { bucket, key } of keysOf(step)) yield this.#guard(bucket, key);
+    let steps = 0;
+    for (const { bucket, key } of keysOf(step)) {
+      steps += this.#guard(bucket, key);
+      if (steps < UNREPORTED_STEPS_MAX) continue;
+      yield steps;
+      steps = 0;
+    }
     this.#changedBytes += this.#machine.bytesToChange(step);
     if (this.#changedBytes > TRANSACTION_VALUE_BYTES_MAX) throw new TooLarge(TOO_MUCH);
-    const result = yield* this.#apply(step);
-    if (isPointWrite(step) && result.type !== 'error') this.#writes.push(this.#counted(step));
+    const started = this.#machine.attempt(this.#index, this.#timeMs, step);
+    const result = this.#metered(isWork(started) ? yield* started : started);
+    const bytes = bytesOfFields(step);
+    if (isPointWrite(step) && result.type !== 'error') this.#record(step, bytes);
+    yield steps + KEY_STEPS + (this.#machine.touchedBytes + bytes) / BYTES_PER_STEP;
     return result;
+  }
+
+  /** Adds a write to the effects. Deletes in a row become one, which makes the entry of a clean-up script much smaller. */
+  #record(write: Point, bytes: number): void {
+    const last = this.#writes.at(-1);
+    const keys = this.#deletedKeys;
+    const isInRow = write.type === 'delete' && last?.type === 'delete' && last.bucket === write.bucket;
+    if (isInRow && keys.length + write.keys.length <= MERGED_KEYS_MAX) {
+      this.#countEffect(bytes);
+      keys.push(...write.keys);
+      return;
+    }
+    this.#countEffect(COMMAND_OVERHEAD_BYTES + bytes);
+    if (write.type === 'delete') this.#deletedKeys = write.keys.slice();
+    this.#writes.push(write.type === 'delete' ? { ...write, keys: this.#deletedKeys } : write);
   }
 
   #effects(success: readonly Point[], result: Result): Effects {
     return { write: { ...NO_EFFECTS, guards: this.#guards, success }, result };
-  }
-
-  *#apply(request: Point | Transaction): Work<Result> {
-    const started = this.#machine.attempt(this.#index, this.#timeMs, request);
-    const result = this.#metered(isWork(started) ? yield* started : started);
-    yield KEY_STEPS + (this.#machine.touchedBytes + bytesOfFields(request)) / BYTES_PER_STEP;
-    return result;
   }
 
   /** Counts the bytes that the last command has read against the limit. */
@@ -239,11 +266,10 @@ class Evaluation implements ScriptStore {
 
   /** Records the revision of a key before its first use. Returns the cost. */
   #guard(bucket: string, key: Uint8Array): number {
-    const name = `${bucket}\0${nameOf(key)}`;
-    const isKnown = this.#named.has(name);
-    if (!isKnown) this.#counted({ type: 'revision', bucket, key, is: '=' });
-    this.#named.add(name);
-    if (isKnown || this.#guards.length >= GUARDS_MAX) return 1 + key.length / BYTES_PER_STEP;
+    const name = this.#guards.length < GUARDS_MAX ? `${bucket}\0${nameOf(key)}` : null;
+    if (name === null || this.#guarded.has(name)) return 1 + key.length / BYTES_PER_STEP;
+    this.#guarded.add(name);
+    this.#countEffect(COMMAND_OVERHEAD_BYTES + bytesOfFields(bucket) + key.length);
     const request = { type: 'revisions', bucket, keys: [key] } as const;
     const found = this.#metered(finished(this.#machine.attempt(this.#index, this.#timeMs, request)));
     assert(found.type === 'list' && found.items[0].type === 'count', 'a key has a revision');
@@ -251,9 +277,9 @@ class Evaluation implements ScriptStore {
     return KEY_STEPS + (key.length + this.#machine.touchedBytes) / BYTES_PER_STEP;
   }
 
-  #counted<Part>(part: Part): Part {
-    this.#effectBytes += COMMAND_OVERHEAD_BYTES + bytesOfFields(part);
-    if (this.#effectBytes <= EFFECT_BYTES_MAX) return part;
+  #countEffect(bytes: number): void {
+    this.#effectBytes += bytes;
+    if (this.#effectBytes <= EFFECT_BYTES_MAX) return;
     throw new TooLarge(
       `the keys and writes have more than ${EFFECT_BYTES_MAX} bytes (max script write bytes)`,
     );

@@ -6,6 +6,7 @@ import type { Result } from '../kv/result.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
 import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_cursor.ts';
+import { replyInForm } from './script_forms.ts';
 
 export type Dialect = 'text' | 'resp';
 
@@ -58,6 +59,8 @@ function plain(dialect: Dialect, result: Result): Reply {
     case 'list':
       return list(dialect, result.items);
     case 'map':
+      if (result.items[0]?.type === 'names')
+        return replyInForm(result.items[0].names, plain(dialect, result.items[1]));
       return { type: 'flat-map', items: result.items.map((item) => plain(dialect, item)) };
     case 'double':
       return result;

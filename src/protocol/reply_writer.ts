@@ -38,11 +38,17 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
       return protocol === 2 ? NONE_BYTES : NULL_BYTES;
     case 'no-array':
       return protocol === 2 ? NO_ARRAY_BYTES : NULL_BYTES;
-    case 'double':
-      return protocol === 2 ? writeBulk(utf8(String(reply.value))) : utf8(`,${reply.value}\r\n`);
+    case 'double': {
+      const text = String(reply.value).replace('Infinity', 'inf').replace('NaN', 'nan');
+      return protocol === 2 ? writeBulk(utf8(text)) : utf8(`,${text}\r\n`);
+    }
+    case 'big-number':
+      return protocol === 2 ? writeBulk(utf8(reply.text)) : utf8(`(${oneLine(reply.text)}\r\n`);
     case 'verbatim': {
       const text = utf8(reply.text);
-      return protocol === 2 ? writeBulk(text) : joinInSlab([utf8(`=${text.length + 4}\r\ntxt:`), text, CRLF]);
+      return protocol === 2
+        ? writeBulk(text)
+        : joinInSlab([utf8(`=${text.length + 4}\r\n${reply.format ?? 'txt'}:`), text, CRLF]);
     }
     case 'array':
     case 'map':

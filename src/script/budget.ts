@@ -5,20 +5,21 @@
 
 import { STEPS_MAX, TooLongInPlace } from '../kv/evaluation.ts';
 
-/** Limit on the total size of all strings that a script creates, including garbage. The step limit bounds tables. */
+/** Limit on the total size of the strings that a script hands to libraries and returns. Lua 5.3 counts all its strings. */
 const BYTES_MAX = 128 * 1024 * 1024;
+/** Copying this many bytes costs one step. */
+export const BYTES_PER_STEP = 1024;
+/** A script reports its steps at the first command after this many. */
+const PAUSE_STEPS = 256;
 
-/** The work that a script may do between two pauses. */
+/** The work that a script may do between two pauses. A script that exceeds it is aborted and rerun on a thread. */
 export interface Share {
-  /** After this many steps the script pauses at its next instruction, unless it is inside a library callback. */
-  readonly pauseSteps: number;
-  /** Hard limits. A script that exceeds `steps` or `bytes` without pausing is aborted and rerun on a thread. */
   readonly steps: number;
   readonly bytes: number;
 }
 
 const ENDLESS = Number.POSITIVE_INFINITY;
-export const WHOLE: Share = { pauseSteps: ENDLESS, steps: ENDLESS, bytes: ENDLESS };
+export const WHOLE: Share = { steps: ENDLESS, bytes: ENDLESS };
 
 export class OverBudget extends Error {}
 
@@ -37,7 +38,7 @@ export class Budget {
   }
 
   get isPauseDue(): boolean {
-    return this.#shareSteps >= this.#share.pauseSteps || this.#shareBytes >= this.#share.bytes / 4;
+    return this.#shareSteps >= PAUSE_STEPS;
   }
 
   /** Returns the steps since the last pause. */
@@ -78,7 +79,7 @@ export class Budget {
       );
     this.#shareBytes += bytes;
     if (this.#shareBytes > this.#share.bytes) this.#end ??= new TooLongInPlace();
-    this.spend(1);
+    this.spend(1 + bytes / BYTES_PER_STEP);
   }
 
   abort(why: unknown): never {

@@ -1,56 +1,102 @@
-/** Converts between replies and Lua values, by Redis' rules for RESP2. */
+/** Converts between replies and Lua values, by Redis' rules. */
 
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
 import { decodeScriptError } from '../kv/result_codec.ts';
 import { itemsInResp2, type Reply } from '../protocol/reply.ts';
+import { inForm } from '../protocol/script_forms.ts';
+import type { RunningScript } from './running_script.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
 
-/** Nodes forward results in MessagePack, which allows 100 levels of nesting. Each list takes two. */
+/** Nodes forward results in MessagePack, which allows 100 levels of nesting. Each list takes two, each map or set four. */
 const ANSWER_DEPTH_MAX = 30;
+const NULL: Result = { type: 'value', value: null };
 
-export function tagged(tag: 'ok' | 'err', text: string): Table {
-  return new Map([[tag, text]]);
+export function tagged(tag: string, value: Value): Table {
+  return new Map<Value, Value>().set(tag, value);
 }
 
-export function valueOfReply(reply: Reply): Value {
+/** The value that `redis.call` returns. After `redis.setresp(3)` it keeps the types of RESP3. */
+export function valueOfReply(reply: Reply, script: RunningScript): Value {
+  const isResp2 = script.protocol === 2;
   switch (reply.type) {
     case 'simple':
     case 'error':
       return tagged(reply.type === 'error' ? 'err' : 'ok', textOf(utf8(reply.text)));
     case 'integer':
-    case 'boolean':
       return Number(reply.value);
+    case 'boolean':
+      return isResp2 ? Number(reply.value) : reply.value;
     case 'double':
-      return String(reply.value);
+      return isResp2 ? String(reply.value) : tagged('double', reply.value);
+    case 'big-number':
+      return isResp2 ? reply.text : tagged('big_number', reply.text);
+    case 'verbatim': {
+      const text = textOf(utf8(reply.text));
+      return isResp2
+        ? text
+        : tagged('verbatim_string', tagged('string', text).set('format', reply.format ?? 'txt'));
+    }
     case 'bulk':
-      return reply.value === null ? false : textOf(reply.value);
-    case 'verbatim':
-      return textOf(utf8(reply.text));
     case 'no-array':
-      return false;
-    default:
-      return listOf(itemsInResp2(reply).map(valueOfReply));
+      if (reply.type === 'bulk' && reply.value !== null) return textOf(reply.value);
+      return isResp2 ? false : null;
+    default: {
+      script.budget.spend(reply.items.length);
+      const items = (isResp2 ? itemsInResp2(reply) : reply.items).map((item) => valueOfReply(item, script));
+      if (isResp2 || reply.type === 'array') return listOf(items);
+      if (reply.type === 'set') return tagged('set', new Map(items.map((item) => [item, true])));
+      const map: Table = new Map();
+      for (let at = 0; at < items.length; at += 2) map.set(items[at], items[at + 1]);
+      return tagged('map', map);
+    }
   }
 }
 
-/** A number loses its fraction, and a list ends at its first nil. @throws LuaError */
-export function resultOfValue(value: Value, depth = 0): Result {
+/** The result of a script. A number loses its fraction, and a list ends at its first nil. @throws LuaError */
+export function resultOfValue(value: Value, protocol: 2 | 3 = 2, depth = 0): Result {
   if (typeof value === 'string') return { type: 'value', value: bytesOf(value) };
+  if (typeof value === 'boolean' && protocol === 3) return { type: 'flag', value };
   if (value === true) return { type: 'count', count: 1 };
   if (typeof value === 'number')
     return { type: 'integer', value: Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n) };
-  if (!(value instanceof Map)) return { type: 'value', value: null };
-  const [error, status] = [value.get('err'), value.get('ok')];
+  if (!(value instanceof Map)) return NULL;
+  const [error, status, double] = [value.get('err'), value.get('ok'), value.get('double')];
   if (typeof error === 'string') return decodeScriptError(fromUtf8(bytesOf(error)));
   if (typeof status === 'string') return { type: 'word', word: fromUtf8(bytesOf(status)) };
+  if (typeof double === 'number') return { type: 'double', value: double };
   if (depth >= ANSWER_DEPTH_MAX)
     throw new LuaError(`the answer is nested more than ${ANSWER_DEPTH_MAX} deep`);
-  // `script_cursors.ts` relies on this check: it uses a map result to carry cursors.
-  if (['double', 'map', 'set', 'big_number', 'verbatim_string'].some((tag) => value.has(tag)))
-    throw new LuaError('scripts answer in the types of RESP2 only');
-  const items: Result[] = [];
-  while (value.has(items.length + 1))
-    items.push(resultOfValue(value.get(items.length + 1) ?? null, depth + 1));
-  return { type: 'list', items };
+  return resultOfTable(value, protocol, depth);
+}
+
+function resultOfTable(table: Table, protocol: 2 | 3, depth: number): Result {
+  const list = (values: Value[], levels: number): Result => ({
+    type: 'list',
+    items: values.map((value) => resultOfValue(value, protocol, depth + levels)),
+  });
+  const [digits, verbatim, map, set] = ['big_number', 'verbatim_string', 'map', 'set'].map((tag) =>
+    table.get(tag),
+  );
+  if (typeof digits === 'string')
+    return inForm(['big-number'], resultOfValue(digits.replace(/[\r\n]/g, ' ')));
+  if (verbatim instanceof Map) {
+    const [format, text] = [verbatim.get('format'), verbatim.get('string')];
+    if (typeof format === 'string' && typeof text === 'string')
+      return inForm(
+        [
+          'verbatim',
+          format
+            .replace(/[^ -~]/g, ' ')
+            .padEnd(3)
+            .slice(0, 3),
+        ],
+        resultOfValue(text),
+      );
+  }
+  if (map instanceof Map) return inForm(['map'], list([...map].flat(), 2));
+  if (set instanceof Map) return inForm(['set'], list([...set.keys()], 2));
+  const items: Value[] = [];
+  while (table.has(items.length + 1)) items.push(table.get(items.length + 1) ?? null);
+  return list(items, 1);
 }

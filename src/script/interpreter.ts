@@ -1,7 +1,7 @@
 /**
  * Runs a script. It starts on the main thread ("in place"), in slices, because a worker thread triples the cost of
- * `redis.call`. Lua cannot pause inside a library function, such as a pattern match, `cjson`, a `table.sort` callback or a
- * long scan. A script that exceeds its share there is aborted, and restarts through `lua_runner.ts`.
+ * `redis.call`. It pauses at its commands, except for those inside `pcall`, a metamethod or a callback. A script that
+ * exceeds its share between two pauses is aborted, and restarts through `lua_runner.ts`.
  */
 import { maybe } from '../base/rare.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation.ts';
@@ -10,6 +10,7 @@ import type { Reply } from '../protocol/reply.ts';
 import type { Share } from './budget.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices } from './lua.ts';
 import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
+import type { Call } from './running_script.ts';
 import { ScriptCalls, type ScriptEnvironment } from './script_calls.ts';
 import { textOf } from './values.ts';
 
@@ -21,8 +22,8 @@ export interface InterpreterOptions extends ScriptEnvironment {
 
 /** The longest script that is compiled on the main thread. Compiling this much takes a few milliseconds. */
 export const IN_PLACE_SOURCE_BYTES = 8 * 1024;
-/** A script pauses after about 25 calls of `redis.call`. */
-const IN_PLACE: Share = { pauseSteps: 2000, steps: 30_000, bytes: 8 * 1024 * 1024 };
+/** Some 10 to 30 ms of work. */
+export const IN_PLACE: Share = { steps: 30_000, bytes: 8 * 1024 * 1024 };
 /** A command that yields more often than this is also timed, because step counts ignore the size of scanned values. */
 const UNTIMED_PARTS = 3;
 const COMMAND_MS = 25;
@@ -38,17 +39,18 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
     const job: LuaJob = { action: 'run', source, keys, args, seed: drawSeed() };
     const mode = source[0] === 0x23 && READ_ONLY.test(textOf(source)) ? 'read' : script.mode;
     const calls = new ScriptCalls({ ...script, mode }, store, options, job.seed);
+    const call: Call<Work<Reply>> = (words, purpose) => calls.call(words, purpose);
     let ending: LuaEnding;
-    if (place === 'thread') ending = yield* runner.run(job, (words) => calls.call(words));
+    if (place === 'thread') ending = yield* runner.run(job, call);
     else {
       if (!fitsInPlace(job) || maybe('slow-script')) throw new TooLongInPlace();
       if (!isLoaded) yield* loadLua();
       isLoaded = true;
-      ending = yield* runLuaInSlices(
-        job,
-        (words, onCost) => callInPlace(calls.call(words), store, onCost),
-        IN_PLACE,
-      );
+      ending = yield* runLuaInSlices(job, {
+        share: IN_PLACE,
+        call,
+        callAtOnce: (words, purpose, onCost) => callInPlace(call(words, purpose), store, onCost),
+      });
     }
     store.spend(ending.steps + source.length / 8);
     return { end: ending.end, result: calls.cursors.attachTo(ending.result) };

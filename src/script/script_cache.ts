@@ -1,6 +1,6 @@
 /** One node's LRU cache of script sources, by digest. As in Redis, a client that gets NOSCRIPT sends the source again. */
 import { printable } from '../protocol/arguments.ts';
-import { digestOf } from './lua.ts';
+import { digestOf } from './libraries/redis.ts';
 
 export const SCRIPT_CACHE_BYTES = 32 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;

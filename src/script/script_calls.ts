@@ -16,6 +16,7 @@ import type { Commands, FoundCommand, ProtocolLimits } from '../protocol/command
 import { makeCommand } from '../protocol/command_table.ts';
 import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/reply.ts';
 import { unknownCursor } from '../protocol/scan_cursor.ts';
+import type { Purpose } from './running_script.ts';
 import { type CursorMemory, ScriptCursors } from './script_cursors.ts';
 
 export interface ScriptEnvironment {
@@ -48,12 +49,13 @@ export class ScriptCalls {
     this.#bucket = bucket;
   }
 
-  *call([verb, ...args]: readonly Uint8Array[]): Work<Reply> {
+  *call([verb, ...args]: readonly Uint8Array[], purpose: Purpose): Work<Reply> {
     const { commands, limits } = this.#setting;
     const used: FoundCommand[] = [];
     const command = makeCommand(verb, args, { commands, bucket: this.#bucket, used, ...limits });
     if (command.verb === 'invalid') return errorReply(inRedisWords(command).message);
     const denial = this.#rights?.check(command, used) ?? null;
+    if (purpose === 'check') return { type: 'boolean', value: denial === null };
     if (denial !== null) return codedReply('NOPERM', describeDenial(denial));
     if (command.verb === 'say') return command.reply;
     if (command.verb === 'node' && command.name === 'time') return timeReply(this.#store.nowMs);

@@ -56,9 +56,10 @@ export function takeCursors(request: Request, result: Result, memory: CursorMemo
     const results = result.results.map((item, at) => takeCursors(request.steps[at], item, memory));
     return { ...result, results };
   }
-  // A script cannot return a map, so a map always carries cursors.
   if (request.type !== 'script' || request.user === undefined || result.type !== 'map') return result;
   const { items } = result;
+  // Other maps are RESP3 forms: see `protocol/script_forms.ts`.
+  if (items[0].type !== 'ok') return result;
   for (let at = 2; at < items.length; at += 2) {
     const [cursor, key] = [items[at], items[at + 1]];
     if (cursor.type === 'count' && key.type === 'value' && key.value !== null)

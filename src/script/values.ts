@@ -6,10 +6,12 @@ export const OPAQUE = Symbol('opaque');
 
 export type Value = null | boolean | number | string | Table | typeof JSON_NULL | typeof OPAQUE;
 export type Table = Map<Value, Value>;
-export type Library = Readonly<Record<string, Value | ((...args: Value[]) => Value)>>;
 
 /** Maximum nesting of tables. It also stops cyclic tables. */
-export const DEPTH_MAX = 200;
+export const DEPTH_MAX = 1001;
+
+/** V8 keeps arrays up to this size on its heap, and a loop fills them faster than a call of `Buffer.from`. */
+const SHORT_BYTES = 64;
 
 /** Thrown by a library function: an error that the script may catch. */
 export class LuaError {
@@ -25,12 +27,19 @@ export function textOf(bytes: Uint8Array): string {
 }
 
 export function bytesOf(text: string): Uint8Array {
+  if (text.length <= SHORT_BYTES) {
+    const bytes = new Uint8Array(text.length);
+    for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
+    return bytes;
+  }
   const { buffer, byteOffset, length } = Buffer.from(text, 'latin1');
   return new Uint8Array(buffer, byteOffset, length);
 }
 
 export function listOf(items: readonly Value[]): Table {
-  return new Map(items.map((item, at) => [at + 1, item]));
+  const table: Table = new Map();
+  for (let at = 0; at < items.length; at++) table.set(at + 1, items[at]);
+  return table;
 }
 
 /** C's `%.14g`, by which Lua 5.1 turns numbers into strings. */

@@ -5,6 +5,7 @@
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import type { Result } from '../kv/result.ts';
 import type { LuaEnding, LuaJob } from '../script/lua.ts';
+import type { Purpose } from '../script/running_script.ts';
 import type { Piece } from './pieces.ts';
 
 export interface Word {
@@ -20,7 +21,7 @@ export interface JobMessage extends Pick<LuaJob, 'action' | 'seed'> {
 }
 
 export type ThreadMessage =
-  | { readonly type: 'call'; readonly items: readonly Word[] }
+  | { readonly type: 'call'; readonly purpose: Purpose; readonly items: readonly Word[] }
   | ({ readonly type: 'end'; readonly items: readonly [Result] } & Omit<LuaEnding, 'result'>);
 
 export interface ChannelEnd {

@@ -23,8 +23,8 @@ function runJob(channel: ChannelEnd): void {
   const { action, seed, keyCount, items } = receiveMessage<JobMessage>(channel);
   const [source, ...words] = items.map(({ value }) => value);
   const job = { action, seed, source, keys: words.slice(0, keyCount), args: words.slice(keyCount) };
-  const { end, steps, result } = runLua(job, (call) => {
-    sendMessage(channel, { type: 'call', items: call.map(wordOf) });
+  const { end, steps, result } = runLua(job, (call, purpose) => {
+    sendMessage(channel, { type: 'call', purpose, items: call.map(wordOf) });
     return receiveMessage(channel);
   });
   sendMessage(channel, { type: 'end', end, steps, items: [result] });

@@ -77,7 +77,8 @@ export class ThreadLuaRunner implements LuaRunner {
         hasEnded = message.type === 'end';
         if (message.type === 'end')
           return { end: message.end, steps: message.steps, result: message.items[0] };
-        yield* sendMessage(thread, yield* call(message.items.map(({ value }) => value)));
+        const words = message.items.map(({ value }) => value);
+        yield* sendMessage(thread, yield* call(words, message.purpose));
       }
     } finally {
       if (!hasEnded) this.close();

@@ -43,6 +43,8 @@ it.each([
   ['table.sort({1, 2, 3}, function() while true do end end)', OUT_OF_STEPS],
   ["('a'):gsub('.', function() while true do end end)", OUT_OF_STEPS],
   ["return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", OUT_OF_STEPS],
+  ['::old:: while true do end', OUT_OF_STEPS],
+  ['local t = {} for i = 1, 2e5 do t[i] = -i end table.sort(t) return #t', { value: 200_000 }],
   ["return #cjson.decode('[' .. ('[1],'):rep(30000) .. '1]')", { value: 30_001 }],
   ["return #('x'):rep(4096):rep(8192)", { value: 32 * 1024 * 1024 }],
   ["local n = 0 for i = 1, 30 do n = n + #redis.call('keys', 'k*') end return n", { value: 150_000 }],
@@ -62,5 +64,30 @@ it('no election happens during a transaction with scans and FLUSHDB', async () =
     const scans = Array.from({ length: 30 }, () => ['DBSIZE']);
     const replies = [['MULTI'], ...scans, ['FLUSHDB'], ['EXEC']].map((words) => client.command(...words));
     expect((await Promise.all(replies)).at(-1)).toMatchObject({ type: 'array', items: { length: 31 } });
+  });
+});
+
+it('no election happens while a script deletes 100,000 keys one by one, in one entry', async () => {
+  const cleanUp = `local keys = redis.call('KEYS', ARGV[1])
+    for _, key in ipairs(keys) do redis.call('DEL', key) end
+    return #keys`;
+  await inOneTerm(cluster, async (leader) => {
+    const filler = await cluster.connect(leader);
+    for (let batch = 0; batch < 100; batch++) {
+      const keys = Array.from(
+        { length: 1000 },
+        (_none, n) => `session:${batch}:${String(n).padStart(32, '0')}`,
+      );
+      await filler.command('MSET', ...keys.flatMap((key) => [key, 'value']));
+    }
+    filler.close();
+  });
+  await withoutElection(async () => {
+    // The writes around the deletes get the same revision only if one entry holds them all.
+    const source = `redis.call('SET', 'first', 1) local function cleanUp() ${cleanUp} end
+      local count = cleanUp() redis.call('SET', 'last', 1) return count`;
+    expect(await client.command('EVAL', source, '0', 'session:*')).toMatchObject({ value: 100_000 });
+    expect(await client.command('GETREV', 'first')).toEqual(await client.command('GETREV', 'last'));
+    expect(await client.command('KEYS', 'session:*')).toMatchObject({ items: [] });
   });
 });

@@ -16,9 +16,16 @@ describe('a script', () => {
     ['while true do pcall(function() while true do end end) end', 'steps'],
     ['pcall(error) while true do end', 'steps'],
     ['local function f() while true do end end xpcall(f, f)', 'steps'],
-    ['local t = {} while true do t = {t} end', 'steps'],
+    ['local t = {} while true do t = {t} end', 'memory'],
     ["return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", 'steps'],
-    ["return (''):rep(1e12)", 'steps'],
+    ["return ('a'):rep(3e5):find(('a?'):rep(3e5))", 'stack overflow'],
+    ["return ('x'):rep(1e12)", 'memory'],
+    ['while true do pcall(coroutine.wrap(function() while true do end end)) end', 'steps'],
+    // A label selects the deprecated interpreter.
+    ['::old:: while true do pcall(function() while true do end end) end', 'steps'],
+    ["::old:: return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", 'steps'],
+    ["::old:: local s = 'x' while true do s = s .. s end", 'memory'],
+    ['::old:: local function f() return 1 + f() end f()', 'stack overflow'],
     [`${MIB} redis.call('set', 'k', s) for i = 1, 40 do redis.call('append', 'k', 1) end`, 'value bytes'],
     [
       `local s = '"' .. ('\\226\\130\\172'):rep(1000):rep(4000) .. '"' for i = 1, 2 do redis.call('set', i, '{}') redis.call('jset', i, 'a', s) end`,
@@ -26,7 +33,8 @@ describe('a script', () => {
     ],
     ['table.move({}, 1, 1e9, 2)', 'steps'],
     ['local t = {} for i = 1, 50 do t = {t, t} end return t', 'steps'],
-    ["while true do redis.call('incr', 'n') end", 'steps'],
+    ["while true do redis.call('incr', 'n') end", 'write bytes'],
+    ["while true do redis.call('get', 'n') end", 'steps'],
     [`${MIB} local t = s .. '' .. 'x' s = s .. 'x' while s == t do end`, 'steps'],
     ["local s = 'x' while true do s = s .. s end", 'memory'],
     [`${MIB} return s:rep(1000)`, 'memory'],
@@ -48,12 +56,17 @@ describe('a script', () => {
     "getmetatable('').__index.len = nil",
     "rawset(string, 'len', 1)",
     'setmetatable(_G, {})',
-    'table.insert(math, 1)',
-    'return load',
     'return require',
-    'return os',
+    'return os.execute()',
+    'return io',
     'return debug',
-    "return (''):dump()",
+    'return getfenv',
+    'return host',
+    'assert(loadstring(string.dump(function() end)))',
+    'local code = string.dump(function() end) assert(load(function() local piece = code code = nil return piece end))',
+    '::old:: table.insert(math, 1)',
+    '::old:: return load',
+    "::old:: return (''):dump()",
     '\x1bLua',
     "#!lua flags=no-writes\nredis.call('del', 'k')",
   ])('cannot do %j', (source) => {
@@ -68,8 +81,8 @@ describe('a script', () => {
   });
 
   it('is refused when it would take long to compile', () => {
-    expect(run(`local a return a${' or a'.repeat(50_000)}`)).toContain('max script steps');
-    expect(run(`local a if a then ${'elseif a then '.repeat(15_000)} end`)).toContain('max script steps');
+    for (const start of ['', '::old::'])
+      expect(run(`${start} local a return ${'a or '.repeat(50_000)} a`)).toContain('max script steps');
   });
 
   it('scans and deletes thousands of keys by small pages', () => {
@@ -97,8 +110,27 @@ describe('a script', () => {
 });
 
 it('counts long call arguments against the step limit, and converts a number beyond 64 bits as Redis does', () => {
-  expect(run("local s = ('x'):rep(60000) for i = 1, 300 do redis.pcall('nonsense', s) end")).toContain(
+  expect(run("local s = ('x'):rep(60000) for i = 1, 900 do redis.pcall('nonsense', s) end")).toContain(
     'steps',
   );
   expect(run('return 2^63')).toBe(':-9223372036854775808');
+});
+
+it('tells a script what its user may do, without running the command', () => {
+  const ann = rig.connect(rig.leader());
+  const ask = (...words: string[]) => ann.askUntilAnswered(format(words, 'resp')).trim();
+  expect(ask('ACL', 'SETUSER', 'ann', 'on', '>secret', '~ann:*', '+@all', '-del')).toBe('+OK');
+  expect(ask('AUTH', 'ann', 'secret')).toBe('+OK');
+  const source =
+    "local may = redis.acl_check_cmd return {may('set', 'ann:1', 1), may('set', 'bob:1', 1), may('del', 'ann:1'), redis.call('exists', 'ann:1')}";
+  expect(ask('EVAL', source, '0').split('\r\n')).toEqual(['*4', ':1', '$-1', '$-1', ':0']);
+});
+
+it('keeps the order of deletes and other writes, and their buckets', () => {
+  const source = `for i = 1, 2500 do redis.call('set', 'd' .. i, 1) end
+    for i = 1, 2499 do redis.call('del', 'd' .. i) end
+    redis.call('select', 1) redis.call('del', 'd2500') redis.call('select', 0)
+    redis.call('set', 'd1', 2) redis.call('del', 'd2')`;
+  expect(run(source)).toBe('$-1');
+  expect(run("return table.concat(redis.call('keys', 'd*'), ' ')")).toBe('$8\r\nd1 d2500');
 });

@@ -8,8 +8,8 @@ import type { LuaRunner } from '../../src/script/lua_runner.ts';
 import { ThreadLuaRunner } from '../../src/threads/thread_lua_runner.ts';
 import { ServerRig, type TestClient } from '../server/rig.ts';
 
-/** Lua cannot pause in a callback, so this sends a script to the thread. */
-const LONG = "string.gsub('a', '.', function() for i = 1, 40000 do end end) ";
+/** Lua pauses only at commands, so this sends a script to the thread. */
+const LONG = 'for i = 1, 3e6 do end ';
 /** Blocks between its read and its write until the test releases it. */
 const GATED = `${LONG} local n = redis.call('get', 'n') redis.call('ping', 'gate') redis.call('set', 'n', n + 1) return n + 1`;
 
@@ -39,12 +39,12 @@ describe('a long script', () => {
     run: (job, call) => {
       runs++;
       return inNoTime(
-        thread.run(job, function* gated(words) {
+        thread.run(job, function* gated(words, purpose) {
           while (words.length === 2 && Buffer.from(words[1]).toString() === 'gate' && gate !== 'open') {
             gate = 'reached';
             yield 'wait';
           }
-          return yield* call(words);
+          return yield* call(words, purpose);
         }),
       );
     },
@@ -141,7 +141,7 @@ describe('a long script', () => {
       "return {redis.call('mget', 'n', 'none'), redis.call('type', 'n'), redis.call('keys', 'none*')}",
       "redis.call('set', 'n', 0) error({err = 'MINE late'})",
       "redis.call('set', 'wide', ('x'):rep(5000)) return redis.call('get', 'wide')",
-      'return nonsense(',
+      "redis.setresp(3) return {redis.acl_check_cmd('set', 'n', 0), {map = {a = {double = 0.5}}}, {big_number = '1'}}",
       'return 1, 2',
       'local nothing',
       'error()',
@@ -156,10 +156,20 @@ describe('a long script', () => {
     expect(runs).toBe(cases.length);
   });
 
-  it('stays on the main thread as long as it can pause, also inside pcall', () => {
-    const source =
-      "return select(2, pcall(function() for i = 1, 2000 do redis.call('incr', 'n') end error(redis.call('get', 'n'), 0) end))";
-    expect([ask(other, 'EVAL', source, '0'), runs]).toEqual(['$4\r\n2010', 0]);
+  it('stays on the main thread as long as it can pause, which it cannot inside pcall', () => {
+    const loop = "for i = 1, 5000 do redis.call('incr', 'n') end return redis.call('get', 'n')";
+    expect([ask(other, 'EVAL', loop, '0'), runs]).toEqual(['$4\r\n5010', 0]);
+    expect([ask(other, 'EVAL', `return select(2, pcall(function() ${loop} end))`, '0'), runs]).toEqual([
+      '$5\r\n10010',
+      1,
+    ]);
+  });
+
+  it('runs on the thread if it needs the deprecated interpreter', () => {
+    expect([ask(other, 'EVAL', "return redis.call('get', 'n') // 3", '0'), runs]).toEqual([':3', 1]);
+    expect(ask(other, 'EVAL', 'return nonsense(', '0')).toContain(
+      "user_script:1: unexpected symbol near '<eof>'",
+    );
   });
 
   it('takes and returns long lists, which a transaction handles key by key', () => {

@@ -1,83 +1,128 @@
-/** A script that pauses must behave like one that does not. This depends on rarely used paths of fengari. */
+/** Lua 5.1 itself: pauses, aborts and repeatability. Commands are answered by the test. */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { TooLongInPlace } from '../../src/kv/evaluation.ts';
-import { finish } from '../../src/kv/work.ts';
-import { OK } from '../../src/protocol/reply.ts';
+import { finish, type Work } from '../../src/kv/work.ts';
+import { bulkReply, errorReply, type Reply, replyOf } from '../../src/protocol/reply.ts';
 import { type Share, WHOLE } from '../../src/script/budget.ts';
-import { runLua, runLuaInSlices } from '../../src/script/lua.ts';
+import { IN_PLACE } from '../../src/script/interpreter.ts';
+import { type LuaEnding, type LuaJob, runLua, runLuaInSlices } from '../../src/script/lua.ts';
 import '../../src/kinds/index.ts';
 
-describe('a script on the main thread', () => {
-  const jobOf = (source: string) =>
-    ({ action: 'run', source: utf8(source), keys: [], args: [utf8('ann')], seed: 1 }) as const;
-  const job = jobOf(`
-    local t = {3, 1, 2, name = ARGV[1], unpack({4, 5})}
-    table.sort(t, function(a, b) return a < b end)
-    local text = ('a b'):gsub('%a', function(c) return select(2, pcall(redis.call, 'ping')).ok .. c end)
-    local _, why = xpcall(function() return missing end, function(e) return #e > 0 and 'handled' end)
-    local joined = setmetatable({}, {__concat = function(_, s) return s:upper() end}) .. 'x' .. #t + 1
-    for word in text:gmatch('%a+') do pcall(function(...) t[#t + 1] = select('#', ...) error(word) end, unpack(t)) end
-    return {cjson.encode({t[1], t.name}), text, why, joined, t, string.format('%5.1f', 2)}`);
-  const inSlices = (share: Partial<Share>, run = job) =>
-    runLuaInSlices(run, () => OK, { ...WHOLE, ...share });
+function jobOf(source: string): LuaJob {
+  return { action: 'run', source: utf8(source), keys: [], args: [utf8('ann')], seed: 1 };
+}
 
-  const OBJECTS = `local meta = {}
-    for _, name in ipairs({'add', 'sub', 'mul', 'div', 'mod', 'pow', 'unm', 'len', 'index', 'call'}) do
-      meta['__' .. name] = function(a, b) local n = #name return n + #type(b) end
-    end
-    function meta.__concat(a, b) return type(a) .. type(b) end
-    function meta.__lt(a, b) return a.n < b.n end
-    function meta.__eq(a, b) return a.n == b.n end
-    function meta.__newindex(t, k, v) rawset(t, k, v + 1) end
-    local function new(n) return setmetatable({n = n}, meta) end
-    local a, b = new(1), new(2) `;
+function answer([verb, word]: readonly Uint8Array[]): Reply {
+  if (fromUtf8(verb) === 'fail') return errorReply('failed');
+  if (fromUtf8(verb) !== 'list') return bulkReply(word);
+  return replyOf(['0', Array.from({ length: Number(fromUtf8(word)) }, (_none, n) => `key:${n}`)]);
+}
+
+function inSlices(source: string, share: Share = WHOLE): Work<LuaEnding> {
+  function* call(words: readonly Uint8Array[]): Work<Reply> {
+    yield 'wait';
+    return answer(words);
+  }
+  return runLuaInSlices(jobOf(source), { share, call, callAtOnce: answer });
+}
+
+const whole = (source: string): LuaEnding => runLua(jobOf(source), answer);
+
+const MIXED = `
+  local t = {3, 1, 2, name = redis.call('echo', ARGV[1]), unpack({4, 5})}
+  table.sort(t, function(a, b) return redis.call('echo', a) < redis.call('echo', b) end)
+  local text = ('a b'):gsub('%a', function(c) return select(2, pcall(redis.call, 'fail')) .. c end)
+  for i = 1, 200 do t[i] = cjson.decode(cjson.encode({i, redis.call('echo', text)}))[2] .. i end
+  return t`;
+
+describe('a script on the main thread', () => {
+  it.each([
+    [MIXED, 'returned', 201],
+    ["return {redis.pcall('fail').err, redis.call('list', 3), redis.pcall({}).err}", 'returned', 2],
+    ["redis.call('echo', 1) redis.call('fail') return 1", 'failed', 2],
+    ["return {pcall(redis.call, 'echo', 1), xpcall(function() redis.call('fail') end, type)}", 'returned', 0],
+    ["return setmetatable({}, {__index = function(_, k) return redis.call('echo', k) end}).a", 'returned', 0],
+    ["for v in function() return redis.call('echo', 'a') end do return v end", 'returned', 0],
+    ["return coroutine.wrap(function() return redis.call('echo', 'a') end)()", 'returned', 0],
+    ["redis.call('echo', 1) coroutine.yield('echo', 2)", 'failed', 1],
+  ])('pauses at the commands where Lua can, and ends as it does without pauses: %#', (source, end, pauses) => {
+    expect([...inSlices(source)].filter((cost) => cost === 'wait')).toHaveLength(pauses);
+    expect(finish(inSlices(source))).toMatchObject({ end, result: whole(source).result });
+  });
+
+  it('pauses while it takes a long reply', () => {
+    const ending = finish(inSlices("return #redis.call('list', 100000)[2]", IN_PLACE));
+    expect(ending.result).toEqual({ type: 'integer', value: 100_000n });
+  });
 
   it.each([
-    fromUtf8(job.source),
-    `${OBJECTS} a.x = 1 return {a + 1, 1 - a, a * b, a / 2, a % 2, a ^ 2, -a, #a, a.y, a.x, a(1), #'ab' + a}`,
-    `${OBJECTS} return {'x' .. a, a .. 'x' .. 'y', 'x' .. 'y' .. a .. b .. 1 .. 2, 1 .. a .. 2}`,
-    `${OBJECTS} local r = {} for _, x in ipairs({a, b, new(1)}) do
-      r[#r + 1] = tostring(a < x) .. tostring(a <= x) .. tostring(a >= x) .. tostring(a == x) .. tostring(a ~= x)
-      if x <= a then r[#r + 1] = 1 else r[#r + 1] = 2 end end return r`,
-    'local function up(n, i) if i < n then return i + 1, i * i end end local r = {} for i, s in up, 4, 0 do r[i] = s end return r',
-    "local function f(n, ...) if n == 0 then return ... end return f(n - 1, n, ...) end return {select('#', f(5)), f(60)}",
-    'local n = 0 for i = 1, 300 do pcall(function() pcall(error) n = n + 1 error({}) end) end return n',
-    'local function f() return 1 + f() end local ok, why = pcall(f) for i = 1, 9 do end return why',
-    "return {xpcall(function() xpcall(error, error) for i = 1, 9 do end error('late', 0) end, string.upper)}",
-    'local keep pcall(function() local n = 5 keep = function() return n end error() end) local m = 6 return keep()',
-    'pcall(error) local t = nil return t.field',
-  ])('gives the same result and step count when it pauses before every instruction: %#', (source) => {
-    const { end, result, steps } = runLua(jobOf(source), () => OK);
-    for (const pauseSteps of [1, 7, WHOLE.pauseSteps]) {
-      const sliced = finish(inSlices({ pauseSteps }, jobOf(source)));
-      expect(sliced).toMatchObject({ end, result });
-      expect(sliced.steps / steps).toBeCloseTo(1, 1);
-    }
-    expect(end).toBe(source.endsWith('t.field') ? 'failed' : 'returned');
+    'while true do end',
+    "pcall(function() while true do redis.call('echo', 1) end end)",
+    "return ('a'):rep(50):find(('a*'):rep(20) .. 'b')",
+    "return #('x'):rep(3e7)",
+    "return #('x'):rep(1e6):upper()",
+    'local t = {} for i = 1, 4e4 do t[i] = -i end table.sort(t)',
+    "return #cjson.decode('[' .. ('1,'):rep(1e5) .. '1]')",
+    "return #cmsgpack.unpack('\\221\\0\\1\\0\\0' .. ('\\1'):rep(65536))",
+    "return struct.size(('b'):rep(1e5))",
+    "return loadstring('local a return a' .. (' or a'):rep(1e4))",
+  ])('leaves it when it runs long without a pause: %s', (source) => {
+    expect(() => finish(inSlices(source, IN_PLACE))).toThrow(TooLongInPlace);
   });
 
   it('leaves the interpreter intact at whichever step it is aborted', () => {
-    const whole = finish(inSlices({}));
-    for (let steps = 0; steps < whole.steps - 1; steps += 3) {
-      expect(() => finish(inSlices({ steps }))).toThrow(TooLongInPlace);
-      expect(finish(inSlices({}))).toEqual(whole);
+    const source = `pcall(function() ${MIXED} end) return 1`;
+    const { steps: total } = finish(inSlices(source));
+    const expected = whole(MIXED);
+    for (let steps = 0; steps < total - 1; steps += 53) {
+      expect(() => finish(inSlices(source, { ...WHOLE, steps }))).toThrow(TooLongInPlace);
+      expect(whole(MIXED)).toEqual(expected);
     }
   });
 
-  it('is aborted when another script takes the interpreter during a pause', () => {
-    const paused = inSlices({ pauseSteps: 50 });
-    paused.next();
-    expect(finish(inSlices({ pauseSteps: 50 })).end).toBe('returned');
-    expect(() => finish(paused)).toThrow(TooLongInPlace);
+  it('goes on unharmed when other scripts run during its pause', () => {
+    const paused = inSlices(MIXED);
+    for (let pauses = 0; pauses < 5; pauses++) {
+      paused.next();
+      expect(whole("return ('x'):rep(1e5):len()").end).toBe('returned');
+    }
+    expect(finish(paused).result).toEqual(whole(MIXED).result);
   });
 
+  it('passes on the error of a command, which pcall cannot catch', () => {
+    const damage = new Error('damage');
+    const fail = (): never => {
+      throw damage;
+    };
+    expect(() => runLua(jobOf("pcall(redis.call, 'get', 'k') return 1"), fail)).toThrow(damage);
+  });
+});
+
+describe('a run of a script', () => {
+  const REVEALING = `
+    local set, order = {}, {}
+    for i = 1, 50 do set[{}] = i end
+    for _, i in pairs(set) do order[#order + 1] = i end
+    return {tostring({}), tostring(type), order, tostring(collectgarbage('count')), tostring(os.clock()), math.random(1e9),
+      cjson.encode(1 / 3), rawget(math, 1) or 'clean', redis.call('echo', 'x')}`;
+
   it.each([
-    '',
-    'pcall(error) ',
-  ])('is aborted when it raises an error that pcall can catch only on a worker thread: %j', (before) => {
-    const failing = jobOf(`${before}return pcall(unpack, {}, 2^31, 2^31 + 1)`);
-    expect(() => finish(inSlices({}, failing))).toThrow(TooLongInPlace);
-    expect(runLua(failing, () => OK).end).toBe('returned');
+    "local t = {} for i = 1, 1e5 do t[i] = {i .. ''} end",
+    "collectgarbage('stop') math.randomseed(7) cjson.encode_number_precision(2) redis.setresp(3) table.insert(math, 1)",
+    "local s = 'x' while true do s = s .. s end",
+    "return ('a'):rep(3e5):find(('a?'):rep(3e5))",
+    `for i = 1, 3 do end return 1 --${'x'.repeat(200_000)}`,
+  ])('has the same addresses, garbage and steps whatever ran before: %#', (before) => {
+    const first = whole(REVEALING);
+    expect(first.end).toBe('returned');
+    whole(before);
+    expect(whole(REVEALING)).toEqual(first);
+  });
+
+  it('is the same when the script has to be compiled again', () => {
+    const first = whole(REVEALING);
+    for (let n = 0; n < 300; n++) whole(`return ${n}`);
+    expect(whole(REVEALING)).toEqual(first);
   });
 });

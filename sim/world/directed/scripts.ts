@@ -20,9 +20,9 @@ const COUNT = [
   '1',
   'n',
 ];
-/** Two slow scripts. The first pauses between its read and its write. The second cannot pause: it loops in a callback. */
-const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 25000 do end'));
-const LONG_COUNT = COUNT.with(1, `string.gsub('a', '.', function() for i = 1, 31000 do end end) ${COUNT[1]}`);
+/** Two slow scripts. The first pauses between its read and its write. The second loops too long without a command. */
+const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 1.4e6 do end'));
+const LONG_COUNT = COUNT.with(1, `for i = 1, 2e6 do end ${COUNT[1]}`);
 const SCAN_PAGE = "return redis.call('SCAN', tostring(tonumber(ARGV[1])), 'MATCH', 'user:*', 'COUNT', 1)";
 const USERS = ['user:1', 'user:18', 'user:19', 'user:190'];
 const ROUNDS = 4;

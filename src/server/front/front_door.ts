@@ -26,9 +26,6 @@ import { ScriptChecks } from './script_checks.ts';
 import { DEFAULT_SLOW_LOG, SlowLog } from './slow_log.ts';
 import { Users } from './users.ts';
 
-/** The version of Redis whose commands clients may expect. */
-export const REDIS_VERSION = '7.2.0';
-
 export interface NodeView {
   readonly options: NodeOptions;
   readonly first: HostedGroup;

@@ -5,10 +5,11 @@
 import { toError } from '../../base/errors.ts';
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
+import { TooLongInPlace } from '../../kv/evaluation.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { IN_PLACE_SOURCE_BYTES } from '../../script/interpreter.ts';
-import { type LuaEnding, type LuaJob, loadLua, runLua } from '../../script/lua.ts';
+import { IN_PLACE, IN_PLACE_SOURCE_BYTES } from '../../script/interpreter.ts';
+import { type LuaEnding, type LuaJob, loadLua, runLua, runLuaInSlices } from '../../script/lua.ts';
 import { type LuaRunner, SAME_THREAD } from '../../script/lua_runner.ts';
 
 export interface ScriptChecksOptions {
@@ -46,14 +47,25 @@ export class ScriptChecks {
 
   *#check(source: Uint8Array, done: (error: Result | null) => void): Work<void> {
     const { runner = SAME_THREAD } = this.#options;
-    if (source.length > IN_PLACE_SOURCE_BYTES) {
-      done(errorOf(yield* runner.run(jobOf(source), throwOnCommandCall)));
-      return;
-    }
+    const ending = source.length > IN_PLACE_SOURCE_BYTES ? null : yield* this.#compileInPlace(source);
+    done(errorOf(ending ?? (yield* runner.run(jobOf(source), throwOnCommandCall))));
+  }
+
+  /** Returns null if the source needs the thread. */
+  *#compileInPlace(source: Uint8Array): Work<LuaEnding | null> {
     if (!this.#isLoaded) yield* loadLua();
     this.#isLoaded = true;
     while (!this.#takeShare(source)) yield 'wait';
-    done(errorOf(runLua(jobOf(source), throwOnCommandCall)));
+    try {
+      return yield* runLuaInSlices(jobOf(source), {
+        share: IN_PLACE,
+        call: throwOnCommandCall,
+        callAtOnce: throwOnCommandCall,
+      });
+    } catch (error) {
+      if (error instanceof TooLongInPlace) return null;
+      throw error;
+    }
   }
 
   /** Returns false if this turn's budget is used up. */

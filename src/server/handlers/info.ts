@@ -2,8 +2,9 @@
 import { BOUNDS_MS } from '../../base/histogram.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
+import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import type { ClientState } from '../front/client_state.ts';
-import { type FrontDoor, type Handler, REDIS_VERSION } from '../front/front_door.ts';
+import type { FrontDoor, Handler } from '../front/front_door.ts';
 import { ROLE, replicationFields } from './replication.ts';
 
 type Fields = Readonly<Record<string, string | number>>;

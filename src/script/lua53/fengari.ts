@@ -1,18 +1,17 @@
 /**
- * Loads a private copy of fengari, adjusted while its modules load. Other users of the package in this process are not affected.
+ * Loads a private copy of fengari, the deprecated interpreter, adjusted while its modules load. Other users of the package in this process are not affected.
  *
  * Numbers. Redis runs Lua 5.1, where every number is a double. fengari is Lua 5.3 with integers of 32 bits, in which thirty days of
  * milliseconds wrap around. So literals and libraries make floats here, and floats print without `.0`.
  *
- * Bounds. Each instruction, and each loop or allocation in a library, is charged to the budget. A coroutine yields when the budget
- * asks for a pause.
+ * Bounds. Each instruction, and each loop or allocation in a library, is charged to the budget.
  *
  * This rests on the internals of the version that package.json pins; test/redis and test/script check the adjustments.
  */
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
-import type { Budget } from './budget.ts';
-import { formatNumber, textOf } from './values.ts';
+import type { Budget } from '../budget.ts';
+import { formatNumber, textOf } from '../values.ts';
 
 interface LuaString {
   realstring: Uint8Array;
@@ -31,7 +30,6 @@ export interface State {
   readonly stack: readonly Slot[];
   readonly top: number;
   readonly ci: {
-    callstatus: number;
     readonly funcOff: number;
     readonly l_base: number;
     readonly l_savedpc: number;
@@ -45,7 +43,6 @@ export type Native = (state: State) => number;
 export type Api = {
   lua_tolstring(state: State, at: number): Uint8Array;
   lua_toboolean(state: State, at: number): boolean;
-  lua_newthread(state: State): State;
 } & Record<`lua_${string}`, (state: State, ...args: unknown[]) => number> &
   Record<`LUA_${string}`, number>;
 
@@ -147,12 +144,7 @@ function adjustNumbers(load: Load, budget: Budget): void {
 function chargeLibraries(load: Load, budget: Budget): void {
   const [lua, auxiliary] = [load('lua'), load('lauxlib')];
   for (const name of ['lua_geti', 'lua_pushinteger']) before(lua, name, () => budget.spend(3));
-  const { CIST_OAH } = load('lstate');
-  before(lua, 'lua_pcallk', ({ ci }: State) => {
-    budget.spend(100);
-    // fengari fails to note that hooks are allowed. In a coroutine, a caught error would turn off the hook that counts steps.
-    ci.callstatus |= CIST_OAH;
-  });
+  before(lua, 'lua_pcallk', () => budget.spend(100));
   before(auxiliary, 'luaL_addchar', () => budget.spend(0.25));
   before(auxiliary, 'luaL_addlstring', (_buffer: unknown, _bytes: unknown, length: number) =>
     budget.allocate(length),
@@ -206,11 +198,7 @@ function instructionHook(load: Load, budget: Budget): (state: State) => void {
 
 function assemble(load: Load, budget: Budget): Fengari {
   const [lua, auxiliary, libraries, { TString }] = ['lua', 'lauxlib', 'lualib', 'lstring'].map(load);
-  const charge = instructionHook(load, budget);
-  const onInstruction = (state: State): void => {
-    charge(state);
-    if (budget.isPauseDue && lua.lua_isyieldable(state)) lua.lua_yield(state, 0);
-  };
+  const onInstruction = instructionHook(load, budget);
   /** Patterns can backtrack, so the subject is wrapped in a proxy that charges for each access. */
   const meterSubject = (state: State): void => {
     const [subject, pattern]: Uint8Array[] = [1, 2].map((at) => auxiliary.luaL_checkstring(state, at));

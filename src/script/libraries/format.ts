@@ -1,8 +1,7 @@
 /**
- * `string.format` with C's output. fengari's own differs in `%g`, `%e` and in `%x` beyond 32 bits, which would change what
- * scripts store.
+ * `string.format` with the output of C on a 64-bit machine. Both interpreters would cut `%d` and `%x` to 32 bits.
  */
-import { formatGeneral, LuaError, numberIn, stringIn, type Value, withLongExponent } from './values.ts';
+import { formatGeneral, LuaError, numberIn, stringIn, type Value, withLongExponent } from '../values.ts';
 
 const ITEM = /%([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.?)/gs;
 const QUOTED: Readonly<Record<string, string>> = { '\r': '\\r', '\0': '\\000' };

@@ -1,0 +1,21 @@
+/**
+ * The RESP3 replies that only scripts return, and that `Result` has no type for. Each travels as a map of one pair: the name
+ * of the form, and the result as RESP2 shows it. So nodes of every version can decode it.
+ */
+import { fromUtf8 } from '../codec/bytes.ts';
+import type { Result } from '../kv/result.ts';
+import type { Reply } from './reply.ts';
+
+type Form = readonly ['map' | 'set' | 'big-number'] | readonly ['verbatim', format: string];
+
+export function inForm(form: Form, inResp2: Result): Result {
+  return { type: 'map', items: [{ type: 'names', names: form }, inResp2] };
+}
+
+/** Restores the RESP3 reply from the name of its form and its RESP2 reply. */
+export function replyInForm([name, format]: readonly string[], inResp2: Reply): Reply {
+  if (inResp2.type === 'array') return { type: name === 'map' ? 'map' : 'set', items: inResp2.items };
+  if (inResp2.type !== 'bulk' || inResp2.value === null) return inResp2;
+  const text = fromUtf8(inResp2.value);
+  return name === 'verbatim' ? { type: 'verbatim', text, format } : { type: 'big-number', text };
+}

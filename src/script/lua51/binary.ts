@@ -1,0 +1,149 @@
+/**
+ * Adapts the WebAssembly binary of Lua 5.1 as it loads (WebAssembly Core Specification, chapter 5).
+ *
+ * Metering. Lua's own hook counts only Lua instructions, so it cannot stop a pattern match, a sort or the compiler. Instead,
+ * each function and each loop of the binary starts by counting one tick. Code cannot run long without passing one of
+ * those. When the counter reaches zero, the binary calls the host, which refills it or throws.
+ *
+ * Limits. The binary is a 32-bit build with Lua's default limits. Two functions are changed to make up for that.
+ */
+import { assert } from '../../base/assert.ts';
+
+/** Where the counter of ticks lies in memory. The binary leaves the first KiB unused. */
+export const TICKS_ADDRESS = 16;
+/** The import that is called when the ticks run out. Adding one would renumber all functions, and Lua never calls this one. */
+export const OUT_OF_TICKS = '_emscripten_get_now_is_monotonic';
+/** The most values that a library function takes or returns, as in `unpack`. Lua's default is 8,000. */
+const C_STACK_SLOTS = 32_000;
+const DEFAULT_C_STACK_SLOTS = 8000;
+
+const [HEADER_BYTES, IMPORT_SECTION, EXPORT_SECTION, CODE_SECTION] = [8, 2, 7, 10];
+const [LOOP, IF, END, BRANCH_TABLE, CALL, DROP, LOCAL_GET] = [0x03, 0x04, 0x0b, 0x0e, 0x10, 0x1a, 0x20];
+const [LOAD, STORE, CONSTANT, FLOAT, DOUBLE, IS_ZERO, SUBTRACT] = [0x28, 0x36, 0x41, 0x43, 0x44, 0x45, 0x6b];
+const [NO_RESULT, LAST_PLAIN_OPCODE] = [0x40, 0xc4];
+const TRUNCATE_SATURATING = [0xfc, 0x02];
+
+/** How many LEB128 numbers follow each opcode. */
+const OPERANDS = new Uint8Array(256)
+  .fill(1, 0x02, 0x05)
+  .fill(1, 0x0c, 0x0e)
+  .fill(1, CALL, CALL + 1)
+  .fill(2, CALL + 1, CALL + 2)
+  .fill(1, LOCAL_GET, 0x25)
+  .fill(2, LOAD, 0x3f)
+  .fill(1, 0x3f, FLOAT);
+
+export function adaptBinary(binary: Uint8Array): Uint8Array {
+  const reader = new Reader(binary, HEADER_BYTES);
+  const imports: string[] = [];
+  const exported = new Map<string, number>();
+  for (;;) {
+    const start = reader.at;
+    const [section, size] = [reader.number(), reader.number()];
+    const end = reader.at + size;
+    if (section === CODE_SECTION) {
+      const code = sized(Buffer.concat(adaptFunctions(reader, imports, exported)));
+      return Buffer.concat([binary.subarray(0, start + 1), code, binary.subarray(end)]);
+    }
+    for (
+      let left = section === IMPORT_SECTION || section === EXPORT_SECTION ? reader.number() : 0;
+      left > 0;
+      left--
+    ) {
+      if (section === IMPORT_SECTION) reader.name();
+      const [name, kind, index] = [reader.name(), reader.number(), reader.number()];
+      if (section === IMPORT_SECTION) imports.push(name);
+      else if (kind === 0) exported.set(name, index);
+    }
+    reader.at = end;
+  }
+}
+
+function adaptFunctions(reader: Reader, imports: string[], exported: Map<string, number>): Uint8Array[] {
+  const [refill, toNumber] = [imports.indexOf(OUT_OF_TICKS), exported.get('lua_tonumber')];
+  assert(refill >= 0 && toNumber !== undefined, 'the binary is the one that package.json pins');
+  const counter = [CONSTANT, 0, LOAD, 2, TICKS_ADDRESS];
+  const tick = Uint8Array.of(
+    ...[CONSTANT, 0, ...counter, CONSTANT, 1, SUBTRACT, STORE, 2, TICKS_ADDRESS],
+    ...[...counter, IS_ZERO, IF, NO_RESULT, CALL, ...leb128(refill), DROP, END],
+  );
+  // A position beyond 32 bits must saturate, or `s:sub(1, 1e10)` would be empty.
+  const toInteger = [0, LOCAL_GET, 0, LOCAL_GET, 1, CALL, ...leb128(toNumber), ...TRUNCATE_SATURATING, END];
+  const count = reader.number();
+  const parts: Uint8Array[] = [Uint8Array.from(leb128(count))];
+  for (let index = imports.length; index < imports.length + count; index++) {
+    const body = reader.take(reader.number());
+    if (index === exported.get('lua_tointeger')) parts.push(sized(Uint8Array.from(toInteger)));
+    else
+      parts.push(
+        sized(adaptBody(body, tick, index === exported.get('lua_checkstack') ? C_STACK_SLOTS : null)),
+      );
+  }
+  return parts;
+}
+
+/** Inserts the ticks. With `stackSlots`, also replaces Lua's default for that limit. */
+function adaptBody(body: Uint8Array, tick: Uint8Array, stackSlots: number | null): Uint8Array {
+  const reader = new Reader(body, 0);
+  const parts: Uint8Array[] = [];
+  let copied = 0;
+  const replace = (from: number, bytes: Uint8Array): void => {
+    parts.push(body.subarray(copied, from), bytes);
+    copied = reader.at;
+  };
+  // Each group of locals has a count and a type.
+  reader.skip(2 * reader.number());
+  replace(reader.at, tick);
+  while (reader.at < body.length) {
+    const opcode = body[reader.at++];
+    if (opcode === BRANCH_TABLE) reader.skip(reader.number() + 1);
+    else if (opcode === FLOAT || opcode === DOUBLE) reader.at += opcode === FLOAT ? 4 : 8;
+    else if (opcode === CONSTANT && stackSlots !== null) {
+      const from = reader.at;
+      // The compiler has turned some comparisons around, which adds one to their constant.
+      const excess = reader.number() - DEFAULT_C_STACK_SLOTS;
+      if (excess === 0 || excess === 1) replace(from, Uint8Array.from(leb128(stackSlots + excess)));
+    } else reader.skip(OPERANDS[opcode]);
+    if (opcode === LOOP) replace(reader.at, tick);
+    assert(opcode <= LAST_PLAIN_OPCODE, 'the binary has no instruction with a prefix');
+  }
+  parts.push(body.subarray(copied));
+  return Buffer.concat(parts);
+}
+
+function sized(bytes: Uint8Array): Uint8Array {
+  return Buffer.concat([Uint8Array.from(leb128(bytes.length)), bytes]);
+}
+
+/** Leaves the sign bit clear, so the bytes also read as a signed number. */
+function leb128(number: number): number[] {
+  return number < 64 ? [number] : [0x80 | (number & 0x7f), ...leb128(number >>> 7)];
+}
+
+class Reader {
+  readonly #bytes: Uint8Array;
+  at: number;
+
+  constructor(bytes: Uint8Array, at: number) {
+    this.#bytes = bytes;
+    this.at = at;
+  }
+
+  number(): number {
+    const byte = this.#bytes[this.at++];
+    return byte < 0x80 ? byte : (byte & 0x7f) + 128 * this.number();
+  }
+
+  skip(numbers: number): void {
+    for (let left = numbers; left > 0; ) if (this.#bytes[this.at++] < 0x80) left--;
+  }
+
+  take(length: number): Uint8Array {
+    this.at += length;
+    return this.#bytes.subarray(this.at - length, this.at);
+  }
+
+  name(): string {
+    return String.fromCharCode(...this.take(this.number()));
+  }
+}

@@ -1,0 +1,251 @@
+/**
+ * Runs scripts in Lua 5.1, one at a time. A compiled script is an image of the whole interpreter, and every run starts by
+ * restoring it, which takes a few microseconds. So no script leaves anything for the next, however it ends. And a run does
+ * not depend on earlier ones: its addresses, its garbage collections and its steps are the same each time.
+ *
+ * A script runs as a coroutine, which yields for each `redis.call`. Lua 5.1 cannot yield inside `pcall`, a metamethod or a
+ * callback, so there the command is executed at once.
+ */
+import { assert } from '../../base/assert.ts';
+import { size } from '../../base/sizes.ts';
+import type { Work } from '../../kv/work.ts';
+import type { Reply } from '../../protocol/reply.ts';
+import { Budget } from '../budget.ts';
+import { valueOfReply } from '../conversion.ts';
+import { mayHavePatternsOf53, needsLua53, withDecimalEscapes } from '../dialect.ts';
+import { LIBRARIES } from '../libraries/all.ts';
+import { command, wordsOf } from '../libraries/redis.ts';
+import type { Call, Native, RunningScript } from '../running_script.ts';
+import { LuaError, type Value } from '../values.ts';
+import { type Api, type Image, Machine } from './machine.ts';
+import { PRELUDE } from './prelude.ts';
+import { Stack } from './stack.ts';
+
+/** A script that is ready to run, in any sandbox of this thread. */
+export interface Compiled {
+  readonly image: Image;
+  /** The state that holds the script's function. */
+  readonly coroutine: number;
+  /** The cost of compiling it. */
+  readonly steps: number;
+  /** Lua 5.3 would read the source differently. */
+  readonly needsLua53: boolean;
+}
+
+const [GLOBALS_INDEX, FIRST_UPVALUE_INDEX, YIELDED, COLLECT_GARBAGE] = [-10_002, -10_003, 1, 2];
+/** Stack positions of the prelude's results, which stay at the bottom of the main state's stack. */
+const [GLOBALS, EXTEND_PATTERNS] = [1, 2];
+/** The offset in `lua_State` of two 16-bit counts: nested C calls now, and at the last resume. Lua can yield if they are equal. */
+const C_CALLS_OFFSET = 52;
+/** A script pauses after this many items of a reply. */
+const ITEMS_PER_PAUSE = 1024;
+/** An image has about 90 KiB, plus the script. */
+const CACHE_BYTES = size('compiled-script-bytes', 8 * 1024 * 1024, 200 * 1024);
+
+/** Oldest first. Compiling an evicted script again costs less than keeping an order of use. */
+const cache = new Map<string, Compiled>();
+let cachedBytes = 0;
+
+export class Lua51Sandbox {
+  readonly budget = new Budget();
+  readonly #machine: Machine;
+  readonly #api: Api;
+  readonly #stack: Stack;
+  readonly #main: number;
+  /** The upvalue of a host function is its position here. */
+  readonly #natives: Native[] = [];
+  /** The interpreter after the prelude. */
+  readonly #empty: Image;
+  #script: RunningScript | null = null;
+  /** The coroutine that may yield for commands, or 0. */
+  #pausable = 0;
+  #hasYieldedCommand = false;
+
+  constructor() {
+    const machine = new Machine(this.budget, (state) => this.#onCall(state));
+    const { api } = machine;
+    const stack = new Stack(machine, this.budget);
+    const main = api.luaL_newstate();
+    this.#machine = machine;
+    this.#api = api;
+    this.#stack = stack;
+    this.#main = main;
+    for (const open of [api.luaopen_base, api.luaopen_table, api.luaopen_string, api.luaopen_math])
+      open(main);
+    api.lua_settop(main, 0);
+    this.#addLibraries();
+    assert(this.#load(main, PRELUDE, '=library'), 'the prelude compiles');
+    assert(api.lua_pcall(main, 0, EXTEND_PATTERNS, 0) === 0, 'the prelude runs');
+    api.lua_gc(main, COLLECT_GARBAGE, 0);
+    this.#empty = machine.save();
+  }
+
+  /** The memory of a WebAssembly instance never shrinks, so a sandbox that has grown should be dropped. */
+  get hasGrown(): boolean {
+    return this.#machine.hasGrown;
+  }
+
+  /** Charges the same whether or not the script is cached. Returns Lua's message if it does not compile. */
+  compile(source: string): Compiled | string {
+    const known = cache.get(source);
+    if (known !== undefined) {
+      this.budget.spend(known.steps);
+      return known;
+    }
+    const [api, main] = [this.#api, this.#main];
+    this.#machine.restore(this.#empty);
+    const before = this.budget.steps;
+    const text = withDecimalEscapes(source);
+    if (mayHavePatternsOf53(text)) {
+      api.lua_pushvalue(main, EXTEND_PATTERNS);
+      api.lua_call(main, 0, 0);
+    }
+    const coroutine = api.lua_newthread(main);
+    if (!this.#load(coroutine, text, '@user_script'))
+      return String(this.#stack.read(coroutine, api.lua_gettop(coroutine)));
+    const image = this.#machine.save();
+    return remember(source, {
+      image,
+      coroutine,
+      steps: this.budget.steps - before,
+      needsLua53: needsLua53(source),
+    });
+  }
+
+  /**
+   * @param call Executes commands with pauses. Without it the script never pauses.
+   * @throws LuaError if the script fails. Errors of the budget and of commands propagate.
+   */
+  *run({ image, coroutine }: Compiled, script: RunningScript, call: Call<Work<Reply>> | null): Work<Value> {
+    const [api, stack] = [this.#api, this.#stack];
+    this.#machine.restore(image);
+    this.#script = script;
+    this.#pausable = call === null ? 0 : coroutine;
+    this.#hasYieldedCommand = false;
+    try {
+      this.#setList('KEYS', script.keys);
+      this.#setList('ARGV', script.args);
+      let status = api.lua_resume(coroutine, 0);
+      for (; status === YIELDED; status = api.lua_resume(coroutine, 2)) {
+        if (call === null || !this.#hasYieldedCommand)
+          throw new LuaError('attempt to yield across metamethod/C-call boundary');
+        this.#hasYieldedCommand = false;
+        const words = wordsOf(script, stack.readAll(coroutine));
+        api.lua_settop(coroutine, 0);
+        if (this.budget.isPauseDue) yield this.budget.pause();
+        const reply = Array.isArray(words) ? yield* call(words, 'run') : words;
+        if (reply.type === 'array') yield* this.#pushItems(coroutine, reply.items, script);
+        else this.#pushReply(coroutine, reply, script);
+        api.lua_pushboolean(coroutine, Number(reply.type === 'error'));
+      }
+      if (status !== 0) throw new LuaError(stack.read(coroutine, api.lua_gettop(coroutine)));
+      return api.lua_gettop(coroutine) === 0 ? null : stack.read(coroutine, 1);
+    } finally {
+      this.#script = null;
+    }
+  }
+
+  *#pushItems(state: number, items: readonly Reply[], script: RunningScript): Work<void> {
+    const api = this.#api;
+    api.lua_createtable(state, items.length, 0);
+    for (let at = 0; at < items.length; at++) {
+      const item = items[at];
+      if (item.type === 'array') yield* this.#pushItems(state, item.items, script);
+      else this.#pushReply(state, item, script);
+      api.lua_rawseti(state, -2, at + 1);
+      if (at % ITEMS_PER_PAUSE === ITEMS_PER_PAUSE - 1) yield this.budget.pause();
+    }
+  }
+
+  #pushReply(state: number, reply: Reply, script: RunningScript): void {
+    if (reply.type === 'bulk' && reply.value !== null) this.#stack.pushString(state, reply.value);
+    else this.#stack.push(state, valueOfReply(reply, script));
+  }
+
+  #setList(name: string, words: readonly Uint8Array[]): void {
+    const [api, stack, main] = [this.#api, this.#stack, this.#main];
+    stack.pushString(main, name);
+    api.lua_createtable(main, words.length, 0);
+    for (let at = 0; at < words.length; at++) {
+      stack.pushString(main, words[at]);
+      api.lua_rawseti(main, -2, at + 1);
+    }
+    api.lua_rawset(main, GLOBALS);
+  }
+
+  /** Pushes the function, or an error and returns false. */
+  #load(state: number, source: string, name: string): boolean {
+    const machine = this.#machine;
+    // Lua takes a text that starts with this byte for bytecode. After a space it is a syntax error.
+    const text = source.startsWith('\x1b') ? ` ${source}` : source;
+    const address = machine.allocate(text.length + name.length + 1);
+    machine.bytes.write(`${text}${name}\0`, address, 'latin1');
+    const status = this.#api.luaL_loadbuffer(state, address, text.length, address + text.length);
+    machine.free(address);
+    return status === 0;
+  }
+
+  #addLibraries(): void {
+    const [api, stack, main] = [this.#api, this.#stack, this.#main];
+    for (const [name, library] of Object.entries(LIBRARIES)) {
+      stack.push(main, name);
+      api.lua_createtable(main, 0, 0);
+      for (const [field, value] of Object.entries(library)) {
+        stack.push(main, field);
+        if (typeof value !== 'function') stack.push(main, value);
+        else {
+          api.lua_pushnumber(main, this.#natives.push(value) - 1);
+          api.lua_pushcclosure(main, this.#machine.hostFunction, 1);
+        }
+        api.lua_rawset(main, -3);
+      }
+      api.lua_rawset(main, GLOBALS_INDEX);
+    }
+  }
+
+  /** The C function behind all library functions that are written in TypeScript. */
+  #onCall(state: number): number {
+    const [api, stack, script] = [this.#api, this.#stack, this.#script];
+    assert(script !== null, 'libraries are called by a running script');
+    const native = this.#natives[api.lua_tonumber(state, FIRST_UPVALUE_INDEX)];
+    if (native === command && this.#mayYield(state)) {
+      this.#hasYieldedCommand = true;
+      return api.lua_yield(state, api.lua_gettop(state));
+    }
+    try {
+      this.budget.spend(1);
+      const result = native(script, stack.readAll(state));
+      const values: Value[] = Array.isArray(result) ? result : [result];
+      api.lua_settop(state, 0);
+      stack.reserve(state, values.length);
+      for (const value of values) stack.push(state, value);
+      return values.length;
+    } catch (error) {
+      if (!(error instanceof LuaError)) throw error;
+      api.lua_settop(state, 0);
+      const isText = typeof error.value === 'string';
+      if (isText) api.luaL_where(state, 1);
+      stack.push(state, error.value);
+      if (isText) api.lua_concat(state, 2);
+      return api.lua_error(state);
+    }
+  }
+
+  #mayYield(state: number): boolean {
+    const counts = this.#machine.words[(state + C_CALLS_OFFSET) / 4];
+    return state === this.#pausable && (counts & 0xffff) === counts >>> 16;
+  }
+}
+
+function remember(source: string, compiled: Compiled): Compiled {
+  const bytesOf = (text: string, { image }: Compiled): number =>
+    text.length + image.statics.length + image.heap.length;
+  cache.set(source, compiled);
+  cachedBytes += bytesOf(source, compiled);
+  for (const [oldest, evicted] of cache) {
+    if (cachedBytes <= CACHE_BYTES.value) break;
+    cache.delete(oldest);
+    cachedBytes -= bytesOf(oldest, evicted);
+  }
+  return compiled;
+}

@@ -1,0 +1,26 @@
+/** What the libraries know of the script that calls them. Nothing in it outlives one run. */
+import type { Reply } from '../protocol/reply.ts';
+import type { Budget } from './budget.ts';
+import type { Value } from './values.ts';
+
+/** `run` executes a command. `check` only answers whether the user may run it, as a boolean or an error. */
+export type Purpose = 'run' | 'check';
+export type Call<Answer> = (words: readonly Uint8Array[], purpose: Purpose) => Answer;
+
+export interface RunningScript {
+  readonly keys: readonly Uint8Array[];
+  readonly args: readonly Uint8Array[];
+  readonly budget: Budget;
+  /** Answers without a pause. Its errors end the script. */
+  readonly call: Call<Reply>;
+  /** The generator behind `math.random`. `math.randomseed` replaces it. */
+  random: () => number;
+  /** Set by `redis.setresp`. */
+  protocol: 2 | 3;
+  /** The settings of `cjson` that the script has changed. */
+  jsonSettings: Readonly<Record<string, readonly Value[]>> | null;
+}
+
+/** A library function. An array stands for several results. @throws LuaError */
+export type Native = (script: RunningScript, args: readonly Value[]) => Value | Value[];
+export type Library = Readonly<Record<string, Value | Native>>;
