@@ -1,6 +1,6 @@
 /**
  * The step and memory budget of the running script. Steps are counted, not timed, so a script ends the same way on every
- * machine.
+ * machine. A step is about 50 instructions of Lua 5.1 (`lua51/machine.ts`), or as much work in a library.
  */
 
 import { STEPS_MAX, TooLongInPlace } from '../kv/evaluation.ts';

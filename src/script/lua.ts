@@ -51,18 +51,34 @@ const COMPILED: LuaEnding = { end: 'returned', result: { type: 'ok' }, steps: 0 
 
 /** The sandbox for the next script. A paused script keeps its own, so another one may be needed meanwhile. */
 let idle: Lua51Sandbox | null = null;
+/** Cached, because V8 runs several full collections before it refuses a WebAssembly memory. */
+let webAssembly: 'untried' | 'works' | 'lacking' = 'WebAssembly' in globalThis ? 'untried' : 'lacking';
 let lua53: Lua53Sandbox | null = null;
 let lastSource = { bytes: new Uint8Array(0), text: '' };
 
 /** Loads Lua 5.1 in two turns of some tens of milliseconds each. It yields twice even if already loaded. */
 export function* loadLua(): Work<void> {
-  for (const load of [readBinary, () => (idle ??= new Lua51Sandbox())]) {
+  for (const load of [readBinary, () => (idle ??= newSandbox())]) {
     try {
       load();
     } catch {
       // The script that follows tries again, and reports the failure.
     }
     yield 'wait';
+  }
+}
+
+/** Null if this process cannot run WebAssembly, as with `--jitless` or a low `ulimit -v`. Lua 5.3 then runs all scripts. */
+function newSandbox(): Lua51Sandbox | null {
+  if (webAssembly === 'lacking') return null;
+  try {
+    const sandbox = new Lua51Sandbox();
+    webAssembly = 'works';
+    return sandbox;
+  } catch (error) {
+    if (webAssembly === 'works' || !(error instanceof RangeError)) throw error;
+    webAssembly = 'lacking';
+    return null;
   }
 }
 
@@ -101,13 +117,13 @@ class Attempt {
     let ending: LuaEnding;
     idle = null;
     try {
-      sandbox ??= new Lua51Sandbox();
-      sandbox.budget.renew(slicing?.share);
+      sandbox ??= newSandbox();
+      sandbox?.budget.renew(slicing?.share);
       const source = sourceText(this.#job.source);
-      const compiled = sandbox.compile(source);
+      const compiled = sandbox?.compile(source) ?? 'syntax error';
       const inLua53 = typeof compiled === 'string' || compiled.needsLua53 ? this.#runInLua53(source) : null;
       if (inLua53 !== null) return inLua53;
-      if (typeof compiled === 'string')
+      if (sandbox === null || typeof compiled === 'string')
         throw new LuaError(`Error compiling script (new function): ${compiled}`);
       if (this.#job.action === 'compile') return COMPILED;
       const script = this.#begin(sandbox.budget);

@@ -76,7 +76,7 @@ it('no election happens while a script deletes 100,000 keys one by one, in one e
     for (let batch = 0; batch < 100; batch++) {
       const keys = Array.from(
         { length: 1000 },
-        (_none, n) => `session:${batch}:${String(n).padStart(32, '0')}`,
+        (_none, n) => `session:${batch}:${String(n).padStart(64, '0')}`,
       );
       await filler.command('MSET', ...keys.flatMap((key) => [key, 'value']));
     }

@@ -5,7 +5,7 @@
  * each function and each loop of the binary starts by counting one tick. Code cannot run long without passing one of
  * those. When the counter reaches zero, the binary calls the host, which refills it or throws.
  *
- * Limits. The binary is a 32-bit build with Lua's default limits. Two functions are changed to make up for that.
+ * Limits. The binary is a 32-bit build with Lua's default limits. Three functions are changed to make up for that.
  */
 import { assert } from '../../base/assert.ts';
 
@@ -16,6 +16,8 @@ export const OUT_OF_TICKS = '_emscripten_get_now_is_monotonic';
 /** The most values that a library function takes or returns, as in `unpack`. Lua's default is 8,000. */
 const C_STACK_SLOTS = 32_000;
 const DEFAULT_C_STACK_SLOTS = 8000;
+
+const PINNED = 'the binary is the one that package.json pins';
 
 const [HEADER_BYTES, IMPORT_SECTION, EXPORT_SECTION, CODE_SECTION] = [8, 2, 7, 10];
 const [LOOP, IF, END, BRANCH_TABLE, CALL, DROP, LOCAL_GET] = [0x03, 0x04, 0x0b, 0x0e, 0x10, 0x1a, 0x20];
@@ -33,7 +35,18 @@ const OPERANDS = new Uint8Array(256)
   .fill(2, LOAD, 0x3f)
   .fill(1, 0x3f, FLOAT);
 
-export function adaptBinary(binary: Uint8Array): Uint8Array {
+/**
+ * `length >> 5` in `luaS_newlstr`: Lua hashes only some bytes of a string of 32 bytes or more, so long keys that differ in a
+ * few digits collide. Redis hashes all bytes. Here that holds up to 1 KiB, which keeps large values cheap.
+ */
+const HASH_STEP = Uint8Array.of(CONSTANT, 5, 0x76, 0x22, 0x05, 0x4b);
+const HASH_STEP_SHIFT = 10;
+
+export function adaptBinary(original: Uint8Array): Uint8Array {
+  const binary = Buffer.from(original);
+  const hashStep = binary.indexOf(HASH_STEP);
+  assert(hashStep >= 0 && hashStep === binary.lastIndexOf(HASH_STEP), PINNED);
+  binary[hashStep + 1] = HASH_STEP_SHIFT;
   const reader = new Reader(binary, HEADER_BYTES);
   const imports: string[] = [];
   const exported = new Map<string, number>();
@@ -45,11 +58,8 @@ export function adaptBinary(binary: Uint8Array): Uint8Array {
       const code = sized(Buffer.concat(adaptFunctions(reader, imports, exported)));
       return Buffer.concat([binary.subarray(0, start + 1), code, binary.subarray(end)]);
     }
-    for (
-      let left = section === IMPORT_SECTION || section === EXPORT_SECTION ? reader.number() : 0;
-      left > 0;
-      left--
-    ) {
+    const count = section === IMPORT_SECTION || section === EXPORT_SECTION ? reader.number() : 0;
+    for (let left = count; left > 0; left--) {
       if (section === IMPORT_SECTION) reader.name();
       const [name, kind, index] = [reader.name(), reader.number(), reader.number()];
       if (section === IMPORT_SECTION) imports.push(name);
@@ -61,7 +71,7 @@ export function adaptBinary(binary: Uint8Array): Uint8Array {
 
 function adaptFunctions(reader: Reader, imports: string[], exported: Map<string, number>): Uint8Array[] {
   const [refill, toNumber] = [imports.indexOf(OUT_OF_TICKS), exported.get('lua_tonumber')];
-  assert(refill >= 0 && toNumber !== undefined, 'the binary is the one that package.json pins');
+  assert(refill >= 0 && toNumber !== undefined, PINNED);
   const counter = [CONSTANT, 0, LOAD, 2, TICKS_ADDRESS];
   const tick = Uint8Array.of(
     ...[CONSTANT, 0, ...counter, CONSTANT, 1, SUBTRACT, STORE, 2, TICKS_ADDRESS],
@@ -73,11 +83,9 @@ function adaptFunctions(reader: Reader, imports: string[], exported: Map<string,
   const parts: Uint8Array[] = [Uint8Array.from(leb128(count))];
   for (let index = imports.length; index < imports.length + count; index++) {
     const body = reader.take(reader.number());
-    if (index === exported.get('lua_tointeger')) parts.push(sized(Uint8Array.from(toInteger)));
-    else
-      parts.push(
-        sized(adaptBody(body, tick, index === exported.get('lua_checkstack') ? C_STACK_SLOTS : null)),
-      );
+    const stackSlots = index === exported.get('lua_checkstack') ? C_STACK_SLOTS : null;
+    const isToInteger = index === exported.get('lua_tointeger');
+    parts.push(sized(isToInteger ? Uint8Array.from(toInteger) : adaptBody(body, tick, stackSlots)));
   }
   return parts;
 }

@@ -6,7 +6,7 @@
  *
  * Bounds. Each instruction, and each loop or allocation in a library, is charged to the budget.
  *
- * This rests on the internals of the version that package.json pins; test/redis and test/script check the adjustments.
+ * This rests on the internals of the version that package.json pins; test/script checks the adjustments.
  */
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
