@@ -90,7 +90,7 @@ describe.each(['leader', 'follower'])('a mixed pipeline at the %s', (role) => {
 
   it('never shows a key again that a script of the same pipeline saw as expired', () => {
     const { client } = start();
-    const slow = ['EVAL', "string.gsub('a', '.', function() for i = 1, 31000 do end end) return 0", '0'];
+    const slow = ['EVAL', 'for i = 1, 2e6 do end return 0', '0'];
     client.ask(pipeline(slow));
     client.ask(pipeline('SET k v PX 30'), 10);
     const answers = client.ask(pipeline('GET k', slow, ['EVAL', READ_SCRIPT, '1', 'k'], 'GET k'));
@@ -99,7 +99,7 @@ describe.each(['leader', 'follower'])('a mixed pipeline at the %s', (role) => {
 
   it('is not held up by the queued scripts of other clients', () => {
     const { rig, client } = start();
-    const slow = ['EVAL', "string.gsub('a', '.', function() for i = 1, 50000 do end end) return 0", '0'];
+    const slow = ['EVAL', 'for i = 1, 3.2e6 do end return 0', '0'];
     const others = Array.from({ length: 8 }, () => rig.connect(rig.leader()));
     for (const other of others) other.send(pipeline(slow));
     rig.run(20);
