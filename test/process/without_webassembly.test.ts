@@ -28,7 +28,7 @@ it.skipIf(process.platform !== 'linux').each([
   ['exec "$0"', 'float'],
   ['exec "$0" --jitless', 'integer'],
   ['ulimit -v 4000000; exec "$0"', 'integer'],
-])('%s', (command, type) => {
+])('a script runs after `%s`', (command, type) => {
   const options = { input: text, encoding: 'utf8', stdio: 'pipe' } as const;
   expect(execFileSync('sh', ['-c', command, process.execPath], options)).toBe(type);
 });

@@ -89,6 +89,14 @@ export function testScripts(run: DirectedRun): void {
       ? actual
       : String(counts.size),
   );
+  // The rounds seldom have a plain write arrive while a long script runs.
+  longRuns = 0;
+  one.send(LONG_COUNT);
+  run.advance(random.between(1, 20));
+  other.expect(['SET', 'beside', '1'], 'OK');
+  const counted = one.next();
+  if (typeof counted !== 'number' || longRuns !== 1)
+    throw new Error(`a long script was run ${longRuns} times, and answered ${describeAnswer(counted)}`);
   one.expect(['WATCH', 'w'], 'OK');
   other.expect(['SET', 'w', '7'], 'OK');
   one.expect(['MULTI'], 'OK');
