@@ -20,9 +20,9 @@ const COUNT = [
   '1',
   'n',
 ];
-/** Two slow scripts. The first pauses between its read and its write. The second cannot pause: it loops in a callback. */
-const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 25000 do end'));
-const LONG_COUNT = COUNT.with(1, `string.gsub('a', '.', function() for i = 1, 31000 do end end) ${COUNT[1]}`);
+/** Two slow scripts. The first pauses between its read and its write. The second loops too long without a command. */
+const SLICED_COUNT = COUNT.with(1, COUNT[1].replace('+ 1', '+ 1 for i = 1, 1.4e6 do end'));
+const LONG_COUNT = COUNT.with(1, `for i = 1, 2e6 do end ${COUNT[1]}`);
 const SCAN_PAGE = "return redis.call('SCAN', tostring(tonumber(ARGV[1])), 'MATCH', 'user:*', 'COUNT', 1)";
 const USERS = ['user:1', 'user:18', 'user:19', 'user:190'];
 const ROUNDS = 4;
@@ -89,6 +89,14 @@ export function testScripts(run: DirectedRun): void {
       ? actual
       : String(counts.size),
   );
+  // The rounds seldom have a plain write arrive while a long script runs.
+  longRuns = 0;
+  one.send(LONG_COUNT);
+  run.advance(random.between(1, 20));
+  other.expect(['SET', 'beside', '1'], 'OK');
+  const counted = one.next();
+  if (typeof counted !== 'number' || longRuns !== 1)
+    throw new Error(`a long script was run ${longRuns} times, and answered ${describeAnswer(counted)}`);
   one.expect(['WATCH', 'w'], 'OK');
   other.expect(['SET', 'w', '7'], 'OK');
   one.expect(['MULTI'], 'OK');
