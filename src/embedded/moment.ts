@@ -1,5 +1,5 @@
 import { decodeStored, NEVER, type StoredValue } from '../kv/stored_value.ts';
-import type { Peeked } from '../lsm/large_value.ts';
+import type { ValueOrLarge } from '../lsm/large_value.ts';
 import type { ReadSnapshot } from '../lsm/store.ts';
 
 /** A snapshot of the store, with the time at which it was taken. */
@@ -9,7 +9,7 @@ export interface Moment {
 }
 
 /** Decodes a stored value, or returns null if it has expired. */
-export function live(bytes: Peeked, timeMs: number): StoredValue | null {
+export function live(bytes: ValueOrLarge, timeMs: number): StoredValue | null {
   const stored = decodeStored(bytes);
   return stored.expiresAtMs === NEVER || stored.expiresAtMs > timeMs ? stored : null;
 }

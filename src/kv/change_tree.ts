@@ -4,12 +4,12 @@
  */
 
 import { compareBytes } from '../codec/bytes.ts';
-import type { Peeked } from '../lsm/large_value.ts';
+import type { ValueOrLarge } from '../lsm/large_value.ts';
 
 export interface Change {
   readonly key: Uint8Array;
   /** Null for a delete. */
-  readonly value: Peeked | null;
+  readonly value: ValueOrLarge | null;
   /** The position of this change among the transaction's uncommitted writes. */
   readonly sequence: number;
 }

@@ -10,7 +10,7 @@ import { compareBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { slabCopy } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
-import { LargeValue, type Peeked, wholeOf } from '../lsm/large_value.ts';
+import { LargeValue, type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, withItem } from './change_tree.ts';
 import { DraftIterator } from './draft_iterator.ts';
 import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draft_ranges.ts';
@@ -54,7 +54,7 @@ export class Draft implements KeyValueStore {
     return value === null ? null : wholeOf(value);
   }
 
-  peek(key: Uint8Array): Peeked | null {
+  peek(key: Uint8Array): ValueOrLarge | null {
     const change = this.#changes.get(nameOf(key));
     if (change !== undefined) return this.#valueOf(change);
     return rangeContaining(this.#deleted, key) === null ? this.#base.peek(key) : null;
@@ -64,12 +64,15 @@ export class Draft implements KeyValueStore {
     return this.peek(key) !== null;
   }
 
-  put(key: Uint8Array, value: Peeked): void {
-    this.#write(key, value instanceof LargeValue ? this.#lasting(key.slice(), value) : slabCopy(value));
+  put(key: Uint8Array, value: ValueOrLarge): void {
+    this.#write(
+      key,
+      value instanceof LargeValue ? this.#readingFromBase(key.slice(), value) : slabCopy(value),
+    );
   }
 
   /** A draft outlives the turn in which a large value can be read. So it reads the tail from its base, which still has it. */
-  #lasting(key: Uint8Array, { head, tail }: LargeValue): LargeValue {
+  #readingFromBase(key: Uint8Array, { head, tail }: LargeValue): LargeValue {
     return new LargeValue(head, tail, () => {
       const current = this.#base.get(key);
       const isSame = current !== null && crc32(current.subarray(-tail.length)) === tail.crc;
@@ -111,11 +114,11 @@ export class Draft implements KeyValueStore {
     }
   }
 
-  #valueOf(change: Change): Peeked | null {
+  #valueOf(change: Change): ValueOrLarge | null {
     return isHidden(change, this.#deleted) ? null : change.value;
   }
 
-  #write(key: Uint8Array, value: Peeked | null): void {
+  #write(key: Uint8Array, value: ValueOrLarge | null): void {
     const change = { key: key.slice(), value, sequence: ++this.#sequence };
     this.#changes.set(nameOf(key), change);
     if (this.#sorted !== undefined) this.#sorted = withItem(this.#sorted, change);

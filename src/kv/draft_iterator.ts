@@ -1,7 +1,7 @@
 /** Merges the changes of a draft with an iterator of its base. It sees the draft as it was when it was created. */
 
 import { compareBytes } from '../codec/bytes.ts';
-import { LargeValue, type Peeked, wholeOf } from '../lsm/large_value.ts';
+import { LargeValue, type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, findIn, itemAbove, itemBelow } from './change_tree.ts';
 import { type DeletedRanges, isHidden, rangeContaining } from './draft_ranges.ts';
 import type { IteratorRange, KeyValueIterator } from './key_value_store.ts';
@@ -21,7 +21,7 @@ export class DraftIterator implements KeyValueIterator {
   /** The base iterator's state: on a `key` that has not been returned yet, at its `end`, or needing `more` steps. */
   #baseState: 'key' | 'end' | 'more' = 'more';
   /** A copy of the base iterator's value, kept while earlier uncommitted writes are returned. A view could go stale. */
-  #heldValue: Peeked | null = null;
+  #heldValue: ValueOrLarge | null = null;
   /** The current entry, or null if it comes from the base iterator. */
   #change: Change | null = null;
 
@@ -64,7 +64,7 @@ export class DraftIterator implements KeyValueIterator {
       this.#baseState === 'end' ? -1 : this.#direction * compareBytes(change.key, this.#base.key());
     if (order > 0) return this.#takeBase();
     if (order === 0) this.#baseState = 'more';
-    else if (this.#baseState === 'key') this.#heldValue ??= lastingCopy(this.#base.peek());
+    else if (this.#baseState === 'key') this.#heldValue ??= heldCopy(this.#base.peek());
     return this.#takeChange(change);
   }
 
@@ -76,7 +76,7 @@ export class DraftIterator implements KeyValueIterator {
     return wholeOf(this.peek());
   }
 
-  peek(): Peeked {
+  peek(): ValueOrLarge {
     return this.#change?.value ?? this.#heldValue ?? this.#base.peek();
   }
 
@@ -124,6 +124,6 @@ export class DraftIterator implements KeyValueIterator {
 }
 
 /** The large value of an iterator needs no copy: it can be read until the iterator is closed. */
-function lastingCopy(value: Peeked): Peeked {
+function heldCopy(value: ValueOrLarge): ValueOrLarge {
   return value instanceof LargeValue ? value : value.slice();
 }

@@ -1,7 +1,7 @@
 /** Wraps the store, and records each written user key in the journal of the change feed. */
 
 import { assert } from '../base/assert.ts';
-import type { Peeked } from '../lsm/large_value.ts';
+import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { ChangeKind, type Journal } from './journal.ts';
 import { isUserKey } from './key_space.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
@@ -19,11 +19,11 @@ export class JournaledCells implements Cells {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): Peeked | null {
+  peek(key: Uint8Array): ValueOrLarge | null {
     return this.#store.peek(key);
   }
 
-  put(key: Uint8Array, value: Peeked): void {
+  put(key: Uint8Array, value: ValueOrLarge): void {
     this.#store.put(key, value);
     this.#note(key);
   }

@@ -1,21 +1,21 @@
 /** What the state machine needs from a store. The LSM `Store` and a `Draft` implement it. */
 
 import type { Index } from '../log/entry.ts';
-import type { Peeked } from '../lsm/large_value.ts';
+import type { ValueOrLarge } from '../lsm/large_value.ts';
 
 export interface KeyValueStore {
   readonly appliedIndex: Index;
   /** The writes that follow belong to this log entry. */
   beginEntry(index: Index): void;
   /** A large value must be the key's current one, perhaps with another head. */
-  put(key: Uint8Array, value: Peeked): void;
+  put(key: Uint8Array, value: ValueOrLarge): void;
   delete(key: Uint8Array): void;
   /** Deletes the keys `[gte, lt)` with one range tombstone. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void;
   /** Returns a view that is valid until control returns to the event loop, or null for a missing key. */
   get(key: Uint8Array): Uint8Array | null;
   /** Like `get`, but does not read a large value. */
-  peek(key: Uint8Array): Peeked | null;
+  peek(key: Uint8Array): ValueOrLarge | null;
   has(key: Uint8Array): boolean;
   iterator(range?: IteratorRange): KeyValueIterator;
   /** Takes a snapshot. A store without this method must not change during a read. */
@@ -52,7 +52,7 @@ export interface KeyValueIterator {
   key(): Uint8Array;
   value(): Uint8Array;
   /** Like `value`, but does not read a large value. */
-  peek(): Peeked;
+  peek(): ValueOrLarge;
   /** The following `next` moves to the first key at or above `key`. */
   seek(key: Uint8Array): void;
   close(): void;

@@ -8,15 +8,15 @@
 
 import { EnvelopeError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
-import type { Peeked } from '../lsm/large_value.ts';
+import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import type { Result } from './result.ts';
 import { FAILURES, failure } from './result.ts';
 import {
   decodeStored,
-  encodeRenewed,
   encodeStoredRange,
+  encodeWithExpiry,
   encodeWithHead,
   KNOWN_TAGS,
   NEVER,
@@ -92,7 +92,7 @@ export class LiveKeys {
   }
 
   /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */
-  live(bucket: string, bytes: Peeked): StoredValue | null {
+  live(bucket: string, bytes: ValueOrLarge): StoredValue | null {
     const stored = decodeStored(bytes);
     if (stored.tag !== 0 && !KNOWN_TAGS.has(stored.tag)) throw unknownKind(stored.tag);
     const { drops, nowMs } = this.state;
@@ -111,10 +111,10 @@ export class LiveKeys {
 
   /** Like `put` of the key's current value, `found`. It does not read a large value. */
   setExpiry(bucket: string, key: Uint8Array, found: StoredValue, expiresAtMs: number): void {
-    this.#put(bucket, key, encodeRenewed(found, this.revision, expiresAtMs), expiresAtMs);
+    this.#put(bucket, key, encodeWithExpiry(found, this.revision, expiresAtMs), expiresAtMs);
   }
 
-  #put(bucket: string, key: Uint8Array, stored: Peeked, expiresAtMs: number): void {
+  #put(bucket: string, key: Uint8Array, stored: ValueOrLarge, expiresAtMs: number): void {
     const name = lentStoreKey(bucket, key, 0, key.length);
     if (expiresAtMs === NEVER) {
       this.cells.put(name, stored);

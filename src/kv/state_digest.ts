@@ -17,7 +17,7 @@
 import { assert } from '../base/assert.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
-import { LargeValue, type Peeked } from '../lsm/large_value.ts';
+import { LargeValue, type ValueOrLarge } from '../lsm/large_value.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
 export const DEFAULT_DIGEST_WINDOW_ENTRIES = 1024;
@@ -77,7 +77,7 @@ export class StateDigest {
     if (this.#isWhole) this.#digest = mix(this.#digest, index);
   }
 
-  put(key: Uint8Array, value: Peeked): void {
+  put(key: Uint8Array, value: ValueOrLarge): void {
     if (this.#isWhole) this.#add(Mutation.Put, key, value);
   }
 
@@ -125,7 +125,7 @@ export class StateDigest {
     this.#digest = 0;
   }
 
-  #add(kind: number, key: Uint8Array, value: Peeked): void {
+  #add(kind: number, key: Uint8Array, value: ValueOrLarge): void {
     // Mixes in the lengths, so that moving a byte between key and value changes the digest.
     const seed = mix(mix(this.#digest, kind + 4 * key.length), value.length);
     const ofKey = crc32(key, seed);
@@ -158,7 +158,7 @@ export class DigestedStore implements KeyValueStore {
     this.#store.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: Peeked): void {
+  put(key: Uint8Array, value: ValueOrLarge): void {
     this.#digest.put(key, value);
     this.#store.put(key, value);
   }
@@ -177,7 +177,7 @@ export class DigestedStore implements KeyValueStore {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): Peeked | null {
+  peek(key: Uint8Array): ValueOrLarge | null {
     return this.#store.peek(key);
   }
 

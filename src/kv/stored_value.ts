@@ -15,7 +15,7 @@ import { Scratch } from '../codec/scratch.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
-import { headOf, LargeValue, type Peeked } from '../lsm/large_value.ts';
+import { headOf, LargeValue, type ValueOrLarge } from '../lsm/large_value.ts';
 import type { ValuePlace } from '../lsm/value_place.ts';
 
 const Form = { Lasting: 1, Expiring: 2 } as const;
@@ -55,12 +55,12 @@ export class StoredValue implements Head {
   readonly end: number;
   /** Set if the record is large. It is read when `bytes` are first needed. */
   readonly large: LargeValue | null;
-  #record: Peeked;
+  #record: ValueOrLarge;
   readonly tag: number;
   readonly collection: number;
 
   constructor(
-    record: Peeked,
+    record: ValueOrLarge,
     start: number,
     end: number,
     revision: Index,
@@ -149,7 +149,7 @@ export function encodeWithHead(
 }
 
 /** The record of `found` with another revision and expiry. It is valid until the next call. A large one is not read. */
-export function encodeRenewed(found: StoredValue, revision: Index, expiresAtMs: number): Peeked {
+export function encodeWithExpiry(found: StoredValue, revision: Index, expiresAtMs: number): ValueOrLarge {
   const { large } = found;
   if (large === null) return encodeWithHead(found, found.value, revision, expiresAtMs);
   const header = encodeWithHead(found, EMPTY, revision, expiresAtMs);
@@ -157,7 +157,7 @@ export function encodeRenewed(found: StoredValue, revision: Index, expiresAtMs: 
 }
 
 /** Whether the record has a type tag, that is, holds something other than a plain string. */
-export function isTagged(record: Peeked): boolean {
+export function isTagged(record: ValueOrLarge): boolean {
   return headOf(record)[0] > FORM_MASK;
 }
 
@@ -167,7 +167,7 @@ export function mayExpire(bytes: Uint8Array): boolean {
 }
 
 /** @throws CorruptionError if the header is invalid. */
-export function decodeStored(record: Peeked): StoredValue {
+export function decodeStored(record: ValueOrLarge): StoredValue {
   return decodeRange(record, headOf(record), 0, record.length);
 }
 
@@ -180,7 +180,7 @@ export function decodePlaced({ large, bytes, start, end }: ValuePlace): StoredVa
  * Decodes `record[start, end)`, whose header is in `bytes`. The varints are decoded inline, because every read of a key runs
  * this.
  */
-function decodeRange(record: Peeked, bytes: Uint8Array, start: number, end: number): StoredValue {
+function decodeRange(record: ValueOrLarge, bytes: Uint8Array, start: number, end: number): StoredValue {
   const form = start < end ? bytes[start] & FORM_MASK : 0;
   const headerEnd = Math.min(end, start + HEADER_BYTES_MAX);
   let at = start + 1;

@@ -7,7 +7,7 @@
  */
 
 import type { Index } from '../log/entry.ts';
-import type { Peeked } from '../lsm/large_value.ts';
+import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { loadCatalogue } from './collections.ts';
 import {
   bucketOf,
@@ -105,7 +105,7 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
   return left;
 }
 
-function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: Peeked): void {
+function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: ValueOrLarge): void {
   const { expiresAtMs } = decodeStored(bytes);
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);

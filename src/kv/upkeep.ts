@@ -8,7 +8,7 @@
 
 import { equalBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import { type Peeked, wholeOf } from '../lsm/large_value.ts';
+import { type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
 import {
   decodeOwner,
   encodeOwner,
@@ -66,7 +66,7 @@ export class Upkeep implements FollowerHost {
     this.unwatched.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: Peeked): void {
+  put(key: Uint8Array, value: ValueOrLarge): void {
     if (!isUserKey(key)) this.#noteRecord(key, wholeOf(value));
     else if (isTagged(value) || this.#matters(key)) this.#noteKey(key);
     this.unwatched.put(key, value);
@@ -87,7 +87,7 @@ export class Upkeep implements FollowerHost {
     return this.unwatched.get(key);
   }
 
-  peek(key: Uint8Array): Peeked | null {
+  peek(key: Uint8Array): ValueOrLarge | null {
     return this.unwatched.peek(key);
   }
 

@@ -140,12 +140,20 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
     this.#store.onWritable();
   }
 
-  /** Logs the shortage once, not on every retry. */
+  /** Logs the shortage and looks for dead values once, not on every retry. */
   onOutOfSpace({ message: why }: Error): void {
-    if (this.outOfSpace === null) this.#settings.logger.log('warn', 'store-out-of-space', { why });
+    if (this.outOfSpace !== null) return;
+    this.#settings.logger.log('warn', 'store-out-of-space', { why });
+    this.collector.sampleAll();
   }
 
   onDamage(table: Table, error: CorruptionError): void {
+    if (table.damage === null && this.collector.isAboutDeadValue(table, error)) {
+      this.#logDamage(table, error);
+      table.onDamagedValuesDead();
+      this.#settings.clock.later(() => this.work());
+      return;
+    }
     if (this.#settings.damagedTables === 'quarantine') table.quarantine(error);
     rarely('a damaged table is put aside');
     this.#logDamage(table, error);

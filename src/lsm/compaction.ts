@@ -24,6 +24,7 @@ import type { DeadSpot } from './dead_bytes.ts';
 import type { StoreSettings } from './store_options.ts';
 import type { Table } from './table.ts';
 import { keyAfter } from './table_format.ts';
+import { valueDebtBytes } from './value_debt.ts';
 import type { Run, Version } from './version.ts';
 
 /** Levels 0 to 6. With the default limits the last one is larger than any disk. */
@@ -45,9 +46,9 @@ export interface Compaction {
   readonly below: readonly Run[];
   /**
    * `move`: the inputs change level without being rewritten. `drop`: the inputs are deleted unread. `values`: the inputs are
-   * value tables, whose live values are copied.
+   * value tables, whose live values are copied. `dead-values`: those value tables that prove wholly dead are deleted.
    */
-  readonly kind: 'merge' | 'move' | 'drop' | 'values';
+  readonly kind: 'merge' | 'move' | 'drop' | 'values' | 'dead-values';
 }
 
 /** Determines which values a compaction may drop as expired. */
@@ -124,10 +125,10 @@ export function compactAll(
   };
 }
 
-/** Compaction debt: the bytes by which the levels exceed their limits. */
+/** Compaction debt: the bytes by which the levels and the dead values exceed their limits. */
 export function debtBytes(version: Version, options: StoreSettings): number {
-  if (options.compaction !== 'levelled') return 0;
-  let debt = 0;
+  let debt = valueDebtBytes(version);
+  if (options.compaction !== 'levelled') return debt;
   for (const run of version.runs) {
     if (run.level > 0) debt += Math.max(0, run.sizeBytes - levelBytesLimit(run.level, options));
   }

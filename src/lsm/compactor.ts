@@ -17,7 +17,9 @@ import {
   chooseDrop,
   compactAll,
   type ExpiryCutoff,
+  pendingRuns,
 } from './compaction.ts';
+import { VALUE_LEVEL } from './manifest.ts';
 import type { Reclaimer } from './reclaimer.ts';
 import { ALL_VISIBLE } from './record.ts';
 import { type Build, type FlushOrMerge, startBuild } from './run_build.ts';
@@ -56,10 +58,15 @@ export class Compactor {
   /** The `mergeAll` callbacks to call when the running compaction ends. */
   #waitedFor: readonly Done[] = [];
   /** A `mergeAll` that has merged the keys, and the value tables that it has yet to collect. */
-  #finishing: { readonly waiters: readonly Done[]; readonly tables: readonly Table[] } | null = null;
+  #finishing: {
+    readonly waiters: readonly Done[];
+    readonly tables: readonly Table[];
+    readonly totalBytes: number;
+  } | null = null;
   /** Keys and values take turns, so that neither starves. */
   #isTurnOfValues = false;
-  #job: Omit<CompactionProgress, 'doneBytes'> | null = null;
+  /** The progress when the current job began, and the job's own input bytes. A `mergeAll` consists of several jobs. */
+  #job: { readonly began: CompactionProgress; readonly bytes: number } | null = null;
   merges = 0;
   moves = 0;
   mergedBytes = 0;
@@ -89,6 +96,11 @@ export class Compactor {
   abandon(done: Done): void {
     if (!this.#waiters.includes(done)) return;
     this.#waiters = this.#waiters.filter((other) => other !== done);
+    if (this.#finishing?.waiters.includes(done))
+      this.#finishing = {
+        ...this.#finishing,
+        waiters: this.#finishing.waiters.filter((other) => other !== done),
+      };
     const isWanted = this.#waitedFor.some((other) => this.#waiters.includes(other));
     if (this.#waitedFor.includes(done) && !isWanted && this.#cancel()) this.work();
   }
@@ -96,8 +108,10 @@ export class Compactor {
   get progress(): CompactionProgress | null {
     const job = this.#job;
     if (!this.#isBusy || job === null) return null;
-    if (this.#build === null) return { ...job, doneBytes: this.#retry === null ? job.inputBytes : 0 };
-    return { ...job, doneBytes: Math.min(job.inputBytes, this.#build.steps * this.#options.stepBytes) };
+    const built = this.#retry === null ? job.bytes : 0;
+    const bytes =
+      this.#build === null ? built : Math.min(job.bytes, this.#build.steps * this.#options.stepBytes);
+    return { ...job.began, doneBytes: job.began.doneBytes + bytes };
   }
 
   /** Starts the next due job, unless one is running. */
@@ -111,7 +125,8 @@ export class Compactor {
       const visible = this.#host.snapshots()[0] ?? ALL_VISIBLE;
       const ofKeys = chooseDrop(version, visible) ?? chooseCompaction(version, this.#options, expired);
       const ofValues = this.#host.collector.nextJob(this.#host.flusher.isBusy ? 'forbidden' : 'allowed');
-      const due = this.#isTurnOfValues ? (ofValues ?? ofKeys) : (ofKeys ?? ofValues);
+      const mayKeysWait = pendingRuns(version, this.#options) < this.#options.slowAtRuns;
+      const due = this.#isTurnOfValues && mayKeysWait ? (ofValues ?? ofKeys) : (ofKeys ?? ofValues);
       if (due === null) this.outOfSpace = null;
       const choice = due ?? this.#host.reclaimer.nextJob();
       this.#isOptional = choice !== due;
@@ -143,7 +158,7 @@ export class Compactor {
     if (table === undefined || table.damage !== null) this.#endMerge(waiters, table?.damage ?? null);
     else if (!waiters.some((done) => this.#waiters.includes(done))) this.#endMerge(waiters, null);
     else {
-      this.#finishing = { waiters, tables };
+      this.#finishing = { waiters, tables, totalBytes: this.#finishing?.totalBytes ?? bytesOf(tables) };
       this.#start(collectionOf([table]), { timeMs: 0, heldSequence: 0 }, waiters);
     }
   }
@@ -209,10 +224,9 @@ export class Compactor {
   #start(choice: Compaction, { timeMs }: ExpiryCutoff, waiters: readonly Done[]): void {
     this.#isBusy = true;
     this.#waitedFor = waiters;
-    this.#isTurnOfValues = choice.kind !== 'values';
+    this.#isTurnOfValues = choice.level !== VALUE_LEVEL;
     const { inputs } = choice;
-    const inputBytes = inputs.flat().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    this.#job = { level: choice.level, inputBytes, isOfAll: waiters.length > 0 };
+    this.#job = { began: this.#progressBefore(choice, waiters.length > 0), bytes: bytesOf(inputs.flat()) };
     if (choice.kind === 'drop') {
       sometimes('tables under a range tombstone are deleted unread');
       this.#commit(choice, [], waiters);
@@ -224,27 +238,38 @@ export class Compactor {
       this.#commit(choice, [], waiters);
       return;
     }
-    if (choice.kind === 'values') this.#collect(choice, waiters);
+    if (choice.level === VALUE_LEVEL) this.#collect(choice, waiters);
     else {
       sometimes('tables are merged');
       this.#write(choice, inputs, timeMs, waiters);
     }
   }
 
+  #progressBefore({ inputs, level, kind }: Compaction, isOfAll: boolean): CompactionProgress {
+    const { valueTables } = this.#tables.version;
+    if (!isOfAll) return { level, isOfAll, inputBytes: bytesOf(inputs.flat()), doneBytes: 0 };
+    const leftBytes =
+      kind === 'values'
+        ? bytesOf(this.#finishing?.tables ?? [])
+        : bytesOf([...inputs.flat(), ...valueTables]);
+    const inputBytes = Math.max(leftBytes, kind === 'values' ? (this.#finishing?.totalBytes ?? 0) : 0);
+    return { level, isOfAll, inputBytes, doneBytes: inputBytes - leftBytes };
+  }
+
   #collect(choice: Compaction, waiters: readonly Done[]): void {
     const [tables] = choice.inputs;
     const stop = this.#host.collector.findLive(tables, (live) => {
       this.#build = null;
+      const dead = tables.filter((_table, at) => live[at].length === 0);
       const [first] = tables;
-      if (tables.length === 1 && live[0].length === first.reader.blocks && !first.hasDamagedValues) {
-        first.deadShare = 0;
-        this.#onDone(choice, waiters);
-        return;
+      const isUnchanged = tables.length === 1 && first.deadShare === 0 && !first.hasDamagedValues;
+      if (dead.length > 0) this.#commit({ ...choice, inputs: [dead] }, [], waiters);
+      else if (isUnchanged || choice.kind === 'dead-values') this.#onDone(choice, waiters);
+      else {
+        sometimes('live values are copied to a new value table');
+        const kept = tables.map((table, at) => ({ table, blocks: live[at] }));
+        this.#write(choice, { valueId: choice.run, kept }, 0, waiters);
       }
-      sometimes('dead values are collected');
-      const kept = tables.map((table, at) => ({ table, blocks: live[at] }));
-      if (live.every((blocks) => blocks.length === 0)) this.#commit(choice, [], waiters);
-      else this.#write(choice, { valueId: choice.run, kept }, 0, waiters);
     });
     this.#build = { steps: 0, stop, discard: () => {} };
   }
@@ -299,7 +324,12 @@ export class Compactor {
       const tables =
         kind === 'values' ? (this.#finishing?.tables.slice(1) ?? []) : this.#tables.version.valueTables;
       if (tables.length === 0) this.#endMerge(waiters, null);
-      else this.#finishing = { waiters, tables };
+      else
+        this.#finishing = {
+          waiters: this.#finishing?.waiters ?? waiters,
+          tables,
+          totalBytes: this.#job?.began.inputBytes ?? 0,
+        };
     }
     this.work();
     this.#host.work();
@@ -341,6 +371,10 @@ export class Compactor {
       this.#host.work();
     } else this.#host.onFailure(error);
   }
+}
+
+function bytesOf(tables: readonly Table[]): number {
+  return tables.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
 /** Treats a persistent read error on an input table, reported by the builder thread, as damage to that table. */

@@ -7,7 +7,7 @@ import { crc32 } from '../codec/crc32.ts';
 import { crc32Combine } from '../codec/crc32_combine.ts';
 
 /** A value as a store hands it out and takes it back. */
-export type Peeked = Uint8Array | LargeValue;
+export type ValueOrLarge = Uint8Array | LargeValue;
 
 /** The bytes of a large value after its head. They never change. */
 export interface Tail {
@@ -51,11 +51,11 @@ export class LargeValue {
 }
 
 /** @throws CorruptionError, DiskError */
-export function wholeOf(value: Peeked): Uint8Array {
+export function wholeOf(value: ValueOrLarge): Uint8Array {
   return value instanceof LargeValue ? value.read() : value;
 }
 
 /** The value's first bytes: all of them, unless it is large. */
-export function headOf(value: Peeked): Uint8Array {
+export function headOf(value: ValueOrLarge): Uint8Array {
   return value instanceof LargeValue ? value.head : value;
 }

@@ -4,7 +4,7 @@
  */
 import type { Index } from '../log/entry.ts';
 import type { IteratorRange } from './iterator_range.ts';
-import type { Peeked } from './large_value.ts';
+import type { ValueOrLarge } from './large_value.ts';
 import type { Memtable } from './memtable.ts';
 import type { ReadCounters } from './read_counters.ts';
 import type { StoreIterator } from './store_iterator.ts';
@@ -42,7 +42,7 @@ export class PinnedState {
   }
 
   /** See `Store.peek`. */
-  peek(key: Uint8Array): Peeked | null {
+  peek(key: Uint8Array): ValueOrLarge | null {
     return this.#find(key)?.peeked ?? null;
   }
 

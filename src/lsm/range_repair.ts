@@ -115,7 +115,7 @@ export class RangeRepair {
         moved: [],
         onDurable: () => {
           this.#isCommitted = false;
-          for (const table of repaired) if (!removed.includes(table)) table.onValuesReplaced();
+          for (const table of repaired) if (!removed.includes(table)) table.onDamagedValuesDead();
           done(null);
           this.#host.resumeCompactions();
           this.#host.work();

@@ -185,7 +185,7 @@ class OtherThreadBuild implements Build {
         largeValueBytes,
       },
       compression: options.compression?.name ?? null,
-      source: sourceOf(source),
+      source: sourceOf(source, options),
       below: below.map(({ tables }) => tables.map(spanOf)),
       snapshots,
       timeMs,
@@ -322,9 +322,14 @@ function identityOf(table: Table): TableIdentity {
   return { number: table.number, path: table.path, ...spanOf(table) };
 }
 
-function sourceOf(source: FlushOrMerge['source']): BuildSource {
+function sourceOf(source: FlushOrMerge['source'], { damagedTables }: StoreSettings): BuildSource {
   if (source instanceof Memtable) return { type: 'memtable', memtable: source.share() };
   if (!('kept' in source)) return { type: 'runs', runs: source.map((tables) => tables.map(identityOf)) };
   const kept = source.kept.map(({ table, blocks }) => ({ table: identityOf(table), blocks }));
-  return { type: 'values', valueId: source.valueId, kept };
+  return {
+    type: 'values',
+    valueId: source.valueId,
+    kept,
+    unreadable: damagedTables === 'quarantine' ? 'damage' : 'error',
+  };
 }

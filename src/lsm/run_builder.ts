@@ -11,6 +11,7 @@ import { Memtable, type SharedMemtable } from './memtable.ts';
 import { flushInput, type InputContext, mergeInput, type RunInput } from './run_input.ts';
 import { writerOf } from './run_writer.ts';
 import type { TableIdentity } from './table.ts';
+import type { Unreadable } from './table_file.ts';
 import type { RunWriterOptions, TablesWriter } from './table_outputs.ts';
 import { openTable, type TableReader } from './table_reader.ts';
 import type { KeptValues } from './value_writers.ts';
@@ -49,6 +50,8 @@ export type BuildSource =
   | {
       readonly type: 'values';
       readonly valueId: number;
+      /** As damage, an unreadable value is reported with its offset, which a repair needs. */
+      readonly unreadable: Unreadable;
       readonly kept: readonly { readonly table: TableIdentity; readonly blocks: readonly number[] }[];
     };
 
@@ -88,8 +91,9 @@ export class BuildOrderExecution {
     const { source } = order;
     const rule = order.expires ? parts.rule : null;
     if (source.type === 'memtable') return flushInput(Memtable.of(source.memtable), order, rule);
+    const unreadable = source.type === 'values' ? source.unreadable : 'error';
     const open = ({ path, number }: TableIdentity): TableReader => {
-      const reader = openTable(disk, path, number, { cache: null, ...parts });
+      const reader = openTable(disk, path, number, { cache: null, ...parts, unreadable });
       this.#readers.push(reader);
       return reader;
     };

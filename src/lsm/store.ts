@@ -15,7 +15,7 @@ import { BackgroundWork, type StoreEvents } from './background_work.ts';
 import { hashKey } from './bloom_filter.ts';
 import { DeadRun } from './dead_run.ts';
 import type { IteratorRange } from './iterator_range.ts';
-import { LargeValue, type Peeked } from './large_value.ts';
+import { LargeValue, type ValueOrLarge } from './large_value.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
 import { PinnedState } from './pinned_state.ts';
@@ -161,6 +161,13 @@ export class Store implements StoreEvents {
     return this.#tables.version.quarantined;
   }
 
+  /** Whether no file is known to be damaged, not even in a dead value. A copy of the files would then verify. */
+  get isIntact(): boolean {
+    return this.#tables.version
+      .placed()
+      .every(({ table }) => table.damage === null && !table.hasDamagedValues);
+  }
+
   /**
    * Begins log entry `index`, which must be above `appliedIndex`. Later writes belong to it. An entry may have no writes.
    */
@@ -208,7 +215,7 @@ export class Store implements StoreEvents {
    * that only gives the key's current one another head is usually not read.
    * @throws CorruptionError, DiskError, only for a `LargeValue`.
    */
-  put(key: Uint8Array, value: Peeked): void {
+  put(key: Uint8Array, value: ValueOrLarge): void {
     if (value instanceof LargeValue) this.#putLarge(key, value);
     else this.#memtables.put(key, value);
   }
@@ -243,7 +250,7 @@ export class Store implements StoreEvents {
   }
 
   /** Like `get`, but does not read a large value. The result can be read until control returns to the event loop. */
-  peek(key: Uint8Array): Peeked | null {
+  peek(key: Uint8Array): ValueOrLarge | null {
     return this.#findAt(key, this.#memtables.visible)?.peeked ?? null;
   }
 

@@ -11,7 +11,7 @@ import { slabBytes } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
 import type { DeadRun } from './dead_run.ts';
 import { boundsOf, higher, type IteratorRange, lower } from './iterator_range.ts';
-import { LargeValue, type Peeked, wholeOf } from './large_value.ts';
+import { LargeValue, type ValueOrLarge, wholeOf } from './large_value.ts';
 import { MergeCursor } from './merge_cursor.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
 import { type IteratorSources, readReferenced } from './store_reads.ts';
@@ -123,7 +123,7 @@ export class StoreIterator {
   }
 
   /** Like `value`, but does not read a large value. That can be read until the iterator is closed. */
-  peek(): Peeked {
+  peek(): ValueOrLarge {
     const record = this.#isReverse ? this.#value.record : this.#merged.value;
     return this.#isReference ? this.#largeValue(record) : record;
   }

@@ -31,7 +31,7 @@ export class Table {
   #damage: CorruptionError | null;
   readonly #onUnused: (table: Table) => void;
   #holders = 0;
-  /** How many repairs have replaced damaged values of this value table. */
+  /** How often damaged values of this value table have been replaced, or found dead. */
   #repairs = 0;
   /** For a value table, the estimated share of its bytes that is dead. */
   deadShare = 0;
@@ -83,7 +83,7 @@ export class Table {
   }
 
   /** Ends the quarantine of a value table whose damaged values are now dead. */
-  onValuesReplaced(): void {
+  onDamagedValuesDead(): void {
     this.#damage = null;
     this.#repairs++;
   }

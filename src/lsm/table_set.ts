@@ -141,7 +141,8 @@ export class TableSet {
 
   #install({ flushedIndex, built, level, run, removed, moved }: VersionChange): void {
     const dropped = new Set(removed);
-    const placed: PlacedTable[] = this.#version.placed().filter(({ table }) => !dropped.has(table));
+    const before = this.#version;
+    const placed: PlacedTable[] = before.placed(before.runs).filter(({ table }) => !dropped.has(table));
     for (const reader of built) {
       placed.push({ ...entryOf(reader, level, run), table: new Table(reader, reader, this.#onTableUnused) });
     }
@@ -151,8 +152,10 @@ export class TableSet {
     }
     for (const table of dropped) this.#obsolete.add(table.number);
     this.#flushedIndex = flushedIndex ?? this.#flushedIndex;
-    const before = this.#version;
-    this.#version = Version.of(placed);
+    this.#version = Version.of(
+      placed,
+      before.valueRuns.filter(({ tables }) => !dropped.has(tables[0])),
+    );
     before.release();
   }
 

@@ -106,7 +106,7 @@ export class TableWriter {
    * @param crc The record's `recordCrc`.
    * @param valueCrc The CRC of the value alone.
    */
-  addAlone(key: Uint8Array, sequence: Index, value: Uint8Array, crc: number, valueCrc: number): void {
+  addInOwnBlock(key: Uint8Array, sequence: Index, value: Uint8Array, crc: number, valueCrc: number): void {
     assert(this.#block.isEmpty && this.#options.blockBytes === 1, 'a value table has one value in a block');
     if (this.#options.compression !== null) {
       this.add(key, sequence, RecordKind.Put, value, crc);

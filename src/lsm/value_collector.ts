@@ -5,9 +5,10 @@
  * reference belongs to the highest id that is not above its own. TerarkDB collects its values in a similar way; WiscKey
  * and RocksDB rewrite the keys.
  *
- * The dead share of each table is sampled in rotation, a few tables after each flush. An idle store has no flushes, and relies
- * on `reclaimer.ts`.
+ * The dead share of each table is sampled in rotation, a few tables after each flush, and all after a start. An
+ * idle store has no flushes, and relies on `reclaimer.ts`.
  */
+import type { CorruptionError } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import type { Timer } from '../io/clock.ts';
@@ -17,18 +18,19 @@ import { VALUE_LEVEL } from './manifest.ts';
 import type { StoreSettings } from './store_options.ts';
 import type { Table } from './table.ts';
 import type { TableSet } from './table_set.ts';
+import { valueDebtBytes } from './value_debt.ts';
 import { isValueLive } from './value_liveness.ts';
 
 /** A table is rewritten at this dead share. Uniform overwrites then write each value 1.25 times, and take twice its space. */
 const DEAD_SHARE = 0.8;
-/** Above this dead share of all value tables, the deadest one is rewritten in any case. */
-const TOTAL_DEAD_SHARE = 0.6;
-/** Neighbours are joined while they hold less than this part of `tableBytes`, which bounds the number of files. */
-const JOINED_PART = size('joined-value-tables-part', 16, 1);
-const JOINED_TABLES_MAX = 16;
+/** Neighbours are joined while they hold less than `tableBytes` divided by this, which bounds the number of files. */
+const JOIN_BELOW_DIVISOR = size('joined-value-tables-divisor', 16, 1);
+const JOB_TABLES_MAX = 16;
 const SAMPLES = 32;
 const SAMPLED_TABLES_PER_FLUSH = 8;
-const LOOKUPS_PER_STEP = size('value-lookups-per-step', 64, 1);
+/** A step of lookups ends at either limit. In the simulator only the count applies. */
+const STEP_LOOKUPS = size('value-lookups-per-step', 2048, 1);
+const STEP_MS = 2;
 
 /** @param tables Value tables with adjacent ids, ascending. */
 export function collectionOf(tables: readonly Table[]): Compaction {
@@ -49,12 +51,26 @@ export class ValueCollector {
     this.#settings = settings;
     this.#tables = tables;
     this.#host = host;
+    this.sampleAll();
   }
 
   onFlushed(): void {
-    const count = this.#tables.version.valueRuns.length;
-    this.#unsampled = Math.min(count, this.#unsampled + SAMPLED_TABLES_PER_FLUSH);
-    if (this.#unsampled > 0) this.#timer ??= this.#settings.clock.after(0, this.#sampleNext);
+    this.#sample(SAMPLED_TABLES_PER_FLUSH);
+  }
+
+  sampleAll(): void {
+    this.#sample(Number.POSITIVE_INFINITY);
+  }
+
+  #sample(tables: number): void {
+    this.#unsampled = Math.min(this.#tables.version.valueRuns.length, this.#unsampled + tables);
+    if (this.#unsampled > 0) this.#timer ??= this.#later(this.#sampleNext);
+  }
+
+  /** The timer need not keep the process alive. */
+  #later(task: () => void): Timer {
+    const { idleClock, clock } = this.#settings;
+    return (idleClock ?? clock).after(0, task);
   }
 
   stop(): void {
@@ -64,7 +80,10 @@ export class ValueCollector {
   /** @param joining `forbidden` while a flush runs: its new table may get an id between two existing ones. */
   nextJob(joining: 'allowed' | 'forbidden'): Compaction | null {
     const { valueTables: tables } = this.#tables.version;
-    const due = this.#mostWasteful(tables.filter(({ damage }) => damage === null));
+    const intact = tables.filter(({ damage }) => damage === null);
+    const dead = intact.filter(({ deadShare }) => deadShare === 1).slice(0, JOB_TABLES_MAX);
+    if (dead.length > 1) return { ...collectionOf(dead), kind: 'dead-values' };
+    const due = this.#mostWasteful(intact);
     if (joining === 'forbidden') return due === null ? null : collectionOf([due]);
     const first =
       due === null ? tables.findIndex((_, at) => this.#mayJoin(tables, at, at + 2)) : tables.indexOf(due);
@@ -79,24 +98,45 @@ export class ValueCollector {
   findLive(tables: readonly Table[], done: (blocks: number[][]) => void): () => void {
     const steps = this.#listLive(tables);
     const { clock } = this.#settings;
+    let isStopped = false;
     const step = (): void => {
-      const next = steps.next();
-      if (next.done === true) done(next.value);
-      else timer = clock.after(0, step);
+      if (isStopped) return;
+      const endMs = clock.monotonicMs() + STEP_MS;
+      let next = steps.next();
+      for (let n = 1; !next.done && n < STEP_LOOKUPS.value && clock.monotonicMs() < endMs; n++)
+        next = steps.next();
+      if (next.done) done(next.value);
+      else clock.later(step);
     };
-    let timer = clock.after(0, step);
-    return () => timer.cancel();
+    clock.later(step);
+    return () => {
+      isStopped = true;
+    };
   }
 
+  /** Yields after each lookup. It also makes the tables' dead shares exact. */
   *#listLive(tables: readonly Table[]): Generator<void, number[][]> {
     const live = tables.map((): number[] => []);
     for (const [at, table] of tables.entries()) {
-      for (let block = 0; block < table.reader.blocks; block++) {
-        if (this.#isLive(table, block)) live[at].push(block);
-        if ((block + 1) % LOOKUPS_PER_STEP.value === 0) yield;
+      const { reader } = table;
+      let liveBytes = 0;
+      for (let block = 0; block < reader.blocks; block++) {
+        if (this.#isLive(table, block)) {
+          live[at].push(block);
+          liveBytes += reader.bytesOf(block);
+        }
+        yield;
       }
+      table.deadShare = 1 - liveBytes / reader.dataBytes;
     }
     return live;
+  }
+
+  /** Whether the error lies in a value that nobody needs, so that rewriting the table cures it. */
+  isAboutDeadValue(table: Table, { offset }: CorruptionError): boolean {
+    const reader = table.readerOrNull;
+    if (reader === null || reader.properties.valueId === 0 || offset >= reader.dataBytes) return false;
+    return !this.#isLive(table, reader.blockAt(offset));
   }
 
   #isLive(table: Table, block: number): boolean {
@@ -110,11 +150,11 @@ export class ValueCollector {
     this.#unsampled = run === undefined ? 0 : this.#unsampled - 1;
     this.#lastId = run?.number ?? 0;
     if (run?.tables[0].damage === null) run.tables[0].deadShare = this.#deadShareOf(run.tables[0]);
-    this.#timer = this.#unsampled > 0 ? this.#settings.clock.after(0, this.#sampleNext) : null;
-    if (this.#timer === null) this.#host.work();
+    this.#timer = this.#unsampled > 0 ? this.#later(this.#sampleNext) : null;
+    if (this.#timer === null || this.#unsampled % SAMPLED_TABLES_PER_FLUSH === 0) this.#host.work();
   };
 
-  /** Always samples the same positions, or one of many estimates would be too high by chance. */
+  /** The positions are always the same. With new ones, a table would be rewritten as soon as one estimate is too high. */
   #deadShareOf(table: Table): number {
     const { reader } = table;
     let [dead, last, isDead] = [0, -1, false];
@@ -128,21 +168,21 @@ export class ValueCollector {
   }
 
   #mostWasteful(tables: readonly Table[]): Table | null {
-    let [deadest, deadBytes, bytes]: [Table | null, number, number] = [null, 0, 0];
+    let deadest: Table | null = null;
     for (const table of tables) {
       if (table.hasDamagedValues) return table;
       if (table.deadShare > (deadest?.deadShare ?? 0)) deadest = table;
-      deadBytes += table.deadShare * table.sizeBytes;
-      bytes += table.sizeBytes;
     }
-    return (deadest?.deadShare ?? 0) >= DEAD_SHARE || deadBytes > TOTAL_DEAD_SHARE * bytes ? deadest : null;
+    return (deadest?.deadShare ?? 0) >= DEAD_SHARE || valueDebtBytes(this.#tables.version) > 0
+      ? deadest
+      : null;
   }
 
   #mayJoin(tables: readonly Table[], first: number, end: number): boolean {
-    if (end > tables.length || end - first > JOINED_TABLES_MAX) return false;
+    if (end > tables.length || end - first > JOB_TABLES_MAX) return false;
     const joined = tables.slice(first, end);
     const liveBytes = joined.reduce((sum, { sizeBytes, deadShare }) => sum + sizeBytes * (1 - deadShare), 0);
-    const isSmall = JOINED_PART.value * liveBytes < this.#settings.tableBytes;
+    const isSmall = JOIN_BELOW_DIVISOR.value * liveBytes < this.#settings.tableBytes;
     return isSmall && joined.every(({ damage }) => damage === null);
   }
 }

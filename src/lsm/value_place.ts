@@ -1,6 +1,6 @@
 /** The location of a value. Lookups fill it in, so that callers create a view or a copy only if they need one. */
 import { touches } from '../base/rare.ts';
-import type { LargeValue, Peeked } from './large_value.ts';
+import type { LargeValue, ValueOrLarge } from './large_value.ts';
 
 const EMPTY = new Uint8Array(0);
 
@@ -24,7 +24,7 @@ export class ValuePlace {
     return this.bytes.subarray(this.start, this.end);
   }
 
-  get peeked(): Peeked {
+  get peeked(): ValueOrLarge {
     return this.large ?? this.record;
   }
 

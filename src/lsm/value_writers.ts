@@ -29,7 +29,7 @@ export function separateValue(records: Cursor, { writer, number }: TableWriting)
   const crc = crc32Combine(headCrc, tail.crc, tail.length);
   // The new checksums must not hide that the record was corrupted in memory.
   if (crc !== records.crc) records.verify?.();
-  writer.addAlone(key, sequence, value, crc, crc32Combine(crc32(head), tail.crc, tail.length));
+  writer.addInOwnBlock(key, sequence, value, crc, crc32Combine(crc32(head), tail.crc, tail.length));
   return encodeReference({ valueId: number, sequence, tail, head });
 }
 

@@ -78,16 +78,19 @@ export class Version {
   readonly runs: readonly Run[];
   /** By ascending id. */
   readonly valueRuns: readonly Run[];
+  readonly valueTables: readonly Table[];
   #holders = 1;
 
   /** The creator holds the first reference. */
   constructor(runs: readonly Run[]) {
     this.runs = runs.filter(({ level }) => level !== VALUE_LEVEL);
     this.valueRuns = runs.filter(({ level }) => level === VALUE_LEVEL).sort((a, b) => a.number - b.number);
+    this.valueTables = this.valueRuns.map(({ tables }) => tables[0]);
     for (const run of runs) for (const table of run.tables) table.hold();
   }
 
-  static of(placed: readonly PlacedTable[]): Version {
+  /** @param valueRuns Value tables besides `placed`. Their runs are reused, since a store may have thousands. */
+  static of(placed: readonly PlacedTable[], valueRuns: readonly Run[] = []): Version {
     const groups = new Map<string, PlacedTable[]>();
     for (const one of placed) {
       const name = one.level === 0 || one.level === VALUE_LEVEL ? `${one.level} ${one.run}` : `${one.level}`;
@@ -99,7 +102,7 @@ export class Version {
       const tables = group.map(({ table }) => table).sort((a, b) => compareBytes(a.low, b.low));
       return new Run(group[0].level, group[0].run, tables);
     });
-    return new Version(runs.sort((a, b) => a.level - b.level || b.number - a.number));
+    return new Version([...valueRuns, ...runs.sort((a, b) => a.level - b.level || b.number - a.number)]);
   }
 
   /** The runs of keys, then the value tables. */
@@ -109,11 +112,6 @@ export class Version {
 
   get sizeBytes(): number {
     return this.allRuns.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-  }
-
-  /** By ascending id. */
-  get valueTables(): Table[] {
-    return this.valueRuns.map(({ tables }) => tables[0]);
   }
 
   /** The table that has inherited the values of this id: the one with the highest id that is not above it. */
@@ -129,16 +127,18 @@ export class Version {
     return low === 0 ? null : runs[low - 1].tables[0];
   }
 
-  placed(): PlacedTable[] {
-    return this.allRuns.flatMap(({ level, number, tables }) =>
+  placed(runs: readonly Run[] = this.allRuns): PlacedTable[] {
+    return runs.flatMap(({ level, number, tables }) =>
       tables.map((table) => ({ level, run: number, table })),
     );
   }
 
   get quarantined(): readonly Table[] {
-    return this.placed()
-      .map(({ table }) => table)
-      .filter(({ damage }) => damage !== null);
+    return this.#allTables.filter(({ damage }) => damage !== null);
+  }
+
+  get #allTables(): Table[] {
+    return [...this.runs.flatMap(({ tables }) => tables), ...this.valueTables];
   }
 
   hold(): this {
@@ -151,6 +151,6 @@ export class Version {
     this.#holders--;
     assert(this.#holders >= 0, 'a version is released as often as it was held');
     if (this.#holders > 0) return;
-    for (const run of this.allRuns) for (const table of run.tables) table.release();
+    for (const table of this.#allTables) table.release();
   }
 }

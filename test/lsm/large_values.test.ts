@@ -79,6 +79,63 @@ describe('large values', () => {
     for (const [key, version] of versions) expect(get(store, key)).toBe(textFor(key, version));
   });
 
+  it('are collected as fast as a busy writer replaces them, which waits if they are not', () => {
+    const rig = new Rig('busy');
+    const store = rig.open({
+      ...OPTIONS,
+      reclaimAfterMs: 0,
+      slowAtDebtBytes: 256 * KIB,
+      stopAtDebtBytes: 256 * KIB,
+    });
+    const random = new SimRandom('keys');
+    let peakBytes = 0;
+    for (let turn = 0; turn < 3000; turn++) {
+      for (let left = 32; left > 0 && store.writable; left--) write(store, `k${random.below(500)}`);
+      rig.steps(1);
+      if (turn % 50 === 0) peakBytes = Math.max(peakBytes, store.statistics().valueTableBytes);
+    }
+    expect(store.statistics().flushes).toBeGreaterThan(50);
+    // The allowed share is 2.5 times the live bytes. The debt, the sampling lag and a rewrite in progress come on top.
+    expect(peakBytes / (500 * 2 * KIB)).toBeLessThan(4.5);
+  });
+
+  it('are looked for after a start, without a further write', () => {
+    const { rig, store, keys } = filled({ reclaimAfterMs: 0 });
+    store.beginEntry(store.appliedIndex + 1);
+    for (const key of keys) store.delete(utf8(key));
+    store.flush(() => store.close());
+    rig.settle();
+    const reopened = rig.open({ ...OPTIONS, reclaimAfterMs: 0 });
+    expect(valueFiles(reopened)).toEqual([]);
+  });
+
+  it('need no peer when the damaged one is dead', () => {
+    const { rig, store, keys } = filled({ damagedTables: 'quarantine', reclaimAfterMs: 0 });
+    const [path] = valueFiles(store);
+    write(store, 'k15', 'small');
+    flush(rig, store);
+    rig.disk.flipByte(path, 11 * KIB);
+    expect(store.noteDamage(new CorruptionError(path, 11 * KIB, 'found by a scrub'))).toBe(false);
+    expect(store.isIntact).toBe(false);
+    rig.settle();
+    expect([store.isIntact, rig.disk.files().includes(path)]).toEqual([true, false]);
+    expect(contents(store)).toHaveLength(keys.length);
+  });
+
+  it('let the progress of a full merge only rise', () => {
+    const { rig, store } = filled({ tableBytes: 8 * KIB, stepBytes: KIB, reclaimAfterMs: 0 });
+    for (const key of ['k10', 'k20', 'k29']) write(store, key, 'small');
+    let isMerged = false;
+    store.merge(() => {
+      isMerged = true;
+    });
+    const shares: number[] = [];
+    for (; !isMerged; rig.steps(1))
+      if (store.compaction?.isOfAll) shares.push(store.compaction.doneBytes / store.compaction.inputBytes);
+    expect(new Set(shares).size).toBeGreaterThan(5);
+    expect(shares).toEqual(shares.toSorted((a, b) => a - b));
+  });
+
   it('do not leave a small file behind for each flush', () => {
     const rig = new Rig('small');
     const store = rig.open(OPTIONS);

@@ -2,10 +2,9 @@
  * Damages a closed store and repairs it into a new directory (`docs/backups.md`). Every key must then be right, or lie in a
  * range that the repair reported as lost. Damage that destroys no record must lose nothing.
  */
-import { compareBytes } from '../../../src/codec/bytes.ts';
 import { Engine } from '../../../src/embedded/engine.ts';
 import { storeKey } from '../../../src/kv/key_space.ts';
-import type { Loss } from '../../../src/tools/inspect/loss.ts';
+import { covers, type Loss } from '../../../src/tools/inspect/loss.ts';
 import { type Repair, repairStore } from '../../../src/tools/inspect/repair.ts';
 import { verify } from '../../../src/tools/inspect/verify.ts';
 import { SimRandom } from '../../env/random.ts';
@@ -104,7 +103,8 @@ function checkSalvage(
     if (engine === null) return;
     const found = stateOf(engine);
     for (const key of new Set([...contents.keys(), ...found.keys()])) {
-      const isExcused = !injury.isHarmless && losses.some((loss) => covers(loss, key));
+      const isExcused =
+        !injury.isHarmless && losses.some((loss) => covers(loss, storeKey('b', bytesOf(key))));
       if (!isExcused) expectEqual(`the repaired value of ${key}`, found.get(key), contents.get(key));
     }
   });
@@ -129,9 +129,4 @@ function checkReports(
   }
   const first = Math.min(...losses.map(({ offset }) => offset));
   if (first > injury.offset) throw new Error(`the repair reports damage only from offset ${first} on`);
-}
-
-function covers({ keys }: Loss, name: string): boolean {
-  const key = storeKey('b', bytesOf(name));
-  return keys !== null && compareBytes(keys.from ?? key, key) <= 0 && compareBytes(keys.to ?? key, key) >= 0;
 }

@@ -7,7 +7,7 @@ import { CorruptionError } from '../../../src/base/errors.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from '../../../src/kv/key_value_store.ts';
 import type { StateDigest } from '../../../src/kv/state_digest.ts';
 import type { Index } from '../../../src/log/entry.ts';
-import type { Peeked } from '../../../src/lsm/large_value.ts';
+import type { ValueOrLarge } from '../../../src/lsm/large_value.ts';
 
 /** Remembers the digest of each window of log entries, keyed by the window's last index. */
 export class DigestWatch {
@@ -60,7 +60,7 @@ export class FailingReads implements KeyValueStore {
     this.#store.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: Peeked): void {
+  put(key: Uint8Array, value: ValueOrLarge): void {
     this.#store.put(key, value);
   }
 
@@ -77,7 +77,7 @@ export class FailingReads implements KeyValueStore {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): Peeked | null {
+  peek(key: Uint8Array): ValueOrLarge | null {
     this.#countRead();
     return this.#store.peek(key);
   }

@@ -195,6 +195,8 @@ function tables(out: Families, { store }: Node, statistics: StoreStatistics): vo
     'Size of a level',
     levels.map(({ level, bytes }) => [{ level }, bytes]),
   );
+  out.gauge('value_tables', 'Tables of large values, which belong to no level', statistics.valueTables);
+  out.gauge('value_table_bytes', 'Size of the tables of large values', statistics.valueTableBytes);
   out.counter('flushes_total', 'Memtables flushed', statistics.flushes);
   out.counter('compactions_total', 'Compactions that wrote tables', statistics.merges);
   out.counter('applied_bytes_total', 'Keys and values written to memtables', statistics.writtenBytes);

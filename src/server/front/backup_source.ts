@@ -149,7 +149,5 @@ export class BackupSource {
 }
 
 function hasIntactTables({ replica, store }: HostedGroup): boolean {
-  return (
-    !replica.isInstalling && !replica.maintenance.tableRepair.mustRebuild && store.quarantined.length === 0
-  );
+  return !replica.isInstalling && !replica.maintenance.tableRepair.mustRebuild && store.isIntact;
 }

@@ -1,4 +1,5 @@
 /** Describes data that a repair could not recover, and the keys affected. */
+import { compareBytes } from '../../codec/bytes.ts';
 
 /** An inclusive range of store keys. Null means unbounded. */
 export interface KeySpan {
@@ -18,3 +19,7 @@ export interface Loss {
 }
 
 export const ANY_KEY: KeySpan = { from: null, to: null };
+
+export function covers({ keys }: Loss, key: Uint8Array): boolean {
+  return keys !== null && compareBytes(keys.from ?? key, key) <= 0 && compareBytes(keys.to ?? key, key) >= 0;
+}

@@ -29,12 +29,12 @@ import { DEFAULTS } from '../../lsm/store_options.ts';
 import { openTable } from '../../lsm/table_reader.ts';
 import { entryOf } from '../../lsm/table_set.ts';
 import { causeOf } from './item.ts';
-import { ANY_KEY, type Loss } from './loss.ts';
+import { ANY_KEY, covers, type Loss } from './loss.ts';
 import { GROUP, TERM, writeManifest, writeVotes } from './new_store.ts';
 import { repairVectors } from './repair_vectors.ts';
 import { type LogSalvage, salvageLog } from './salvage_log.ts';
 import {
-  LOST_VALUES_ARE_NAMED,
+  LOSSES_REPORTED_PER_VALUE,
   SalvageCursor,
   type SalvageOptions,
   type SurveyedTable,
@@ -189,7 +189,7 @@ class StoreRepairer {
           path,
           offset: 0,
           what: 'the table is missing',
-          effect: LOST_VALUES_ARE_NAMED,
+          effect: LOSSES_REPORTED_PER_VALUE,
           keys: null,
         });
       else {
@@ -252,11 +252,16 @@ class StoreRepairer {
         this.#options.onProgress(Math.min(this.#bytes, totalBytes), totalBytes);
       },
     };
-    const values = new SalvagedValues(options);
+    const lostBlocks: Loss[] = [];
+    const onLostBlock = (loss: Loss): void => {
+      lostBlocks.push(loss);
+      options.onLoss(loss);
+    };
+    const values = new SalvagedValues(options, (key) => lostBlocks.some((loss) => covers(loss, key)));
     yield* values.scan(tables.filter(({ valueId }) => valueId > 0));
     const ofKeys = tables.filter(({ valueId }) => valueId === 0);
     const tombstones = ofKeys.flatMap(({ ranges }) => ranges);
-    const records = new SalvageCursor(ofKeys, options);
+    const records = new SalvageCursor(ofKeys, { ...options, onLoss: onLostBlock });
     try {
       return yield* this.#writeRun(new ResolvingCursor(records, values, tombstones), tombstones);
     } finally {

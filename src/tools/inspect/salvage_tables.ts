@@ -17,7 +17,7 @@ const EMPTY = new Uint8Array(0);
 const RECORDS_ARE_LOST =
   'what was written to these keys may be lost, and older values of them, deleted ones too, may have come back';
 const RANGES_ARE_LOST = 'what it deleted by ranges may have come back';
-export const LOST_VALUES_ARE_NAMED = 'each large value that is lost with it is reported separately';
+export const LOSSES_REPORTED_PER_VALUE = 'each large value that is lost with it is reported separately';
 
 export interface SurveyedTable {
   readonly number: number;
@@ -84,7 +84,7 @@ function lossesOf(table: TableParts, span: KeySpan | null): Loss[] {
     return { path: damage.path, offset: damage.offset, what, effect, keys };
   };
   if (!footer.ok)
-    return [lossOf(footer.damage, span === null ? LOST_VALUES_ARE_NAMED : RANGES_ARE_LOST, span)];
+    return [lossOf(footer.damage, span === null ? LOSSES_REPORTED_PER_VALUE : RANGES_ARE_LOST, span)];
   const losses: Loss[] = [];
   for (const part of [properties, filter, index]) {
     if (!part.ok) losses.push(lossOf(part.damage, 'it was made again, nothing is lost', null));

@@ -12,7 +12,7 @@ import { placeSeed } from '../../lsm/table_format.ts';
 import { decodeReference, type ValueReference } from '../../lsm/value_reference.ts';
 import { causeOf } from './item.ts';
 import { readDespiteBadSectors, withFile } from './read_around.ts';
-import { LOST_VALUES_ARE_NAMED, type SalvageOptions, type SurveyedTable } from './salvage_tables.ts';
+import { LOSSES_REPORTED_PER_VALUE, type SalvageOptions, type SurveyedTable } from './salvage_tables.ts';
 import { openParts } from './table_parts.ts';
 
 const EMPTY = new Uint8Array(0);
@@ -35,9 +35,12 @@ export class SalvagedValues {
   readonly #options: SalvageOptions;
   /** By descending id. */
   readonly #tables: ValueTable[] = [];
+  readonly #isKeyLost: (key: Uint8Array) => boolean;
 
-  constructor(options: SalvageOptions) {
+  /** @param isKeyLost Whether the key was in a damaged block of keys, which has been reported. */
+  constructor(options: SalvageOptions, isKeyLost: (key: Uint8Array) => boolean) {
     this.#options = options;
+    this.#isKeyLost = isKeyLost;
   }
 
   /** Reads the tables once, and yields after each block. */
@@ -56,7 +59,7 @@ export class SalvagedValues {
           } catch (error) {
             if (!(error instanceof CorruptionError)) throw error;
             table.damagedAt ||= error.offset;
-            const effect = LOST_VALUES_ARE_NAMED;
+            const effect = LOSSES_REPORTED_PER_VALUE;
             this.#options.onLoss({
               path: error.path,
               offset: error.offset,
@@ -76,13 +79,16 @@ export class SalvagedValues {
   /** Returns null, and reports the loss, if the value is gone. */
   read(key: Uint8Array, { valueId, sequence, head, tail }: ValueReference): Uint8Array | null {
     // Without a manifest, replaced tables may stand beside the one that has inherited the id.
-    const candidates = this.#tables.filter(({ survey }) => survey.valueId <= valueId);
-    for (const { survey, blocks } of candidates) {
+    const first = this.#firstUpTo(valueId);
+    for (let at = first; at < this.#tables.length; at++) {
+      const { survey, blocks } = this.#tables[at];
       const block = blocks.get(versionName(key, sequence));
       const stored = block === undefined ? null : this.#valueIn(survey, block);
       if (stored !== null) return new LargeValue(head, tail, () => stored).read();
     }
-    const [nearest] = candidates;
+    // An old reference comes back if the record that replaced it is lost. Its value may have been collected.
+    if (this.#isKeyLost(key)) return null;
+    const nearest = this.#tables.at(first);
     const ownKey = key.slice();
     this.#options.onLoss({
       path: nearest?.survey.path ?? `value table ${valueId}`,
@@ -92,6 +98,17 @@ export class SalvagedValues {
       keys: { from: ownKey, to: ownKey },
     });
     return null;
+  }
+
+  /** The position of the first table whose id is at most `valueId`. */
+  #firstUpTo(valueId: number): number {
+    let low = 0;
+    for (let high = this.#tables.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if (this.#tables[middle].survey.valueId > valueId) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 
   #valueIn(survey: SurveyedTable, { offset, length }: ValueBlock): Uint8Array | null {
