@@ -137,6 +137,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       rules: field.optional(field.list(field.text)),
       user: field.optional(field.text),
       cursors: field.optional(field.list(cursor)),
+      knowsForms: field.optional(field.flag),
     },
     revision: 4,
     answersValues: true,

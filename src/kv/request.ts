@@ -178,6 +178,8 @@ export interface Script extends OfKeys {
   readonly user?: string;
   /** The SCAN cursors found among the script's keys and arguments, each with the key at which its scan continues. */
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];
+  /** The client's node understands the RESP3 forms of a result: see `protocol/script_forms.ts`. */
+  readonly knowsForms?: boolean;
 }
 
 /** A request that a script or a MULTI block may contain. */

@@ -16,7 +16,7 @@ export type Reply =
   /** RESP2 has no booleans, so there it is sent as 1 or 0. */
   | { readonly type: 'boolean'; readonly value: boolean }
   /** Text for people to read. RESP2 sends it as a bulk string. */
-  | { readonly type: 'verbatim'; readonly text: string; readonly format?: string }
+  | { readonly type: 'verbatim'; readonly text: string | Uint8Array; readonly format?: string }
   /** An integer of any length. RESP2 sends it as a bulk string. */
   | { readonly type: 'big-number'; readonly text: string }
   /** RESP2 has no doubles, so there it is sent as a bulk string. */

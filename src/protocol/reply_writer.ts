@@ -47,7 +47,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'big-number':
       return protocol === 2 ? writeBulk(utf8(reply.text)) : utf8(`(${oneLine(reply.text)}\r\n`);
     case 'verbatim': {
-      const text = utf8(reply.text);
+      const text = typeof reply.text === 'string' ? utf8(reply.text) : reply.text;
       return protocol === 2
         ? writeBulk(text)
         : joinInSlab([utf8(`=${text.length + 4}\r\n${reply.format ?? 'txt'}:`), text, CRLF]);

@@ -44,7 +44,15 @@ function parseScript(
   if (keyCount > rest.length) return invalid("Number of keys can't be greater than number of args");
   const [keys, args] = [rest.slice(0, keyCount), rest.slice(keyCount)];
   const mode = verb.endsWith('_RO') ? 'read' : 'write';
-  const request = { type: 'script', bucket: context.bucket, keys, source, args, mode } as const;
+  const request = {
+    type: 'script',
+    bucket: context.bucket,
+    keys,
+    source,
+    args,
+    mode,
+    knowsForms: true,
+  } as const;
   return (
     checkScript(source) ??
     checkKeys(keys, context) ?? { verb: verb.includes('SHA') ? 'evalsha' : 'eval', request }

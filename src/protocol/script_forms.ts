@@ -1,6 +1,6 @@
 /**
  * The RESP3 replies that only scripts return, and that `Result` has no type for. Each travels as a map of one pair: the name
- * of the form, and the result as RESP2 shows it. So nodes of every version can decode it.
+ * of the form, and the result as RESP2 shows it. A node that does not know the forms gets only the latter.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
@@ -12,10 +12,18 @@ export function inForm(form: Form, inResp2: Result): Result {
   return { type: 'map', items: [{ type: 'names', names: form }, inResp2] };
 }
 
+/** The result as RESP2 shows it. */
+export function withoutForms(result: Result): Result {
+  if (result.type === 'map') return withoutForms(result.items[1]);
+  return result.type === 'list' ? { type: 'list', items: result.items.map(withoutForms) } : result;
+}
+
 /** Restores the RESP3 reply from the name of its form and its RESP2 reply. */
 export function replyInForm([name, format]: readonly string[], inResp2: Reply): Reply {
   if (inResp2.type === 'array') return { type: name === 'map' ? 'map' : 'set', items: inResp2.items };
   if (inResp2.type !== 'bulk' || inResp2.value === null) return inResp2;
-  const text = fromUtf8(inResp2.value);
-  return name === 'verbatim' ? { type: 'verbatim', text, format } : { type: 'big-number', text };
+  const { value } = inResp2;
+  return name === 'verbatim'
+    ? { type: 'verbatim', text: value, format }
+    : { type: 'big-number', text: fromUtf8(value) };
 }

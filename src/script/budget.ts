@@ -5,7 +5,10 @@
 
 import { STEPS_MAX, TooLongInPlace } from '../kv/evaluation.ts';
 
-/** Limit on the total size of the strings that a script hands to libraries and returns. Lua 5.3 counts all its strings. */
+/**
+ * Limit on the total size of the strings that are copied out of the interpreter: arguments of commands and libraries, and the
+ * result. The deprecated interpreter has no other memory limit, so there every new string counts too.
+ */
 const BYTES_MAX = 128 * 1024 * 1024;
 /** Copying this many bytes costs one step. */
 export const BYTES_PER_STEP = 1024;
@@ -24,6 +27,7 @@ export const WHOLE: Share = { steps: ENDLESS, bytes: ENDLESS };
 export class OverBudget extends Error {}
 
 export class Budget {
+  readonly #stepsMax: number;
   #steps = 0;
   #bytes = 0;
   #share = WHOLE;
@@ -32,6 +36,10 @@ export class Budget {
   #shareBytes = 0;
   /** Why the script must end. It is thrown again at each step, so `pcall` does not help. */
   #end: unknown = null;
+
+  constructor(stepsMax = STEPS_MAX) {
+    this.#stepsMax = stepsMax;
+  }
 
   get steps(): number {
     return this.#steps;
@@ -59,8 +67,8 @@ export class Budget {
 
   spend(steps: number): void {
     this.#steps += steps;
-    if (this.#steps > STEPS_MAX)
-      this.#end ??= new OverBudget(`the script takes more than ${STEPS_MAX} steps (max script steps)`);
+    if (this.#steps > this.#stepsMax)
+      this.#end ??= new OverBudget(`the script takes more than ${this.#stepsMax} steps (max script steps)`);
     this.spendShare(steps);
   }
 

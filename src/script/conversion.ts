@@ -32,7 +32,7 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
     case 'big-number':
       return isResp2 ? reply.text : tagged('big_number', reply.text);
     case 'verbatim': {
-      const text = textOf(utf8(reply.text));
+      const text = textOf(typeof reply.text === 'string' ? utf8(reply.text) : reply.text);
       return isResp2
         ? text
         : tagged('verbatim_string', tagged('string', text).set('format', reply.format ?? 'txt'));

@@ -7,18 +7,37 @@ import { utf8 } from '../codec/bytes.ts';
 
 /** Lua 5.1 has no `_ENV`, ignores `__len` and `__pairs` of tables, and compares only operands with the same metamethod. */
 const NAMES_OF_53 = /\b(?:_ENV|__len|__pairs|__eq|__lt|__le)\b/;
-/** In Lua 5.1 a function with `...` has a hidden local `arg`, which would hide the script's own. */
-const OWN_ARG = /\blocal\s+arg\b/;
-const VARIADIC = /\.\.\.\s*\)/;
+/** In Lua 5.1 a function with `...` has a hidden local `arg`, which would hide the script's own local or parameter. */
+const OWN_ARG = /\b(?:(?:local|for)\s+(?:function\s+|(?:\w+\s*,\s*)*)|function\b[\w\s.:]*\([\w\s,]*\b)arg\b/;
+const VARIADIC_FUNCTION = /\bfunction\b[\w\s.:]*\([\w\s,]*\.\.\./;
+const SYNTAX_OF_53 = /\/\/|<<|>>|::|[&|]|~(?!=)|\bgoto\b/;
+/** A string that holds only the name of a metamethod, as in `meta['__len']`. */
+const METAMETHOD_STRING = /^(?:["']|\[=*\[)__[a-z]+(?:["']|\]=*\])$/;
 
 /** Comments, long strings and, captured, quoted strings. Every end is optional, which keeps the search linear. */
 const TOKEN = /(?:--)?\[(=*)\[.*?(?:\]\1\]|$)|--[^\r\n]*|((["'])(?:\\z\s*|\\\r\n|\\.|(?!\3)[^\\\r\n])*\3?)/gs;
 const ESCAPE = /\\(?:x([0-9a-fA-F]{2})|u\{([0-9a-fA-F]+)\}|(z)\s*|(\d{1,3})|.)/gs;
 /** One item of a pattern: a set, an escape or a zero byte. */
 const PATTERN_ITEM = /\[(\^?)((?:%.|.)(?:%.|[^\]])*)\]?|%b..|%.|\0/gs;
+const [PERCENT, LETTER_G, LOWER_CASE] = [0x25, 0x67, 0x20];
 
-export function needsLua53(source: string): boolean {
-  return NAMES_OF_53.test(source) || (OWN_ARG.test(source) && VARIADIC.test(source));
+/** The source without its comments and strings. Strings that name a metamethod stay. */
+export function codeOf(source: string): string {
+  return source.replace(TOKEN, (token) => (METAMETHOD_STRING.test(token) ? token : ' '));
+}
+
+/** @param code From `codeOf`, for a source that Lua 5.1 compiles. */
+export function needsLua53(code: string): boolean {
+  return NAMES_OF_53.test(code) || (VARIADIC_FUNCTION.test(code) && OWN_ARG.test(code));
+}
+
+export function hasSyntaxOf53(code: string): boolean {
+  return SYNTAX_OF_53.test(code);
+}
+
+/** Lua 5.3 respects these metamethods in `ipairs`, `unpack` and the `table` library. Lua 5.1 does not. */
+export function hasIndexMetamethods(code: string): boolean {
+  return /\b__(?:new)?index\b/.test(code);
 }
 
 /** Replaces `\x41`, `\u{41}` and `\z` in quoted strings by decimal escapes. */
@@ -46,15 +65,17 @@ function decimalEscape(byte: number): string {
   return `\\${String(byte).padStart(3, '0')}`;
 }
 
-/** Whether the source may hold a pattern with `%g` or a zero byte, neither of which Lua 5.1 knows. */
-export function mayHavePatternsOf53(source: string): boolean {
-  return /%[gG]|\0|\\0{1,3}(?!\d)|char\s*\(\s*0\s*[,)]/.test(source);
+/** Whether the pattern from `start` to `end` may hold `%g` or a zero byte, neither of which Lua 5.1 knows. */
+export function mayBePatternOf53(bytes: Uint8Array, start: number, end: number): boolean {
+  for (let at = start; at < end; at++)
+    if (bytes[at] === 0 || (bytes[at] === PERCENT && (bytes[at + 1] | LOWER_CASE) === LETTER_G)) return true;
+  return false;
 }
 
 export function patternFor51(pattern: string): string {
   return pattern.replace(PATTERN_ITEM, (item, negation?: string, members?: string) => {
     if (members === undefined) return ALONE[item] ?? item;
-    const rewritten = members.replace(/%.|\0-(?=.)|\0/gs, (member) => IN_SET[member] ?? member);
+    const rewritten = members.replace(/%.|\0-\0|\0-(?=.)|\0/gs, (member) => IN_SET[member] ?? member);
     return `[${negation}${rewritten}${item.slice(`[${negation}${members}`.length)}`;
   });
 }
@@ -65,5 +86,6 @@ const IN_SET: Readonly<Record<string, string>> = {
   '%G': '%z\x01- \x7f-\xff',
   '\0': '%z',
   '%\0': '%z',
+  '\0-\0': '%z',
   '\0-': '%z\x01-',
 };

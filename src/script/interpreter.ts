@@ -7,6 +7,7 @@ import { maybe } from '../base/rare.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation.ts';
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
+import { withoutForms } from '../protocol/script_forms.ts';
 import type { Share } from './budget.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices } from './lua.ts';
 import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
@@ -53,7 +54,8 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
       });
     }
     store.spend(ending.steps + source.length / 8);
-    return { end: ending.end, result: calls.cursors.attachTo(ending.result) };
+    const result = script.knowsForms === true ? ending.result : withoutForms(ending.result);
+    return { end: ending.end, result: calls.cursors.attachTo(result) };
   };
 }
 

@@ -5,6 +5,7 @@
  * for the first script that needs it.
  */
 
+import { assert } from '../base/assert.ts';
 import { toError } from '../base/errors.ts';
 import { fractions } from '../base/fractions.ts';
 import { answerTooLong } from '../kv/answers.ts';
@@ -16,6 +17,7 @@ import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type Budget, OverBudget, type Share } from './budget.ts';
 import { resultOfValue, tagged } from './conversion.ts';
+import { codeOf, hasSyntaxOf53 } from './dialect.ts';
 import { readBinary } from './lua51/machine.ts';
 import { Lua51Sandbox } from './lua51/sandbox.ts';
 import { Lua53Sandbox } from './lua53/sandbox.ts';
@@ -120,11 +122,17 @@ class Attempt {
       sandbox ??= newSandbox();
       sandbox?.budget.renew(slicing?.share);
       const source = sourceText(this.#job.source);
-      const compiled = sandbox?.compile(source) ?? 'syntax error';
-      const inLua53 = typeof compiled === 'string' || compiled.needsLua53 ? this.#runInLua53(source) : null;
-      if (inLua53 !== null) return inLua53;
-      if (sandbox === null || typeof compiled === 'string')
-        throw new LuaError(`Error compiling script (new function): ${compiled}`);
+      const compiled = sandbox?.compile(source) ?? '';
+      if (typeof compiled === 'string' || compiled.needsLua53) {
+        const inLua53 = this.#runInLua53(source);
+        if (typeof inLua53 !== 'string') return inLua53;
+        if (typeof compiled === 'string') {
+          // Both refuse the source. Lua 5.1 would blame the first operator that it does not know.
+          const isFor53 = sandbox === null || hasSyntaxOf53(codeOf(source));
+          throw new LuaError(`Error compiling script (new function): ${isFor53 ? inLua53 : compiled}`);
+        }
+      }
+      assert(sandbox !== null, 'Lua 5.1 has compiled the source');
       if (this.#job.action === 'compile') return COMPILED;
       const script = this.#begin(sandbox.budget);
       const call = slicing && ((words: readonly Uint8Array[]) => this.#callInSlices(slicing, words));
@@ -139,14 +147,14 @@ class Attempt {
     return ending;
   }
 
-  /** Returns null if Lua 5.3 refuses the source. */
-  #runInLua53(source: string): LuaEnding | null {
+  /** Returns Lua's message if Lua 5.3 refuses the source. */
+  #runInLua53(source: string): LuaEnding | string {
     if (this.#slicing !== null) throw new TooLongInPlace();
     lua53 ??= new Lua53Sandbox();
     try {
       lua53.budget.renew();
       const compiled = lua53.compile(source);
-      if (compiled === null) return null;
+      if (typeof compiled === 'string') return compiled;
       if (this.#job.action === 'compile') return COMPILED;
       const script = this.#begin(lua53.budget);
       return returned(lua53.run(compiled, script), script);

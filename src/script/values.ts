@@ -1,10 +1,11 @@
 /** Lua values as JavaScript values. A string has one character per byte. */
+import { StringView } from './string_view.ts';
 
 export const JSON_NULL = Symbol('cjson.null');
 /** Stands for a value that cannot leave the interpreter, such as a function. */
 export const OPAQUE = Symbol('opaque');
 
-export type Value = null | boolean | number | string | Table | typeof JSON_NULL | typeof OPAQUE;
+export type Value = null | boolean | number | string | StringView | Table | typeof JSON_NULL | typeof OPAQUE;
 export type Table = Map<Value, Value>;
 
 /** Maximum nesting of tables. It also stops cyclic tables. */
@@ -73,4 +74,9 @@ export function stringIn(value: Value | undefined): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return formatNumber(value);
   throw new LuaError('bad argument: string expected');
+}
+
+/** For the arguments that `VIEWED_ARGUMENTS` lists. */
+export function viewIn(value: Value | undefined): string | StringView {
+  return value instanceof StringView ? value : stringIn(value);
 }

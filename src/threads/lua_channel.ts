@@ -22,7 +22,12 @@ export interface JobMessage extends Pick<LuaJob, 'action' | 'seed'> {
 
 export type ThreadMessage =
   | { readonly type: 'call'; readonly purpose: Purpose; readonly items: readonly Word[] }
-  | ({ readonly type: 'end'; readonly items: readonly [Result] } & Omit<LuaEnding, 'result'>);
+  | ({
+      readonly type: 'end';
+      readonly items: readonly [Result];
+      /** The thread's memory outside V8's heap, which includes the interpreters that it has dropped. */
+      readonly externalBytes: number;
+    } & Omit<LuaEnding, 'result'>);
 
 export interface ChannelEnd {
   readonly port: MessagePort;

@@ -1,4 +1,5 @@
 /** The thread that runs long scripts; see `thread_lua_runner.ts`. */
+import { getHeapStatistics } from 'node:v8';
 import { parentPort } from 'node:worker_threads';
 import { assert } from '../base/assert.ts';
 import { runLua } from '../script/lua.ts';
@@ -27,7 +28,8 @@ function runJob(channel: ChannelEnd): void {
     sendMessage(channel, { type: 'call', purpose, items: call.map(wordOf) });
     return receiveMessage(channel);
   });
-  sendMessage(channel, { type: 'end', end, steps, items: [result] });
+  const externalBytes = getHeapStatistics().external_memory;
+  sendMessage(channel, { type: 'end', end, steps, externalBytes, items: [result] });
 }
 
 function receiveMessage<Message extends Tree>(channel: ChannelEnd): Message {

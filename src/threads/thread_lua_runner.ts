@@ -1,7 +1,7 @@
 /**
  * Runs long scripts on a thread, one at a time. The thread has only the interpreter. It sends each `redis.call` here and
  * blocks for the reply, so the interpreter never has to yield. The thread starts with the first long script and does not
- * keep the process alive. Aborting a script terminates the thread.
+ * keep the process alive. Aborting a script terminates the thread, and so does a script that leaves much memory behind.
  */
 import { MessageChannel, type Worker } from 'node:worker_threads';
 import { toError } from '../base/errors.ts';
@@ -33,6 +33,8 @@ interface Thread {
 const BLOCK_MS = 2;
 /** The cost of passing one tree node to or from the thread, in `Work` steps. */
 const NODE_STEPS = 2;
+/** An idle thread may never collect its garbage, so one that holds more than this is ended. */
+const IDLE_BYTES_MAX = 96 * 1024 * 1024;
 
 export class ThreadLuaRunner implements LuaRunner {
   #thread: Thread | null = null;
@@ -67,21 +69,21 @@ export class ThreadLuaRunner implements LuaRunner {
       return failed(toError(error));
     }
     const thread = this.#thread;
-    let hasEnded = false;
+    let isReusable = false;
     try {
       thread.worker.postMessage(null);
       yield* sendMessage(thread, messageOf(job));
       for (;;) {
         const message = yield* receiveMessage(thread);
         if (message instanceof Error) return failed(message);
-        hasEnded = message.type === 'end';
+        isReusable = message.type === 'end' && message.externalBytes <= IDLE_BYTES_MAX;
         if (message.type === 'end')
           return { end: message.end, steps: message.steps, result: message.items[0] };
         const words = message.items.map(({ value }) => value);
         yield* sendMessage(thread, yield* call(words, message.purpose));
       }
     } finally {
-      if (!hasEnded) this.close();
+      if (!isReusable) this.close();
     }
   }
 }

@@ -56,6 +56,29 @@ it.each([
     '*4 $3 a-b $1 b $1 a $1 b',
   ],
   ["return select('#', unpack({}, 1, 15000))", ':15000'],
+  [lua`return ('a\x001b'):match('a\x001(.)')`, '$1 b'],
+  [
+    "local z = string.char(1 - 1) local s = 'a' .. z .. ')b' return {s:gsub(z .. '.', '-'), s:gmatch(z .. '.(.)')(), s:find('.' .. z), (s:find(z .. ')'))}",
+    '*4 $3 a-b $1 b :1 :2',
+  ],
+  ["return ('a b'):match('%' .. 'g+')", '$1 a'],
+  [lua`return (('\0\1'):gsub('[\0-\0]', ''):byte())`, ':1'],
+  [
+    "return select(2, pcall(function() string.match(nil, '%g') end)):sub(1, 41)",
+    "$41 user_script:1: bad argument #1 to 'match'",
+  ],
+  ["return {tostring(redis.log(0, 'x')), tostring(redis.setresp(2))}", '*2 $3 nil $3 nil'],
+  [
+    "local p, n = setmetatable({}, {__index = {'a', 'b'}}), 0 for _ in ipairs(p) do n = n + 1 end return {n, unpack(p, 1, 1), table.concat(p, '-', 1, 2), table.unpack(p, 2, 2)}",
+    '*4 :2 $1 a $3 a-b $1 b',
+  ],
+  [
+    "local n = 0 local p = setmetatable({}, {['__newindex'] = function(t, k, v) n = n + 1 rawset(t, k, v) end}) table.insert(p, 'b') table.insert(p, 1, 'c') table.insert(p, 'a') table.sort(p) return {n, table.remove(p, 1), table.remove(p), #p, p[1]}",
+    '*5 :3 $1 a $1 c :1 $1 b',
+  ],
+  ["return table.remove(setmetatable({}, {__index = {'a'}}), 1)", '$1 a'],
+  ["return 'no _ENV or __eq here' -- nor __len", '$20 no _ENV or __eq here'],
+  ["local arg = 1 --[[ function(key, ...) ]] return 'function(...)' and arg", ':1'],
 ])('Lua 5.1 runs %s', (source, reply) => {
   runs = 0;
   expect(ask('EVAL', source, '0')).toBe(reply);
@@ -79,6 +102,11 @@ it.each([
   ],
   ['return setmetatable({}, {__lt = function() return true end}) < 1', ':1'],
   ["local arg = 'mine' local function f(...) return arg end return f()", '$4 mine'],
+  ["local function f(arg, ...) return arg end return f('a', 'b')", '$1 a'],
+  ["local cmd, --[[ its ]] arg = 'x', 'y' local function g(...) return arg end return g()", '$1 y'],
+  ["for _, arg in ipairs({'a'}) do return (function(...) return arg end)(1) end", '$1 a'],
+  ['local function arg() return 1 end return (function(...) return arg() end)()', ':1'],
+  ["return #setmetatable({}, {['__len'] = function() return 3 end})", ':3'],
   [
     "return {2^31 // 1 + 1 .. '', cjson.encode({1 // 1}), bit.bor(1, 2), redis.pcall('nonsense').err:sub(1, 3)}",
     '*4 $10 2147483649 $3 [1] :3 $3 ERR',
@@ -86,4 +114,10 @@ it.each([
 ])('the deprecated interpreter runs %s', (source, reply) => {
   expect(ask('EVAL', source, '0')).toBe(reply);
   expect(ask('EVALSHA', ask('SCRIPT', 'LOAD', source).slice(-40), '0')).toBe(reply);
+});
+
+it('blames the real mistake in a source with the syntax of Lua 5.3', () => {
+  const compile = (source: string) => client.askUntilAnswered(format(['EVAL', source, '0'], 'resp'));
+  expect(compile('local x = 7 // 2 return (x')).toContain("')' expected near <eof>");
+  expect(compile("local x = '//' return (x")).toContain("')' expected near '<eof>'");
 });

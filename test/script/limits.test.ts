@@ -134,3 +134,7 @@ it('keeps the order of deletes and other writes, and their buckets', () => {
   expect(run(source)).toBe('$-1');
   expect(run("return table.concat(redis.call('keys', 'd*'), ' ')")).toBe('$8\r\nd1 d2500');
 });
+
+it('gives the deprecated interpreter 1,000,000 steps', () => {
+  expect(run('::old:: while true do end')).toContain('more than 1000000 steps');
+});

@@ -4,9 +4,10 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { TooLongInPlace } from '../../src/kv/evaluation.ts';
 import { finish, type Work } from '../../src/kv/work.ts';
 import { bulkReply, errorReply, type Reply, replyOf } from '../../src/protocol/reply.ts';
-import { type Share, WHOLE } from '../../src/script/budget.ts';
+import { Budget, type Share, WHOLE } from '../../src/script/budget.ts';
 import { IN_PLACE } from '../../src/script/interpreter.ts';
 import { type LuaEnding, type LuaJob, runLua, runLuaInSlices } from '../../src/script/lua.ts';
+import { Machine } from '../../src/script/lua51/machine.ts';
 import '../../src/kinds/index.ts';
 
 function jobOf(source: string): LuaJob {
@@ -65,6 +66,10 @@ describe('a script on the main thread', () => {
     'local t = {} for i = 1, 4e4 do t[i] = -i end table.sort(t)',
     "return #cjson.decode('[' .. ('1,'):rep(1e5) .. '1]')",
     "return #cmsgpack.unpack('\\221\\0\\1\\0\\0' .. ('\\1'):rep(65536))",
+    "local s = '\"' .. ('\\\\u00e9'):rep(1e4) .. '\"' return #cjson.decode(s)",
+    'local t = {} for i = 1, 100 do t[i] = 0.1 end for i = 1, 50 do cjson.encode(t) end',
+    'local t = {} for i = 1, 100 do t[i] = 0.1 end for i = 1, 50 do cmsgpack.pack(t) end',
+    "local s = ('x'):rep(1e6) for i = 1, 100 do pcall(struct.unpack, 's', s) end",
     "return struct.size(('b'):rep(1e5))",
     "return loadstring('local a return a' .. (' or a'):rep(1e4))",
   ])('leaves it when it runs long without a pause: %s', (source) => {
@@ -125,4 +130,43 @@ describe('a run of a script', () => {
     for (let n = 0; n < 300; n++) whole(`return ${n}`);
     expect(whole(REVEALING)).toEqual(first);
   });
+});
+
+describe('long strings', () => {
+  it('are cheap to keep when they differ in a few bytes only', () => {
+    const source = `local body, t = ('x'):rep(8000), {}
+      for i = 1001, 2000 do t[#t + 1] = '{"body":"' .. body .. '","id":' .. i .. '}' end return #t`;
+    const { result, steps } = whole(source);
+    expect(result).toEqual({ type: 'integer', value: 1000n });
+    expect(steps).toBeLessThan(300_000);
+  });
+
+  it('are not copied at each level of a nested table', () => {
+    const cpuMs = (levels: number): number => {
+      const before = process.cpuUsage();
+      const source = `local t = {('x'):rep(1e6)} for i = 1, ${levels} do t = {t, 1} end return #cjson.encode(t)`;
+      expect(whole(source).result).toEqual({ type: 'integer', value: BigInt(1e6 + 4 + 4 * levels) });
+      const { user, system } = process.cpuUsage(before);
+      return (user + system) / 1000;
+    };
+    const flatMs = cpuMs(1);
+    expect(cpuMs(900)).toBeLessThan(5 * flatMs + 100);
+  });
+
+  it.each([
+    "local s, at, n = ('abc\\0'):rep(8192), 1, 0 while at < #s do local v v, at = struct.unpack('s', s, at) n = n + #v end return n",
+    "local s, at, n = cmsgpack.pack('abc'):rep(8192), 0, 0 while at ~= -1 do local v at, v = cmsgpack.unpack_one(s, at) n = n + #v end return n",
+    "local s, at, n = cmsgpack.pack('abc'):rep(8192), 0, 0 while at ~= -1 do local v at, v = cmsgpack.unpack_limit(s, 1, at) n = n + #v end return n",
+  ])('can be unpacked piece by piece: %#', (source) => {
+    expect(whole(source).result).toEqual({ type: 'integer', value: 3n * 8192n });
+  });
+});
+
+it('leaves no bytes of a run in the heap', () => {
+  const machine = new Machine(new Budget(), () => 0);
+  const image = machine.save();
+  const address = machine.allocate(100_000);
+  machine.bytes.fill('secret', address, address + 100_000);
+  machine.restore(image);
+  expect(machine.bytes.includes('secret')).toBe(false);
 });

@@ -7,10 +7,14 @@ import { formatGeneral, JSON_NULL, LuaError, numberIn, stringIn, type Table, typ
 import { JsonReader } from './json_reader.ts';
 
 const ENCODED_BYTES_PER_STEP = 16;
+const FLOAT_STEPS = 3;
 
 /** The default values of each setting. */
 const SETTINGS = {
-  /** Whether a sparse array becomes an object. It is sparse if over the third value long, and over the second times its size. */
+  /**
+   * `[convert, ratio, safe]`. An array is too sparse if its highest index exceeds both `safe` and `ratio` times the number of
+   * its items. With `convert` it then becomes an object, and without it is an error.
+   */
   encode_sparse_array: [false, 2, 10],
   encode_max_depth: [1000],
   decode_max_depth: [1000],
@@ -27,7 +31,11 @@ export const CJSON: Library = {
   _NAME: 'cjson',
   _VERSION: '2.1.0',
   null: JSON_NULL,
-  encode: (script, [value = null]) => encode(script, value, 1),
+  encode: (script, [value = null]) => {
+    const parts: string[] = [];
+    encode(script, value, 1, parts);
+    return parts.join('');
+  },
   decode: (script, [text]) =>
     new JsonReader(stringIn(text), script.budget, {
       depthMax: Number(setting(script, 'decode_max_depth')[0]),
@@ -59,34 +67,52 @@ function configure(name: Setting): Native {
   };
 }
 
-function encode(script: RunningScript, value: Value, depth: number): string {
-  script.budget.spend(1 + (typeof value === 'string' ? value.length / ENCODED_BYTES_PER_STEP : 0));
-  if (value === null || value === JSON_NULL) return 'null';
-  if (typeof value === 'boolean') return String(value);
-  if (typeof value === 'number') return encodeNumber(script, value);
-  if (typeof value === 'string')
-    return JSON.stringify(value).replaceAll('/', '\\/').replaceAll('\x7f', '\\u007f');
-  if (!(value instanceof Map)) throw new LuaError('Cannot serialise function: type not supported');
+/** Appends to `parts`, so that nested values are not copied at each level. */
+function encode(script: RunningScript, value: Value, depth: number, parts: string[]): void {
+  if (!(value instanceof Map)) {
+    parts.push(encodeScalar(script, value));
+    return;
+  }
+  script.budget.spend(1);
   if (depth > Number(setting(script, 'encode_max_depth')[0]))
     throw new LuaError(`Cannot serialise, excessive nesting (${depth})`);
   const length = arrayLength(script, value);
-  const parts: string[] = [];
-  for (let at = 1; at <= length; at++) parts.push(encode(script, value.get(at) ?? null, depth + 1));
-  if (length > 0) return `[${parts.join()}]`;
+  if (length > 0) {
+    for (let at = 1; at <= length; at++) {
+      parts.push(at === 1 ? '[' : ',');
+      encode(script, value.get(at) ?? null, depth + 1, parts);
+    }
+    parts.push(']');
+    return;
+  }
+  let separator = '';
+  parts.push('{');
   for (const [key, item] of value) {
     if (typeof key !== 'string' && typeof key !== 'number')
       throw new LuaError(
         `Cannot serialise ${key instanceof Map ? 'table' : typeof key}: table key must be a number or string`,
       );
-    const name = typeof key === 'number' ? `"${encodeNumber(script, key)}"` : encode(script, key, depth);
-    parts.push(`${name}:${encode(script, item, depth + 1)}`);
+    const name = typeof key === 'number' ? `"${encodeNumber(script, key)}"` : encodeScalar(script, key);
+    parts.push(`${separator}${name}:`);
+    encode(script, item, depth + 1, parts);
+    separator = ',';
   }
-  return `{${parts.join()}}`;
+  parts.push('}');
+}
+
+function encodeScalar(script: RunningScript, value: Value): string {
+  script.budget.spend(1 + (typeof value === 'string' ? value.length / ENCODED_BYTES_PER_STEP : 0));
+  if (value === null || value === JSON_NULL) return 'null';
+  if (typeof value === 'boolean') return String(value);
+  if (typeof value === 'number') return encodeNumber(script, value);
+  if (typeof value !== 'string') throw new LuaError('Cannot serialise function: type not supported');
+  return JSON.stringify(value).replaceAll('/', '\\/').replaceAll('\x7f', '\\u007f');
 }
 
 function encodeNumber(script: RunningScript, number: number): string {
   const digits = Number(setting(script, 'encode_number_precision')[0]);
   if (Number.isInteger(number) && Math.abs(number) < 10 ** digits) return String(number);
+  script.budget.spend(FLOAT_STEPS);
   const [invalid] = setting(script, 'encode_invalid_numbers');
   if (Number.isFinite(number) || invalid === true) return formatGeneral(number, digits);
   if (invalid === 'null') return 'null';

@@ -4,11 +4,13 @@
  */
 import type { Budget } from '../budget.ts';
 import type { Library } from '../running_script.ts';
-import { DEPTH_MAX, LuaError, numberIn, stringIn, type Table, type Value } from '../values.ts';
+import type { StringView } from '../string_view.ts';
+import { DEPTH_MAX, LuaError, numberIn, stringIn, type Table, type Value, viewIn } from '../values.ts';
 import { packFloat, packInteger, unpackFloat, unpackInteger } from './packed_numbers.ts';
 
 /** A table nested deeper is packed as nil. */
 const PACKED_DEPTH_MAX = 16;
+const FLOAT_STEPS = 3;
 const [NIL, FALSE, TRUE, FLOAT, DOUBLE, UNSIGNED, SIGNED] = [0xc0, 0xc2, 0xc3, 0xca, 0xcb, 0xcc, 0xd0];
 const INTEGER_SIZES = [1, 2, 4, 8];
 
@@ -24,26 +26,31 @@ export const CMSGPACK: Library = {
   pack: ({ budget }, values) => {
     if (values.length === 0) throw new LuaError("bad argument #0 to 'pack' (MessagePack pack needs input.)");
     budget.spend(values.length);
-    return values.map((value) => pack(value, 0, budget)).join('');
+    const parts: string[] = [];
+    for (const value of values) pack(value, 0, budget, parts);
+    return parts.join('');
   },
   unpack: ({ budget }, [text]) => unpackSome(stringIn(text), 0, 0, budget),
-  unpack_one: ({ budget }, [text, offset]) => unpackSome(stringIn(text), 1, numberIn(offset ?? 0), budget),
+  unpack_one: ({ budget }, [text, offset]) => unpackSome(viewIn(text), 1, numberIn(offset ?? 0), budget),
   unpack_limit: ({ budget }, [text, limit, offset]) =>
-    unpackSome(stringIn(text), numberIn(limit), numberIn(offset ?? 0), budget),
+    unpackSome(viewIn(text), numberIn(limit), numberIn(offset ?? 0), budget),
 };
 
 const tag = String.fromCharCode;
 
-function pack(value: Value, depth: number, budget: Budget): string {
-  budget.spend(1);
-  if (typeof value === 'string') return header(STRING, value.length) + value;
-  if (typeof value === 'boolean') return tag(value ? TRUE : FALSE);
-  if (typeof value === 'number') return packNumber(value);
-  if (!(value instanceof Map) || depth === PACKED_DEPTH_MAX) return tag(NIL);
-  const items = Array.from({ length: value.size }, (_none, at) => value.get(at + 1));
-  const isArray = !items.includes(undefined);
-  const parts = (isArray ? items : [...value].flat()).map((item) => pack(item ?? null, depth + 1, budget));
-  return header(isArray ? ARRAY : MAP, value.size) + parts.join('');
+/** Appends to `parts`, so that nested values are not copied at each level. */
+function pack(value: Value, depth: number, budget: Budget, parts: string[]): void {
+  budget.spend(typeof value === 'number' && !Number.isInteger(value) ? 1 + FLOAT_STEPS : 1);
+  if (typeof value === 'string') parts.push(header(STRING, value.length), value);
+  else if (typeof value === 'boolean') parts.push(tag(value ? TRUE : FALSE));
+  else if (typeof value === 'number') parts.push(packNumber(value));
+  else if (!(value instanceof Map) || depth === PACKED_DEPTH_MAX) parts.push(tag(NIL));
+  else {
+    const items = Array.from({ length: value.size }, (_none, at) => value.get(at + 1));
+    const isArray = !items.includes(undefined);
+    parts.push(header(isArray ? ARRAY : MAP, value.size));
+    for (const item of isArray ? items : [...value].flat()) pack(item ?? null, depth + 1, budget, parts);
+  }
 }
 
 function header({ short, shortCount, long, sizes }: Container, length: number): string {
@@ -65,8 +72,8 @@ function packNumber(number: number): string {
 }
 
 /** Without limit and offset, returns all values. Otherwise the next offset comes first, which is -1 at the end. */
-function unpackSome(text: string, limit: number, offset: number, budget: Budget): Value[] {
-  if (offset < 0 || limit < 0)
+function unpackSome(text: string | StringView, limit: number, offset: number, budget: Budget): Value[] {
+  if (!(offset >= 0) || limit < 0)
     throw new LuaError(`Invalid request to unpack with offset of ${offset} and limit of ${limit}.`);
   if (offset > text.length)
     throw new LuaError(`Start offset ${offset} greater than input length ${text.length}.`);
@@ -79,10 +86,10 @@ function unpackSome(text: string, limit: number, offset: number, budget: Budget)
 
 class Reader {
   at: number;
-  readonly #text: string;
+  readonly #text: string | StringView;
   readonly #budget: Budget;
 
-  constructor(text: string, at: number, budget: Budget) {
+  constructor(text: string | StringView, at: number, budget: Budget) {
     this.at = at;
     this.#text = text;
     this.#budget = budget;

@@ -1,6 +1,5 @@
 /** The globals that scripts see: a fixed list, all read-only. None reaches files, the process or other scripts. */
 import { fractions } from '../../base/fractions.ts';
-import { patternFor51 } from '../dialect.ts';
 import type { Library } from '../running_script.ts';
 import { LuaError, numberIn, stringIn } from '../values.ts';
 import { format } from './format.ts';
@@ -55,7 +54,7 @@ export const HOST: Library = {
   },
   randomseed: (script, [seed]) => {
     script.random = fractions(numberIn(seed));
-    return [];
+    return null;
   },
   /** `tonumber` with a base. The interpreters' own stop at 32 bits. */
   parse: ({ budget }, [value, base]) => {
@@ -66,11 +65,6 @@ export const HOST: Library = {
     budget.spend(text.length);
     const isNumber = text !== '' && [...text].every((digit) => Number.parseInt(digit, radix) >= 0);
     return isNumber ? Number.parseInt(text, radix) : null;
-  },
-  pattern: ({ budget }, [pattern = null]) => {
-    if (typeof pattern !== 'string') return pattern;
-    budget.spend(pattern.length / TEXT_BYTES_PER_STEP);
-    return patternFor51(pattern);
   },
   /** `os.clock` counts steps as microseconds, since a script may not read a real clock. */
   clock: ({ budget }) => budget.steps / 1e6,

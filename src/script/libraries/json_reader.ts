@@ -12,6 +12,7 @@ export interface JsonReaderOptions {
 }
 
 const BYTES_PER_STEP = 64;
+const UNICODE_ESCAPE_STEPS = 3;
 const SPACE = /[ \t\r\n]*/y;
 const WORD = /true|false|null/y;
 const NUMBER = /-?(?!0[\dxX])\d+\.?\d*(?:[eE][+-]?\d+)?/y;
@@ -83,6 +84,7 @@ export class JsonReader {
       if (this.#at === this.#text.length) this.#fail('value', 'unexpected end of string');
       if (this.#skip('"')) return text;
       const sequence = this.#match(ESCAPE) ?? this.#fail('value', 'invalid escape code');
+      if (sequence[1] === 'u') this.#budget.spend(UNICODE_ESCAPE_STEPS);
       const character: string = JSON.parse(`"${sequence}"`);
       // Lua strings are bytes, so `\u` escapes decode to UTF-8.
       text += character < '\x80' ? character : textOf(utf8(character));

@@ -66,7 +66,7 @@ export const REDIS: Library = {
     const protocol = numberIn(version);
     if (protocol !== 2 && protocol !== 3) return refuse('RESP version must be 2 or 3.');
     script.protocol = protocol;
-    return [];
+    return null;
   },
   acl_check_cmd: (script, args) => {
     const words = wordsOf(script, args);
@@ -79,7 +79,7 @@ export const REDIS: Library = {
     [0, 1, 2, 3].includes(numberIn(flags)) ? [] : refuse('Invalid replication flags.'),
   replicate_commands: () => true,
   // Clients may not write to the node's log.
-  log: () => [],
+  log: () => null,
   // Redis does the same outside its debugger.
   breakpoint: () => false,
   debug: () => [],

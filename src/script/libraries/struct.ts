@@ -1,7 +1,8 @@
 /** `struct`, as Redis has it on a 64-bit little-endian machine. */
 import type { Budget } from '../budget.ts';
 import type { Library } from '../running_script.ts';
-import { LuaError, numberIn, stringIn, type Value } from '../values.ts';
+import type { StringView } from '../string_view.ts';
+import { LuaError, numberIn, stringIn, type Value, viewIn } from '../values.ts';
 import { type ByteOrder, packFloat, packInteger, unpackFloat, unpackInteger } from './packed_numbers.ts';
 
 /** One item of a format. The size of `s` and `c0` is 0, since it depends on the data. */
@@ -44,14 +45,14 @@ export const STRUCT: Library = {
     return packed;
   },
   unpack: ({ budget }, [format, data, start]) => {
-    const text = stringIn(data);
+    const text = viewIn(data);
     const values: Value[] = [];
     let at = Math.trunc(numberIn(start ?? 1)) - 1;
-    if (at < 0) throw new LuaError("bad argument #3 to 'unpack' (offset must be 1 or greater)");
+    if (!(at >= 0)) throw new LuaError("bad argument #3 to 'unpack' (offset must be 1 or greater)");
     for (const field of fieldsOf(format, budget)) {
       at += paddingAt(at, field);
       const size = field.size > 0 ? field.size : variableSize(field, text, at, values);
-      if (size < 0 || at + size > text.length)
+      if (!(size >= 0 && at + size <= text.length))
         throw new LuaError("bad argument #2 to 'unpack' (data string too short)");
       if (field.kind !== 'x') values.push(unpack(field, text.slice(at, at + size)));
       at += size;
@@ -111,7 +112,7 @@ function unpack({ kind, order }: Field, text: string): Value {
 }
 
 /** An `s` ends with a zero byte. A `c0` takes its size from the value before it, which it removes. */
-function variableSize({ kind }: Field, text: string, at: number, values: Value[]): number {
+function variableSize({ kind }: Field, text: string | StringView, at: number, values: Value[]): number {
   if (kind === 'c') {
     if (values.length === 0) throw new LuaError("format 'c0' needs a previous size");
     return Math.trunc(numberIn(values.pop()));

@@ -5,7 +5,10 @@
  * each function and each loop of the binary starts by counting one tick. Code cannot run long without passing one of
  * those. When the counter reaches zero, the binary calls the host, which refills it or throws.
  *
- * Limits. The binary is a 32-bit build with Lua's default limits. Three functions are changed to make up for that.
+ * Three functions are also changed, so that they behave as in Redis:
+ * - `luaS_newlstr` hashes every byte of a string;
+ * - `lua_checkstack` allows more values, which `unpack` of a long list needs;
+ * - `lua_tointeger` does not wrap around at 32 bits.
  */
 import { assert } from '../../base/assert.ts';
 
@@ -13,6 +16,8 @@ import { assert } from '../../base/assert.ts';
 export const TICKS_ADDRESS = 16;
 /** The import that is called when the ticks run out. Adding one would renumber all functions, and Lua never calls this one. */
 export const OUT_OF_TICKS = '_emscripten_get_now_is_monotonic';
+/** The import that hashes a long string, given its address and length. Lua never calls this one either. */
+export const HASH_LONG_STRING = '__syscall_dup3';
 /** The most values that a library function takes or returns, as in `unpack`. Lua's default is 8,000. */
 const C_STACK_SLOTS = 32_000;
 const DEFAULT_C_STACK_SLOTS = 8000;
@@ -22,6 +27,7 @@ const PINNED = 'the binary is the one that package.json pins';
 const [HEADER_BYTES, IMPORT_SECTION, EXPORT_SECTION, CODE_SECTION] = [8, 2, 7, 10];
 const [LOOP, IF, END, BRANCH_TABLE, CALL, DROP, LOCAL_GET] = [0x03, 0x04, 0x0b, 0x0e, 0x10, 0x1a, 0x20];
 const [LOAD, STORE, CONSTANT, FLOAT, DOUBLE, IS_ZERO, SUBTRACT] = [0x28, 0x36, 0x41, 0x43, 0x44, 0x45, 0x6b];
+const [LOCAL_SET, IS_BELOW, IS_ABOVE] = [0x21, 0x49, 0x4b];
 const [NO_RESULT, LAST_PLAIN_OPCODE] = [0x40, 0xc4];
 const TRUNCATE_SATURATING = [0xfc, 0x02];
 
@@ -36,17 +42,16 @@ const OPERANDS = new Uint8Array(256)
   .fill(1, 0x3f, FLOAT);
 
 /**
- * `length >> 5` in `luaS_newlstr`: Lua hashes only some bytes of a string of 32 bytes or more, so long keys that differ in a
- * few digits collide. Redis hashes all bytes. Here that holds up to 1 KiB, which keeps large values cheap.
+ * The start of `luaS_newlstr`: `step = length >> 5`, and the condition of the loop that hashes one byte in `step + 1`. With
+ * that sampling, long strings that differ in a few digits collide.
  */
-const HASH_STEP = Uint8Array.of(CONSTANT, 5, 0x76, 0x22, 0x05, 0x4b);
-const HASH_STEP_SHIFT = 10;
+const SAMPLING = Buffer.from('2002200241057622054b', 'hex');
+/** The numbers of its parameters and locals. */
+const [TEXT, LENGTH, HASH] = [1, 2, 4];
+/** Lua's loop hashes strings up to this length, as in Redis. The host is much faster for longer ones. */
+const SHORT_STRING_BYTES = 1024;
 
-export function adaptBinary(original: Uint8Array): Uint8Array {
-  const binary = Buffer.from(original);
-  const hashStep = binary.indexOf(HASH_STEP);
-  assert(hashStep >= 0 && hashStep === binary.lastIndexOf(HASH_STEP), PINNED);
-  binary[hashStep + 1] = HASH_STEP_SHIFT;
+export function adaptBinary(binary: Uint8Array): Uint8Array {
   const reader = new Reader(binary, HEADER_BYTES);
   const imports: string[] = [];
   const exported = new Map<string, number>();
@@ -55,6 +60,7 @@ export function adaptBinary(original: Uint8Array): Uint8Array {
     const [section, size] = [reader.number(), reader.number()];
     const end = reader.at + size;
     if (section === CODE_SECTION) {
+      assert(Buffer.from(binary).includes(SAMPLING), PINNED);
       const code = sized(Buffer.concat(adaptFunctions(reader, imports, exported)));
       return Buffer.concat([binary.subarray(0, start + 1), code, binary.subarray(end)]);
     }
@@ -71,7 +77,8 @@ export function adaptBinary(original: Uint8Array): Uint8Array {
 
 function adaptFunctions(reader: Reader, imports: string[], exported: Map<string, number>): Uint8Array[] {
   const [refill, toNumber] = [imports.indexOf(OUT_OF_TICKS), exported.get('lua_tonumber')];
-  assert(refill >= 0 && toNumber !== undefined, PINNED);
+  const hash = imports.indexOf(HASH_LONG_STRING);
+  assert(refill >= 0 && hash >= 0 && toNumber !== undefined, PINNED);
   const counter = [CONSTANT, 0, LOAD, 2, TICKS_ADDRESS];
   const tick = Uint8Array.of(
     ...[CONSTANT, 0, ...counter, CONSTANT, 1, SUBTRACT, STORE, 2, TICKS_ADDRESS],
@@ -82,12 +89,25 @@ function adaptFunctions(reader: Reader, imports: string[], exported: Map<string,
   const count = reader.number();
   const parts: Uint8Array[] = [Uint8Array.from(leb128(count))];
   for (let index = imports.length; index < imports.length + count; index++) {
-    const body = reader.take(reader.number());
+    const body = withoutSampling(reader.take(reader.number()), hash);
     const stackSlots = index === exported.get('lua_checkstack') ? C_STACK_SLOTS : null;
     const isToInteger = index === exported.get('lua_tointeger');
     parts.push(sized(isToInteger ? Uint8Array.from(toInteger) : adaptBody(body, tick, stackSlots)));
   }
   return parts;
+}
+
+/** Leaves `step` at zero, and skips the loop for empty and long strings. Other functions are returned as they are. */
+function withoutSampling(body: Uint8Array, hashImport: number): Uint8Array {
+  const at = Buffer.from(body.buffer, body.byteOffset, body.length).indexOf(SAMPLING);
+  if (at < 0) return body;
+  const limit = [CONSTANT, ...leb128(SHORT_STRING_BYTES)];
+  const code = Uint8Array.of(
+    ...[LOCAL_GET, LENGTH, ...limit, IS_ABOVE, IF, NO_RESULT],
+    ...[LOCAL_GET, TEXT, LOCAL_GET, LENGTH, CONSTANT, 0, CALL, ...leb128(hashImport), LOCAL_SET, HASH, END],
+    ...[LOCAL_GET, LENGTH, CONSTANT, 1, SUBTRACT, ...limit, IS_BELOW],
+  );
+  return Buffer.concat([body.subarray(0, at), code, body.subarray(at + SAMPLING.length)]);
 }
 
 /** Inserts the ticks. With `stackSlots`, also replaces Lua's default for that limit. */

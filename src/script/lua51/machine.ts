@@ -8,8 +8,9 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assert } from '../../base/assert.ts';
+import { crc32 } from '../../codec/crc32.ts';
 import { type Budget, BYTES_PER_STEP, OverBudget } from '../budget.ts';
-import { adaptBinary, OUT_OF_TICKS, TICKS_ADDRESS } from './binary.ts';
+import { adaptBinary, HASH_LONG_STRING, OUT_OF_TICKS, TICKS_ADDRESS } from './binary.ts';
 
 /** Lua's C API as its manual describes it. States and strings are addresses. */
 export type Api = Readonly<
@@ -25,7 +26,7 @@ export interface Image {
 interface Exports extends Api {
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): void };
   readonly __indirect_function_table: {
-    get(index: number): (a: number, b: number) => void;
+    get(index: number): (...args: number[]) => number;
     set(index: number, value: unknown): void;
     grow(count: number): number;
   };
@@ -122,6 +123,11 @@ export class Machine {
     this.#exports.free(address);
   }
 
+  /** The function behind a C function pointer. */
+  functionAt(pointer: number): (state: number) => number {
+    return this.#exports.__indirect_function_table.get(pointer);
+  }
+
   /** No C function may be running. */
   save(): Image {
     const end = this.words[this.#heapEndAt];
@@ -134,6 +140,12 @@ export class Machine {
 
   restore({ statics, heap }: Image): void {
     if (this.#stackBase + heap.length > this.bytes.length) this.#grow(this.#stackBase + heap.length);
+    // Erase what the last run allocated, so that not even a bug in Lua could show it to the next script.
+    this.bytes.fill(
+      0,
+      this.#stackBase + heap.length,
+      Math.min(this.words[this.#heapEndAt], this.bytes.length),
+    );
     this.bytes.set(statics, 0);
     this.bytes.set(heap, this.#stackBase);
     this.#exports.stackRestore(this.#stackBase);
@@ -149,6 +161,10 @@ export class Machine {
       [OUT_OF_TICKS]: () => {
         this.#refill();
         budget.spend(STEPS_PER_REFILL);
+      },
+      [HASH_LONG_STRING]: (address: number, length: number) => {
+        budget.spend(length / BYTES_PER_STEP);
+        return crc32(this.bytes.subarray(address, address + length));
       },
       emscripten_memcpy_js: (to: number, from: number, length: number) => {
         budget.spend(length / BYTES_PER_STEP);

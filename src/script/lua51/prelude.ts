@@ -1,7 +1,7 @@
 /**
  * The Lua code that turns a fresh Lua 5.1 state into the scripts' environment. It returns the table that holds KEYS and ARGV,
- * and a function that makes patterns accept `%g` and zero bytes. That slows them down, so it is called only for scripts that
- * may need it.
+ * and a function that makes `ipairs`, `unpack` and the `table` library respect `__index` and `__newindex`. That slows them
+ * down, so it is called only for scripts that name one of the two.
  */
 import { SEAL_GLOBALS } from '../libraries/globals.ts';
 
@@ -46,14 +46,46 @@ function globals.assert(...)
   if holds then return ... end
   error(message == nil and 'assertion failed!' or message, 2)
 end
-local function extendPatterns()
-  local patterns = setmetatable({}, {__index = function(t, p) local q = host.pattern(p) if p then t[p] = q end return q end})
-  local find = string.find
-  function string.find(text, p, from, plain) return find(text, plain and p or patterns[p], from, plain) end
-  for _, name in ipairs({'match', 'gmatch', 'gsub'}) do
-    local original = string[name]
-    string[name] = function(text, p, ...) return original(text, patterns[p], ...) end
+local function extendTables()
+  local getmetatable, type, unpack, concat, sort = getmetatable, type, unpack, table.concat, table.sort
+  local function extended(original, forMetatables)
+    return function(t, ...)
+      if type(t) == 'table' and getmetatable(t) ~= nil then return forMetatables(t, ...) end
+      return original(t, ...)
+    end
   end
+  local function copy(t, first, last)
+    first, last = floor(first or 1), floor(last or #t)
+    return table.move(t, first, last, 1, {}), 1, last - first + 1
+  end
+  local function nextItem(t, at) local item = t[at + 1] if item ~= nil then return at + 1, item end end
+  globals.ipairs = extended(ipairs, function(t) return nextItem, t, 0 end)
+  globals.unpack = extended(unpack, function(...) return unpack(copy(...)) end)
+  table.unpack = globals.unpack
+  table.concat = extended(concat, function(t, separator, ...)
+    local items, first, last = copy(t, ...)
+    return concat(items, separator, first, last)
+  end)
+  table.sort = extended(sort, function(t, isBefore)
+    local items, first, last = copy(t)
+    sort(items, isBefore)
+    table.move(items, first, last, 1, t)
+  end)
+  table.insert = extended(table.insert, function(t, ...)
+    local at, item = ...
+    if select('#', ...) == 1 then at, item = #t + 1, at else at = floor(at) end
+    table.move(t, at, #t, at + 1)
+    t[at] = item
+  end)
+  table.remove = extended(table.remove, function(t, at)
+    local last = #t
+    at = floor(at or last)
+    if at ~= last and (at < 1 or at > last + 1) then return end
+    local item = t[at]
+    table.move(t, at + 1, last, at)
+    t[math.max(at, last)] = nil
+    return item
+  end)
 end`;
 
 export const PRELUDE = `
@@ -70,4 +102,4 @@ end
 ${ADDITIONS}
 ${SEAL_GLOBALS}
 setfenv(0, globals._G)
-return globals, extendPatterns`;
+return globals, extendTables`;

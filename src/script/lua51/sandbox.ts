@@ -12,12 +12,13 @@ import type { Work } from '../../kv/work.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import { Budget } from '../budget.ts';
 import { valueOfReply } from '../conversion.ts';
-import { mayHavePatternsOf53, needsLua53, withDecimalEscapes } from '../dialect.ts';
-import { LIBRARIES } from '../libraries/all.ts';
+import { codeOf, hasIndexMetamethods, needsLua53, withDecimalEscapes } from '../dialect.ts';
+import { LIBRARIES, VIEWED_ARGUMENTS } from '../libraries/all.ts';
 import { command, wordsOf } from '../libraries/redis.ts';
 import type { Call, Native, RunningScript } from '../running_script.ts';
 import { LuaError, type Value } from '../values.ts';
 import { type Api, type Image, Machine } from './machine.ts';
+import { PATTERN_FUNCTIONS, Patterns } from './patterns.ts';
 import { PRELUDE } from './prelude.ts';
 import { Stack } from './stack.ts';
 
@@ -34,7 +35,7 @@ export interface Compiled {
 
 const [GLOBALS_INDEX, FIRST_UPVALUE_INDEX, YIELDED, COLLECT_GARBAGE] = [-10_002, -10_003, 1, 2];
 /** Stack positions of the prelude's results, which stay at the bottom of the main state's stack. */
-const [GLOBALS, EXTEND_PATTERNS] = [1, 2];
+const [GLOBALS, EXTEND_TABLES] = [1, 2];
 /** The offset in `lua_State` of two 16-bit counts: nested C calls now, and at the last resume. Lua can yield if they are equal. */
 const C_CALLS_OFFSET = 52;
 /** A script pauses after this many items of a reply. */
@@ -53,7 +54,7 @@ export class Lua51Sandbox {
   readonly #stack: Stack;
   readonly #main: number;
   /** The upvalue of a host function is its position here. */
-  readonly #natives: Native[] = [];
+  readonly #functions: ((state: number) => number)[] = [];
   /** The interpreter after the prelude. */
   readonly #empty: Image;
   #script: RunningScript | null = null;
@@ -62,7 +63,9 @@ export class Lua51Sandbox {
   #hasYieldedCommand = false;
 
   constructor() {
-    const machine = new Machine(this.budget, (state) => this.#onCall(state));
+    const machine: Machine = new Machine(this.budget, (state) =>
+      this.#functions[api.lua_tonumber(state, FIRST_UPVALUE_INDEX)](state),
+    );
     const { api } = machine;
     const stack = new Stack(machine, this.budget);
     const main = api.luaL_newstate();
@@ -74,8 +77,9 @@ export class Lua51Sandbox {
       open(main);
     api.lua_settop(main, 0);
     this.#addLibraries();
+    this.#wrapPatternFunctions();
     assert(this.#load(main, PRELUDE, '=library'), 'the prelude compiles');
-    assert(api.lua_pcall(main, 0, EXTEND_PATTERNS, 0) === 0, 'the prelude runs');
+    assert(api.lua_pcall(main, 0, EXTEND_TABLES, 0) === 0, 'the prelude runs');
     api.lua_gc(main, COLLECT_GARBAGE, 0);
     this.#empty = machine.save();
   }
@@ -96,8 +100,9 @@ export class Lua51Sandbox {
     this.#machine.restore(this.#empty);
     const before = this.budget.steps;
     const text = withDecimalEscapes(source);
-    if (mayHavePatternsOf53(text)) {
-      api.lua_pushvalue(main, EXTEND_PATTERNS);
+    const code = codeOf(source);
+    if (hasIndexMetamethods(code)) {
+      api.lua_pushvalue(main, EXTEND_TABLES);
       api.lua_call(main, 0, 0);
     }
     const coroutine = api.lua_newthread(main);
@@ -108,7 +113,7 @@ export class Lua51Sandbox {
       image,
       coroutine,
       steps: this.budget.steps - before,
-      needsLua53: needsLua53(source),
+      needsLua53: needsLua53(code),
     });
   }
 
@@ -193,28 +198,49 @@ export class Lua51Sandbox {
       for (const [field, value] of Object.entries(library)) {
         stack.push(main, field);
         if (typeof value !== 'function') stack.push(main, value);
-        else {
-          api.lua_pushnumber(main, this.#natives.push(value) - 1);
-          api.lua_pushcclosure(main, this.#machine.hostFunction, 1);
-        }
+        else this.#pushFunction((state) => this.#onCall(state, value));
         api.lua_rawset(main, -3);
       }
       api.lua_rawset(main, GLOBALS_INDEX);
     }
   }
 
-  /** The C function behind all library functions that are written in TypeScript. */
-  #onCall(state: number): number {
+  #wrapPatternFunctions(): void {
+    const [api, stack, main] = [this.#api, this.#stack, this.#main];
+    const patterns = new Patterns(this.#machine, stack, this.budget);
+    stack.push(main, 'string');
+    api.lua_rawget(main, GLOBALS_INDEX);
+    for (const name of PATTERN_FUNCTIONS) {
+      stack.push(main, name);
+      api.lua_rawget(main, 1);
+      const original = this.#machine.functionAt(api.lua_tocfunction(main, -1));
+      api.lua_settop(main, 1);
+      stack.push(main, name);
+      this.#pushFunction((state) => {
+        patterns.adapt(state, name);
+        return original(state);
+      });
+      api.lua_rawset(main, 1);
+    }
+    api.lua_settop(main, 0);
+  }
+
+  #pushFunction(onCall: (state: number) => number): void {
+    this.#api.lua_pushnumber(this.#main, this.#functions.push(onCall) - 1);
+    this.#api.lua_pushcclosure(this.#main, this.#machine.hostFunction, 1);
+  }
+
+  /** Calls a library function that is written in TypeScript. */
+  #onCall(state: number, native: Native): number {
     const [api, stack, script] = [this.#api, this.#stack, this.#script];
     assert(script !== null, 'libraries are called by a running script');
-    const native = this.#natives[api.lua_tonumber(state, FIRST_UPVALUE_INDEX)];
     if (native === command && this.#mayYield(state)) {
       this.#hasYieldedCommand = true;
       return api.lua_yield(state, api.lua_gettop(state));
     }
     try {
       this.budget.spend(1);
-      const result = native(script, stack.readAll(state));
+      const result = native(script, stack.readAll(state, VIEWED_ARGUMENTS.get(native)));
       const values: Value[] = Array.isArray(result) ? result : [result];
       api.lua_settop(state, 0);
       stack.reserve(state, values.length);

@@ -1,5 +1,6 @@
 /** Moves values between JavaScript and the stack of a Lua 5.1 state. Every value is charged to the budget. */
 import { type Budget, BYTES_PER_STEP } from '../budget.ts';
+import { StringView } from '../string_view.ts';
 import { DEPTH_MAX, JSON_NULL, LuaError, OPAQUE, type Table, type Value } from '../values.ts';
 import type { Api, Machine } from './machine.ts';
 
@@ -64,10 +65,20 @@ export class Stack {
     }
   }
 
-  readAll(state: number): Value[] {
+  /** @param viewed The position of a string that is not copied, if it is long. */
+  readAll(state: number, viewed = 0): Value[] {
     const values: Value[] = [];
-    for (let at = 1, top = this.#api.lua_gettop(state); at <= top; at++) values.push(this.read(state, at));
+    for (let at = 1, top = this.#api.lua_gettop(state); at <= top; at++)
+      values.push(at === viewed ? this.#view(state, at) : this.read(state, at));
     return values;
+  }
+
+  #view(state: number, at: number): Value {
+    const api = this.#api;
+    const length = api.lua_type(state, at) === STRING ? api.lua_objlen(state, at) : 0;
+    if (length <= BYTES_PER_STEP) return this.read(state, at);
+    const address = api.lua_tolstring(state, at, 0);
+    return new StringView(this.#machine.bytes.subarray(address, address + length), this.#budget);
   }
 
   /** @param at A positive position. */

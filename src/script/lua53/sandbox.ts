@@ -37,9 +37,11 @@ const [ENVIRONMENT, GLOBALS, COMPILED] = [1, 2, 3];
 /** The cache of compiled scripts is cleared when their sources exceed this size. */
 const COMPILED_BYTES_MAX = 1024 * 1024;
 const SCRIPT_OVERHEAD_BYTES = 100;
+/** Lower than in Lua 5.1, because a step here takes more time and may keep more memory. */
+const STEPS_MAX = 1_000_000;
 
 /** fengari's modules are loaded once per thread, and keep the budget that they were loaded with. */
-const budget = new Budget();
+const budget = new Budget(STEPS_MAX);
 let fengari: Fengari | null = null;
 
 export class Lua53Sandbox {
@@ -73,8 +75,8 @@ export class Lua53Sandbox {
     lua.lua_call(state, 0, COMPILED);
   }
 
-  /** Returns the script's number, or null if it does not compile. */
-  compile(source: string): number | null {
+  /** Returns the script's number, or Lua's message if it does not compile. */
+  compile(source: string): number | string {
     const [lua, state] = [this.#lua, this.#state];
     const known = this.#compiled.get(source);
     if (known !== undefined) return known;
@@ -87,8 +89,9 @@ export class Lua53Sandbox {
     if (!this.#fengari.compile(state, bytesOf(source), '@user_script')) {
       // fengari reports an exhausted budget as a failure to compile.
       budget.spend(0);
+      const message = String(this.#read(lua.lua_gettop(state), 0));
       lua.lua_settop(state, COMPILED);
-      return null;
+      return message;
     }
     this.#compiled.set(source, this.#compiled.size + 1);
     this.#compiledBytes += source.length + SCRIPT_OVERHEAD_BYTES;
