@@ -2,7 +2,7 @@ import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** Their nodes keep two cores busy and must meet default timeouts, so they run alone. */
-const TIMED = ['test/process/{large_values,limits,long_scripts,sick_disk}.test.ts'];
+const TIMED = ['test/process/{large_values,limits,long_scripts,operation_counts,sick_disk}.test.ts'];
 
 /** Tests that take long, or need more than Node. `npm test` leaves them to `npm run test:all`. */
 const SLOW = [

@@ -14,6 +14,7 @@ import { contents } from '../fixtures/contents.ts';
 import { allowedTo } from '../fixtures/rights.ts';
 import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
+import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -90,6 +91,7 @@ it.each([
   ['with-users', 'edf57ac', [['PING', '!NOAUTH'], ['AUTH ann hers', 'OK'], ...HELD]],
   ['with-vectors', '5dfb6a2', VECTORS],
   ['with-erased', '1f82e6c', ERASED],
+  ['with-large-values', 'ebf14a3', LARGE],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
