@@ -109,6 +109,18 @@ describe('large values', () => {
     expect(valueFiles(reopened)).toEqual([]);
   });
 
+  it('are kept while their keys cannot be read', () => {
+    const { rig, store } = filled({ reclaimAfterMs: 0 });
+    const paths = valueFiles(store);
+    const keysPath = rig.disk.files().find((path) => path.includes('/table-') && !paths.includes(path));
+    store.close();
+    rig.settle();
+    rig.disk.flipByte(keysPath as string, 20);
+    const reopened = rig.open({ ...OPTIONS, reclaimAfterMs: 0 });
+    rig.settle();
+    expect(valueFiles(reopened)).toEqual(paths);
+  });
+
   it('need no peer when the damaged one is dead', () => {
     const { rig, store, keys } = filled({ damagedTables: 'quarantine', reclaimAfterMs: 0 });
     const [path] = valueFiles(store);

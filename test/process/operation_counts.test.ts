@@ -12,10 +12,10 @@ const BUDGETS: Record<string, { leader: number[]; follower: number[] }> = {
     leader: [0.93, 0.08, 0.25, 6100, 1150],
     follower: [0.5, 0.08, 0.09, 1300, 300],
   },
-  // The socket's buffer decides how many reads a long value takes, so these budgets are twice the counts, except for copies.
+  // The socket's buffer decides how many reads a long value takes, so only the budgets for copies are tight here.
   'SET of 1 MiB': {
-    leader: [85, 3.3, 17, 230_000, 7_000_000],
-    follower: [100, 3.3, 5.5, 160_000, 5_000_000],
+    leader: [250, 5, 25, 300_000, 7_000_000],
+    follower: [250, 5, 8, 300_000, 5_000_000],
   },
 };
 

@@ -10,13 +10,6 @@ export const LARGE_VALUE_MUTANTS: readonly Mutant[] = [
     replace: 'refersToIt(ALL_VISIBLE)',
   },
   {
-    name: 'value-dead-if-unreadable',
-    what: 'a large value is collected when the lookup of its key fails',
-    file: 'src/lsm/value_liveness.ts',
-    find: 'error instanceof DiskError) return true;',
-    replace: 'error instanceof DiskError) return false;',
-  },
-  {
     name: 'value-versions-all-kept',
     what: 'the collector keeps every version of a key that has a live one',
     file: 'src/lsm/value_liveness.ts',

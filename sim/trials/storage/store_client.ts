@@ -16,6 +16,7 @@ import {
   NEVER,
   OrderedModel,
   type Pair,
+  put,
   textOf,
   type WriteHistory,
 } from './ordered_model.ts';
@@ -74,6 +75,15 @@ export class StoreClient {
       const changes = workload.drawEntry(history.writes.length + 1);
       this.#apply(history.append(changes), changes);
     }
+  }
+
+  /** Gives the key's value another head, if the value is long enough to have one. */
+  renew(key: string): void {
+    const { history } = this.run;
+    const value = history.current.find(key, 0)?.value ?? '';
+    if (value.length <= HEAD_BYTES || !this.store.writable) return;
+    const changes = [put(key, `${history.writes.length}`.padEnd(HEAD_BYTES, '+') + value.slice(HEAD_BYTES))];
+    this.#apply(history.append(changes), changes);
   }
 
   /** Applies a log entry, suspends it and rolls it back. Readers must never see its writes. */

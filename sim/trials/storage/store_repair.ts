@@ -73,6 +73,7 @@ function repairTable(client: StoreClient, earlierRepairs: number): 'finished' | 
   for (let left = random.below(12); left > 0; left--) work(random.below(10));
   let isReplaced = false;
   machine.guarded(() => {
+    client.renew(textOf(damagedKeys.low));
     // A newer table holds writes that the fetched range lacks, so this repair must not remove it.
     if (earlierRepairs === 0 && random.chance(500)) corruptTable(client, olderTables);
     if (begun === null) return;

@@ -1,6 +1,7 @@
 /** Draws the options, keys, writes and ranges of a store trial. */
 import type { ExpiryRule } from '../../../src/lsm/expiry.ts';
 import type { StoreOptions } from '../../../src/lsm/store.ts';
+import { HEAD_BYTES } from '../../../src/lsm/value_reference.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { runLength } from '../../env/run_length.ts';
 import { bytesOf, type Change, type KeyRange, NEVER, put, textOf } from './ordered_model.ts';
@@ -55,6 +56,9 @@ export class StoreWorkload {
   readonly #random: SimRandom;
   readonly #newKey: () => string;
   readonly #writtenKeys: string[] = [];
+  /** The last large value of each key, for writes that keep its tail. */
+  readonly #largeValues = new Map<string, string>();
+  readonly #renewals: SimRandom;
   readonly #valueBytesMax: number;
   readonly #writesMax: number;
   readonly #deletePermille: number;
@@ -63,6 +67,7 @@ export class StoreWorkload {
 
   constructor(random: SimRandom, profile: Profile) {
     this.#random = random;
+    this.#renewals = random.fork('renewals');
     this.profile = profile;
     this.options = drawOptions(random, profile);
     const keys = random.pick(profile === 'repair' ? [24, 60] : profile === 'versions' ? [12] : [4, 20, 60]);
@@ -75,7 +80,7 @@ export class StoreWorkload {
     this.#newKey = profile === 'many keys' ? random.pick(KEY_SHAPES)(random) : numbered;
     const isDense = profile === 'many keys' || profile === 'versions';
     this.#valueBytesMax =
-      profile === 'plain' ? random.pick([4, 60, 400]) : isDense ? random.pick([8, 8, 50]) : 60;
+      profile === 'plain' ? random.pick([4, 60, 400]) : isDense ? random.pick([8, 8, 80]) : 60;
     this.#writesMax = profile === 'many keys' ? 12 : profile === 'waves' ? 6 : random.pick([2, 6]);
     this.#deletePermille = profile === 'waves' ? 200 : random.pick([200, 200, 500]);
     this.#ttlMsMax = random.pick(profile === 'waves' ? [10, 30] : [25, 100, 200]);
@@ -125,13 +130,14 @@ export class StoreWorkload {
       return { type: 'delete-range', range: { gte: 'k', lt: 'l' } };
     if (random.chance(this.#deletePermille)) return { type: 'delete', key };
     const expiresAtMs = random.chance(this.#expiringPermille) ? nowMs + random.below(this.#ttlMsMax) : NEVER;
-    // With few kinds of padding, a large value often ends like the key's previous one.
     const start = expiresAtMs === NEVER ? name : `${name}@${expiresAtMs}@`;
-    return put(
-      key,
-      start.padEnd(random.below(this.#valueBytesMax), random.pick(['.', '.', ':-'])),
-      expiresAtMs,
-    );
+    const value = start.padEnd(random.below(this.#valueBytesMax), random.pick(['.', '.', ':-']));
+    const large = this.#largeValues.get(key);
+    // As with a new expiry, only the head changes.
+    if (large !== undefined && this.#renewals.chance(400))
+      return put(key, start.padEnd(HEAD_BYTES, '_') + large.slice(HEAD_BYTES), expiresAtMs);
+    if (value.length > HEAD_BYTES) this.#largeValues.set(key, value);
+    return put(key, value, expiresAtMs);
   }
 }
 
