@@ -19,6 +19,7 @@ import { hashKey } from './bloom_filter.ts';
 import { KeyAbbreviator, keysForCommonPrefix } from './key_abbreviator.ts';
 import { MemtableFilter } from './memtable_filter.ts';
 import { MemtableRanges } from './memtable_ranges.ts';
+import { NodeCache } from './node_cache.ts';
 import { NodeIndex, type NodeKeys } from './node_index.ts';
 import type { RangeTombstone } from './range_tombstones.ts';
 import { RecordKind } from './record.ts';
@@ -80,6 +81,7 @@ export class Memtable implements NodeKeys {
   #tail = HEAD;
   readonly #index = new NodeIndex(this);
   readonly #filter: MemtableFilter;
+  readonly #newest: NodeCache;
   #hasIndex = true;
   readonly #abbrevs = new KeyAbbreviator();
   readonly #samples: number[] = [];
@@ -99,6 +101,7 @@ export class Memtable implements NodeKeys {
   /** @param capacityBytes The expected size. The arena grows beyond it if needed. */
   constructor(capacityBytes: number) {
     this.#filter = new MemtableFilter(capacityBytes);
+    this.#newest = new NodeCache(capacityBytes);
     this.#firstBytes = arenaBytes(capacityBytes);
     const buffer = new SharedArrayBuffer(this.#firstBytes);
     this.#buffer = buffer;
@@ -114,6 +117,7 @@ export class Memtable implements NodeKeys {
     this.#tail = HEAD;
     this.#index.clear();
     this.#filter.clear();
+    this.#newest.clear();
     this.#nextFit = FIRST_FIT_NODES.value;
     this.#samples.length = 0;
     this.rangeTombstones.removeFrom(0);
@@ -193,7 +197,9 @@ export class Memtable implements NodeKeys {
     }
     this.#reserve(key.length + value.length);
     const abbrev = this.#abbrevs.of(key, 0, key.length);
-    this.#filter.add(key);
+    const hash = hashKey(key);
+    this.#filter.add(hash);
+    this.#newest.set(hash, this.#end);
     const index = this.#index;
     // Insert before all older versions of the key, so that readers find the newest first.
     let before = this.#tail;
@@ -261,6 +267,7 @@ export class Memtable implements NodeKeys {
     if (this.lastIndex < sequence) return;
     const words = this.#words;
     this.#index.clear();
+    this.#newest.clear();
     this.#tail = HEAD;
     this.entries = 0;
     for (let node = words[HEAD + LINK]; node !== 0; node = words[node + LINK]) {
@@ -280,8 +287,16 @@ export class Memtable implements NodeKeys {
   /** Address of the key's newest version, or 0. */
   find(key: Uint8Array, hash = hashKey(key)): number {
     if (this.#hasIndex && !this.#filter.mayHold(hash)) return 0;
+    const cached = this.#newest.get(hash);
+    if (this.#hasKey(cached, key)) return cached;
     const node = this.seek(key);
-    return node !== 0 && this.#words[node] === key.length && this.compareKey(node, key) === 0 ? node : 0;
+    if (!this.#hasKey(node, key)) return 0;
+    this.#newest.set(hash, node);
+    return node;
+  }
+
+  #hasKey(node: number, key: Uint8Array): boolean {
+    return node !== 0 && this.#words[node] === key.length && this.compareKey(node, key) === 0;
   }
 
   /** Address of the key's newest version at or below `visible`, or 0. */

@@ -2,7 +2,6 @@
  * A Bloom filter over a memtable's keys, with both bits of a key in one word. In a large store most reads miss the
  * memtables. The filter detects that with one memory access, where the index needs about six.
  */
-import { hashKey } from './bloom_filter.ts';
 
 /** Memtable bytes per filter word. That is 20 bits for a record of 160 bytes. */
 const BYTES_PER_WORD = 256;
@@ -18,12 +17,11 @@ export class MemtableFilter {
     this.#words = new Int32Array(words);
   }
 
-  add(key: Uint8Array): void {
-    const hash = hashKey(key);
+  /** @param hash The key's `hashKey`. */
+  add(hash: number): void {
     this.#words[hash & (this.#words.length - 1)] |= bitsOf(hash);
   }
 
-  /** @param hash The key's `hashKey`. */
   mayHold(hash: number): boolean {
     const bits = bitsOf(hash);
     return (this.#words[hash & (this.#words.length - 1)] & bits) === bits;

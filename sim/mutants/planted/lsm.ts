@@ -379,4 +379,11 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     find: 'this.#isSuspended ? this.#appliedIndex : ALL_VISIBLE',
     replace: 'ALL_VISIBLE',
   },
+  {
+    name: 'node-cache-keeps-abandoned-write',
+    what: 'a lookup finds a write of an entry that was rolled back',
+    file: 'src/lsm/memtable.ts',
+    find: 'this.#newest.clear();\n    this.#tail = HEAD;',
+    replace: 'this.#tail = HEAD;',
+  },
 ];
