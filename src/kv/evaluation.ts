@@ -81,7 +81,8 @@ export interface Effects {
 export const STEPS_MAX = 3_000_000;
 const MIB = 1024 * 1024;
 /** These limits are needed because writes wait for an evaluation, and its effects are one entry. */
-const SCANNED_RECORDS_MAX = 200_000;
+const SCANNED_RECORDS_MAX = 500_000;
+const SCANNED_WITHOUT_PAUSE_MAX = 200_000;
 const EFFECT_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
 const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
 /**
@@ -286,13 +287,13 @@ class Evaluation implements ScriptStore {
   }
 
   *#scan(read: Exclude<LongRead, { type: 'feed' }>): Work<Result> {
+    const mayPause = !operationOf(read).cannotPause;
+    const recordsMax = mayPause ? SCANNED_RECORDS_MAX : SCANNED_WITHOUT_PAUSE_MAX;
     const walk = this.#machine.walk(read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
-      // A scan that cannot pause is still bounded by the limit on records.
-      const mayPause = !operationOf(read).cannotPause;
       const before = this.#records;
-      while (this.#records < SCANNED_RECORDS_MAX) {
+      while (this.#records < recordsMax) {
         this.#records += LOT_RECORDS * weight;
         for (let left = LOT_RECORDS; left > 0; ) {
           const records = Math.min(STEP_RECORDS, left);
@@ -308,7 +309,7 @@ class Evaluation implements ScriptStore {
       walk.cancel();
     }
     throw new TooLarge(
-      `scans in a script or transaction pass more than ${SCANNED_RECORDS_MAX} records (max script scan)`,
+      `scans in a script or transaction pass more than ${recordsMax} records (max script scan)`,
     );
   }
 

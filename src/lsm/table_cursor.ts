@@ -127,8 +127,7 @@ export class TableCursor implements TwoWayCursor {
   #openNext(block: number): BlockReader {
     if (!this.#isForward) return this.#open(block);
     const bytes = this.#table.bytesOf(block);
-    if (this.#buffer === null || this.#buffer.length < bytes)
-      this.#buffer = slabBytes(bytes + (bytes >>> 3));
+    if (this.#buffer === null || this.#buffer.length < bytes) this.#buffer = slabBytes(bytes + (bytes >>> 3));
     const reader = this.#table.copyBlock(block, this.#checks, this.#buffer);
     this.#block = block;
     this.#reader = reader;

@@ -67,7 +67,11 @@ it('no election happens during a transaction with scans and FLUSHDB', async () =
   });
 });
 
-it('no election happens while a script deletes 100,000 keys one by one, in one entry', async () => {
+// The second scan also passes the records that the first clean-up left.
+it.each([
+  'first',
+  'second',
+])('a script deletes 100,000 keys in one entry without an election, the %s time', async () => {
   const cleanUp = `local keys = redis.call('KEYS', ARGV[1])
     for _, key in ipairs(keys) do redis.call('DEL', key) end
     return #keys`;
