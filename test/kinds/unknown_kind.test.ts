@@ -6,7 +6,7 @@ import '../../src/kinds/index.ts';
 
 it('reports a stored value of an unknown data type as corruption', () => {
   const find = (firstByte: number) => {
-    const store = { get: () => Uint8Array.of(firstByte, 1, 1) } as unknown as KeyValueStore;
+    const store = { peek: () => Uint8Array.of(firstByte, 1, 1) } as unknown as KeyValueStore;
     const state = { nowMs: 0, drops: new Map() } as MachineState;
     return new LiveKeys(store, state).find('b', utf8('k'));
   };
