@@ -58,8 +58,8 @@ export const EQUIVALENT: readonly Equivalent[] = [
   },
   {
     file: 'src/lsm/block_reader.ts',
-    before: '#keyBytes = new Uint8Array(64);',
-    after: '#keyBytes = new Uint8Array(0);',
+    before: '#keyBytes = slabBytes(64);',
+    after: '#keyBytes = slabBytes(0);',
     why: 'the buffer grows to each key before that is written',
   },
   {

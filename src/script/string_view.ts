@@ -8,8 +8,8 @@ export class StringView {
   readonly #bytes: Buffer;
   readonly #budget: Budget;
 
-  constructor(bytes: Buffer, budget: Budget) {
-    this.#bytes = bytes;
+  constructor(bytes: Uint8Array, budget: Budget) {
+    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#budget = budget;
   }
 

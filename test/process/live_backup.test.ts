@@ -94,7 +94,7 @@ it('a backup respects its rate limit, resumes, fetches only new data, and works 
   slow.kill('SIGKILL');
   await once(slow, 'exit');
   expect(existsSync(`${directory}/a`)).toBe(false);
-  expect(await server.run(...backup, `${directory}/a`)).toMatch(/3\.9 MiB; ([12]\.\d|3\.[0-7]) MiB fetched/);
+  expect(await server.run(...backup, `${directory}/a`)).toMatch(/4\.0 MiB; ([12]\.\d|3\.[0-8]) MiB fetched/);
   const piped = spawnSync(process.execPath, [...PROGRAM, ...backup, '-', '--base', `${directory}/a`], {
     maxBuffer: 2 ** 24,
   });

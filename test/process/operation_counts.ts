@@ -25,7 +25,7 @@ export type Counts = Record<keyof typeof COUNT_TITLES, number>;
 interface CountedWorkload {
   readonly name: string;
   readonly script: Script;
-  /** How many exchanges warm the compiler up, and how many are then counted. */
+  /** How many exchanges warm the compiler up, before passes of half as many are counted. */
   readonly exchanges: number;
 }
 
@@ -33,6 +33,8 @@ interface CountedWorkload {
 export const CAN_COUNT = existsSync('/proc/self/io');
 
 const HOOK = new URL('./counting_hook.mjs', import.meta.url);
+/** The lowest count is kept, since rare events such as the start of a thread can only add to a pass. */
+const PASSES = 3;
 const WAIT_MS = 60_000;
 const SMALL = new DataSet({ keys: 1000, valueBytes: 100 });
 const LARGE = new DataSet({ keys: 1000, valueBytes: 1024 * 1024 });
@@ -60,13 +62,19 @@ export async function countOperations(): Promise<{ name: string; leader: Counts;
     await SMALL.fill(leader);
     const rows = [];
     for (const { name, script, exchanges } of COUNTED_WORKLOADS) {
-      const run = () =>
-        withLoad([leader], 1, (load) => load.run((step) => (step < exchanges ? script(step) : null)));
-      await run();
-      const before = await totals();
-      const { operations } = await run();
-      const [first, ...others] = (await totals()).map((after, at) =>
-        combine(after, before[at], (a, b) => (a - b) / operations),
+      const run = (count: number) =>
+        withLoad([leader], 1, (load) => load.run((step) => (step < count ? script(step) : null)));
+      await run(exchanges);
+      const passes: Counts[][] = [];
+      while (passes.length < PASSES) {
+        const before = await totals();
+        const { operations } = await run(exchanges / 2);
+        passes.push(
+          (await totals()).map((after, at) => combine(after, before[at], (a, b) => (a - b) / operations)),
+        );
+      }
+      const [first, ...others] = ports.map((_port, at) =>
+        passes.map((counts) => counts[at]).reduce((a, b) => combine(a, b, Math.min)),
       );
       rows.push({ name, leader: first, follower: combine(others[0], others[1], Math.max) });
     }
