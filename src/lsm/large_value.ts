@@ -1,5 +1,5 @@
 /**
- * A large value that has not been read. Only its first bytes, the head, are at hand. That is enough to find a key's kind,
+ * A large value that has not been read. Only its first bytes, the head, are in memory. That is enough to find a key's kind,
  * expiry and length, and to store the value again with another head.
  */
 import { concatBytes, equalBytes } from '../codec/bytes.ts';

@@ -156,17 +156,8 @@ class OtherThreadBuild implements Build {
   #isBuilt = false;
 
   constructor(options: StoreSettings, builder: RunBuilder, job: FlushOrMerge, done: Done) {
-    const {
-      directory,
-      tableBytes,
-      stepBytes,
-      blockBytes,
-      restartInterval,
-      filterBitsPerKey,
-      largeValueBytes,
-    } = options;
     const { source, snapshots, timeMs, below } = job;
-    const count = SPARE_NUMBERS * (1 + Math.ceil(bytesOf(source) / tableBytes));
+    const count = SPARE_NUMBERS * (1 + Math.ceil(bytesOf(source) / options.tableBytes));
     const first = job.nextNumber();
     for (let n = 1; n < count; n++) {
       const number = job.nextNumber();
@@ -176,13 +167,13 @@ class OtherThreadBuild implements Build {
     this.#numbers = { first, count };
     const order = {
       options: {
-        directory,
-        tableBytes,
-        stepBytes,
-        blockBytes,
-        restartInterval,
-        filterBitsPerKey,
-        largeValueBytes,
+        directory: options.directory,
+        tableBytes: options.tableBytes,
+        stepBytes: options.stepBytes,
+        blockBytes: options.blockBytes,
+        restartInterval: options.restartInterval,
+        filterBitsPerKey: options.filterBitsPerKey,
+        largeValueBytes: options.largeValueBytes,
       },
       compression: options.compression?.name ?? null,
       source: sourceOf(source, options),

@@ -124,6 +124,7 @@ function adaptBody(body: Uint8Array, tick: Uint8Array, stackSlots: number | null
   replace(reader.at, tick);
   while (reader.at < body.length) {
     const opcode = body[reader.at++];
+    // A branch table lists its targets, then a default one.
     if (opcode === BRANCH_TABLE) reader.skip(reader.number() + 1);
     else if (opcode === FLOAT || opcode === DOUBLE) reader.at += opcode === FLOAT ? 4 : 8;
     else if (opcode === CONSTANT && stackSlots !== null) {
