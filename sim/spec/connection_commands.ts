@@ -48,6 +48,7 @@ export const LEFT_OUT = {
   ROLE: OF_NODE,
   SLOWLOG: OF_NODE,
   BACKUP: 'the backup profile sends it',
+  SHARD: 'the shards profile sends it',
   FLUSHALL: ACCESS_PROFILE,
   AUTH: LOGIN,
   ACL: LOGIN,

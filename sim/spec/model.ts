@@ -6,6 +6,7 @@
  */
 
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { isOnceWrite } from '../../src/kv/operation.ts';
 import type {
   Condition,
   Expiry,
@@ -122,9 +123,8 @@ export class ReferenceModel {
           else this.#put({ bucket, key }, fromUtf8(value), ttlMs === 0 ? FOREVER : this.#nowMs + ttlMs);
         }
         return 'OK';
-      case 'vector-batch':
-        throw new Error(`the reference model does not support '${write.type}'`);
       default:
+        if (!isOnceWrite(write)) throw new Error(`the reference model does not support '${write.type}'`);
         return this.#once(write);
     }
   }

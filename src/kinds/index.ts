@@ -9,6 +9,9 @@ import { assert } from '../base/assert.ts';
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
 import { installValueKind } from '../kv/kind.ts';
 import { installOperation } from '../kv/operation.ts';
+import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
+import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
+import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
 import type { Help } from '../protocol/command.ts';
 import { CommandTable } from '../protocol/command_table.ts';
 import type { Documented, Kind, VerbOf } from '../protocol/entry.ts';
@@ -73,7 +76,13 @@ for (const [verb, { group, help }] of described) {
 
 export const KINDS: Kind[] = [];
 
-for (const core of CORE_OPERATIONS) installOperation(core);
+for (const core of [
+  ...CORE_OPERATIONS,
+  ...SPLIT_OPERATIONS,
+  ...INTENT_OPERATIONS,
+  ...SHARD_SESSION_OPERATIONS,
+])
+  installOperation(core);
 for (const kind of BUILT_IN) install(kind);
 
 /** Adds a kind that is not built in. Call it before the first store is opened. */

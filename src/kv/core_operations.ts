@@ -21,11 +21,12 @@ import type { Guard, Request } from './request.ts';
 import { editsField, nested } from './request_codec.ts';
 import type { Result } from './result.ts';
 import { closeSession, openSession, writeOnce } from './sessions.ts';
+import { sweepForeignKeys } from './shard/split.ts';
 import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './sweep.ts';
 import { runTransaction } from './transaction.ts';
 import type { Work } from './work.ts';
 
-const guards = field.list(
+export const guardsField = field.list(
   field.union<Guard>(
     {
       value: { ...field.ofKey, is: field.oneOf('=', '!='), value: field.bytes },
@@ -47,7 +48,7 @@ const cursor: field.Codec<{ readonly cursor: number; readonly key: Uint8Array }>
 export const CORE_OPERATIONS: readonly Operation[] = [
   operation('transaction', {
     is: 'large-write',
-    fields: { guards, success: pointsField, failure: pointsField },
+    fields: { guards: guardsField, success: pointsField, failure: pointsField },
     revision: ({ success, failure }) => Math.max(highestRevision(success), highestRevision(failure)),
     answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
     apply: ({ keys }, transaction) => runTransaction(keys, transaction),
@@ -108,10 +109,12 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('tick', {
     is: 'other-write',
     fields: { pruneFrom: field.optional(field.bytes) },
-    *apply({ store, keys, isErasing }, { pruneFrom }): Work<Result> {
+    *apply(applying, { pruneFrom }): Work<Result> {
+      const { store, keys, isErasing } = applying;
       const prunes = isErasing && pruneFrom !== undefined;
       const result: Result = prunes ? { type: 'value', value: pruneExpiryIndex(store, keys, pruneFrom) } : OK;
       sweep(store, keys, isErasing ? SWEPT_BYTES_PER_KEY : undefined);
+      sweepForeignKeys(applying);
       for (const follower of store.followers) yield* follower.catchUp();
       return result;
     },
@@ -144,13 +147,19 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   }),
   operation('program', {
     is: 'evaluated',
-    fields: { guards, steps: field.list(nested(isStep, 'a program')) },
+    fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')) },
     revision: ({ steps }) => Math.max(4, highestRevision(steps)),
     answersValues: true,
   }),
   operation('member-list', { is: 'administration', fields: {} }),
-  operation('member-add', { is: 'administration', fields: { address: field.text, identity: field.number } }),
-  operation('member-remove', { is: 'administration', fields: { id: field.number } }),
+  operation('member-add', {
+    is: 'administration',
+    fields: { address: field.text, identity: field.number, id: field.optional(field.number) },
+  }),
+  operation('member-remove', {
+    is: 'administration',
+    fields: { id: field.number, votersMin: field.optional(field.number) },
+  }),
   operation('member-promote', { is: 'administration', fields: { id: field.number } }),
   operation('member-transfer', { is: 'administration', fields: { id: field.number } }),
 ];

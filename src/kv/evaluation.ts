@@ -28,7 +28,10 @@ import {
 } from './request.ts';
 import { errorResult, type Result } from './result.ts';
 import { answerBytes } from './run.ts';
+import { crossSlot } from './shard/division.ts';
+import { type Footprint, footprintOf, LOCKED } from './shard/footprint.ts';
 import { finished, isWork } from './slices.ts';
+import { SLOTS, type SlotRange, slotOf } from './slots.ts';
 import type { StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
 import type { Work } from './work.ts';
@@ -72,6 +75,8 @@ export interface Effects {
   readonly write: Transaction;
   /** The client's answer, if the guards of the write hold. */
   readonly result: Result;
+  /** It touched several slots, or one that it had not declared. A cluster with shards might refuse it. */
+  readonly crossesSlots?: boolean;
 }
 
 /**
@@ -105,6 +110,8 @@ const PATTERN_BYTES = 64;
 const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
 /** The cheapest request there is. */
 const NO_READ: Point = { type: 'revisions', bucket: '', keys: [] };
+const LEAVES_SHARD = crossSlot('the script touches a key outside the shard of its declared keys');
+const SCANS_ALL_SHARDS = crossSlot('a script cannot scan or empty a bucket that spans several shards');
 const CONFLICT = errorResult(
   'unavailable',
   'a key changed while the script ran: nothing was written, try again',
@@ -120,17 +127,18 @@ export function* evaluate(
   request: Evaluated,
   options: EvaluationOptions,
 ): Work<Effects> {
+  const refusal = machine.shardRefusal(request);
+  if (refusal !== null) return { write: NO_EFFECTS, result: refusal };
   for (let place: Place = 'in-place'; ; place = 'thread') {
     const evaluation = new Evaluation(machine.fork(), options, place);
     try {
-      return yield* request.type === 'script'
-        ? evaluation.runScript(request)
-        : evaluation.runProgram(request);
+      return yield* evaluation.run(request);
     } catch (error) {
       if (error instanceof TooLarge) {
         const result = errorResult(request.type === 'script' ? 'invalid' : 'aborted', error.message);
         return { write: NO_EFFECTS, result };
       }
+      if (error instanceof OutsideShard) return { write: NO_EFFECTS, result: error.result };
       if (!(error instanceof TooLongInPlace)) throw error;
       assert(place === 'in-place', 'a thread runs a script to its end');
     }
@@ -145,6 +153,16 @@ export function resultOfEffects(evaluated: Result, applied: Result): Result {
 }
 
 class TooLarge extends Error {}
+
+/** A script has touched a key that its shard does not have, or that is locked. */
+class OutsideShard extends Error {
+  readonly result: Result;
+
+  constructor(result: Result) {
+    super('a script has left its shard');
+    this.result = result;
+  }
+}
 
 class Evaluation implements ScriptStore {
   readonly clock: ScriptStore['clock'];
@@ -164,6 +182,9 @@ class Evaluation implements ScriptStore {
   #changedBytes = 0;
   #records = 0;
   #steps = 0;
+  /** The slot of the first declared key. */
+  #slot = -1;
+  #crossesSlots = false;
 
   constructor(machine: StateMachine, { index, timeMs, interpret, clock }: EvaluationOptions, place: Place) {
     this.clock = clock;
@@ -184,12 +205,19 @@ class Evaluation implements ScriptStore {
     this.#steps += steps;
   }
 
-  *runScript(script: Script): Work<Effects> {
+  *run(request: Evaluated): Work<Effects> {
+    const declared = footprintOf(request);
+    if (declared !== 'all' && declared.length > 0) this.#slot = slotOf(declared[0].key);
+    this.#noteSlots(declared);
+    return yield* request.type === 'script' ? this.#runScript(request) : this.#runProgram(request);
+  }
+
+  *#runScript(script: Script): Work<Effects> {
     const { end, result } = yield* this.#interpret(script, this, this.#place);
     return this.#effects(end === 'returned' ? this.#writes : [], result);
   }
 
-  *runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>): Work<Effects> {
+  *#runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>): Work<Effects> {
     for (const { bucket, key } of guards) yield this.#guard(bucket, key);
     for (const guard of guards) {
       const started = this.#machine.attempt(this.#index, this.#timeMs, { ...NO_EFFECTS, guards: [guard] });
@@ -218,6 +246,8 @@ class Evaluation implements ScriptStore {
   }
 
   *call(step: Exclude<Step, Script>): Work<Result> {
+    if (this.#machine.shard !== null) this.#checkShard(step, this.#machine.shard);
+    else if (!this.#crossesSlots) this.#noteSlots(footprintOf(step));
     if (step.type === 'drop-bucket') return yield* this.#empty(step.bucket);
     if (isLongRead(step)) return yield* this.#scan(step);
     let steps = 0;
@@ -237,6 +267,17 @@ class Evaluation implements ScriptStore {
     return result;
   }
 
+  #noteSlots(footprint: Footprint): void {
+    if (footprint === 'all') this.#crossesSlots = true;
+    else for (const { key } of footprint) this.#crossesSlots ||= slotOf(key) !== this.#slot;
+  }
+
+  #checkShard(step: Exclude<Step, Script>, { first, end }: SlotRange): void {
+    if (end - first < SLOTS && footprintOf(step) === 'all') throw new OutsideShard(SCANS_ALL_SHARDS);
+    const refusal = this.#machine.shardRefusal(step);
+    if (refusal !== null) throw new OutsideShard(refusal === LOCKED ? refusal : LEAVES_SHARD);
+  }
+
   /** Adds a write to the effects. Deletes in a row become one, which makes the entry of a clean-up script much smaller. */
   #record(write: Point, bytes: number): void {
     const last = this.#writes.at(-1);
@@ -253,7 +294,11 @@ class Evaluation implements ScriptStore {
   }
 
   #effects(success: readonly Point[], result: Result): Effects {
-    return { write: { ...NO_EFFECTS, guards: this.#guards, success }, result };
+    return {
+      write: { ...NO_EFFECTS, guards: this.#guards, success },
+      result,
+      crossesSlots: this.#crossesSlots,
+    };
   }
 
   /** Counts the bytes that the last command has read against the limit. */

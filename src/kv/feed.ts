@@ -14,6 +14,7 @@ import { bucketPrefix } from './key_space.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from './request.ts';
 import { errorResult, type Result } from './result.ts';
+import { hasKey } from './slots.ts';
 import { PLAIN } from './stored_value.ts';
 import { Visibility } from './visibility.ts';
 
@@ -73,7 +74,9 @@ export function readFeed(
     }
     last = change.revision;
     const key = keyOf(change, start, prefix);
-    if (key === null || (change.kind === ChangeKind.Key && !visibility.shows(key))) return 'more';
+    if (key === null) return 'more';
+    if (change.kind === ChangeKind.Key && !(visibility.shows(key) && hasKey(keys.state.shard, key)))
+      return 'more';
     const name = change.kind === ChangeKind.Drop ? '' : `k${nameOf(key)}`;
     changes.delete(name);
     changes.set(name, { revision: change.revision, kind: change.kind, key, isLast: false });

@@ -18,7 +18,7 @@ export type Table<Union extends { readonly type: string }> = {
 };
 export type FieldCodecs<Variant> = {
   // The consistency level of a read is not forwarded: the leader may always give a stronger one.
-  readonly [Name in Exclude<keyof Variant, 'type' | 'terms'>]-?: Codec<Variant[Name]>;
+  readonly [Name in Exclude<keyof Variant, 'type' | 'terms' | 'position'>]-?: Codec<Variant[Name]>;
 };
 export type FieldList = readonly { readonly name: string; readonly codec: Codec<unknown> }[];
 

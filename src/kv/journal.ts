@@ -62,6 +62,16 @@ export class Journal {
     }
   }
 
+  /** A journal with the drops of this one, and with the changes of the store keys that `keeps` accepts. */
+  copy(limits: JournalLimits, keeps: (key: Uint8Array) => boolean): Journal {
+    const copy = new Journal(this.#start, limits);
+    this.since(this.#start, ({ revision, kind, key }) => {
+      if (kind === ChangeKind.Drop || keeps(key)) copy.add(revision, kind, key);
+      return 'more';
+    });
+    return copy;
+  }
+
   /** Visits the changes after `revision`, oldest first, until `visit` stops. `revision` must be at least `start`. */
   since(revision: Index, visit: (change: Change) => 'more' | 'end'): void {
     assert(revision >= this.#start, 'what is asked for is still here', { revision, start: this.#start });

@@ -8,6 +8,7 @@
  * - `00 'a' session number`: the answer to a numbered write of a session;
  * - `00 'c'`: the membership configuration, once it has changed;
  * - `00 'd' bucket`: a dropped bucket that is still being swept;
+ * - `00 'i'`, `00 'j'`, `00 'o'`, `00 'r'`: a shard's records, see `shard/shard_state.ts`;
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
  * - `00 'u'`, `00 'v'`, `00 'w'`: collections, see `collections.ts`;
@@ -91,6 +92,11 @@ export function userKeyOf(name: Uint8Array): { readonly bucket: string; readonly
   return { bucket: fromUtf8(name.subarray(1, end)), key: name.subarray(end + 1) };
 }
 
+/** Like `userKeyOf(name).key`, without decoding the bucket. */
+export function keyInStoreKey(name: Uint8Array): Uint8Array {
+  return name.subarray(name.indexOf(SEPARATOR, 1) + 1);
+}
+
 /** The bucket of a store key, and the first possible key after that bucket. */
 export function bucketOf(key: Uint8Array): { bucket: string; end: Uint8Array } {
   const separator = key.indexOf(SEPARATOR, 1);
@@ -127,6 +133,10 @@ export const Owner = {
   Answer: 0x61,
   Configuration: 0x63,
   Drop: 0x64,
+  Intent: 0x69,
+  IntentWrites: 0x6a,
+  Decision: 0x6f,
+  Shard: 0x72,
   Session: 0x73,
   Time: 0x74,
   Collection: 0x75,
@@ -195,7 +205,7 @@ export function systemKey(owner: number, bytes: number): Uint8Array {
   return whole;
 }
 
-function rangeOf(owner: number): Required<KeyRange> {
+export function rangeOf(owner: number): Required<KeyRange> {
   return { gte: systemKey(owner, 0), lt: systemKey(owner + 1, 0) };
 }
 

@@ -13,6 +13,7 @@ import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import type { Result } from './result.ts';
 import { FAILURES, failure } from './result.ts';
+import type { ShardState } from './shard/shard_state.ts';
 import {
   decodeStored,
   encodeStoredRange,
@@ -34,6 +35,8 @@ export interface MachineState {
   /** No key expires before this time. The leader uses it to decide when to tick. */
   nextDueMs: number;
   catalogue: Catalogue;
+  /** Null unless the cluster was split. */
+  shard: ShardState | null;
 }
 
 /** Facts that every write needs. They are stored as one record and cached in memory. A kind may add fields by declaration merging. */

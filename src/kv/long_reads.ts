@@ -5,11 +5,12 @@
 
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
-import { prefixRange, storeKey, userKeyOf } from './key_space.ts';
+import { keyInStoreKey, prefixRange, storeKey, userKeyOf } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import type { MachineState } from './live_keys.ts';
 import { LiveKeys } from './live_keys.ts';
 import type { Result } from './result.ts';
+import { hasKey } from './slots.ts';
 import type { StoredValue } from './stored_value.ts';
 import type { Visibility } from './visibility.ts';
 
@@ -63,6 +64,7 @@ export class Walk implements SteppedRead {
   step(records: number): Result | null {
     const iterator = this.#iterator;
     const gatherer = this.#gatherer;
+    const { shard } = this.#live.state;
     const end = iterator.records + records;
     let bytesMax = (iterator.bytes ?? 0) + records * BYTES_PER_RECORD.value;
     while (iterator.records < end && (iterator.bytes ?? 0) < bytesMax) {
@@ -72,6 +74,7 @@ export class Walk implements SteppedRead {
       const key = iterator.key();
       bytesMax -= KEY_WEIGHT * key.length;
       if (!this.#visibility.isAll && !this.#visibility.shows(userKeyOf(key).key)) continue;
+      if (shard !== null && !hasKey(shard, keyInStoreKey(key))) continue;
       const found = this.#live.live(gatherer.bucketAt(key), iterator.peek());
       if (found !== null && gatherer.take(key, found, iterator) === 'end') return this.#finish();
     }

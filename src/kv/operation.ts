@@ -32,6 +32,7 @@ import type {
   Write,
 } from './request.ts';
 import type { Result } from './result.ts';
+import type { Division, Grouping } from './shard/division.ts';
 import type { ResultOrWork } from './slices.ts';
 import { isWork } from './slices.ts';
 import type { Upkeep } from './upkeep.ts';
@@ -97,6 +98,12 @@ export interface Traits<R> {
   readonly cannotPause?: boolean;
   /** The error that a script gets for the request, if that is not the usual one. */
   readonly scriptRefusal?: string;
+  /** Required of a point request whose keys may lie in several shards. */
+  readonly divide?: (request: R, group: Grouping) => Division;
+  /** Required of a scan without a key: combines the results of two sets of shards. */
+  readonly merge?: (request: R, one: Result, other: Result) => Result;
+  /** Turns the merged result of all shards into the client's. */
+  readonly finish?: (request: R, merged: Result) => Result;
   /** Its name in error messages, if that is not its type. */
   readonly label?: string;
 }
@@ -117,6 +124,9 @@ const DEFAULTS = {
   parsesValue: false,
   cannotPause: false,
   scriptRefusal: null as string | null,
+  divide: null as ((point: Point, group: Grouping) => Division) | null,
+  merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
+  finish: (_read: LongRead, merged: Result): Result => merged,
   run: throwWrongExecution as (keys: LiveKeys, point: Point) => ResultOrWork,
   apply: throwWrongExecution as (applying: ApplyContext, write: Write) => ResultOrWork,
   scan: throwWrongExecution as (reading: Reading, read: CollectionScan) => Steps<Result>,

@@ -6,7 +6,9 @@
  * A result is final. The form of answer that a client chose (seconds or milliseconds, the old value or a status) is part of the
  * request, so the results of a transaction need no conversion.
  */
+
 import { utf8 } from '../codec/bytes.ts';
+import type { Position } from './shard/position.ts';
 
 /** Bucket names are 1 to 255 bytes of UTF-8 without NUL, space and control characters. */
 export const DEFAULT_BUCKET = 'default';
@@ -106,6 +108,8 @@ export interface KeyScans {
   feed: {
     readonly bucket: string;
     readonly since: number | null;
+    /** Replaces `since` in a sharded cluster. The node that receives the command resolves it for each shard. */
+    readonly position?: Position;
     readonly prefix: Uint8Array;
     readonly limit: number;
   };
@@ -210,6 +214,8 @@ export interface StaleTerms {
   readonly maxAgeMs: number;
   /** The read sees every write up to this revision, however recent. 0 sets no such bound. */
   readonly minRevision: number;
+  /** The same bound in a sharded cluster. */
+  readonly minPosition?: Position;
   /** `with-revision` puts the revision that the read saw before the answer. */
   readonly answer: 'plain' | 'with-revision';
 }
@@ -222,8 +228,10 @@ export type Read = (PointRead | LongRead) & { readonly terms?: ReadTerms };
 /** Requests to the leader about the group's members. A change is a log entry, so its outcome can be unknown, as a write's can. */
 export type Administration =
   | { readonly type: 'member-list' }
-  | { readonly type: 'member-add'; readonly address: string; readonly identity: number }
-  | { readonly type: 'member-remove'; readonly id: number }
+  /** A shard's members have the ids that the first group gave them. */
+  | { readonly type: 'member-add'; readonly address: string; readonly identity: number; readonly id?: number }
+  /** With `votersMin`, the leader refuses to leave fewer voters. */
+  | { readonly type: 'member-remove'; readonly id: number; readonly votersMin?: number }
   | { readonly type: 'member-promote'; readonly id: number }
   | { readonly type: 'member-transfer'; readonly id: number };
 
@@ -255,7 +263,12 @@ export function bytesOfFields(part: unknown): number {
 export function sameTerms(a: ReadTerms | undefined, b: ReadTerms | undefined): boolean {
   if (a === b) return true;
   if (a?.consistency === 'stale' && b?.consistency === 'stale') {
-    return a.maxAgeMs === b.maxAgeMs && a.minRevision === b.minRevision && a.answer === b.answer;
+    return (
+      a.maxAgeMs === b.maxAgeMs &&
+      a.minRevision === b.minRevision &&
+      a.minPosition === b.minPosition &&
+      a.answer === b.answer
+    );
   }
   return (a?.consistency ?? 'linearizable') === (b?.consistency ?? 'linearizable');
 }

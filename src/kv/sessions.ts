@@ -17,6 +17,7 @@ import type { LiveKeys } from './live_keys.ts';
 import { type OnceWrite, TIME_MS_MAX, type Write } from './request.ts';
 import { errorResult, type Result } from './result.ts';
 import { decodeResult, encodeResult } from './result_codec.ts';
+import { isShard } from './shard/shard_state.ts';
 import { decodeStored, encodeStored } from './stored_value.ts';
 import type { Work } from './work.ts';
 
@@ -27,7 +28,7 @@ const RECORD_BYTES_MAX = 16;
 const encoder = new Encoder();
 const decoder = new Decoder();
 
-interface SessionRecord {
+export interface SessionRecord {
   readonly idleMs: number;
   /** The highest number executed, or 0. */
   readonly last: number;
@@ -37,13 +38,13 @@ interface SessionRecord {
 
 /** The number of a session is the revision that opened it. */
 export function openSession(keys: LiveKeys, idleMs: number, owner = ''): Result {
-  store(keys, keys.revision, { idleMs, last: 0, owner });
+  storeSession(keys, keys.revision, { idleMs, last: 0, owner });
   return { type: 'count', count: keys.revision };
 }
 
 /** Closing a closed session succeeds, since the request may be a retry. */
 export function closeSession(keys: LiveKeys, session: number, owner = ''): Result {
-  if ((load(keys, session)?.owner ?? owner) === owner) forgetSession(keys.cells, session);
+  if ((loadSession(keys, session)?.owner ?? owner) === owner) forgetSession(keys.cells, session);
   return { type: 'ok' };
 }
 
@@ -53,15 +54,28 @@ export function* writeOnce(
   { session, number, write, owner = '' }: Extract<Write, { type: 'session-write' }>,
   execute: (write: OnceWrite) => Work<Result>,
 ): Work<Result> {
-  const record = load(keys, session);
-  if (record === null || record.owner !== owner) {
-    return errorResult('invalid', `session ${session} is not open: it was closed, or has expired`);
-  }
+  const record = loadSession(keys, session);
+  if (record === null || record.owner !== owner) return notOpen(session);
+  return yield* writeNumbered(keys, session, record, number, () => execute(write));
+}
+
+export function notOpen(session: number): Result {
+  return errorResult('invalid', `session ${session} is not open: it was closed, or has expired`);
+}
+
+/** Executes a write of an open session, unless its number has a stored answer. */
+export function* writeNumbered(
+  keys: LiveKeys,
+  session: number,
+  record: SessionRecord,
+  number: number,
+  execute: () => Work<Result>,
+): Work<Result> {
   const known = keys.cells.get(answerKey(session, number));
   if (known !== null) {
     // Count the stored reply towards the entry's cost: it may be long even though the retried request is short.
     keys.touchedBytes += known.length;
-    store(keys, session, record);
+    storeSession(keys, session, record);
     return decodeResult(decoder.decode(known.slice()) as unknown[]);
   }
   if (number <= record.last - WINDOW) {
@@ -70,11 +84,11 @@ export function* writeOnce(
       `number ${number} of session ${session} is too old: answers are kept of the last ${WINDOW} (max session window)`,
     );
   }
-  const result = yield* execute(write);
+  const result = yield* execute();
   const last = Math.max(record.last, number);
   forgetAnswers(keys.cells, session, record.last - WINDOW + 1, Math.min(record.last, last - WINDOW));
   keys.cells.put(answerKey(session, number), encoder.encode(encodeResult(result)));
-  store(keys, session, { ...record, last });
+  storeSession(keys, session, { ...record, last });
   return result;
 }
 
@@ -95,24 +109,25 @@ function forgetAnswers(cells: Cells, session: number, from: number, to: number):
   }
 }
 
-function load(keys: LiveKeys, session: number): SessionRecord | null {
+export function loadSession(keys: LiveKeys, session: number): SessionRecord | null {
   const bytes = keys.cells.get(sessionKey(session));
   if (bytes === null) return null;
   const stored = decodeStored(bytes);
-  return stored.expiresAtMs <= keys.state.nowMs ? null : decodeRecord(stored.value);
+  const hasExpired = stored.expiresAtMs <= keys.state.nowMs && !isShard(keys.state.shard);
+  return hasExpired ? null : decodeRecord(stored.value);
 }
 
 /** The sweep checks a session at its earliest possible expiry, and reschedules the check if it has been used since. */
-function store(keys: LiveKeys, session: number, record: SessionRecord): void {
+export function storeSession(keys: LiveKeys, session: number, record: SessionRecord, graceMs = 0): void {
   const key = sessionKey(session);
   const value = new Uint8Array(RECORD_BYTES_MAX);
   const end = writeVarint(value, writeVarint(value, 0, record.idleMs), record.last);
-  const expiresAtMs = Math.min(keys.state.nowMs + record.idleMs, TIME_MS_MAX);
+  const expiresAtMs = Math.min(keys.state.nowMs + record.idleMs + graceMs, TIME_MS_MAX);
   keys.cells.put(
     key,
     encodeStored(concatBytes([value.subarray(0, end), utf8(record.owner)]), keys.revision, expiresAtMs),
   );
-  if (record.last === 0) keys.remember(key, expiresAtMs);
+  if (record.last === 0 && !isShard(keys.state.shard)) keys.remember(key, expiresAtMs);
 }
 
 function decodeRecord(bytes: Uint8Array): SessionRecord {

@@ -18,7 +18,7 @@ import { isWorthPruning } from './expiry_index.ts';
 import { readFeed } from './feed.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
-import { configurationKey, lentStoreKey, timeKey } from './key_space.ts';
+import { configurationKey, keyInStoreKey, lentStoreKey, timeKey } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import type { SteppedRead } from './long_reads.ts';
@@ -30,17 +30,22 @@ import {
   type LongRead,
   type Point,
   type PointRead,
+  type Request,
   SYSTEM_BUCKET,
   type Transaction,
   type Write,
 } from './request.ts';
 import { errorResult, type Result } from './result.ts';
+import { loadSession, type SessionRecord } from './sessions.ts';
+import { shardRefusal } from './shard/footprint.ts';
+import type { ShardState } from './shard/shard_state.ts';
 import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
+import { hasKey, type SlotRange } from './slots.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import type { DamageGuard } from './stepped_reads.ts';
 import { GuardedRead, PinnedRead, scanCollection } from './stepped_reads.ts';
 import { encodeStored, NEVER } from './stored_value.ts';
-import { loadState } from './sweep.ts';
+import { loadIfReadable, loadState } from './sweep.ts';
 import { runTransaction } from './transaction.ts';
 import { Upkeep } from './upkeep.ts';
 import { finish, type Work } from './work.ts';
@@ -70,6 +75,7 @@ export class StateMachine {
   #timeBeforeMs = 0;
   #dueBeforeMs = 0;
   #catalogueBefore = emptyCatalogue();
+  #shardBefore: ShardState | null = null;
   #dropsBefore: ReadonlyMap<string, Index> = NO_DROPS;
   /** The state and keys of the suspended entry. Meanwhile `#state` and `#keys` show the state before it. */
   #suspended: LiveKeys | null = null;
@@ -108,6 +114,7 @@ export class StateMachine {
       drops: new Map(),
       nextDueMs: Number.POSITIVE_INFINITY,
       catalogue: emptyCatalogue(),
+      shard: null,
     };
     this.#store = new Upkeep(digest === null ? store : new DigestedStore(store, digest), this.#state);
     this.#journal = new Journal(store.appliedIndex, journalLimits);
@@ -119,8 +126,7 @@ export class StateMachine {
     this.digest?.clear();
     this.#indexes?.reload();
     this.#state = loadState(this.#store);
-    this.#journal = new Journal(this.#store.appliedIndex, this.#journalLimits);
-    this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
+    this.#useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));
     this.#store.state = this.#state;
     this.onSystemChange();
   }
@@ -176,16 +182,43 @@ export class StateMachine {
 
   /** Whether expired or dropped keys await deletion at this time, so that the leader should propose a `tick` entry. */
   isTickDue(groupMs: number): boolean {
-    return this.#state.drops.size > 0 || this.#state.nextDueMs <= groupMs;
+    return this.hasBacklog || this.#state.nextDueMs <= groupMs;
   }
 
   /** Whether a tick would sweep anything even without advancing the time. */
   get hasBacklog(): boolean {
-    return this.#state.drops.size > 0 || this.#state.nextDueMs <= this.#state.nowMs;
+    const { drops, nextDueMs, nowMs, shard } = this.#state;
+    return drops.size > 0 || nextDueMs <= nowMs || (shard !== null && shard.sweepFrom !== null);
   }
 
   get appliedIndex(): Index {
     return this.#store.appliedIndex;
+  }
+
+  /** Null unless the cluster was split. */
+  get shard(): ShardState | null {
+    return this.#state.shard;
+  }
+
+  /** The error for a request that touches keys of another shard or locked keys; otherwise null. */
+  shardRefusal(request: Request): Result | null {
+    const { shard } = this.#state;
+    return shard === null ? null : shardRefusal(shard, request);
+  }
+
+  /** The session, if it is open in this group. @throws CorruptionError, DiskError */
+  session(id: number): SessionRecord | null {
+    return loadSession(this.#keys, id);
+  }
+
+  /** Lets a new shard's feeds continue from positions in its parent, which must be at the same index. */
+  inheritJournal(parent: StateMachine, slots: SlotRange): void {
+    this.#useJournal(parent.#journal.copy(this.#journalLimits, (key) => hasKey(slots, keyInStoreKey(key))));
+  }
+
+  #useJournal(journal: Journal): void {
+    this.#journal = journal;
+    this.#keys = new LiveKeys(new JournaledCells(this.#store, journal), this.#state);
   }
 
   /** Whether stale entries of the expiry index take much of the disk. Reads a few keys. */
@@ -233,6 +266,8 @@ export class StateMachine {
   #start({ timeMs, write, isErasing }: TimedWrite, result: Wanted): Started {
     const store = this.#store;
     const index = this.#keys.revision;
+    const refusal = this.shardRefusal(write);
+    if (refusal !== null) return result === 'wanted' ? refusal : null;
     this.#isErasing = isErasing === true;
     this.#moveTime(timeMs, write);
     if (write.type === 'set') {
@@ -260,6 +295,7 @@ export class StateMachine {
       nowMs: this.#timeBeforeMs,
       nextDueMs: this.#dueBeforeMs,
       catalogue: this.#catalogueBefore,
+      shard: this.#shardBefore,
       drops: new Map(this.#dropsBefore),
     };
     this.#keys = new LiveKeys(this.#keys.cells, this.#state);
@@ -286,6 +322,7 @@ export class StateMachine {
     this.#state.nowMs = this.#timeBeforeMs;
     this.#state.nextDueMs = this.#dueBeforeMs;
     this.#state.catalogue = this.#catalogueBefore;
+    this.#state.shard = this.#shardBefore;
     drops.clear();
     for (const [bucket, revision] of this.#dropsBefore) drops.set(bucket, revision);
     this.#keys.revision = this.#store.appliedIndex;
@@ -333,7 +370,8 @@ export class StateMachine {
     const result = this.#readPoint(request, 0, firstSlice);
     state.nowMs = nowMs;
     const isFailure =
-      result === 'due' || (result?.type === 'error' && ['corruption', 'internal'].includes(result.code));
+      result === 'due' ||
+      (result?.type === 'error' && ['corruption', 'internal', 'unavailable'].includes(result.code));
     return isFailure ? null : result;
   }
 
@@ -346,6 +384,8 @@ export class StateMachine {
     keys.asOfMs = groupMs;
     keys.metDue = false;
     keys.touchedBytes = 0;
+    const refusal = this.shardRefusal(request);
+    if (refusal !== null) return refusal;
     const result = this.#guarded(() => {
       const started = runPoint(keys, request);
       return isWork(started) ? run(started) : started;
@@ -360,7 +400,9 @@ export class StateMachine {
 
   /** Like `read`, for scans and change feeds. */
   readLong(request: LongRead, groupMs: number): SteppedRead | Result | 'due' {
-    if (this.mayMeetDue(groupMs)) return 'due';
+    const refusal = this.shardRefusal(request);
+    if (refusal !== null) return refusal;
+    if (request.type !== 'shard-mark' && this.mayMeetDue(groupMs)) return 'due';
     if (request.type === 'feed') {
       this.#keys.asOfMs = 0;
       return this.#guarded(() => readFeed(this.#keys, this.#journal, this.#store.appliedIndex, request));
@@ -389,8 +431,7 @@ export class StateMachine {
   /** The journal cannot list the keys of a deleted range, so feed readers must read all keys again. */
   readonly #restartJournal = (): void => {
     const { revision } = this.#keys;
-    this.#journal = new Journal(revision, this.#journalLimits);
-    this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
+    this.#useJournal(new Journal(revision, this.#journalLimits));
     this.#keys.revision = revision;
   };
 
@@ -409,6 +450,7 @@ export class StateMachine {
     this.#timeBeforeMs = nowMs;
     this.#dueBeforeMs = nextDueMs;
     this.#catalogueBefore = this.#state.catalogue;
+    this.#shardBefore = this.#state.shard;
     this.#dropsBefore = drops.size === 0 ? NO_DROPS : new Map(drops);
   }
 
@@ -448,13 +490,4 @@ export class StateMachine {
 /** The message must say that the keys were deleted, because other errors mean that nothing changed. */
 function deletedButNotCountedError({ code, message }: Result & { type: 'error' }): Result {
   return errorResult(code, `deleted, but how many keys there were cannot be told: ${message}`);
-}
-
-function loadIfReadable(store: KeyValueStore): MachineState | null {
-  try {
-    return loadState(store);
-  } catch (error) {
-    if (error instanceof CorruptionError) return null;
-    throw error;
-  }
 }

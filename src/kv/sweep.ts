@@ -6,9 +6,11 @@
  * key's own expiry before it deletes the key.
  */
 
+import { CorruptionError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
 import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { loadCatalogue } from './collections.ts';
+import { nameOf } from './key_name.ts';
 import {
   bucketOf,
   bucketOfDropKey,
@@ -25,13 +27,17 @@ import type { KeyValueStore } from './key_value_store.ts';
 import type { LiveKeys, MachineState } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
+import { isLocked, isShard, loadShardState } from './shard/shard_state.ts';
 import { decodeStored, encodeStored, isTagged, NEVER } from './stored_value.ts';
 
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
-const COLLECTION_KEYS = 64;
+export const COLLECTION_KEYS = 64;
 /** Under the newer rules the sweep charges one extra key per this many bytes of a value, since it may have to read them. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
+
+/** An expired key that a transaction has locked is checked again after this long. */
+const LOCKED_PAUSE_MS = 1000;
 
 /** Loads the in-memory state from the store. */
 export function loadState(store: KeyValueStore): MachineState {
@@ -46,7 +52,23 @@ export function loadState(store: KeyValueStore): MachineState {
     iterator.close();
   }
   const nowMs = time === null ? 0 : decodeStored(time).expiresAtMs;
-  return { nowMs, drops, nextDueMs: firstExpiry(store), catalogue: loadCatalogue(store) };
+  return {
+    nowMs,
+    drops,
+    nextDueMs: firstExpiry(store),
+    catalogue: loadCatalogue(store),
+    shard: loadShardState(store),
+  };
+}
+
+/** Like `loadState`, but returns null if the records are damaged. */
+export function loadIfReadable(store: KeyValueStore): MachineState | null {
+  try {
+    return loadState(store);
+  } catch (error) {
+    if (error instanceof CorruptionError) return null;
+    throw error;
+  }
 }
 
 /** Marks a bucket as dropped. Its keys up to this entry count as deleted, and ticks sweep them. */
@@ -109,6 +131,15 @@ function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: 
   const { expiresAtMs } = decodeStored(bytes);
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
+  const { shard, nowMs } = keys.state;
+  if (shard !== null && isShard(shard)) {
+    // Only the first group expires sessions, and a prepared transaction must find its keys again.
+    if (session !== null) return;
+    if (expiresAtMs <= nowMs && isLocked(shard, nameOf(key))) {
+      keys.remember(key, nowMs + LOCKED_PAUSE_MS);
+      return;
+    }
+  }
   if (expiresAtMs > keys.state.nowMs) {
     // A key got a new index entry when its expiry changed. A session did not, so add one now.
     if (session !== null) keys.remember(key, expiresAtMs);

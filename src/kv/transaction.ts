@@ -24,41 +24,48 @@ import type { Work } from './work.ts';
 
 /** @throws CorruptionError, DiskError as writes do. */
 export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<Result> {
-  let branch: 'success' | 'failure' = 'success';
-  for (const guard of transaction.guards) {
-    const before = keys.touchedBytes;
-    if (!holds(keys, guard)) branch = 'failure';
-    if (keys.touchedBytes > MET_BYTES_MAX) return tooManyBytesRead();
-    if (branch === 'failure') break;
-    yield recordCost(guard.key.length, keys.touchedBytes - before);
-  }
+  const branch = yield* branchOf(keys, transaction.guards);
+  if (typeof branch !== 'string') return branch;
   const draft = new Draft(keys.cells);
   const drafted = new LiveKeys(draft, keys.state);
   drafted.revision = keys.revision;
-  const outcome = yield* execute(drafted, transaction[branch]);
+  const results = yield* runPoints(drafted, transaction[branch]);
   // An aborted transaction still counts the bytes that it has read.
   keys.touchedBytes += drafted.touchedBytes;
-  if (!Array.isArray(outcome)) return outcome;
+  const last = results.at(-1);
+  if (last?.type === 'error') return aborted(results.length - 1, last.message);
   yield* draft.commit();
-  return { type: 'transaction', branch, results: outcome };
+  return { type: 'transaction', branch, results };
 }
 
-/** Returns the results, or the error that aborts the transaction. */
-function* execute(keys: LiveKeys, points: readonly Point[]): Work<Result[] | Result> {
+/** Evaluates the guards. Returns an error if they read too much. */
+export function* branchOf(keys: LiveKeys, guards: readonly Guard[]): Work<'success' | 'failure' | Result> {
+  for (const guard of guards) {
+    const before = keys.touchedBytes;
+    const isTrue = holds(keys, guard);
+    if (keys.touchedBytes > MET_BYTES_MAX) return tooManyBytesRead();
+    if (!isTrue) return 'failure';
+    yield recordCost(guard.key.length, keys.touchedBytes - before);
+  }
+  return 'success';
+}
+
+/** Returns the results up to and including the first error. */
+export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Result[]> {
   const results: Result[] = [];
   let bytes = 0;
   let changedBytes = 0;
-  for (const [at, point] of points.entries()) {
+  for (const point of points) {
     const before = keys.touchedBytes;
     changedBytes += operationOf(point).wholeValueBytes(keys, point);
-    if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return aborted(at, TOO_MUCH);
+    if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return [...results, errorResult('invalid', TOO_MUCH)];
     const started = runPoint(keys, point);
     let result = isWork(started) ? yield* started : started;
     bytes += answerBytes(result);
     if (bytes > ANSWER_BYTES_MAX) result = answerTooLong();
     else if (keys.touchedBytes > MET_BYTES_MAX) result = tooManyBytesRead();
-    if (result.type === 'error') return aborted(at, result.message);
     results.push(result);
+    if (result.type === 'error') break;
     // The draft copies what is written.
     yield 2 * recordCost('key' in point ? point.key.length : 0, keys.touchedBytes - before);
   }

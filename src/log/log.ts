@@ -190,6 +190,20 @@ export class Log {
     return log;
   }
 
+  /**
+   * Drops a group that this node no longer hosts, so that it keeps no segment. Its records may reappear after a restart, and
+   * a later `group(id)` must therefore begin with a reset.
+   */
+  forget(id: GroupId): void {
+    this.#states.delete(id);
+    this.#logs.delete(id);
+  }
+
+  /** All groups that have records in the log, even without entries. */
+  knownGroups(): GroupId[] {
+    return [...this.#states.keys()];
+  }
+
   /** The groups that have entries, ascending. */
   groups(): GroupId[] {
     const ids: GroupId[] = [];

@@ -56,6 +56,8 @@ export type AbandonMerge = () => void;
 export interface HeldTables {
   readonly flushedIndex: Index;
   readonly tables: readonly TableEntry[];
+  /** No file of the store has had this number or a higher one. */
+  readonly nextFile: number;
   readonly release: () => void;
 }
 
@@ -144,6 +146,11 @@ export class Store implements StoreEvents {
 
   get pressure(): WritePressure {
     return this.#background.pressure;
+  }
+
+  /** The bytes in the active memtable. */
+  get unflushedBytes(): number {
+    return this.#memtables.filled * this.#options.memtableBytes;
   }
 
   /** How often `writable` has become false. */
@@ -355,7 +362,7 @@ export class Store implements StoreEvents {
     const tables = version.placed().map(({ level, run, table: { number, low, end } }) => {
       return { number, level, run, low, end };
     });
-    return { flushedIndex, tables, release: () => version.release() };
+    return { flushedIndex, tables, nextFile: this.#tables.nextFile, release: () => version.release() };
   }
 
   /**

@@ -84,6 +84,10 @@ export class TableSet {
     return this.#flushedIndex;
   }
 
+  get nextFile(): number {
+    return this.#nextFile;
+  }
+
   /** Returns an unused file number. */
   readonly nextNumber = (): number => this.#nextFile++;
 

@@ -68,6 +68,7 @@ export type NodeCommandName =
   | 'role'
   | 'time'
   | 'wait'
+  | 'shard|list'
   | `slowlog|${'get' | 'len' | 'reset'}`
   | `config|${'get' | 'set'}`
   | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict'}`
@@ -81,6 +82,8 @@ export type TaskName =
   | 'auth'
   | 'merge'
   | 'flush'
+  | 'member|drain'
+  | `shard|${'status' | 'split' | 'move' | 'rebalance' | 'set'}`
   | `backup|${'open' | 'read' | 'digest'}`
   | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users'}`;
 

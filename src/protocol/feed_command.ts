@@ -1,5 +1,7 @@
 /** `FEED revision|$ [PREFIX prefix] [LIMIT n] [WAIT ms]`: the changes after a revision. `$` means the latest revision. */
 
+import { fromUtf8 } from '../codec/bytes.ts';
+import { parsePosition, UNREACHED } from '../kv/shard/position.ts';
 import { checkKeys, integerIn, invalid, isWord, printable, syntaxError } from './arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
 import { commandsOnly, readsKey } from './entry.ts';
@@ -22,7 +24,8 @@ export const FEED_COMMAND = commandsOnly({
 function feed(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [first, ...options] = args;
   const since = printable(first) === LAST ? null : integerIn(first, 0, Number.MAX_SAFE_INTEGER);
-  if (since === null && printable(first) !== LAST) {
+  const position = since === null ? parsePosition(fromUtf8(first)) : null;
+  if (since === null && position === null && printable(first) !== LAST) {
     return invalid(`revision '${printable(first)}' is neither a whole number from 0 on nor $`);
   }
   let prefix: Uint8Array = new Uint8Array(0);
@@ -45,7 +48,18 @@ function feed(args: readonly Uint8Array[], context: CommandContext): ClientComma
       waitMs = number;
     } else return syntaxError('FEED', option);
   }
-  return ask({ type: 'feed', bucket: context.bucket, since, prefix, limit }, 'plain', waitMs);
+  return ask(
+    {
+      type: 'feed',
+      bucket: context.bucket,
+      since,
+      prefix,
+      limit,
+      ...(position && { position, since: UNREACHED }),
+    },
+    'plain',
+    waitMs,
+  );
 }
 
 function outOfRange(option: string, argument: Uint8Array, min: number, max: number): ClientCommand {

@@ -4,6 +4,7 @@
  * - `MEMBER LIST`
  * - `MEMBER ADD host:port [identity]`: adds a node as a learner; `identity` identifies its data directory
  * - `MEMBER REMOVE id`, `MEMBER PROMOTE id`, `MEMBER TRANSFER id`
+ * - `MEMBER DRAIN id [CANCEL]`: moves all replicas of shards off the node
  */
 
 import { parseAddress, storedAddress } from '../base/address.ts';
@@ -17,7 +18,7 @@ const ADDRESS_BYTES_MAX = 255 + 6;
 export const MEMBER_COMMAND = commandsOnly({
   MEMBER: {
     group: 'replication',
-    help: ['LIST|ADD|REMOVE|PROMOTE|TRANSFER [argument...]', 'The members of the cluster'],
+    help: ['LIST|ADD|REMOVE|PROMOTE|TRANSFER|DRAIN [argument...]', 'The members of the cluster'],
     access: 'admin',
     keys: 'none',
     categories: ['admin', 'dangerous'],
@@ -34,6 +35,10 @@ function member(args: readonly Uint8Array[]): ClientCommand {
   if (isWord(subcommand, 'ADD')) {
     return args.length === 2 || args.length === 3 ? add(first, second) : wrongCount('MEMBER ADD');
   }
+  if (isWord(subcommand, 'DRAIN'))
+    return args.length === 1
+      ? wrongCount('MEMBER DRAIN')
+      : { verb: 'task', name: 'member|drain', args: args.slice(1) };
   for (const [word, type] of OF_ID) {
     if (!isWord(subcommand, word)) continue;
     if (args.length !== 2) return wrongCount(`MEMBER ${word}`);

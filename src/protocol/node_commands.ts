@@ -98,7 +98,7 @@ export const NODE_COMMANDS = commandsOnly({
   QUIT: { ...CONNECTION, help: ['', 'Closes the connection'], args: [0, 0], parse: () => ({ verb: 'quit' }) },
   CLUSTER: {
     group: 'replication',
-    help: ['subcommand [argument...]', 'The cluster as one shard of a Redis Cluster'],
+    help: ['subcommand [argument...]', 'The cluster as a Redis Cluster'],
     ...family('connection', {
       SLOTS: immediateCommand('cluster|slots', PLAIN),
       SHARDS: immediateCommand('cluster|shards', PLAIN),
@@ -106,6 +106,18 @@ export const NODE_COMMANDS = commandsOnly({
       INFO: immediateCommand('cluster|info', PLAIN),
       KEYSLOT: immediateCommand('cluster|keyslot', PLAIN, 1),
       MYID: immediateCommand('cluster|myid', PLAIN),
+    }),
+  },
+  SHARD: {
+    group: 'replication',
+    help: ['LIST|STATUS|SPLIT|MOVE|REBALANCE|SET [argument...]', 'The shards of the cluster'],
+    ...family('admin', {
+      LIST: immediateCommand('shard|list', ADMIN),
+      STATUS: task('shard|status', ADMIN),
+      SPLIT: task('shard|split', ADMIN, 1, 2),
+      MOVE: task('shard|move', ADMIN, 3),
+      REBALANCE: task('shard|rebalance', ADMIN),
+      SET: task('shard|set', ADMIN, 2),
     }),
   },
   WAIT: {

@@ -3,6 +3,7 @@
  * level is `LINEARIZABLE`, `LEASE`, or `STALE [MAXAGE ms] [MINREV revision] [REV]`.
  */
 
+import { fromUtf8 } from '../codec/bytes.ts';
 import { isWrite } from '../kv/operation.ts';
 import {
   DEFAULT_MAX_AGE_MS,
@@ -11,6 +12,7 @@ import {
   type StaleTerms,
   TIME_MS_MAX,
 } from '../kv/request.ts';
+import { formatPosition, type Position, parsePosition, UNREACHED } from '../kv/shard/position.ts';
 import { type Invalid, integerIn, invalid, isInvalid, isWord, printable, syntaxError } from './arguments.ts';
 import { parseNestedCommand } from './carried.ts';
 import type { CommandContext } from './command.ts';
@@ -77,7 +79,8 @@ export function formatTerms(terms: ReadTerms): string {
   const word = terms.consistency.toUpperCase();
   if (terms.consistency !== 'stale') return word;
   const words = [word, 'MAXAGE', String(terms.maxAgeMs)];
-  if (terms.minRevision > 0) words.push('MINREV', String(terms.minRevision));
+  if (terms.minPosition !== undefined) words.push('MINREV', formatPosition(terms.minPosition));
+  else if (terms.minRevision > 0) words.push('MINREV', String(terms.minRevision));
   if (terms.answer === 'with-revision') words.push('REV');
   return words.join(' ');
 }
@@ -94,6 +97,7 @@ function parseTerms(verb: string, args: readonly Uint8Array[]): ParsedTerms | In
 function parseStale(verb: string, args: readonly Uint8Array[]): ParsedTerms | Invalid {
   let maxAgeMs: number | null = null;
   let minRevision: number | null = null;
+  let minPosition: Position | null = null;
   let answer: StaleTerms['answer'] = 'plain';
   let at = 0;
   for (; at < args.length; at++) {
@@ -102,6 +106,8 @@ function parseStale(verb: string, args: readonly Uint8Array[]): ParsedTerms | In
       if (maxAgeMs === null) return badNumber(verb, 'MAXAGE', args[at], 'a number of milliseconds from 1 on');
     } else if (isWord(args[at], 'MINREV') && minRevision === null) {
       minRevision = integer(args[++at], 0, Number.MAX_SAFE_INTEGER);
+      if (minRevision === null && at < args.length) minPosition = parsePosition(fromUtf8(args[at]));
+      if (minPosition !== null) minRevision = UNREACHED;
       if (minRevision === null) return badNumber(verb, 'MINREV', args[at], 'a whole number from 0 on');
     } else if (isWord(args[at], 'REV')) {
       answer = 'with-revision';
@@ -111,6 +117,7 @@ function parseStale(verb: string, args: readonly Uint8Array[]): ParsedTerms | In
     consistency: 'stale',
     maxAgeMs: maxAgeMs ?? DEFAULT_MAX_AGE_MS,
     minRevision: minRevision ?? 0,
+    ...(minPosition && { minPosition }),
     answer,
   };
   return { terms, rest: args.slice(at) };

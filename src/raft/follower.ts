@@ -140,6 +140,14 @@ export class Follower {
     this.electionDeadlineMs = heardLeaderAtMs + timing.electionTimeoutMs + stepsMs;
   }
 
+  /** See `Raft.resume`. */
+  resume(heardAtMs: (peer: NodeId) => number): void {
+    const core = this.#core;
+    if (this.leader === null) return;
+    core.heardLeaderAtMs = Math.max(core.heardLeaderAtMs, heardAtMs(this.leader));
+    this.electionDeadlineMs = core.drawElectionDeadline() - (core.nowMs - core.heardLeaderAtMs);
+  }
+
   /** Sends one read-index request for all reads of this turn. */
   flush(): void {
     if (this.leader === null) return;

@@ -175,6 +175,15 @@ export class Leader {
     return promisedAtMs >= 0 && elapsedMs < promisedAtMs + leaseMs;
   }
 
+  /** See `Raft.resume`. */
+  resume(heardAtMs: (peer: NodeId) => number): void {
+    const { nowMs, timing } = this.#core;
+    for (const [peer, progress] of this.#tracker.followers)
+      progress.heardAtMs = Math.max(progress.heardAtMs, heardAtMs(peer));
+    this.#nextHeartbeatMs = nowMs + timing.heartbeatMs;
+    this.#nextQuorumCheckMs = nowMs + timing.electionTimeoutMs;
+  }
+
   /** Returns false when a majority has been silent for an election timeout: the leader must step down. */
   tick(): boolean {
     const core = this.#core;

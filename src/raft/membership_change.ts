@@ -1,12 +1,21 @@
 /** Computes the configuration that results from a membership change. The leader decides when it may begin. */
+
 import { isSameStored } from '../base/address.ts';
-import { type Configuration, configurationOf, isVoter, MEMBERS_MAX, memberOf } from './configuration.ts';
+import {
+  type Configuration,
+  configurationOf,
+  isVoter,
+  MEMBERS_MAX,
+  type Member,
+  memberOf,
+} from './configuration.ts';
 import type { NodeId } from './message.ts';
 
 export type MembershipChange =
-  /** Adds a learner, which the leader promotes once it has caught up. `identity` 0 matches any data directory. */
-  | { readonly type: 'add'; readonly address: string; readonly identity: number }
-  | { readonly type: 'remove'; readonly id: NodeId }
+  /** Adds a learner, which the leader promotes once it has caught up. `identity` 0 matches any data directory. Default id: the next. */
+  | { readonly type: 'add'; readonly address: string; readonly identity: number; readonly id?: NodeId }
+  /** The change is invalid if it would leave fewer than `votersMin` voters. */
+  | { readonly type: 'remove'; readonly id: NodeId; readonly votersMin?: number }
   /** A learner becomes a voter, even if it has not caught up. */
   | { readonly type: 'promote'; readonly id: NodeId };
 
@@ -21,9 +30,11 @@ export type ChangeOutcome =
 export function planChange(before: Configuration, change: MembershipChange): ChangeOutcome {
   switch (change.type) {
     case 'add':
-      return added(before, change.address, change.identity);
+      return change.id === undefined
+        ? added(before, change.address, change.identity)
+        : addedAs(before, { ...change, id: change.id });
     case 'remove':
-      return removed(before, change.id);
+      return removed(before, change.id, change.votersMin);
     case 'promote':
       return promoted(before, change.id);
   }
@@ -45,7 +56,7 @@ export function lastStepOf({ lastId, members, voters, learners }: Configuration)
 }
 
 function added(before: Configuration, address: string, identity: number): ChangeOutcome {
-  const { lastId, members, voters, learners } = before;
+  const { lastId, members, learners } = before;
   const there = members.find((member) => isSameStored(member.address, address));
   if (there !== undefined) {
     const { id } = there;
@@ -58,15 +69,24 @@ function added(before: Configuration, address: string, identity: number): Change
     const why = `${address} is node ${id} already, with another data directory: remove node ${id} first`;
     return { type: 'invalid', why };
   }
+  return addedAs(before, { id: lastId + 1, address, identity });
+}
+
+function addedAs(before: Configuration, { id, address, identity }: Member): ChangeOutcome {
+  const { lastId, members, voters, learners } = before;
+  if (memberOf(before, id) !== undefined) return { type: 'none', id };
   if (members.length >= MEMBERS_MAX) {
     return { type: 'invalid', why: `a group has at most ${MEMBERS_MAX} members` };
   }
-  const id = lastId + 1;
   const roles = { voters, outgoing: [], learners: [...learners, id] };
-  return { type: 'change', id, target: configurationOf(id, [...members, { id, address, identity }], roles) };
+  return {
+    type: 'change',
+    id,
+    target: configurationOf(Math.max(id, lastId), [...members, { id, address, identity }], roles),
+  };
 }
 
-function removed(before: Configuration, id: NodeId): ChangeOutcome {
+function removed(before: Configuration, id: NodeId, votersMin = 1): ChangeOutcome {
   const { lastId, members } = before;
   if (memberOf(before, id) === undefined) {
     if (id >= 1 && id <= lastId) return { type: 'none', id };
@@ -74,6 +94,8 @@ function removed(before: Configuration, id: NodeId): ChangeOutcome {
   }
   const voters = without(before.voters, id);
   if (voters.length === 0) return { type: 'invalid', why: `node ${id} is the only voter` };
+  if (voters.length < Math.min(votersMin, before.voters.length))
+    return { type: 'invalid', why: `fewer than ${votersMin} voters would remain` };
   const roles = { voters, outgoing: [], learners: without(before.learners, id) };
   return { type: 'change', id, target: configurationOf(lastId, members, roles) };
 }

@@ -137,6 +137,21 @@ export class Raft {
     }
   }
 
+  /**
+   * Call before anything else if `tick` was left out on purpose, because the group was idle. A sign of life from a peer's
+   * node then counts as a heartbeat, or as the reply to one. That only delays elections, and extends no lease.
+   */
+  resume(nowMs: number, heardAtMs: (peer: NodeId) => number): void {
+    this.#setTime(nowMs);
+    if (this.#role.role !== 'candidate') this.#role.resume(heardAtMs);
+  }
+
+  /** Campaigns at once. Only the leader of the group that this one was split from may do so. */
+  campaign(nowMs: number): void {
+    this.#setTime(nowMs);
+    if (this.#core.mayCampaign) this.#campaign('vote', 'transfer');
+  }
+
   /** If the election timeout has run out, starts it again. Call before `tick`. */
   postponeElection(nowMs: number): void {
     this.#setTime(nowMs);

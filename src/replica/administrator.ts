@@ -74,10 +74,10 @@ export class Administrator {
         done(this.#transferTo(request.id));
         return;
       case 'member-add':
-        this.#change({ type: 'add', address: request.address, identity: request.identity }, done);
+        this.#change({ ...request, type: 'add' }, done);
         return;
       case 'member-remove':
-        this.#change({ type: 'remove', id: request.id }, done);
+        this.#change({ ...request, type: 'remove' }, done);
         return;
       case 'member-promote':
         this.#change({ type: 'promote', id: request.id }, done);

@@ -9,6 +9,7 @@
 import { CorruptionError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import type { RequestOf } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import { cancel } from '../kv/work.ts';
@@ -21,7 +22,8 @@ import type { TableRepair } from './repair/table_repair.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import type { Snapshots } from './transfer/snapshots.ts';
 
-export interface ApplierOptions extends Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine'> {
+export interface ApplierOptions
+  extends Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'prepareSplit'> {
   readonly raft: Pick<Raft, 'commitIndex'>;
   readonly proposals: Proposals;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
@@ -103,41 +105,45 @@ export class Applier {
   }
 
   /**
-   * Returns false if the entry depends on damaged data. Other replicas can apply it, so it must not be skipped: it is rolled
+   * Returns false if the entry waits for a new shard, or depends on damaged data. Other replicas can apply it, so it must not be skipped: it is rolled
    * back, and applying stops until the damage is repaired.
    * @throws CorruptionError when no other node has a copy.
    */
   #applyIfReadable(entry: Entry): boolean {
     const { store, tableRepair, isAlone } = this.#options;
     try {
-      this.#applyEntry(entry);
-      return true;
+      return this.#applyEntry(entry);
     } catch (error) {
       if (!(error instanceof CorruptionError) || isAlone() || !store.noteDamage(error)) throw error;
-      this.#takeBack();
+      if (store.begunIndex >= entry.index) this.#takeBack();
       tableRepair.block();
       return false;
     }
   }
 
-  #applyEntry(entry: Entry): void {
+  #applyEntry(entry: Entry): boolean {
     const { stateMachine, proposals, onConfiguration } = this.#options;
-    let result: Result | null | 'unfinished' = null;
+    let result: Result | null | 'unfinished' | 'not-begun' = null;
     if (entry.kind === EntryKind.Command) result = this.#applyCommand(entry);
     else if (entry.kind === EntryKind.Configuration) {
       stateMachine.applyConfiguration(entry.index, entry.payload);
       onConfiguration(entry);
     } else stateMachine.applyNothing(entry.index);
+    if (result === 'not-begun') return false;
     if (result !== 'unfinished') proposals.onApplied(entry, result);
+    return true;
   }
 
   /** Begins the entry, or resumes it. */
-  #applyCommand(entry: Entry): Result | null | 'unfinished' {
+  #applyCommand(entry: Entry): Result | null | 'unfinished' | 'not-begun' {
     const { store, stateMachine, proposals } = this.#options;
     let slices = this.#resume()?.slices;
     if (slices === undefined) {
       const wanted = proposals.holds(entry) ? 'wanted' : 'not-wanted';
-      const started = stateMachine.begin(entry.index, decodeWriteInSlices(entry.payload), wanted);
+      const timed = decodeWriteInSlices(entry.payload);
+      if (!isWork(timed) && timed.write.type === 'shard-split' && !this.#maySplit(entry, timed.write))
+        return 'not-begun';
+      const started = stateMachine.begin(entry.index, timed, wanted);
       this.#bytes += entry.payload.length;
       if (!isWork(started)) return started;
       slices = new Slices(started);
@@ -151,6 +157,12 @@ export class Applier {
     stateMachine.suspend();
     store.suspendEntry(this.abandon);
     return result;
+  }
+
+  /** The new shard must be durable before this store changes, because nothing else holds its keys afterwards. */
+  #maySplit(entry: Entry, split: RequestOf<'shard-split'>): boolean {
+    const { stateMachine, prepareSplit } = this.#options;
+    return stateMachine.shardRefusal(split) !== null || (prepareSplit?.(entry, split.at) ?? true);
   }
 
   #resume(): SuspendedEntry | null {

@@ -13,6 +13,7 @@ import { size } from '../base/sizes.ts';
 import { evaluate } from '../kv/evaluation.ts';
 import type { Evaluated, PointRead, Transaction } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
+import { hasReason } from '../kv/shard/footprint.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import { cancel, type Work } from '../kv/work.ts';
@@ -36,7 +37,10 @@ const ENTRY_STEPS = 10;
 const BYTES_PER_STEP = 512;
 const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with its log');
 
-type ForecastOptions = Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'interpret' | 'clock'>;
+type ForecastOptions = Pick<
+  ReplicaOptions,
+  'log' | 'store' | 'stateMachine' | 'interpret' | 'clock' | 'onCrossSlot'
+>;
 
 /** What a read or a script will answer if the log commits as it is. */
 export interface Prediction {
@@ -79,7 +83,9 @@ export class Forecast {
       if ('type' in fork) return fork;
       const needsTime = fork.machine.mayMeetDue(timeMs);
       const options = { index: fork.index + 1, timeMs, interpret, clock };
-      const { write, result } = yield* evaluate(fork.machine, request, options);
+      const { write, result, crossesSlots } = yield* evaluate(fork.machine, request, options);
+      if (crossesSlots === true) this.#options.onCrossSlot?.();
+      if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
       return { result, write: write.success.length > 0 ? write : null, needsTime };
     } catch (error) {
       return this.#failureOf(error);

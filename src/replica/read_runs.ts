@@ -13,7 +13,7 @@ import type { SteppedRead } from '../kv/long_reads.ts';
 import { answersValues, isCollectionScan, isLongRead, maxItemsOfScan, operationOf } from '../kv/operation.ts';
 import type { PointRead, Read } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
-import { isDamage, type RunDone, valueBytes } from '../kv/run.ts';
+import { isDamage, isUnavailable, type RunDone, valueBytes } from '../kv/run.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { GroupTime } from './group_time.ts';
@@ -174,9 +174,9 @@ export class ReadRuns {
     step();
   }
 
-  /** Adds a result. Returns false if the read hit damaged data, which ends the run. */
+  /** Adds a result. Returns false if the read hit damaged data or its shard refused it, which ends the run. */
   #take(run: ReadRun, result: Result): boolean {
-    if (isDamage(result)) {
+    if (isDamage(result) || isUnavailable(result)) {
       run.done({ results: run.results, refusal: result });
       return false;
     }

@@ -39,6 +39,7 @@ import { checkLogContinuesTables } from './repair/log_damage.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { ReplicaWrites } from './replica_writes.ts';
+import { ShardSleep } from './shard_sleep.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 
 /** A follower serves reads itself only while at most this many committed entries are unapplied. */
@@ -61,6 +62,8 @@ export class Replica {
   readonly #administrator: Administrator;
   readonly maintenance: Maintenance;
   readonly #disks: DiskPolicy;
+  /** Null unless the group is a shard. */
+  readonly #sleep: ShardSleep | null;
 
   /** Metrics: writes proposed, time from proposal to apply, and time spent applying per turn. */
   readonly counts = { proposals: 0, commits: new Histogram(), applies: new Histogram() };
@@ -98,6 +101,7 @@ export class Replica {
     });
     this.#raft = raft;
     this.#lastConfigurations = raft.configurations;
+    this.#sleep = options.shard === undefined ? null : new ShardSleep(options, options.shard, raft);
     const { onFailure, answerTimeoutMs } = options;
     const planTurn = (): void => this.#planTurn();
     this.#outbox = new Outbox({
@@ -231,6 +235,29 @@ export class Replica {
     return members.length === 1 && members[0].id === this.#options.id;
   }
 
+  /** The group is an idle shard, and this replica has stopped its timers. */
+  get isAsleep(): boolean {
+    return this.#sleep?.isAsleep === true;
+  }
+
+  /** Keys are due to expire, or a repair is in progress. Only a turn does such work. */
+  get hasTimedWork(): boolean {
+    const { tableRepair } = this.maintenance;
+    if (tableRepair.phase !== 'idle' || tableRepair.mustRebuild) return true;
+    return this.isLeader && this.#options.stateMachine.isTickDue(this.#time.nowMs());
+  }
+
+  /** Makes a sleeping replica check whether it has work, and whether it may sleep on. */
+  review(): void {
+    this.#planTurn();
+  }
+
+  /** See `Raft.campaign`. */
+  campaign(): void {
+    this.#raft.campaign(this.#options.clock.monotonicMs());
+    this.#planTurn();
+  }
+
   /** No request is pending. */
   get isIdle(): boolean {
     return (
@@ -253,6 +280,7 @@ export class Replica {
 
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
   execute(run: Run, done: RunDone, caller: Caller | null = null): void {
+    this.#sleep?.onActivity();
     const [first] = run;
     const unmixed = unmixedPrefix(run);
     if (isAdministration(first))
@@ -300,6 +328,7 @@ export class Replica {
   /** See `Raft.transferLeadership`. Writes are answered `unavailable` until the transfer ends. */
   transferLeadership(to: NodeId | null): NodeId | null {
     if (this.#stopped) return null;
+    this.#sleep?.onActivity();
     const successor = this.#raft.transferLeadership(to);
     this.#planTurn();
     return successor;
@@ -308,6 +337,8 @@ export class Replica {
   /** Handles a Raft message from a peer. */
   step(from: NodeId, message: TimedMessage): void {
     if (this.#stopped) return;
+    if (message.type === 'heartbeat-reply') this.#sleep?.wake();
+    else this.#sleep?.onActivity();
     if (message.term >= this.#raft.term) this.#time.hear(message);
     if (message.type === 'append')
       this.#heardCommitIndex = Math.max(this.#heardCommitIndex, message.commitIndex);
@@ -319,6 +350,7 @@ export class Replica {
   /** Unanswered messages to the peer may have been lost. */
   onPeerReset(peer: NodeId): void {
     if (this.#stopped) return;
+    this.#sleep?.onActivity();
     this.#raft.onPeerReset(peer);
     this.maintenance.onPeerReset(peer);
     this.#planTurn();
@@ -327,6 +359,7 @@ export class Replica {
   /** A connection to or from the peer has closed: see `Raft.onPeerLost`. */
   onPeerLost(peer: NodeId): void {
     if (this.#stopped) return;
+    this.#sleep?.wake();
     this.#raft.onPeerLost(peer);
     this.#planTurn();
   }
@@ -367,6 +400,7 @@ export class Replica {
   };
 
   #turn(): void {
+    this.#sleep?.wake();
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
     this.#disks.review(nowMs);
@@ -389,7 +423,9 @@ export class Replica {
     this.maintenance.reportDamage(nowMs);
     this.#noticeLeader();
     this.#noticeMembers();
+    this.#sleep?.review(nowMs, this.isIdle && !this.#outbox.isHoldingBack);
     this.#setTimer();
+    this.#options.shard?.afterTurn();
   }
 
   #apply(): void {
@@ -434,6 +470,7 @@ export class Replica {
 
   /** One timer serves all deadlines. Firing too early is harmless, so it is rescheduled only for an earlier deadline. */
   #setTimer(): void {
+    if (this.isAsleep && this.#reads.isStaleIdle) return;
     const atMs = Math.min(
       this.#raft.deadlineMs,
       this.#proposals.deadlineMs,

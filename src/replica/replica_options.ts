@@ -9,6 +9,7 @@ import type { Interpreter } from '../kv/evaluation.ts';
 import type { Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
+import type { Entry, Index, Term } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Store } from '../lsm/store.ts';
 import type { Addresses, Configuration } from '../raft/configuration.ts';
@@ -21,6 +22,15 @@ import type { HardStateFile } from './hard_state_file.ts';
 import type { TimedMessage } from './message_codec.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 import type { SnapshotLimits } from './transfer/snapshots.ts';
+
+/** What a shard's replica needs from its node. */
+export interface ShardHooks {
+  /** When data last arrived from the peer's node. */
+  readonly heardAtMs: (peer: NodeId) => number;
+  /** Whether that node reports that it leads in this term, and sleeps with its log ending at this index. */
+  readonly sleepsAt: (leader: NodeId, term: Term, index: Index) => boolean;
+  readonly afterTurn: () => void;
+}
 
 export interface ReplicaOptions {
   readonly id: NodeId;
@@ -64,6 +74,15 @@ export interface ReplicaOptions {
   readonly commonRevision?: () => number;
   /** Sends the buffered messages, writes the log's pending records and starts their sync. */
   readonly flush: () => void;
+  /** Called for each script that a split might make fail, because it does not keep to the slot of its first key. */
+  readonly onCrossSlot?: () => void;
+  /** Set if the group is a shard. */
+  readonly shard?: ShardHooks | undefined;
+  /**
+   * Called before the replica applies a split. Returns false until this node has created the new shard from the store as it
+   * is now, and then calls `Replica.review`.
+   */
+  readonly prepareSplit?: (entry: Entry, at: number) => boolean;
   /** Reports fatal damage or a failed disk. The replica must then be stopped. */
   readonly onFailure: (error: Error) => void;
 }
@@ -76,6 +95,8 @@ export type RaftView = Omit<
   Raft,
   | 'tick'
   | 'postponeElection'
+  | 'resume'
+  | 'campaign'
   | 'setDiskAdvice'
   | 'propose'
   | 'readIndex'

@@ -1,4 +1,5 @@
 /** A replica's write path up to the log: refuses, encodes and proposes writes and scripts. `proposals.ts` answers them. */
+
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
@@ -12,6 +13,7 @@ import type { Proposals } from './proposals.ts';
 import { CALLER_GONE, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import { RunQueue, type RunQueueOptions } from './run_queue.ts';
+import { ShardAdmission } from './shard_admission.ts';
 
 interface ReplicaWritesParts extends Pick<RunQueueOptions, 'read' | 'confirmThrough'> {
   readonly raft: Raft;
@@ -28,10 +30,12 @@ export class ReplicaWrites {
   readonly queue: RunQueue;
   readonly #options: ReplicaOptions;
   readonly #parts: ReplicaWritesParts;
+  readonly #admission: ShardAdmission;
 
   constructor(options: ReplicaOptions, parts: ReplicaWritesParts) {
     this.#options = options;
     this.#parts = parts;
+    this.#admission = new ShardAdmission(options, parts.raft);
     this.queue = new RunQueue({
       ...options,
       refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal,
@@ -69,10 +73,13 @@ export class ReplicaWrites {
     const timeMs = atMs ?? time.nowMs();
     let bytes = 0;
     for (const write of writes) {
+      refusal = this.#admission.refusalOf(write);
+      if (refusal !== null) break;
       // The buffer is only borrowed: the log copies it.
       const payload = lendEncodedWrite(write, timeMs, time.commonRevision);
       refusal = this.#append(payload, proposals.bytes + bytes);
       if (refusal !== null) break;
+      this.#admission.onProposed(write, log.lastIndex);
       bytes += payload.length;
     }
     const last = log.lastIndex;

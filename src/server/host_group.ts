@@ -1,17 +1,20 @@
 /** Assembles the state machine, the replica and the router of one group from its opened files. */
+
 import { storedAddress } from '../base/address.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
-import { DEFAULT_JOURNAL_LIMITS } from '../kv/journal.ts';
+import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../kv/journal.ts';
 import { StateDigest } from '../kv/state_digest.ts';
 import { StateMachine } from '../kv/state_machine.ts';
+import type { Entry, GroupId } from '../log/entry.ts';
 import type { Log } from '../log/log.ts';
 import { DEFAULT_LIMITS } from '../protocol/command.ts';
-import { foundingConfiguration } from '../raft/configuration.ts';
+import { type Configuration, foundingConfiguration } from '../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import type { MessageEncoder } from '../replica/message_codec.ts';
 import { dropFlushedDamagedEntries, fenceIfEntriesLost } from '../replica/repair/log_damage.ts';
 import { Replica } from '../replica/replica.ts';
+import type { ShardHooks } from '../replica/replica_options.ts';
 import { encodeSnapshotMessage } from '../replica/transfer/codec.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, finishInstall } from '../replica/transfer/snapshots.ts';
 import { luaInterpreter } from '../script/interpreter.ts';
@@ -22,7 +25,9 @@ import { directoryOf } from './node_opening.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from './node_options.ts';
 import type { Peers } from './peers/peers.ts';
 import { Router } from './routing/router.ts';
+import type { RoutedReplica } from './routing/router_options.ts';
 import { RUNS_REVISION, upgradeRefusal } from './routing/run_frames.ts';
+import { shardOfGroup } from './shards/shard_group.ts';
 
 const WAITING_MAX = 10_000;
 const PROPOSAL_BYTES_MAX = 64 * 1024 * 1024;
@@ -35,10 +40,27 @@ export interface SharedParts {
   readonly encoder: MessageEncoder;
   readonly diskMonitor: DiskMonitor;
   readonly cursors: () => CursorTable;
+  readonly first: () => HostedGroup;
+  readonly onCrossSlot: () => void;
+  /** See `ReplicaOptions.prepareSplit`. */
+  readonly prepareSplit: (parent: HostedGroup, entry: Entry, at: number) => boolean;
+  /** Flushes messages and log once, after all groups have had their turn. */
+  readonly flushLater: () => void;
   readonly onFailure: (error: Error) => void;
 }
 
-export function hostGroup(parts: GroupParts, shared: SharedParts): HostedGroup {
+/** What a shard has that other groups do not. Its router outlives its replica. */
+export interface ShardParts {
+  readonly router: Router;
+  readonly hooks: ShardHooks;
+  readonly journalLimits: JournalLimits;
+}
+
+export function hostGroup(
+  parts: GroupParts,
+  shared: SharedParts,
+  shard: ShardParts | null = null,
+): HostedGroup {
   const { options, log, peers, encoder, diskMonitor, cursors, onFailure } = shared;
   const { id, members, clock, random, logger } = options;
   const { group, store, hardState } = parts;
@@ -51,15 +73,16 @@ export function hostGroup(parts: GroupParts, shared: SharedParts): HostedGroup {
   log.flush();
   const stateMachine = new StateMachine(
     store,
-    DEFAULT_JOURNAL_LIMITS,
-    members.length === 1 ? 'throw' : 'wait',
+    shard?.journalLimits ?? DEFAULT_JOURNAL_LIMITS,
+    members.length === 1 && shard === null ? 'throw' : 'wait',
     new StateDigest(options.digestWindowEntries),
   );
   const replica = new Replica({
     id,
-    founders: foundingConfiguration(
-      members.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })),
-    ),
+    founders: foundersOf(group, options),
+    onCrossSlot: shared.onCrossSlot,
+    shard: shard?.hooks,
+    prepareSplit: (entry, at) => shared.prepareSplit(hosted, entry, at),
     addresses: options.addresses ?? new Map(),
     timing: options.timing ?? DEFAULT_TIMING,
     flow: { ...DEFAULT_FLOW, ...options.flow },
@@ -98,13 +121,29 @@ export function hostGroup(parts: GroupParts, shared: SharedParts): HostedGroup {
     isEarlier: (peer) => peers.revisionOf(peer) < RUNS_REVISION,
     commonRevision: () => peers.commonRevision(),
     flush: () => {
+      if (shard !== null) return shared.flushLater();
       // Send first, so that the followers write in parallel with this node.
       peers.flush();
       log.flush();
     },
     onFailure,
   });
-  const router = new Router({
+  const router = shard?.router ?? makeRouter(group, replica, shared);
+  const hosted: HostedGroup = { ...parts, log: groupLog, stateMachine, replica, router };
+  return hosted;
+}
+
+/** A shard has no founders: its first configuration is an entry of its log, so an empty replica takes itself for no voter. */
+export function foundersOf(group: GroupId, { members }: NodeOptions): Configuration {
+  const founders = shardOfGroup(group) === null ? members : [];
+  return foundingConfiguration(
+    founders.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })),
+  );
+}
+
+export function makeRouter(group: GroupId, replica: RoutedReplica, { options, peers }: SharedParts): Router {
+  const { clock, random } = options;
+  return new Router({
     group,
     replica,
     clock,
@@ -116,5 +155,4 @@ export function hostGroup(parts: GroupParts, shared: SharedParts): HostedGroup {
     earliestMember: () => peers.earliestMember(),
     doubt: (peer) => peers.doubt(peer),
   });
-  return { ...parts, log: groupLog, stateMachine, replica, router };
 }

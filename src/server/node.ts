@@ -23,7 +23,7 @@ import { DiskMonitor } from './disk/disk_monitor.ts';
 import { encodeDiskReport } from './disk/disk_report.ts';
 import { FrontDoor } from './front/front_door.ts';
 import { setUser } from './handlers/user_commands.ts';
-import { hostGroup } from './host_group.ts';
+import { hostGroup, type SharedParts } from './host_group.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import { ConnectionLimit } from './listening/connection_limit.ts';
 import { Listeners } from './listening/listeners.ts';
@@ -32,6 +32,9 @@ import { type NodeParts, openParts, releaseParts } from './node_opening.ts';
 import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.ts';
 import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
 import { Peers } from './peers/peers.ts';
+import type { Router } from './routing/router.ts';
+import { shardOfGroup } from './shards/shard_group.ts';
+import { Shards } from './shards/shards.ts';
 import { Shutdown } from './shutdown.ts';
 
 export type { NodeOptions } from './node_options.ts';
@@ -45,6 +48,10 @@ export class Node {
   readonly #options: NodeOptions;
   readonly #log: Log;
   readonly #groups = new Map<GroupId, HostedGroup>();
+  /** Those of the hosted groups, and of the shards that lie on other nodes. */
+  readonly #routers = new Map<GroupId, Router>();
+  readonly #shards: Shards;
+  #isFlushPlanned = false;
   readonly #peers: Peers;
   readonly #door: FrontDoor;
   readonly #listeners: Listeners;
@@ -85,15 +92,27 @@ export class Node {
     this.diskMonitor = diskMonitor;
     this.#log = log;
     const onFailure = (error: Error): void => this.#fail(error);
-    const peers = new Peers(options, this.#groups, onFailure);
+    const peers = new Peers(options, this.#groups, this.#routers, onFailure);
     this.#peers = peers;
     log.onFailure = onFailure;
     log.onRest = () => {
       for (const { store } of this.#groups.values()) store.rest();
     };
     const cursors = () => this.#door.cursors;
-    const shared = { options, log, peers, diskMonitor, encoder: new MessageEncoder(), cursors, onFailure };
-    for (const parts of groups) {
+    const shared: SharedParts = {
+      options,
+      log,
+      peers,
+      diskMonitor,
+      encoder: new MessageEncoder(),
+      cursors,
+      onFailure,
+      first: () => first,
+      onCrossSlot: () => this.#door.counts.crossSlotScripts++,
+      prepareSplit: (parent, entry, at) => this.#shards.prepareSplit(parent, entry, at),
+      flushLater: () => this.#flushLater(),
+    };
+    for (const parts of groups.filter(({ group }) => shardOfGroup(group) === null)) {
       const hosted = hostGroup(parts, shared);
       hosted.replica.onLeaderChange = () => {
         hosted.router.onLeaderChange();
@@ -101,27 +120,50 @@ export class Node {
       };
       hosted.replica.onMembersChange = () => this.#onMembersChange();
       this.#groups.set(parts.group, hosted);
+      this.#routers.set(parts.group, hosted.router);
     }
-    const first = this.#groups.get(FIRST_GROUP);
-    assert(first !== undefined, 'every node hosts the first group');
+    const found = this.#groups.get(FIRST_GROUP);
+    assert(found !== undefined, 'every node hosts the first group');
+    const first: HostedGroup = found;
     this.store = first.store;
     this.hardState = first.hardState;
     this.groupLog = first.log;
     this.replica = first.replica;
+    const shards = new Shards({
+      shared,
+      groups: this.#groups,
+      routers: this.#routers,
+      onMembersChange: () => this.#onMembersChange(),
+    });
+    this.#shards = shards;
+    peers.onLinkUp = (peer) => shards.gossip.onPeerReset(peer);
     this.#door = new FrontDoor({
       options,
       first,
       groups: this.#groups,
+      shards,
       connections: new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX),
       port: () => this.port,
       status: () => this.status(),
       onFailure,
     });
-    this.#listeners = new Listeners({ door: this.#door, peers, groups: this.#groups, diskMonitor });
+    this.#listeners = new Listeners({
+      door: this.#door,
+      peers,
+      groups: this.#groups,
+      routers: this.#routers,
+      shards,
+      diskMonitor,
+    });
     this.#door.users.onChange = () => {
       this.#door.reviewClients();
       this.#listeners.watchStrangers();
     };
+    first.stateMachine.onSystemChange = () => {
+      this.#door.users.load();
+      shards.onSystemChange();
+    };
+    shards.open(groups.filter(({ group }) => shardOfGroup(group) !== null));
     this.#peers.linkMembers();
   }
 
@@ -160,12 +202,26 @@ export class Node {
   whyNotReady(): NotReady[] {
     if (this.isStopped) return ['stopping'];
     const { status } = this.diskMonitor;
-    return [...new Set([...this.#groups.values()].flatMap((group) => whyNotReady(group, status)))];
+    // A shard without a leader takes only its own keys down, on every node alike. Sending clients elsewhere would not help.
+    const ofNode =
+      ({ group }: HostedGroup) =>
+      (why: NotReady) =>
+        shardOfGroup(group) === null || why === 'disk full';
+    return [
+      ...new Set(
+        [...this.#groups.values()].flatMap((group) => whyNotReady(group, status).filter(ofNode(group))),
+      ),
+    ];
   }
 
   /** For the admin port; not a stable interface. */
-  get internals(): { readonly door: FrontDoor; readonly log: Log; readonly peers: Peers } {
-    return { door: this.#door, log: this.#log, peers: this.#peers };
+  get internals(): {
+    readonly door: FrontDoor;
+    readonly log: Log;
+    readonly peers: Peers;
+    readonly shards: Shards;
+  } {
+    return { door: this.#door, log: this.#log, peers: this.#peers, shards: this.#shards };
   }
 
   /**
@@ -180,12 +236,14 @@ export class Node {
     const { clock, logger, timing = DEFAULT_TIMING } = this.#options;
     this.#shutdown = new Shutdown({
       groups: [...this.#groups.values()],
+      routers: this.#routers,
       clock,
       logger,
       handOverMs: timing.electionTimeoutMs,
       listeners: this.#listeners,
       done: () => this.#close(done),
     });
+    this.#shards.drain();
     this.#shutdown.start();
   }
 
@@ -215,6 +273,17 @@ export class Node {
     });
     const nodes = this.replica.raft.configuration.members.length;
     logger.log('info', 'node-started', { node: id, address: formatAddress(address), nodes });
+  }
+
+  #flushLater(): void {
+    if (this.#isFlushPlanned) return;
+    this.#isFlushPlanned = true;
+    this.#options.clock.later(() => {
+      this.#isFlushPlanned = false;
+      if (this.#stopped || this.#log.failure !== null) return;
+      this.#peers.flush();
+      this.#log.flush();
+    });
   }
 
   #onMembersChange(): void {
@@ -249,10 +318,9 @@ export class Node {
     this.diskMonitor.stop();
     this.#door.logins.stop();
     this.#door.backups.stop();
-    for (const { router, replica } of this.#groups.values()) {
-      router.stop();
-      replica.stop();
-    }
+    for (const router of this.#routers.values()) router.stop();
+    for (const { replica } of this.#groups.values()) replica.stop();
+    this.#shards.stop();
     this.#door.feedWaits.stop();
     this.#peers.close(how);
     this.#listeners.closeConnections(how);

@@ -8,9 +8,12 @@ import { Log } from '../log/log.ts';
 import { holdsLog } from '../log/log_presence.ts';
 import { recoverLog } from '../log/recovery.ts';
 import { Store, type StoreOptions } from '../lsm/store.ts';
+import { blockCacheBytesOf } from '../lsm/store_options.ts';
 import { HardStateFile } from '../replica/hard_state_file.ts';
 import type { GroupParts } from './hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, type Tuning } from './node_options.ts';
+import { hasReplica, removeLeftovers, shardsIn } from './shards/shard_files.ts';
+import { groupOfShard, shardOfGroup } from './shards/shard_group.ts';
 
 export interface NodeParts {
   readonly log: Log;
@@ -19,44 +22,92 @@ export interface NodeParts {
 
 /** Fails if a file cannot be opened, or if the files are inconsistent with each other. */
 export function openParts(options: NodeOptions, done: (outcome: Outcome<NodeParts>) => void): void {
-  const { disk, directory, clock, logger, id, groups = [FIRST_GROUP] } = options;
-  assert(groups.includes(FIRST_GROUP), 'every node hosts the first group', { groups: groups.join(' ') });
+  const { disk, directory, clock, logger, groups: configured = [FIRST_GROUP] } = options;
+  assert(configured.includes(FIRST_GROUP), 'every node hosts the first group', {
+    groups: configured.join(' '),
+  });
+  let groups = configured;
   const fail = (error: Error): void => done({ ok: false, error });
   try {
     assertComplete(disk, directory);
+    groups = [...configured, ...shardGroupsOnDisk(options)];
   } catch (error) {
     clock.later(() => fail(toError(error)));
     return;
   }
-  const openHardState: Opener<HardStateFile> = (group, opened) =>
-    HardStateFile.open(
-      {
-        disk,
-        clock,
-        directory: directoryOf(directory, group),
-        group,
-        node: id,
-        assertMayBeNew: () => assertHasNoEntries(options, group),
-      },
-      opened,
-    );
-  openEach(groups, openHardState, fail, (hardStates) => {
-    const missing = missingLog(options, hardStates);
-    if (missing !== null) return fail(missing);
-    const logOptions = { disk, directory: `${directory}/log`, clock, logger, ...options.log };
-    Log.open({ damage: 'name', ...logOptions }, (log) => {
-      if (!log.ok) return fail(log.error);
-      const openStore: Opener<Store> = (group, opened) => {
-        const tables = `${directoryOf(directory, group)}/tables`;
-        const store: Tuning<StoreOptions> = { damagedTables: 'quarantine', ...options.store };
-        Store.open({ disk, directory: tables, clock, logger, ...store }, opened);
-      };
-      openEach(groups, openStore, fail, (stores) => {
-        const parts = groups.map((group, at) => ({ group, hardState: hardStates[at], store: stores[at] }));
-        done({ ok: true, value: { log: log.value, groups: parts } });
+  openEach<HardStateFile>(
+    groups,
+    (group, opened) => openHardState(options, group, 'as-found', opened),
+    fail,
+    (hardStates) => {
+      const missing = missingLog(options, hardStates);
+      if (missing !== null) return fail(missing);
+      const logOptions = { disk, directory: `${directory}/log`, clock, logger, ...options.log };
+      Log.open({ damage: 'name', ...logOptions }, (log) => {
+        if (!log.ok) return fail(log.error);
+        // What the log has of a shard without a replica is left from a removal, or from a creation that was interrupted.
+        for (const group of log.value.knownGroups())
+          if (shardOfGroup(group) !== null && !groups.includes(group)) log.value.forget(group);
+        openEach<Store>(
+          groups,
+          (group, opened) => openStore(options, group, groups.length, opened),
+          fail,
+          (stores) => {
+            const parts = groups.map((group, at) => ({
+              group,
+              hardState: hardStates[at],
+              store: stores[at],
+            }));
+            done({ ok: true, value: { log: log.value, groups: parts } });
+          },
+        );
       });
-    });
-  });
+    },
+  );
+}
+
+/** @param state `may-be-new` for a replica that is about to be created. Otherwise missing files are checked against the log. */
+export function openHardState(
+  options: NodeOptions,
+  group: GroupId,
+  state: 'as-found' | 'may-be-new',
+  opened: (outcome: Outcome<HardStateFile>) => void,
+): void {
+  const { disk, clock, directory, id: node } = options;
+  const assertMayBeNew = (): void => {
+    if (state === 'as-found') assertHasNoEntries(options, group);
+  };
+  HardStateFile.open(
+    { disk, clock, directory: directoryOf(directory, group), group, node, assertMayBeNew },
+    opened,
+  );
+}
+
+/** @param sharers The number of groups on this node. Shards divide one group's block cache and scrubbing rate among them. */
+export function openStore(
+  options: NodeOptions,
+  group: GroupId,
+  sharers: number,
+  opened: (outcome: Outcome<Store>) => void,
+): void {
+  const { disk, clock, logger, directory } = options;
+  const store: Tuning<StoreOptions> = { damagedTables: 'quarantine', ...options.store };
+  const share = (amount = 0): number => Math.ceil(amount / sharers);
+  const shares = shardOfGroup(group) !== null && {
+    blockCacheBytes: share(blockCacheBytesOf(store)),
+    scrubBytesPerSecond: share(store.scrubBytesPerSecond),
+  };
+  Store.open(
+    { disk, directory: `${directoryOf(directory, group)}/tables`, clock, logger, ...store, ...shares },
+    opened,
+  );
+}
+
+/** @throws DiskError */
+function shardGroupsOnDisk({ disk, directory }: NodeOptions): GroupId[] {
+  const groups = shardsIn(disk, directory).map(groupOfShard);
+  for (const group of groups) removeLeftovers(disk, directoryOf(directory, group));
+  return groups.filter((group) => hasReplica(disk, directoryOf(directory, group)));
 }
 
 /**
@@ -120,7 +171,7 @@ function missingLog({ disk, directory }: NodeOptions, hardStates: readonly HardS
 function assertHasNoEntries({ disk, directory }: NodeOptions, group: GroupId): void {
   const path = `${directory}/log`;
   if (!holdsLog(disk, path)) return;
-  if (group !== FIRST_GROUP) {
+  if (group !== FIRST_GROUP && shardOfGroup(group) === null) {
     const state = recoverLog(disk, path, 'name').groups.get(group);
     if (state === undefined || (state.lastIndex === 0 && !state.isOpen)) return;
   }
@@ -133,5 +184,7 @@ function assertHasNoEntries({ disk, directory }: NodeOptions, group: GroupId): v
 
 /** The first group uses the node's directory itself. */
 export function directoryOf(directory: string, group: GroupId): string {
+  const first = shardOfGroup(group);
+  if (first !== null) return `${directory}/shard-${first}`;
   return group === FIRST_GROUP ? directory : `${directory}/group-${group}`;
 }

@@ -48,6 +48,8 @@ export interface NodeOptions {
    * and data. They share the log, its syncs and the peer connections.
    */
   readonly groups?: readonly GroupId[];
+  /** Nodes that fail together, such as those of one machine, share a zone. Default: a zone of its own. */
+  readonly zone?: string;
   readonly directory: string;
   readonly disk: Disk;
   readonly clock: Clock;

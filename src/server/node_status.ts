@@ -1,4 +1,5 @@
 /** The node's status, for INFO, /status and /readyz. */
+
 import { describeStored } from '../base/address.ts';
 import { memberOf } from '../raft/configuration.ts';
 import type { DiskStatus } from '../replica/disk_status.ts';
@@ -9,6 +10,7 @@ import type { FrontDoor } from './front/front_door.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import { describeProblem, type LoggedProblem } from './peers/ongoing_problems.ts';
 import type { Peers } from './peers/peers.ts';
+import { shardInfo } from './shards/shard_status.ts';
 
 type Status = Record<string, string | number>;
 
@@ -101,5 +103,6 @@ export function nodeStatus(
     ...(space && { disk_free_bytes: space.freeBytes, disk_total_bytes: space.totalBytes }),
     client_memory_bytes: memory.bytes,
     client_memory_bytes_max: memory.bytesMax,
+    ...shardInfo(node.shards),
   };
 }

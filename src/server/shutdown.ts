@@ -6,14 +6,18 @@
  * 3. Drain: answer the requests in flight, and let active clients send one more and get a refusal. If the connection closed
  * first, a client could not know that its request did not execute.
  */
+
 import { sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
+import type { GroupId } from '../log/entry.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import type { Listeners } from './listening/listeners.ts';
+import type { Router } from './routing/router.ts';
 
 export interface ShutdownOptions {
-  readonly groups: readonly Pick<HostedGroup, 'replica' | 'router'>[];
+  readonly groups: readonly Pick<HostedGroup, 'replica'>[];
+  readonly routers: ReadonlyMap<GroupId, Router>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Time limit for the leadership transfer, including the election. */
@@ -55,8 +59,8 @@ export class Shutdown {
   }
 
   #refuse(): void {
-    const { groups, clock, listeners } = this.#options;
-    for (const { router } of groups) router.drain();
+    const { routers, clock, listeners } = this.#options;
+    for (const router of routers.values()) router.drain();
     const sinceMs = clock.monotonicMs();
     let count = listeners.accepted;
     const until = (): boolean => {
@@ -69,10 +73,11 @@ export class Shutdown {
   }
 
   #drain(sinceMs: number): void {
-    const { groups, listeners, done } = this.#options;
+    const { groups, routers, listeners, done } = this.#options;
     listeners.closePorts();
     const until = (): boolean =>
-      groups.every(({ replica, router }) => replica.isIdle && router.isIdle) &&
+      groups.every(({ replica }) => replica.isIdle) &&
+      [...routers.values()].every((router) => router.isIdle) &&
       !listeners.expectsRequests(sinceMs);
     this.#await({ msMax: DRAIN_MS_MAX, until, next: done });
   }

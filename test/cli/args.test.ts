@@ -91,7 +91,7 @@ describe('a command line', () => {
     fc.assert(
       fc.property(fc.oneof(fc.integer({ min: -20, max: 20 }).map(String), fc.string()), (text) => {
         const parsed = run('serve', '80', `--nodes=${text}`);
-        if (/^0*[1-9]$/.test(text)) expect(parsed).toMatchObject({ values: { nodes: Number(text) } });
+        if (/^0*[1-9]$/.test(text.trim())) expect(parsed).toMatchObject({ values: { nodes: Number(text) } });
         else expect(parsed).toMatchObject({ kind: 'print', exitCode: 2 });
       }),
       { numRuns: runs(200) },

@@ -2,14 +2,17 @@
 import { FrontDoor, type NodeView } from '../../src/server/front/front_door.ts';
 
 export function loneDoor(later: (task: () => void) => void, router: object, store: object = {}): FrontDoor {
+  const first = {
+    group: 1,
+    router,
+    store: { flushedIndex: 0, ...store },
+    replica: { leader: 1 },
+    stateMachine: { read: () => ({ type: 'nothing' }) },
+  };
   const door = new FrontDoor({
     options: { clock: { monotonicMs: () => 0, later } },
-    first: {
-      router,
-      store: { flushedIndex: 0, ...store },
-      replica: { leader: 1 },
-      stateMachine: { read: () => ({ type: 'nothing' }) },
-    },
+    first,
+    shards: { first, map: { isSplit: false, all: [] } },
     onFailure: (error: Error) => {
       throw error;
     },

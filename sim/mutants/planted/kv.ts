@@ -27,8 +27,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'guard-ignored',
     what: 'a transaction is executed although its condition is false',
     file: 'src/kv/transaction.ts',
-    find: "    if (!holds(keys, guard)) branch = 'failure';",
-    replace: '    holds(keys, guard);',
+    find: "    if (!isTrue) return 'failure';\n",
+    replace: '',
   },
   {
     name: 'transaction-reads-the-past',
@@ -76,8 +76,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'feed-passes-over-a-snapshot',
     what: 'a feed omits the changes that arrived in a raft snapshot',
     file: 'src/kv/state_machine.ts',
-    find: '    this.#state = loadState(this.#store);\n    this.#journal = new Journal(this.#store.appliedIndex, this.#journalLimits);',
-    replace: '    this.#state = loadState(this.#store);',
+    find: 'this.#useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));',
+    replace: 'this.#useJournal(this.#journal);',
   },
   {
     name: 'expired-is-there',
@@ -202,8 +202,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'failed-command-passed-over',
     what: 'a transaction skips a failed command instead of aborting',
     file: 'src/kv/transaction.ts',
-    find: "    if (result.type === 'error') return aborted(at, result.message);\n",
-    replace: "    if (result.type === 'error') continue;\n",
+    find: "    results.push(result);\n    if (result.type === 'error') break;\n",
+    replace: "    if (result.type === 'error') continue;\n    results.push(result);\n",
   },
   {
     name: 'feed-refused-at-the-oldest',

@@ -277,8 +277,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'number-given-twice',
     what: 'a new member gets the id of a removed member',
     file: 'src/raft/membership_change.ts',
-    find: '  const id = lastId + 1;\n',
-    replace: '  const id = 1 + Math.max(...members.map((member) => member.id));\n',
+    find: '{ id: lastId + 1, address, identity }',
+    replace: '{ id: 1 + Math.max(...members.map((member) => member.id)), address, identity }',
   },
   {
     name: 'change-before-the-last-is-committed',
@@ -375,9 +375,9 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'address-of-another',
     what: 'adding a member overwrites the address of the previously added member',
     file: 'src/raft/membership_change.ts',
-    find: 'configurationOf(id, [...members, { id, address, identity }], roles)',
+    find: '[...members, { id, address, identity }], roles)',
     replace:
-      'configurationOf(id, [...members.map((one) => (one.id === lastId ? { ...one, address } : one)), { id, address, identity }], roles)',
+      '[...members.map((one) => (one.id === lastId ? { ...one, address } : one)), { id, address, identity }], roles)',
   },
   {
     name: 'heartbeats-too-often',

@@ -170,7 +170,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'failed-entry-skipped',
     what: 'an entry that depends on damaged keys is skipped',
     file: 'src/replica/applier.ts',
-    find: '      this.#takeBack();\n      tableRepair.block();\n      return false;\n',
+    find: '      if (store.begunIndex >= entry.index) this.#takeBack();\n      tableRepair.block();\n      return false;\n',
     replace: '      return true;\n',
   },
   {
@@ -212,8 +212,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'writes-behind-a-refused-one',
     what: 'a write is proposed although one before it in its run was refused',
     file: 'src/replica/replica_writes.ts',
-    find: 'if (refusal !== null) break;',
-    replace: 'if (refusal !== null) continue;',
+    find: 'if (refusal !== null) break;\n      this.#admission.onProposed',
+    replace: 'if (refusal !== null) continue;\n      this.#admission.onProposed',
   },
   {
     name: 'reads-of-a-run-without-those-before',

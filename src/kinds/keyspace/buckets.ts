@@ -17,6 +17,7 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { parseDatabase } from '../../protocol/databases.ts';
 import { commandsOnly, entry, fast, readsKey } from '../../protocol/entry.ts';
+import { mergeCounts, mergeNames } from './merged_scans.ts';
 
 declare module '../../kv/request.ts' {
   interface KeyScans {
@@ -62,6 +63,7 @@ export const BUCKETS = [
     },
     is: 'key-scan',
     fields: { bucket: field.text, visible: field.patterns },
+    merge: mergeCounts,
     start(scanning, { bucket, visible }) {
       const visibility = new Visibility(visible);
       const range = prefixRange(bucket, visibility.narrow(new Uint8Array(0)));
@@ -74,6 +76,7 @@ export const BUCKETS = [
     },
     is: 'key-scan',
     fields: { visible: field.patterns, buckets: field.patterns },
+    merge: mergeNames,
     start: (scanning, { visible, buckets }) =>
       new Walk(scanning, userRange, new Visibility(visible), new BucketNames(new Visibility(buckets))),
   }),

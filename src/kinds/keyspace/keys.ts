@@ -10,6 +10,7 @@ import type { RequestOf } from '../../kv/request.ts';
 import { MET_BYTES_MAX } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { errorResult } from '../../kv/result.ts';
+import { divideAndAdd, divideAndList } from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isWord, NOT_AN_INTEGER, syntaxError } from '../../protocol/arguments.ts';
@@ -27,6 +28,7 @@ import {
   valueLength,
   writesKey,
 } from '../../protocol/entry.ts';
+import { divideCopy, divideRename } from './across_shards.ts';
 
 declare module '../../kv/request.ts' {
   interface PointReads {
@@ -92,18 +94,21 @@ export const KEYS = [
     commands: { DEL: DELETES, UNLINK: fast(DELETES) },
     is: 'point-write',
     fields: field.ofKeys,
+    divide: divideAndAdd,
     run: remove,
   }),
   entry('exists', {
     commands: { EXISTS: COUNTS, TOUCH: COUNTS },
     is: 'point-read',
     fields: field.ofKeys,
+    divide: divideAndAdd,
     run: (keys, read) => countExisting(keys, read.bucket, read.keys),
   }),
   // Reads the revisions of keys for WATCH and scripts. It has no command of its own.
   entry('revisions', {
     is: 'point-read',
     fields: field.ofKeys,
+    divide: divideAndList,
     run: (keys, read) => revisionsOf(keys, read.bucket, read.keys),
   }),
   entry('rename', {
@@ -116,6 +121,7 @@ export const KEYS = [
     revision: 4,
     keys: (write) => [write, { bucket: write.bucket, key: write.to }],
     wholeValueBytes: valueLength,
+    divide: divideRename,
     run: rename,
   }),
   entry('copy', {
@@ -133,6 +139,7 @@ export const KEYS = [
     revision: 4,
     keys: (write) => [write, { bucket: write.toBucket, key: write.to }],
     onlyReadsFirstKey: true,
+    divide: divideCopy,
     wholeValueBytes: valueLength,
     run(keys, write) {
       const found = keys.find(write.bucket, write.key);

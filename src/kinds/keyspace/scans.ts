@@ -29,6 +29,7 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { ANY, entry, readsKey } from '../../protocol/entry.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
+import { mergeKeys, mergePages, mergeRandomKeys, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
 
 declare module '../../kv/request.ts' {
@@ -41,8 +42,6 @@ declare module '../../kv/request.ts' {
 const SCAN_COUNT = 10;
 const RANGE_LIMIT = 100;
 const PAGE_KEYS_MAX = 10_000;
-/** A page ends after this many bytes of keys and values, whatever its limit. It has at least one entry. */
-const PAGE_BYTES = 1024 * 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
 const FIRST = new Uint8Array([0x2d]);
 const LAST = new Uint8Array([0x2b]);
@@ -84,6 +83,7 @@ export const SCANS = [
     },
     // Filtering by type needs nodes that know the type. An older node would ignore the filter.
     revision: ({ kind }) => valueKinds().find(({ name }) => name === kind)?.revision ?? 0,
+    merge: mergePages,
     start: startPage,
   }),
   entry('keys', {
@@ -103,6 +103,7 @@ export const SCANS = [
       match: field.optional(field.bytes),
       visible: field.patterns,
     },
+    merge: mergeKeys,
     start(scanning, read) {
       const visibility = new Visibility(read.visible);
       const range = prefixRange(read.bucket, visibility.narrow(read.prefix));
@@ -121,6 +122,7 @@ export const SCANS = [
     is: 'key-scan',
     fields: { bucket: field.text, seed: field.number, visible: field.patterns },
     revision: 4,
+    merge: mergeRandomKeys,
     start: (scanning, read) => chainReads(drawKey(read), (page) => startPage(scanning, page)),
   }),
 ];

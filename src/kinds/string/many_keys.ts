@@ -4,8 +4,16 @@ import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
 import type { RequestOf } from '../../kv/request.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
+import {
+  countOf,
+  type Division,
+  divideAndList,
+  type Grouping,
+  pick,
+  settled,
+} from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
 import { NEVER, PLAIN } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
@@ -45,6 +53,7 @@ export const MANY_KEYS = [
     is: 'point-read',
     fields: field.ofKeys,
     answersValues: true,
+    divide: divideAndList,
     run: (keys, read) => getMany(keys, read.bucket, read.keys),
   }),
   entry('set-many', {
@@ -59,6 +68,7 @@ export const MANY_KEYS = [
       condition: field.oneOf('always', 'all-absent'),
     },
     isBlind: ({ condition }) => condition === 'always',
+    divide: divideSetMany,
     run: setMany,
   }),
 ];
@@ -103,4 +113,18 @@ function* setMany(
     return null;
   });
   return condition === 'all-absent' ? ONE : OK;
+}
+
+function divideSetMany(write: RequestOf<'set-many'>, group: Grouping): Division {
+  const { bucket, keys, values, condition } = write;
+  const groups = group(keys);
+  const sets = groups.map(
+    (at): Point => ({ ...write, keys: pick(keys, at), values: pick(values, at), condition: 'always' }),
+  );
+  if (condition === 'always') return { parts: sets, join: () => OK };
+  return {
+    parts: groups.map((at) => ({ type: 'exists', bucket, keys: pick(keys, at) })),
+    next: (counts) =>
+      counts.some((count) => countOf(count) > 0) ? settled(ZERO) : { parts: sets, join: () => ONE },
+  };
 }

@@ -5,6 +5,7 @@ import type { Request } from '../../kv/request.ts';
 import { commandsOnly, entry, family } from '../../protocol/entry.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { scanIndex } from './index_scans.ts';
+import { mergeHits, mergeInfo, withoutDistances } from './merged_scans.ts';
 import { searchFields, settingsFields, VECTORS_REVISION } from './requests.ts';
 import { defineIndex } from './upkeep.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
@@ -63,9 +64,10 @@ export const INDEX_COMMANDS = [
     ...SCAN,
     answersValues: true,
     countsAllKeys: true,
+    merge: mergeInfo,
     fields: { index: field.text, ...restrictions },
   }),
-  entry('index-list', { ...SCAN, fields: restrictions }),
+  entry('index-list', { ...SCAN, fields: restrictions, merge: (_read, one) => one }),
   entry('index-search', {
     commands: {
       VSEARCH: {
@@ -81,6 +83,8 @@ export const INDEX_COMMANDS = [
     },
     ...SCAN,
     label: 'vsearch',
+    merge: mergeHits,
+    finish: withoutDistances,
     answersValues: true,
     fields: { index: field.text, ...searchFields, answer: field.oneOf('values', 'keys'), ...restrictions },
   }),

@@ -6,6 +6,7 @@ import { bucketPrefix } from '../../kv/key_space.ts';
 import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
+import { hasKey } from '../../kv/slots.ts';
 import { decodeStored } from '../../kv/stored_value.ts';
 import { Visibility } from '../../kv/visibility.ts';
 import { floatsOf, scoreOf } from '../../vector/floats.ts';
@@ -57,12 +58,14 @@ function* search(
   const { bucket, path, backlog } = index;
   const problem = vectorProblem(read.query, dimensions);
   if (problem !== null) return errorResult('invalid', problem.replace('but set', 'but index'));
+  const { shard } = reading.keys.state;
+  const hasForeignKeys = shard !== null && shard.sweepFrom !== null;
   const nearest = new Search(
     reading,
     collection,
     floatsOf(read.query),
     // For a user with hidden keys, never give up early: a short result would reveal how many hidden keys are near.
-    read.visible === undefined ? read : { ...read, filterEffort: 0 },
+    read.visible === undefined && !hasForeignKeys ? read : { ...read, filterEffort: 0 },
     candidateFilterOf(reading, bucket, read),
   );
   yield* nearest.run();
@@ -86,7 +89,9 @@ function* search(
       { type: 'double', value: scoreOf(metric, distance) },
     ];
     const value = read.answer === 'values' ? reading.keys.find(bucket, name)?.copy() : undefined;
-    rows.push({ type: 'list', items: value === undefined ? items : [...items, { type: 'value', value }] });
+    if (value !== undefined) items.push({ type: 'value', value });
+    if (shard !== null) items.push({ type: 'double', value: distance });
+    rows.push({ type: 'list', items });
     bytes += value?.length ?? 0;
     if (bytes > ANSWER_BYTES_MAX) break;
     if (reading.spend(LOOKUP_WORK + (value?.length ?? 0))) yield;
@@ -99,6 +104,7 @@ function candidateFilterOf(reading: Reading, bucket: string, { filter, visible }
   const visibility = new Visibility(visible);
   const matches = filter === null ? () => true : matcherOf(reading, filter);
   return ({ name, attributes }) => {
+    if (!hasKey(reading.keys.state.shard, name)) return false;
     // Attributes stored next to the vector are short, so `matches` returns a boolean here and not a generator.
     if (!visibility.shows(name) || (attributes.length > 0 && matches(attributes) === false)) return false;
     const found = reading.keys.find(bucket, name);

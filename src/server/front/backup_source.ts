@@ -57,6 +57,10 @@ export class BackupSource {
       done(client.rights?.seesAll === true ? TOO_MANY : FORBIDDEN);
       return;
     }
+    if (client.group.stateMachine.shard !== null) {
+      done(errorReply('BACKUP does not cover shards yet: use envelopedb export'));
+      return;
+    }
     const { group } = client;
     const backup: Backup = { group, held: null, idle: null };
     this.#backups.set(client, backup);

@@ -1,11 +1,17 @@
 /** The state of a client connection that commands read and change: its user, name and settings. */
+
 import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
 import type { ReadTerms } from '../../kv/request.ts';
+import type { Run } from '../../kv/run.ts';
 import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
+import { FIRST_GROUP } from '../node_options.ts';
+import type { Done, Requester } from '../routing/router_job.ts';
+import { ShardPipeline } from '../shards/shard_pipeline.ts';
+import type { Shards } from '../shards/shards.ts';
 import type { LeaderWait } from './leader_wait.ts';
 import type { Users } from './users.ts';
 
@@ -20,6 +26,8 @@ export class ClientState {
   readonly connection: Connection;
   readonly parser: CommandParser;
   readonly wait: LeaderWait;
+  /** Routes the connection's runs while it addresses the first group. */
+  readonly #pipeline: ShardPipeline;
   /** When the client connected, on the monotonic clock. */
   readonly connectedAtMs: number;
   heardAtMs = Number.NEGATIVE_INFINITY;
@@ -33,6 +41,8 @@ export class ClientState {
   libraryVersion = '';
   lastCommand = 'NULL';
   hasAskedInfo = false;
+  /** The client has asked for the map of slots, as Redis' cluster clients do, so it follows MOVED. */
+  followsMoved = false;
   /** Null while the client must log in. */
   rights: Rights | null = null;
   login: Login | null = null;
@@ -42,19 +52,26 @@ export class ClientState {
     connection: Connection,
     parser: CommandParser,
     wait: LeaderWait,
-    group: HostedGroup,
+    shards: Shards,
     nowMs: number,
   ) {
     this.id = id;
     this.connection = connection;
     this.parser = parser;
     this.wait = wait;
-    this.group = group;
+    this.group = shards.first;
+    this.#pipeline = new ShardPipeline(shards);
     this.connectedAtMs = nowMs;
   }
 
   get userName(): string {
     return this.rights?.user.name ?? DEFAULT_USER;
+  }
+
+  /** Like `Router.route`, in the group that the connection addresses or its shards. One run at a time. */
+  route(run: Run, done: Done, requester: Requester = this.wait): void {
+    if (this.group.group === FIRST_GROUP) this.#pipeline.route(run, done, requester);
+    else this.group.router.route(run, done, 'nearest', requester);
   }
 
   /** @param login Null logs the client out. */

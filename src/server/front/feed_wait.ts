@@ -2,16 +2,22 @@
  * FEED ... WAIT: repeats the read from the last position until it finds a change or the time is up. It reads again when this
  * node has applied an entry, and at least once a second, so an idle group gets few reads.
  */
+import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { LongRead } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
+import { bytesOf, itemsOf } from '../../kv/shard/division.ts';
+import { parsePosition, UNREACHED } from '../../kv/shard/position.ts';
 import type { Requester } from '../routing/router_job.ts';
+import type { ShardMap } from '../shards/shard_map.ts';
 import type { ClientState } from './client_state.ts';
 
 /** Interval between checks of the applied index. */
 const POLL_MS = 20;
 /** A waiting feed is read again at least this often, because a lagging or partitioned node sees no new entries. */
 const REREAD_MS = 1000;
+/** The same while some shard has no replica on this node. */
+const REMOTE_REREAD_MS = 100;
 
 type Feed = Extract<LongRead, { type: 'feed' }>;
 
@@ -24,34 +30,52 @@ interface FeedWait {
 
 export class FeedWaits {
   readonly #clock: Clock;
+  readonly #map: ShardMap;
   readonly #sleeping = new Map<ClientState, { readonly timer: Timer; readonly poll: () => void }>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, map: ShardMap) {
+    this.#map = map;
     this.#clock = clock;
   }
 
-  /** @param requester Null for a repeated read, whose wait for a leader starts now. */
-  start(request: Feed, wait: FeedWait, requester: Requester | null = wait.client.wait): void {
+  start(request: Feed, wait: FeedWait, requester: Requester = wait.client.wait): void {
     const clock = this.#clock;
     const { client, deadlineMs } = wait;
-    const { router, store } = client.group;
-    const { appliedIndex } = store;
+    const { router } = client.group;
+    const progress = this.#progressOf(client);
     const onResults = (results: readonly Result[]): void => {
-      const since = revisionOfEmptyFeed(results[0]);
-      if (since === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
+      const place = placeOfEmptyFeed(results[0]);
+      if (place === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
         wait.done(results);
         return;
       }
-      const rereadAtMs = Math.min(deadlineMs, clock.monotonicMs() + REREAD_MS);
+      const rereadAtMs = Math.min(
+        deadlineMs,
+        clock.monotonicMs() +
+          (this.#map.all.every(({ hosted }) => hosted !== null) ? REREAD_MS : REMOTE_REREAD_MS),
+      );
       const poll = (): void => {
         this.cancel(client);
-        const isDue = store.appliedIndex > appliedIndex || clock.monotonicMs() >= rereadAtMs;
-        if (isDue || router.isStopped) this.start({ ...request, since }, wait, null);
+        const isDue = this.#progressOf(client) !== progress || clock.monotonicMs() >= rereadAtMs;
+        // The wait for a leader starts anew with each read.
+        if (isDue || router.isStopped)
+          this.start({ ...request, ...place }, wait, {
+            waitingSinceMs: clock.monotonicMs(),
+            hasGivenUp: false,
+          });
         else this.#sleeping.set(client, { timer: clock.after(POLL_MS, poll), poll });
       };
       this.#sleeping.set(client, { timer: clock.after(POLL_MS, poll), poll });
     };
-    router.route([request], onResults, 'nearest', requester);
+    client.route([request], onResults, requester);
+  }
+
+  /** Changes whenever this node applies an entry that the client's feed may show. */
+  #progressOf({ group }: ClientState): number {
+    return this.#map.all.reduce(
+      (sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0),
+      group.store.appliedIndex,
+    );
   }
 
   cancel(client: ClientState): void {
@@ -65,10 +89,11 @@ export class FeedWaits {
   }
 }
 
-/** Returns the revision that an empty feed has reached, or null if the result has changes or is an error. */
-function revisionOfEmptyFeed(result: Result): number | null {
-  if (result.type !== 'list') return null;
-  const [through, changes] = result.items;
-  if (through?.type !== 'count' || changes?.type !== 'list') return null;
-  return changes.items.length === 0 ? through.count : null;
+/** Returns the revision or position that an empty feed has reached, or null if the result has changes or is an error. */
+function placeOfEmptyFeed(result: Result): Pick<Feed, 'since' | 'position'> | null {
+  const [through, changes] = itemsOf(result);
+  if (changes?.type !== 'list' || changes.items.length > 0) return null;
+  if (through.type === 'count') return { since: through.count };
+  const position = parsePosition(fromUtf8(bytesOf(through) ?? new Uint8Array(0)));
+  return position && { since: UNREACHED, position };
 }

@@ -14,6 +14,7 @@ import type { HostedGroup } from '../hosted_group.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
+import type { Shards } from '../shards/shards.ts';
 import { BackupSource } from './backup_source.ts';
 import { ClientMemory, type MemoryHolder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
@@ -30,6 +31,7 @@ export interface NodeView {
   readonly options: NodeOptions;
   readonly first: HostedGroup;
   readonly groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly shards: Shards;
   readonly connections: ConnectionLimit;
   readonly port: () => number;
   readonly status: () => Record<string, string | number>;
@@ -76,6 +78,7 @@ export class FrontDoor {
     errors: 0,
     hits: 0,
     misses: 0,
+    crossSlotScripts: 0,
     bytesIn: 0,
     bytesOut: 0,
   };
@@ -97,7 +100,7 @@ export class FrontDoor {
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(memoryPlan(options).clients, () => this.clients.values(), options);
     this.backups = new BackupSource(options);
-    this.feedWaits = new FeedWaits(clock);
+    this.feedWaits = new FeedWaits(clock, node.shards.map);
     this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });
     this.startedAtMs = clock.monotonicMs();
   }

@@ -3,9 +3,9 @@
  * Values and passwords are never kept.
  */
 import type { Clock } from '../../io/clock.ts';
+import type { Connection } from '../../io/network.ts';
 import type { Request } from '../../kv/request.ts';
 import type { Plain } from '../../protocol/reply.ts';
-import type { ClientState } from './client_state.ts';
 
 export interface SlowLogLimits {
   /** A negative value turns the slow log off. */
@@ -48,7 +48,10 @@ export class SlowLog {
     return ms >= this.slowMs && this.slowMs >= 0;
   }
 
-  add(client: ClientState, { name, request, commands, ms }: SlowRun): void {
+  add(
+    client: { readonly connection: Connection; readonly name: string },
+    { name, request, commands, ms }: SlowRun,
+  ): void {
     const words: Plain[] = name.toUpperCase().split('|');
     const key =
       request !== null && 'key' in request

@@ -47,8 +47,7 @@ export class Users {
   constructor(group: HostedGroup, clock: Clock) {
     this.#group = group;
     this.#clock = clock;
-    group.stateMachine.onSystemChange = () => this.#load();
-    this.#load();
+    this.load();
   }
 
   /** Whether connections are served without a login. */
@@ -78,6 +77,11 @@ export class Users {
     if (ageMs > TRUSTED_MS) return false;
     if (ageMs > REFRESH_MS) this.refresh();
     return true;
+  }
+
+  /** The leader has confirmed this node's copy at least once. */
+  get wasConfirmed(): boolean {
+    return this.#confirmedAtMs !== null;
   }
 
   /** Runs `confirm` in the background. */
@@ -145,7 +149,8 @@ export class Users {
     });
   }
 
-  #load(): void {
+  /** Reads this node's own copy. Call it whenever that may have changed. */
+  load(): void {
     const { stateMachine, store, replica } = this.#group;
     const result = stateMachine.read({ type: 'get-revision', ...PLACE }, 0);
     if (result === 'due') return;

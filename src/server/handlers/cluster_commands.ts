@@ -1,76 +1,27 @@
-/** The CLUSTER commands. They present the group as a Redis Cluster with one shard, whose master is the leader. */
-import { parseAddress } from '../../base/address.ts';
+/** The CLUSTER commands. They present an unsplit group as a Redis Cluster with one shard, whose master is the leader. */
+
+import { SLOTS, slotOf } from '../../kv/slots.ts';
 import { codedReply, replyOf } from '../../protocol/reply.ts';
-import type { NodeId } from '../../raft/message.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
+import { type ClusterNode, clusterNodesOf, nameOf } from './cluster_nodes.ts';
 import { formatFields } from './info.ts';
+import { SHARD_CLUSTER_HANDLERS } from './shard_cluster_commands.ts';
 
-const SLOTS = 16_384;
-const NAME_CHARACTERS = 40;
-const [OPEN, CLOSE] = [0x7b, 0x7d];
-/** Matches 0.0.0.0 and ::. Such a member runs on this machine, so it has the address that the client dialled. */
-const WILDCARD = /^[0.:]+$/;
 const DOWN = codedReply('CLUSTERDOWN', 'The cluster is down: no leader');
 
-interface ShardNode {
-  readonly name: string;
-  readonly host: string;
-  readonly port: number;
-  readonly isSelf: boolean;
-  readonly isFailed: boolean;
-}
-
-/** CRC-16/XMODEM of the key, or of the part in its first braces (Redis Cluster specification, "Key distribution model"). */
-function slotOf(key: Uint8Array): number {
-  const open = key.indexOf(OPEN);
-  const close = open < 0 ? -1 : key.indexOf(CLOSE, open);
-  let crc = 0;
-  const hashed = close > open + 1 ? key.subarray(open + 1, close) : key;
-  // Computes the CRC a byte at a time, since a key may have 16 MiB. The shifts are the terms of x^16 + x^12 + x^5 + 1.
-  for (let at = 0; at < hashed.length; at++) {
-    let top = (crc >> 8) ^ hashed[at];
-    top ^= top >> 4;
-    crc = ((crc << 8) ^ (top << 12) ^ (top << 5) ^ top) & 0xffff;
-  }
-  return crc & (SLOTS - 1);
-}
-
-function nameOf(id: NodeId): string {
-  return id.toString(16).padStart(NAME_CHARACTERS, '0');
-}
-
 /** Returns the members with the leader first, or an empty list if there is no leader. */
-function nodesOf({ group, connection }: ClientState, { node }: FrontDoor): ShardNode[] {
-  const {
-    leader,
-    configuration: { members },
-  } = group.replica.raft;
-  if (!members.some(({ id }) => id === leader)) return [];
-  const unreachable = String(node.status().unreachable).split(' ').map(Number);
-  return members
-    .toSorted((a, b) => Number(b.id === leader) - Number(a.id === leader))
-    .flatMap(({ id, address }) => {
-      const parsed = parseAddress(address.replace(/:0$/, `:${node.port()}`));
-      return parsed.ok
-        ? [
-            {
-              host: WILDCARD.test(parsed.value.host)
-                ? (connection.localHost ?? parsed.value.host)
-                : parsed.value.host,
-              port: parsed.value.port,
-              name: nameOf(id),
-              isSelf: id === node.options.id,
-              isFailed: id !== leader && unreachable.includes(id),
-            },
-          ]
-        : [];
-    });
+function nodesOf(client: ClientState, door: FrontDoor): ClusterNode[] {
+  const { leader } = client.group.replica.raft;
+  const nodes = clusterNodesOf(client, door).map((node) =>
+    node.id === leader ? { ...node, isFailed: false } : node,
+  );
+  return nodes.some(({ id }) => id === leader)
+    ? nodes.sort((a, b) => Number(b.id === leader) - Number(a.id === leader))
+    : [];
 }
 
-export const CLUSTER_HANDLERS = {
-  'cluster|keyslot': ([key]) => replyOf(slotOf(key)),
-  'cluster|myid': (_none, _client, { node }) => replyOf(nameOf(node.options.id)),
+const ONE_SHARD = {
   'cluster|slots': (_none, client, door) => {
     const nodes = nodesOf(client, door).filter(({ isFailed }) => !isFailed);
     return nodes.length === 0
@@ -116,3 +67,21 @@ export const CLUSTER_HANDLERS = {
     return { type: 'verbatim', text };
   },
 } satisfies Record<string, Handler>;
+
+export const CLUSTER_HANDLERS = {
+  'cluster|keyslot': ([key]) => replyOf(slotOf(key)),
+  'cluster|myid': (_none, _client, { node }) => replyOf(nameOf(node.options.id)),
+  'cluster|slots': mapHandler('cluster|slots'),
+  'cluster|shards': mapHandler('cluster|shards'),
+  'cluster|nodes': mapHandler('cluster|nodes'),
+  'cluster|info': mapHandler('cluster|info'),
+} satisfies Record<string, Handler>;
+
+function mapHandler(name: keyof typeof ONE_SHARD): Handler {
+  return (args, client, door) => {
+    const isSplit = door.node.shards.map.isSplit && client.group === door.node.first;
+    // People and tools also read CLUSTER NODES and INFO, and might not follow MOVED.
+    if (isSplit && (name === 'cluster|slots' || name === 'cluster|shards')) client.followsMoved = true;
+    return (isSplit ? SHARD_CLUSTER_HANDLERS : ONE_SHARD)[name](args, client, door);
+  };
+}

@@ -1,4 +1,5 @@
 /** The handlers of the commands that the node answers itself, without its group. */
+
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
@@ -11,11 +12,13 @@ import { configGet, configSet } from './config_commands.ts';
 import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
 import { role } from './replication.ts';
+import { SHARD_HANDLERS, SHARD_TASKS } from './shard_commands.ts';
 import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
 export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   ...CLIENT_HANDLERS,
   ...CLUSTER_HANDLERS,
+  ...SHARD_HANDLERS,
   ...USER_HANDLERS,
   info,
   role,
@@ -56,6 +59,7 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
 
 export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   ...USER_TASKS,
+  ...SHARD_TASKS,
   hello,
   auth,
   'backup|open': (_none, client, { backups }, done) => backups.open(client, done),
@@ -73,8 +77,17 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   flush: maintenance('flush'),
 };
 
-/** Acts only on this node's store, and is not replicated. */
+/** Acts only on this node's stores, one after the other, and is not replicated. */
 function maintenance(verb: 'merge' | 'flush'): TaskHandler {
-  return (_none, { group }, _door, done) =>
-    group.store[verb]((error) => done(error === null ? OK : failureReply('internal', error.message)));
+  return (_none, { group }, { node }, done) => {
+    const shards = group === node.first ? [...node.shards.map.all] : [];
+    const next = (error: Error | null): void => {
+      let shard = shards.shift();
+      while (shard?.hosted === null) shard = shards.shift();
+      if (error !== null) done(failureReply('internal', error.message));
+      else if (shard === undefined) done(OK);
+      else shard.hosted?.store[verb](next);
+    };
+    group.store[verb](next);
+  };
 }

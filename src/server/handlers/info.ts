@@ -69,6 +69,7 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       evicted_keys: 0,
       keyspace_hits: counts.hits,
       keyspace_misses: counts.misses,
+      cross_slot_scripts: counts.crossSlotScripts,
     },
     Replication: replicationFields(door),
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },

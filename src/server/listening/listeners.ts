@@ -1,16 +1,14 @@
 /** The node's ports. The first byte of a connection selects the peer protocol or a client codec. */
+
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
-import type { GroupId } from '../../log/entry.ts';
 import { codecFor } from '../../protocol/codecs.ts';
 import { errorReply } from '../../protocol/reply.ts';
 import type { NodeId } from '../../raft/message.ts';
-import type { DiskMonitor } from '../disk/disk_monitor.ts';
 import type { FrontDoor, NodeView } from '../front/front_door.ts';
-import type { HostedGroup } from '../hosted_group.ts';
 import { secretsOf } from '../node_options.ts';
 import { type Answer, PeerAcceptor } from '../peers/peer_acceptor.ts';
-import { deliverFrame } from '../peers/peer_inbox.ts';
+import { deliverFrame, type Recipients } from '../peers/peer_inbox.ts';
 import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from '../peers/peer_protocol.ts';
 import type { Peers } from '../peers/peers.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from '../security.ts';
@@ -20,11 +18,9 @@ import { StrangerWatch } from './stranger_watch.ts';
 /** At shutdown, a client that was active this recently is expected to send another request. */
 const BUSY_MS = 500;
 
-export interface ListenersOptions {
+export interface ListenersOptions extends Recipients {
   readonly door: FrontDoor;
   readonly peers: Peers;
-  readonly groups: ReadonlyMap<GroupId, HostedGroup>;
-  readonly diskMonitor: DiskMonitor;
 }
 
 export class Listeners {

@@ -1,4 +1,5 @@
 /** Delivers the frames that arrive from peers to the replica, the router or the disk monitor. */
+
 import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { decodeMessage } from '../../replica/message_codec.ts';
@@ -6,35 +7,50 @@ import { decodeSnapshotMessage } from '../../replica/transfer/codec.ts';
 import type { DiskMonitor } from '../disk/disk_monitor.ts';
 import { decodeDiskReport } from '../disk/disk_report.ts';
 import type { HostedGroup } from '../hosted_group.ts';
+import type { Router } from '../routing/router.ts';
+import { decodePulse } from '../shards/shard_report.ts';
+import type { Shards } from '../shards/shards.ts';
 import type { Answer } from './peer_acceptor.ts';
 import type { PeerFrame } from './peer_protocol.ts';
 
+export interface Recipients {
+  readonly groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly routers: ReadonlyMap<GroupId, Router>;
+  readonly shards: Shards;
+  readonly diskMonitor: DiskMonitor;
+}
+
 /** @throws EnvelopeError `FORMAT` if the frame's content is malformed. */
 export function deliverFrame(
-  { groups, diskMonitor }: { groups: ReadonlyMap<GroupId, HostedGroup>; diskMonitor: DiskMonitor },
+  { groups, routers, shards, diskMonitor }: Recipients,
   from: NodeId,
   frame: PeerFrame,
   answer: Answer,
 ): void {
   switch (frame.kind) {
-    case 'raft':
+    case 'raft': {
+      const [hosted, message] = [groups.get(frame.group), decodeMessage(frame.message)];
       // Messages for a group that this node does not host yet are dropped. Raft will repeat them.
-      groups.get(frame.group)?.replica.step(from, decodeMessage(frame.message));
+      if (hosted === undefined) shards.onStrayMessage(frame.group, from, message);
+      else hosted.replica.step(from, message);
       return;
+    }
     case 'snapshot': {
       const report = decodeDiskReport(frame.message);
       if (report !== null) diskMonitor.onReport(from, report);
+      const pulse = decodePulse(frame.message);
+      if (pulse !== null) shards.gossip.onPulse(from, pulse);
       const message = decodeSnapshotMessage(frame.message);
       if (message !== null) groups.get(frame.group)?.replica.stepSnapshot(from, message);
       return;
     }
     case 'request':
     case 'run':
-      groups.get(frame.group)?.router.onQuestion(frame, answer);
+      (routers.get(frame.group) ?? shards.learnGroup(frame.group)?.router)?.onQuestion(frame, answer);
       return;
     case 'response':
     case 'outcome':
-      groups.get(frame.group)?.router.onResponse(from, frame);
+      routers.get(frame.group)?.onResponse(from, frame);
       return;
   }
 }

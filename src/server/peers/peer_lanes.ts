@@ -8,8 +8,10 @@
  * receiver's match index, and unanswered messages are repeated. Appends stay in order, and so do forwarded runs, as
  * `goodbye` requires. The receiver cannot tell the links apart, so earlier versions accept both.
  */
+
 import { maybe, sometimes } from '../../base/rare.ts';
 import { DISK_REPORT_TYPE } from '../disk/disk_report.ts';
+import { isEmptyPulse } from '../shards/shard_report.ts';
 import { PeerLink, type PeerLinkOptions } from './peer_link.ts';
 import type { PeerFrame } from './peer_protocol.ts';
 
@@ -74,10 +76,10 @@ export class PeerLanes {
 }
 
 /**
- * Matches Raft messages without entries (they contain no byte string) and disk reports. If a report came late, the leader
+ * Matches Raft messages without entries (they contain no byte string), empty pulses and disk reports. If a report came late, the leader
  * would think that only its own disk is slow.
  */
 function isUrgent(frame: PeerFrame): boolean {
-  if (frame.kind === 'snapshot') return frame.message[0] === DISK_REPORT_TYPE;
+  if (frame.kind === 'snapshot') return frame.message[0] === DISK_REPORT_TYPE || isEmptyPulse(frame.message);
   return frame.kind === 'raft' && !frame.message.some((field) => field instanceof Uint8Array);
 }

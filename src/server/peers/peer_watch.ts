@@ -61,7 +61,11 @@ export class PeerWatch {
 
   /** Time since data last arrived from the peer. */
   silentMs(peer: NodeId): number {
-    return this.#clock.monotonicMs() - (this.#peers.get(peer)?.heardAtMs ?? Number.NEGATIVE_INFINITY);
+    return this.#clock.monotonicMs() - this.heardAtMs(peer);
+  }
+
+  heardAtMs(peer: NodeId): number {
+    return this.#peers.get(peer)?.heardAtMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** The peer has admitted this node's link. */

@@ -5,6 +5,7 @@ import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { rarely } from '../../base/rare.ts';
 import type { Address } from '../../io/network.ts';
+import { SHARDS_REVISION } from '../../kv/shard/shard_state.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Member, memberOf } from '../../raft/configuration.ts';
@@ -12,6 +13,7 @@ import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
+import type { Router } from '../routing/router.ts';
 import type { OutdatedMember, Response } from '../routing/run_frames.ts';
 import { SecretExchange } from '../security.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
@@ -26,8 +28,11 @@ export class Peers {
   /** The number that all nodes of this cluster share. */
   readonly cluster: number;
   readonly watch: PeerWatch;
+  /** Called when the link to a peer is new, so that earlier frames may have been lost. */
+  onLinkUp: (peer: NodeId) => void = () => {};
   readonly #options: NodeOptions;
   readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly #routers: ReadonlyMap<GroupId, Router>;
   readonly #onFailure: (error: Error) => void;
   readonly #links = new Map<NodeId, PeerLanes>();
   readonly #identities: IdentityRegistry;
@@ -37,16 +42,18 @@ export class Peers {
   readonly #announcedAddresses = new Map<NodeId, string>();
   #hasStarted = false;
 
-  /** @param groups The hosted groups. The owner fills the map before it calls any method. */
+  /** @param groups The hosted groups. The owner fills this map and `routers` before it calls any method. */
   constructor(
     options: NodeOptions,
     groups: ReadonlyMap<GroupId, HostedGroup>,
+    routers: ReadonlyMap<GroupId, Router>,
     onFailure: (error: Error) => void,
   ) {
     const { id, members, listen, address = members[id - 1] ?? listen, cluster } = options;
     this.cluster = cluster ?? clusterChecksum(members);
     this.#options = options;
     this.#groups = groups;
+    this.#routers = routers;
     this.#onFailure = onFailure;
     this.#identities = new IdentityRegistry(options.disk, options.directory, options.clock, onFailure);
     this.#address = address === undefined ? '' : storedAddress(address);
@@ -72,6 +79,10 @@ export class Peers {
     return this.#links.get(to)?.send(frame) ?? false;
   }
 
+  linked(): Iterable<NodeId> {
+    return this.#links.keys();
+  }
+
   flush(): void {
     for (const link of this.#links.values()) link.flush();
   }
@@ -79,6 +90,11 @@ export class Peers {
   /** The protocol revision that the peer announced on the main link's current connection. */
   revisionOf(peer: NodeId): number {
     return this.#links.get(peer)?.main.revision ?? 0;
+  }
+
+  /** The revision that the peer announced last, or null if it never has. */
+  lastRevisionOf(peer: NodeId): number | null {
+    return this.#links.get(peer)?.main.lastRevision ?? null;
   }
 
   isUp(peer: NodeId): boolean {
@@ -146,7 +162,7 @@ export class Peers {
   }
 
   /** Returns why the sender of this hello is refused, or null. */
-  refusalOf({ cluster, from, to, address, identity, founders }: Hello): Refusal | null {
+  refusalOf({ cluster, from, to, address, identity, founders, revision }: Hello): Refusal | null {
     const { id } = this.#options;
     if (cluster !== this.cluster) {
       const self = { id, address: this.#address, founders: this.#founders };
@@ -157,6 +173,10 @@ export class Peers {
         `node ${from} checks for node ${to} at the address of node ${id}: one of the two has moved`,
       );
     }
+    if (revision < SHARDS_REVISION && this.#firstGroup.stateMachine.shard !== null)
+      return temporaryRefusal(
+        `node ${from} runs a version without shards, and this cluster has some: upgrade it`,
+      );
     const member = this.#known().find((one) => one.id === from);
     // The configuration records the identity of members that joined later. For founding members, ask the registry.
     const known =
@@ -226,7 +246,7 @@ export class Peers {
   /** Returns false if the response is malformed. */
   #onAnswer(from: NodeId, response: Response): boolean {
     try {
-      this.#groups.get(response.group)?.router.onResponse(from, response);
+      this.#routers.get(response.group)?.onResponse(from, response);
       return true;
     } catch (error) {
       if (isFormatError(error)) return false;
@@ -299,13 +319,15 @@ export class Peers {
       onAnswer: (response) => this.#onAnswer(peer, response),
       onUp: () => {
         for (const { replica } of this.#groups.values()) replica.onPeerReset(peer);
+        this.onLinkUp(peer);
       },
       onDown: (lastRead) => {
-        for (const [group, { replica, router }] of this.#groups) {
+        for (const { replica } of this.#groups.values()) {
           replica.onPeerReset(peer);
           replica.onPeerLost(peer);
-          router.onPeerDown(peer, lastRead === null ? null : lastReadOf(lastRead, group));
         }
+        for (const [group, router] of this.#routers)
+          router.onPeerDown(peer, lastRead === null ? null : lastReadOf(lastRead, group));
       },
     });
   }

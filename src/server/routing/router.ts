@@ -19,6 +19,7 @@ import { rarely, sometimes } from '../../base/rare.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { Result } from '../../kv/result.ts';
 import { isDamage, type Run, type RunOutcome, unmixedPrefix } from '../../kv/run.ts';
+import { hasReason } from '../../kv/shard/footprint.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 import { ForwardedRuns } from './forwarded_runs.ts';
@@ -268,8 +269,10 @@ export class Router {
       }
       rarely('a read that meets damage is handed on');
       job.damage = refusal;
-    } else if (isStaleRead(first)) {
-      this.#giveUp(job, refusal);
+    } else if (isStaleRead(first) || hasReason(refusal, 'wrong-shard')) {
+      // Only the first request is known to belong elsewhere. The caller sends the others again.
+      if (hasReason(refusal, 'wrong-shard') || hasReason(refusal, 'locked')) this.#finish(job, [refusal]);
+      else this.#giveUp(job, refusal);
       return;
     } else {
       // Keep a refusal that names a cause: an election will not end that cause, so it says more than "no leader".

@@ -2,6 +2,7 @@
  * Interprets the commands of one connection: checks the user's rights, tracks MULTI, USE and similar state, builds the
  * request for the group, and turns its result into a reply. `session.ts` controls order and flow.
  */
+
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
 import { isRequestType, isStep, isWrite } from '../../kv/operation.ts';
@@ -25,6 +26,8 @@ import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
+import { movedReply } from '../handlers/shard_cluster_commands.ts';
+import { shardOfGroup } from '../shards/shard_group.ts';
 import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_run.ts';
 import { TransactionQueue } from './transaction_queue.ts';
@@ -109,6 +112,11 @@ export class Conversation {
     if (!('request' in command)) return command.verb === 'task' ? null : this.#answerLocal(command);
     const bound = this.#bind(command);
     if (!isRequest(bound)) return bound;
+    const moved =
+      client.followsMoved && this.#transaction === null && command.verb !== 'watch'
+        ? movedReply(bound, client, this.#door)
+        : null;
+    if (moved !== null) return moved;
     const request = this.#rights.restrict(bound);
     // WATCH is always linearizable, because the transaction depends on the revisions that it reads.
     if (
@@ -124,9 +132,16 @@ export class Conversation {
   /** Whether this node's copy of the users is recent enough to check the command's rights. */
   hasFreshUsersFor(command: ClientCommand): boolean {
     const { users, node } = this.#door;
-    if (command.verb === 'task') return !command.name.startsWith('acl|') && command.name !== 'backup|open';
-    // While no user exists, other groups do not depend on the first group.
+    if (command.verb === 'task') return !/^(acl\||shard\||member\||backup\|open)/.test(command.name);
+    // While no user exists, other groups and shards do not depend on the first group.
     if (users.revision === 0 && this.#client.group !== node.first) return true;
+    if (
+      users.revision === 0 &&
+      users.wasConfirmed &&
+      node.shards.map.isSplit &&
+      node.first.replica.leader === null
+    )
+      return true;
     if (!('request' in command)) return command.verb !== 'exec' || users.isTrusted('request');
     const { request } = command;
     // MEMBER LIST reveals no more than CLUSTER NODES, and operators need it when the users are unreadable.
@@ -300,6 +315,7 @@ export class Conversation {
     client.usesCodes = false;
     client.terms = undefined;
     client.name = '';
+    client.followsMoved = false;
     client.logIn(null, this.#door.users);
     return { type: 'simple', text: 'RESET' };
   }
@@ -319,7 +335,8 @@ export class Conversation {
         return OK;
       case 'group': {
         const found = this.#door.node.groups.get(command.group);
-        if (found === undefined) return errorReply(`this node does not host group ${command.group}`);
+        if (found === undefined || shardOfGroup(command.group) !== null)
+          return errorReply(`this node does not host group ${command.group}`);
         // A watched revision is valid only in the group that it was read from.
         if (this.#transaction?.isWatching === true)
           return errorReply('GROUP between WATCH and EXEC: UNWATCH first');

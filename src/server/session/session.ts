@@ -79,7 +79,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       connection,
       codec.newParser(door.limits, door.commands),
       new LeaderWait(door.clock, (door.node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs),
-      door.node.first,
+      door.node.shards,
       door.clock.monotonicMs(),
     );
     client.review(door.users);
@@ -297,7 +297,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
         isEnding: () => this.#ending !== 'no',
         done: this.#onResults,
       });
-    } else this.#client.group.router.route(requests, this.#onResults, 'nearest', this.#client.wait);
+    } else this.#client.route(requests, this.#onResults);
   }
 
   #yieldTurn(): void {

@@ -1,0 +1,48 @@
+/** RENAME and COPY from one shard to another: read the source and check the target, then write. */
+import { OK, ONE, ZERO } from '../../kv/answers.ts';
+import type { Expiry, OfKey, Point, RequestOf } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/shard/division.ts';
+
+const NO_SUCH_KEY = errorResult('invalid', 'no such key');
+const NOT_A_STRING = crossSlot('only strings and JSON values can move to another shard');
+/** The answers of the `expiry` read. */
+const [MISSING, LASTING] = [-2, -1];
+
+export function divideRename(write: RequestOf<'rename'>): Division {
+  const { bucket, key, to, target } = write;
+  const removal: Point = { type: 'delete', bucket, keys: [key] };
+  return transfer(write, { bucket, key: to }, target, NO_SUCH_KEY, (set) => ({
+    parts: [removal, set],
+    join: () => (target === 'absent' ? ONE : OK),
+  }));
+}
+
+export function divideCopy(write: RequestOf<'copy'>): Division {
+  const to = { bucket: write.toBucket, key: write.to };
+  return transfer(write, to, write.target, ZERO, (set) => ({ parts: [set], join: () => ONE }));
+}
+
+function transfer(
+  { bucket, key }: OfKey,
+  to: OfKey,
+  target: 'any' | 'absent',
+  ifMissing: Result,
+  write: (set: Point) => Division,
+): Division {
+  return {
+    parts: [
+      { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' },
+      { type: 'get-many', bucket, keys: [key] },
+      { type: 'exists', bucket: to.bucket, keys: [to.key] },
+    ],
+    next([expiresAt, values, existing]) {
+      const [ms, value] = [countOf(expiresAt), bytesOf(itemsOf(values)[0])];
+      if (ms === MISSING) return settled(ifMissing);
+      if (value === null) return settled(NOT_A_STRING);
+      if (target === 'absent' && countOf(existing) > 0) return settled(ZERO);
+      const expiry: Expiry = ms === LASTING ? { type: 'never' } : { type: 'at', ms };
+      return write({ type: 'set-if', ...to, value, condition: { type: 'always' }, expiry, answer: 'status' });
+    },
+  };
+}

@@ -1,0 +1,99 @@
+/** The keys that a request touches, and whether a shard may execute it now. */
+import { isPoint, keysOf } from '../operation.ts';
+import { type OfKey, type Request, SYSTEM_BUCKET } from '../request.ts';
+import { failure, type Result } from '../result.ts';
+import { hasKey } from '../slots.ts';
+import { type Holdings, isLocked, isShard, lockName } from './shard_state.ts';
+
+/** `all`: any key of the shard, or of the cluster. */
+export type Footprint = readonly OfKey[] | 'all';
+
+export const WRONG_SHARD = failure('wrong-shard');
+export const LOCKED = failure('locked');
+const NONE: Footprint = [];
+
+/** The requests that touch no client's key, or only keys that they have locked before. */
+const KEYLESS: ReadonlySet<Request['type']> = new Set([
+  'tick',
+  'session-open',
+  'session-close',
+  'session-touch',
+  'sessions-forget',
+  'shard-adopt',
+  'shard-mark',
+  'txn-continue',
+  'txn-commit',
+  'txn-finish',
+  'txn-inquire',
+  'txn-forget',
+  'member-list',
+  'member-add',
+  'member-remove',
+  'member-promote',
+  'member-transfer',
+]);
+
+export function footprintOf(request: Request): Footprint {
+  if (KEYLESS.has(request.type)) return NONE;
+  if (isPoint(request)) return request.bucket === SYSTEM_BUCKET ? NONE : keysOf(request);
+  switch (request.type) {
+    case 'script':
+      return keysOf(request);
+    case 'transaction':
+      return unionOf(request.guards, [...request.success, ...request.failure]);
+    case 'program':
+      return unionOf(request.guards, request.steps);
+    case 'session-write':
+    case 'shard-session-write':
+      return footprintOf(request.write);
+    case 'txn-prepare':
+      return request.locks ?? 'all';
+    default:
+      return 'key' in request ? [request] : 'all';
+  }
+}
+
+function unionOf(guards: readonly OfKey[], steps: readonly Request[]): Footprint {
+  const keys = [...guards];
+  for (const step of steps) {
+    const footprint = footprintOf(step);
+    if (footprint === 'all') return 'all';
+    for (const key of footprint) keys.push(key);
+  }
+  return keys;
+}
+
+/** Returns `WRONG_SHARD` or `LOCKED` if the group must not execute the request in this state, otherwise null. */
+export function shardRefusal(state: Holdings, request: Request): Result | null {
+  if (request.type === 'shard-split' && !(request.at > state.first && request.at < state.end))
+    return WRONG_SHARD;
+  const footprint = footprintOf(request);
+  if (footprint === 'all') {
+    if (!isShard(state) || (request.type === 'txn-prepare' && request.end !== state.end)) return WRONG_SHARD;
+    return state.intents.size > 0 ? LOCKED : null;
+  }
+  // A script without keys may still touch some, so the first group leaves it to a shard.
+  if (!isShard(state) && (request.type === 'script' || request.type === 'program')) return WRONG_SHARD;
+  for (const { key } of footprint) if (!hasKey(state, key)) return WRONG_SHARD;
+  if (state.intents.size === 0) return null;
+  return footprint.some((key) => isLocked(state, lockName(key))) ? LOCKED : null;
+}
+
+/** A footprint in the form that is quick to compare with many others. Null stands for `all`. */
+export type LockNames = ReadonlySet<string> | null;
+
+export function lockNamesOf(request: Request): LockNames {
+  const footprint = footprintOf(request);
+  return footprint === 'all' ? null : new Set(footprint.map(lockName));
+}
+
+export function overlap(one: LockNames, other: LockNames): boolean {
+  if (one === null || other === null) return one?.size !== 0 && other?.size !== 0;
+  const [fewer, more] = one.size < other.size ? [one, other] : [other, one];
+  for (const name of fewer) if (more.has(name)) return true;
+  return false;
+}
+
+export function hasReason(result: Result | null | undefined, reason: 'wrong-shard' | 'locked'): boolean {
+  return result?.type === 'error' && result.reason === reason;
+}

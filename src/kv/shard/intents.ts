@@ -1,0 +1,293 @@
+/**
+ * A shard's side of two-phase commit. `txn-prepare` locks keys, executes the shard's commands on a draft, and keeps the
+ * writes as an intent. One participant is the transaction's home, and its `txn-commit` entry is the decision. `txn-finish`
+ * then makes the others execute their writes, which gives the same results because the keys were locked meanwhile.
+ *
+ * Aborts are presumed, and leave no record: a home that has neither an intent nor a decision will never commit. That needs
+ * one rule, because the home's own `txn-prepare` may still be on its way. An inquiry about an unknown transaction raises the
+ * home's epoch, and the home refuses to prepare a transaction of an earlier epoch. No clock is involved.
+ */
+
+import { decode, encode } from '@msgpack/msgpack';
+import { assert } from '../../base/assert.ts';
+import { sometimes } from '../../base/rare.ts';
+import { OK } from '../answers.ts';
+import { guardsField, pointsField } from '../core_operations.ts';
+import { Draft } from '../draft.ts';
+import * as field from '../field_codecs.ts';
+import { Owner } from '../key_space.ts';
+import { LiveKeys } from '../live_keys.ts';
+import {
+  type ApplyContext,
+  isOnceWrite,
+  isPoint,
+  isPointWrite,
+  type Operation,
+  operation,
+  runWrite,
+} from '../operation.ts';
+import type { OfKey, OnceWrite, Point, PointWrite, RequestOf } from '../request.ts';
+import { nested } from '../request_codec.ts';
+import type { Result } from '../result.ts';
+import { decodeResult, encodeResult } from '../result_codec.ts';
+import { branchOf, runPoints } from '../transaction.ts';
+import type { Work } from '../work.ts';
+import { type Once, writeOnceInShard } from './shard_sessions.ts';
+import {
+  type Intent,
+  lockName,
+  SHARDS_REVISION,
+  type ShardState,
+  saveIntent,
+  transactionKey,
+} from './shard_state.ts';
+import { updateShard } from './split.ts';
+
+declare module '../request.ts' {
+  interface OtherWrites {
+    /**
+     * Answers a transaction's result: whether the guards hold, and if so the points' results up to the first error. The
+     * home answers its epoch instead if the request's is outdated.
+     */
+    'txn-prepare': {
+      readonly txn: string;
+      readonly home: number;
+      readonly epoch: number;
+      readonly patienceMs: number;
+      /** Whether the leader queues the request while a key is locked. Otherwise it answers `nothing`. */
+      readonly waits: boolean;
+      /** Null locks the whole shard, which must then have its last slot just below `end`. */
+      readonly locks: readonly OfKey[] | null;
+      readonly end: number;
+      readonly guards: readonly Guard[];
+      readonly points: readonly Point[];
+      /** A write of the whole shard, such as a drop. It is executed only when the transaction commits. */
+      readonly write?: OnceWrite;
+    };
+    /** Executes more points, after the earlier ones or in their place. Answers `nothing` if the intent is gone. */
+    'txn-continue': {
+      readonly txn: string;
+      readonly earlier: 'kept' | 'discarded';
+      readonly points: readonly Point[];
+    };
+    /** Answers a list of whether it committed and the client's result, or `nothing` if the transaction was aborted. */
+    'txn-commit': {
+      readonly txn: string;
+      /** The other participants. Null if the transaction writes nothing, so that all may abort. */
+      readonly others: readonly number[] | null;
+      /** The client's result, which a session stores. Null: that of the intent's write of the whole shard. */
+      readonly result: Result | null;
+      readonly once?: Once;
+    };
+    'txn-finish': { readonly txn: string; readonly commits: boolean };
+    /** Asks the home whether the transaction has committed. If not, it never will. */
+    'txn-inquire': { readonly txn: string; readonly epoch: number };
+    /** All participants have finished. */
+    'txn-forget': { readonly txn: string };
+  }
+}
+
+const NOTHING: Result = { type: 'nothing' };
+const txn = field.text;
+const OWN = { is: 'other-write', revision: SHARDS_REVISION } as const;
+const onceWrite = nested(isOnceWrite, 'an intent');
+const writesField = field.list(onceWrite);
+const keyField: field.Codec<OfKey> = {
+  encode: ({ bucket, key }) => [bucket, key],
+  decode: (raw) => {
+    const [bucket, key] = field.decodeList(raw);
+    return { bucket: field.decodeText(bucket), key: field.decodeBytes(key) };
+  },
+};
+const onceField: field.Codec<Once> = {
+  encode: ({ session, number, openIndex }) => [session, number, openIndex],
+  decode: (raw) => {
+    const [session, number, openIndex] = field.decodeList(raw).map(field.decodeNumber);
+    return { session, number, openIndex };
+  },
+};
+
+export const INTENT_OPERATIONS: readonly Operation[] = [
+  operation('txn-prepare', {
+    ...OWN,
+    fields: {
+      txn,
+      home: field.number,
+      epoch: field.number,
+      patienceMs: field.number,
+      waits: field.flag,
+      locks: field.nullable(field.list(keyField)),
+      end: field.number,
+      guards: guardsField,
+      points: pointsField,
+      write: field.optional(onceWrite),
+    },
+    answersValues: true,
+    apply: prepare,
+  }),
+  operation('txn-continue', {
+    ...OWN,
+    fields: { txn, earlier: field.oneOf('kept', 'discarded'), points: pointsField },
+    answersValues: true,
+    apply: ({ keys }, { txn, earlier, points }) => {
+      const intent = shardOf(keys).intents.get(txn);
+      if (intent === undefined) return NOTHING;
+      const writes = earlier === 'kept' ? loadWrites(keys, txn).filter(isPointWrite) : [];
+      return draftPoints(keys, txn, intent, writes, points);
+    },
+  }),
+  operation('txn-commit', {
+    ...OWN,
+    fields: {
+      txn,
+      others: field.nullable(field.list(field.number)),
+      result: field.nullable<Result>({ encode: encodeResult, decode: decodeResult }),
+      once: field.optional(onceField),
+    },
+    answersValues: true,
+    apply: commit,
+  }),
+  operation('txn-finish', {
+    ...OWN,
+    fields: { txn, commits: field.flag },
+    *apply(applying, { txn, commits }): Work<Result> {
+      const intent = shardOf(applying.keys).intents.get(txn);
+      if (intent === undefined) return OK;
+      if (commits) yield* executeWrites(applying, txn, intent);
+      release(applying.keys, txn);
+      return OK;
+    },
+  }),
+  operation('txn-inquire', {
+    ...OWN,
+    fields: { txn, epoch: field.number },
+    apply({ keys }, { txn, epoch }) {
+      const shard = shardOf(keys);
+      if (shard.decisions.has(txn)) return { type: 'flag', value: true };
+      sometimes('a home aborts an abandoned transaction');
+      if (shard.intents.has(txn)) release(keys, txn);
+      else if (epoch >= shard.epoch) updateShard(keys, { epoch: epoch + 1 });
+      return { type: 'flag', value: false };
+    },
+  }),
+  operation('txn-forget', {
+    ...OWN,
+    fields: { txn },
+    apply({ keys }, { txn }) {
+      const shard = shardOf(keys);
+      keys.cells.delete(transactionKey(Owner.Decision, txn));
+      keys.state.shard = { ...shard, decisions: without(shard.decisions, txn) };
+      return OK;
+    },
+  }),
+];
+
+function* prepare({ keys }: ApplyContext, request: RequestOf<'txn-prepare'>): Work<Result> {
+  const { txn, home, epoch, patienceMs, guards, points, write } = request;
+  const shard = shardOf(keys);
+  if (home === shard.first && epoch < shard.epoch) return { type: 'count', count: shard.epoch };
+  const names = request.locks && new Set(request.locks.map(lockName));
+  const intent: Intent = {
+    home,
+    epoch,
+    revision: keys.revision,
+    timeMs: keys.state.nowMs,
+    patienceMs,
+    names,
+  };
+  keys.state.shard = { ...shard, intents: new Map(shard.intents).set(txn, intent) };
+  saveIntent(keys.cells, txn, intent);
+  if (write !== undefined) saveWrites(keys, txn, [write]);
+  const branch = yield* branchOf(keys, guards);
+  if (branch === 'success' && write === undefined) return yield* draftPoints(keys, txn, intent, [], points);
+  return typeof branch === 'string' ? { type: 'transaction', branch, results: [] } : branch;
+}
+
+/** Executes the points after the earlier writes, without effect, and keeps the writes among them. */
+function* draftPoints(
+  keys: LiveKeys,
+  txn: string,
+  intent: Intent,
+  earlier: readonly PointWrite[],
+  points: readonly Point[],
+): Work<Result> {
+  const drafted = new LiveKeys(new Draft(keys.cells), { ...keys.state, nowMs: intent.timeMs });
+  drafted.revision = intent.revision;
+  yield* runPoints(drafted, earlier);
+  const results = yield* runPoints(drafted, points);
+  keys.touchedBytes += drafted.touchedBytes;
+  saveWrites(keys, txn, [...earlier, ...points.filter(isPointWrite)]);
+  return { type: 'transaction', branch: 'success', results };
+}
+
+function* commit(
+  applying: ApplyContext,
+  { txn, others, result, once }: RequestOf<'txn-commit'>,
+): Work<Result> {
+  const { keys } = applying;
+  const intent = shardOf(keys).intents.get(txn);
+  if (intent === undefined) return NOTHING;
+  let hasCommitted = false;
+  function* execute(locks: Intent): Work<Result> {
+    const own = others === null ? OK : yield* executeWrites(applying, txn, locks);
+    hasCommitted = others !== null;
+    return result ?? own;
+  }
+  // A session's retry gets the stored answer, and so does not commit.
+  const answer = yield* once === undefined
+    ? execute(intent)
+    : writeOnceInShard(keys, once, () => execute(intent));
+  release(keys, txn);
+  if (hasCommitted && others !== null && others.length > 0) {
+    const shard = shardOf(keys);
+    keys.cells.put(transactionKey(Owner.Decision, txn), encode(others));
+    keys.state.shard = { ...shard, decisions: new Map(shard.decisions).set(txn, others) };
+  }
+  return { type: 'list', items: [{ type: 'flag', value: hasCommitted }, answer] };
+}
+
+/** Returns the result of the last write. */
+function* executeWrites(applying: ApplyContext, txn: string, intent: Intent): Work<Result> {
+  const { keys } = applying;
+  const asPrepared = new LiveKeys(keys.cells, { ...keys.state, nowMs: intent.timeMs });
+  asPrepared.revision = intent.revision;
+  let result = OK;
+  for (const write of loadWrites(keys, txn)) {
+    result = yield* runWrite(
+      isPoint(write) ? { ...applying, keys: asPrepared } : { ...applying, isErasing: true },
+      write,
+    );
+    yield 1;
+  }
+  keys.touchedBytes += asPrepared.touchedBytes;
+  if (intent.names !== null)
+    keys.state.nextDueMs = Math.min(keys.state.nextDueMs, asPrepared.state.nextDueMs);
+  return result;
+}
+
+function release(keys: LiveKeys, txn: string): void {
+  const shard = shardOf(keys);
+  keys.cells.delete(transactionKey(Owner.Intent, txn));
+  keys.cells.delete(transactionKey(Owner.IntentWrites, txn));
+  keys.state.shard = { ...shard, intents: without(shard.intents, txn) };
+}
+
+function saveWrites({ cells }: LiveKeys, txn: string, writes: readonly OnceWrite[]): void {
+  cells.put(transactionKey(Owner.IntentWrites, txn), encode(writesField.encode(writes)));
+}
+
+function loadWrites({ cells }: LiveKeys, txn: string): readonly OnceWrite[] {
+  const bytes = cells.get(transactionKey(Owner.IntentWrites, txn));
+  return bytes === null ? [] : writesField.decode(decode(new Uint8Array(bytes)));
+}
+
+function shardOf({ state }: LiveKeys): ShardState {
+  assert(state.shard !== null, 'only a shard takes part in a transaction over shards');
+  return state.shard;
+}
+
+function without<T>(map: ReadonlyMap<string, T>, txn: string): Map<string, T> {
+  const rest = new Map(map);
+  rest.delete(txn);
+  return rest;
+}

@@ -1,0 +1,168 @@
+/** Works towards the settings: splits shards, and moves replicas and leaders. It runs on the leader of the first group. */
+import { sometimes } from '../../base/rare.ts';
+import type { Request } from '../../kv/request.ts';
+import { SHARDS_REVISION } from '../../kv/shard/shard_state.ts';
+import { memberOf } from '../../raft/configuration.ts';
+import { DEFAULT_TIMING } from '../../raft/core.ts';
+import { type NodeState, type Plan, planPlacement, replicasWanted, type Step } from './placement.ts';
+import type { Shard } from './shard.ts';
+import { call, type Target, type Task } from './shard_calls.ts';
+import type { ShardContext } from './shard_context.ts';
+import type { ShardReport } from './shard_report.ts';
+import type { Settings } from './shard_settings.ts';
+import { measureShard } from './shard_size.ts';
+
+/** Steps in progress at once. A split holds up its shard for a few syncs, and they share the disk. */
+const STEPS_MAX = 16;
+/** After a step, its shard is left alone until a report shows the effect, or for this many election timeouts. */
+const REPORT_TIMEOUTS = 4;
+
+export class Balancer {
+  readonly #shards: ShardContext;
+  /** The groups with a step in progress. */
+  readonly #acting = new Set<Target>();
+  readonly #awaited = new Map<Shard, { readonly before: string; readonly untilMs: number }>();
+  #isChangingSettings = false;
+  /** The settings' revision, and since when this leader has known it. */
+  #known = { revision: -1, sinceMs: 0 };
+
+  constructor(shards: ShardContext) {
+    this.#shards = shards;
+  }
+
+  review(nowMs: number): void {
+    const { first, settings, map, peers, options } = this.#shards;
+    if (!first.replica.isLeader || first.replica.lag > 0) return;
+    if (this.#known.revision !== settings.revision)
+      this.#known = { revision: settings.revision, sinceMs: nowMs };
+    // The pause lets every replica flush first.
+    const maySplit = nowMs >= this.#known.sinceMs + (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
+    if (maySplit && (map.isSplit || peers.commonRevision() >= SHARDS_REVISION)) this.#split(nowMs);
+    const nodes = this.#shards.nodes();
+    const reports = map.all.flatMap(({ report }) => report ?? []);
+    const isComplete = map.isSplit && map.all.every(({ report, end }) => report?.end === end);
+    const hasSplits = settings.current.splits.length > 0;
+    const mayAct = ({ first: slot }: { first: number }): boolean =>
+      !hasSplits && this.#isFree(map.ofSlot(slot), nowMs);
+    const plan = planPlacement(nodes, reports, settings.current, mayAct);
+    for (const step of plan.steps) this.#take(step, nodes, nowMs);
+    this.#reviewSettings(nodes, { ...plan, isSettled: plan.isSettled && isComplete });
+  }
+
+  #isFree(shard: Shard, nowMs: number): boolean {
+    const awaited = this.#awaited.get(shard);
+    const isAwaited =
+      awaited !== undefined && nowMs < awaited.untilMs && awaited.before === shapeOf(shard.report);
+    return (
+      !isAwaited && !this.#acting.has(shard) && shard.leader !== null && shard.leader === shard.report?.leader
+    );
+  }
+
+  #split(nowMs: number): void {
+    const { map, first, settings } = this.#shards;
+    const { splits } = settings.current;
+    if (splits.length > 0 && first.stateMachine.shard === null)
+      this.#act(first, { type: 'shard-split', at: 0 }, nowMs);
+    for (const shard of splits.length > 0 ? map.all : []) {
+      const own = splits.filter((slot) => slot > shard.first && slot < shard.end);
+      // Halving lets both halves go on in parallel.
+      const isReady = own.length > 0 && this.#isFree(shard, nowMs) && shard.report?.isChanging === false;
+      if (isReady) this.#act(shard, { type: 'shard-split', at: own[own.length >> 1] }, nowMs);
+    }
+  }
+
+  #take({ shard, type, node: id }: Step, nodes: readonly NodeState[], nowMs: number): void {
+    const { first, map, settings } = this.#shards;
+    const member = memberOf(first.replica.raft.configuration, id);
+    if (type === 'add' && member !== undefined)
+      this.#act(map.ofSlot(shard), { type: 'member-add', ...member }, nowMs);
+    else if (type === 'transfer') this.#act(map.ofSlot(shard), { type: 'member-transfer', id }, nowMs);
+    // The report may be outdated, so the shard's leader checks that enough voters remain.
+    else if (type === 'remove')
+      this.#act(
+        map.ofSlot(shard),
+        { type: 'member-remove', id, votersMin: replicasWanted(settings.current, nodes) },
+        nowMs,
+      );
+  }
+
+  #act(target: Target, request: Request, nowMs: number): void {
+    const { options, calls } = this.#shards;
+    if (this.#acting.has(target) || this.#acting.size >= STEPS_MAX) return;
+    sometimes('the balancer takes a step');
+    const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
+    if ('report' in target)
+      this.#awaited.set(target, {
+        before: shapeOf(target.report),
+        untilMs: nowMs + REPORT_TIMEOUTS * electionTimeoutMs,
+      });
+    this.#acting.add(target);
+    calls.start(call(target, request), (result) => {
+      this.#acting.delete(target);
+      const fields = {
+        node: options.id,
+        shard: 'first' in target ? target.first : 'none',
+        step: request.type,
+      };
+      if (result.type === 'error')
+        options.logger.log('debug', 'shard-step-failed', { ...fields, why: result.message });
+    });
+  }
+
+  #reviewSettings(nodes: readonly NodeState[], plan: Plan): void {
+    const { settings, calls } = this.#shards;
+    const { revision } = settings;
+    const changes = this.#settingsChanges(settings.current, nodes, plan);
+    if (this.#isChangingSettings || Object.keys(changes).length === 0) return;
+    const change: Task<unknown> = settings.change(() =>
+      settings.revision === revision ? changes : 'outdated',
+    );
+    this.#isChangingSettings = true;
+    calls.start(change, () => {
+      this.#isChangingSettings = false;
+    });
+  }
+
+  /** Strikes off what is done, and adds what the cluster starts by itself. */
+  #settingsChanges(settings: Settings, nodes: readonly NodeState[], { isSettled }: Plan): Partial<Settings> {
+    const { map, first } = this.#shards;
+    const isMember = (id: number): boolean => nodes.some((node) => node.id === id);
+    const isPending = (slot: number): boolean => !map.isSplit || map.ofSlot(slot).first !== slot;
+    const oversized = settings.splits.length > 0 ? [] : this.#oversized(settings.splitBytes);
+    if (oversized.length > 0)
+      return {
+        splits: oversized,
+        replicas: settings.replicas || first.replica.raft.configuration.voters.length,
+      };
+    if (settings.splits.length > 0)
+      return settings.splits.some(isPending) ? {} : { splits: [], isRebalancing: true };
+    const moves = settings.moves.filter(({ shard, from, to }) => {
+      const isPossible =
+        nodes.some(({ id, health }) => id === to && health !== 'dead') && !settings.draining.includes(to);
+      return isPossible && (!map.isSplit || map.ofSlot(shard).report?.voters.includes(from) !== false);
+    });
+    if (moves.length < settings.moves.length) return { moves };
+    if (!settings.draining.every(isMember)) return { draining: settings.draining.filter(isMember) };
+    const lastNode = Math.max(0, ...nodes.filter(({ health }) => health === 'up').map(({ id }) => id));
+    if (map.isSplit && lastNode > settings.lastNode) return { lastNode, isRebalancing: true };
+    return settings.isRebalancing && isSettled ? { isRebalancing: false } : {};
+  }
+
+  /** The slots at which the shards above this size should split. */
+  #oversized(bytesMax: number): number[] {
+    const { map, first } = this.#shards;
+    if (bytesMax === 0) return [];
+    if (!map.isSplit) return measureShard(first.store, null).bytes > bytesMax ? [0] : [];
+    return map.all.flatMap(({ first: slot, end, report }) => {
+      const isLarge = report !== null && report.end === end && !report.isSweeping && report.bytes > bytesMax;
+      return isLarge && report.middle > slot && report.middle < end ? [report.middle] : [];
+    });
+  }
+}
+
+/** What a step changes. */
+function shapeOf(report: ShardReport | null): string {
+  return report === null
+    ? ''
+    : [report.leader, report.end, report.voters, report.learners, report.isChanging].join(' ');
+}

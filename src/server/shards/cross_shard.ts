@@ -1,0 +1,241 @@
+/**
+ * Coordinates a request over several shards by two-phase commit; `kv/shard/intents.ts` has the shards' side. The coordinator
+ * keeps nothing on disk. If it dies, the shards finish or abort the transaction themselves (`shard_upkeep.ts`).
+ *
+ * The first attempt prepares all shards at once, and waits for no lock. After a conflict, the next attempts prepare them one
+ * by one in slot order, and wait. So no cycle of waits can form. The client is answered as soon as the home has committed,
+ * since the other shards keep the keys locked until they have the writes.
+ */
+import { sometimes } from '../../base/rare.ts';
+import { answerTooLong } from '../../kv/answers.ts';
+import { isPoint, isWrite } from '../../kv/operation.ts';
+import {
+  ANSWER_BYTES_MAX,
+  type Guard,
+  type OfKey,
+  type OnceWrite,
+  type Point,
+  type RequestOf,
+} from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { answerBytes } from '../../kv/run.ts';
+import { itemsOf } from '../../kv/shard/division.ts';
+import { footprintOf, hasReason } from '../../kv/shard/footprint.ts';
+import type { Once } from '../../kv/shard/shard_sessions.ts';
+import { slotOf } from '../../kv/slots.ts';
+import { aborted } from '../../kv/transaction.ts';
+import { DEFAULT_TIMING } from '../../raft/core.ts';
+import { CALLER_GONE } from '../../replica/refusal.ts';
+import { DEFAULT_TIMEOUTS, type NodeOptions } from '../node_options.ts';
+import type { Requester } from '../routing/router_job.ts';
+import type { Shard } from './shard.ts';
+import { type Call, call, isError, type ShardCalls, type Task } from './shard_calls.ts';
+import type { ShardMap } from './shard_map.ts';
+import { addTo, type ShardOf, TransactionPlan } from './transaction_plan.ts';
+
+export type Spanning = Point | OnceWrite;
+
+/** One attempt at a transaction. It has its own id, so that a late message of an earlier attempt cannot touch it. */
+interface Attempt {
+  readonly txn: string;
+  readonly number: number;
+  readonly requester: Requester;
+  /** In slot order. The last is the home: it or a part of it has the highest slot after any split, and so a session's answer. */
+  readonly shards: readonly Shard[];
+  readonly shardOf: ShardOf;
+  /** The shards that may hold an intent. */
+  readonly asked: Set<Shard>;
+}
+
+/** The attempt has written nothing and is to be repeated. */
+const AGAIN = errorResult('unavailable', 'a transaction over several shards could not get its locks in time');
+const PATIENCE_DOUBLINGS_MAX = 4;
+
+export class CrossShard {
+  readonly #options: NodeOptions;
+  readonly #map: ShardMap;
+  readonly #calls: ShardCalls;
+  #name = '';
+  #attempts = 0;
+
+  constructor(options: NodeOptions, map: ShardMap, calls: ShardCalls) {
+    this.#options = options;
+    this.#map = map;
+    this.#calls = calls;
+  }
+
+  /** A `wrong-shard` result means that nothing was executed, and that the map was outdated. */
+  *execute(request: Spanning, once: Once | null, requester: Requester): Task<Result> {
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#options;
+    const deadlineMs = clock.monotonicMs() + timeouts.answerMs / 2;
+    for (let number = 0; ; number++) {
+      const result = yield* this.#try(this.#newAttempt(request, number, requester), request, once);
+      if (result !== AGAIN || clock.monotonicMs() >= deadlineMs) return result;
+      sometimes('a transaction over several shards begins again');
+    }
+  }
+
+  #newAttempt(request: Spanning, number: number, requester: Requester): Attempt {
+    const { id, random } = this.#options;
+    this.#name ||= [id, random.below(2 ** 32), random.below(2 ** 32)]
+      .map((part) => part.toString(36))
+      .join('.');
+    const footprint = footprintOf(request);
+    // The map may change during the attempt. Its rounds must all divide the keys alike.
+    const bySlot = new Map(
+      footprint === 'all' ? [] : footprint.map(({ key }) => [slotOf(key), this.#map.ofKey(key)]),
+    );
+    const shards =
+      footprint === 'all' ? this.#map.all : [...new Set(bySlot.values())].sort((a, b) => a.first - b.first);
+    const shardOf: ShardOf = (key) => bySlot.get(slotOf(key)) ?? shards[0];
+    return {
+      txn: `${this.#name}.${(this.#attempts++).toString(36)}`,
+      number,
+      requester,
+      shards,
+      shardOf,
+      asked: new Set(),
+    };
+  }
+
+  *#try(attempt: Attempt, request: Spanning, once: Once | null): Task<Result> {
+    const { txn, shards, asked, requester } = attempt;
+    const evaluated = yield* this.#evaluate(attempt, request);
+    const failure = 'failure' in evaluated ? evaluated.failure : requester.hasGivenUp ? CALLER_GONE : null;
+    if (failure !== null || 'failure' in evaluated) {
+      this.#calls.start(finish(txn, [...asked], null));
+      return failure ?? AGAIN;
+    }
+    const [home, others] = [shards[shards.length - 1], shards.slice(0, -1)];
+    // Even a transaction that writes nothing ends with this entry. It proves that all locks were held at the same time.
+    const decided = yield* call(home, {
+      type: 'txn-commit',
+      txn,
+      others: evaluated.writes ? others.map(({ first }) => first) : null,
+      result: once === null && evaluated.result !== null ? { type: 'ok' } : evaluated.result,
+      ...(once && { once }),
+    });
+    if (decided.type === 'error' && decided.code === 'unknown') {
+      if (isWrite(request)) return decided;
+      return errorResult('unavailable', 'no leader');
+    }
+    const [flag, answer] = itemsOf(decided);
+    const hasCommitted = flag?.type === 'flag' && flag.value;
+    this.#calls.start(finish(txn, isError(decided) ? shards : others, hasCommitted ? home : null));
+    if (answer === undefined) return isError(decided) ? decided : AGAIN;
+    return once === null ? (evaluated.result ?? answer) : answer;
+  }
+
+  /** Locks the keys and executes the commands without effect. A null result: only the commit will tell. */
+  *#evaluate(
+    attempt: Attempt,
+    request: Spanning,
+  ): Task<{ result: Result | null; writes: boolean } | { failure: Result }> {
+    const isTransaction = request.type === 'transaction';
+    const points = isTransaction ? request.success : isPoint(request) ? [request] : [];
+    let plan = new TransactionPlan(points, attempt.shardOf);
+    let round = yield* this.#prepare(attempt, request, isTransaction ? request.guards : [], plan.nextRound());
+    if (!(round instanceof Map)) return { failure: round };
+    if (footprintOf(request) === 'all') return { result: null, writes: true };
+    const branch = [...round.values()].some((one) => one.branch === 'failure') ? 'failure' : 'success';
+    const isOtherBranch = isTransaction && branch === 'failure';
+    if (isOtherBranch) plan = new TransactionPlan(request.failure, attempt.shardOf);
+    else plan.take(resultsOf(round));
+    for (
+      let earlier: 'kept' | 'discarded' = isOtherBranch ? 'discarded' : 'kept';
+      !plan.isDone;
+      earlier = 'kept'
+    ) {
+      const parts = plan.nextRound();
+      const shards = earlier === 'discarded' ? attempt.shards : [...parts.keys()];
+      const run = (shard: Shard) => [
+        { type: 'txn-continue', txn: attempt.txn, earlier, points: parts.get(shard) ?? [] } as const,
+      ];
+      round = yield* collect(shards.map((shard) => ({ target: shard, run: run(shard) })));
+      if (!(round instanceof Map)) return { failure: round };
+      plan.take(resultsOf(round));
+    }
+    const { results, hasFailed } = plan;
+    const last = results[results.length - 1];
+    if (isTransaction && hasFailed && 'message' in last)
+      return { result: aborted(results.length - 1, last.message), writes: false };
+    const result: Result = isTransaction ? { type: 'transaction', branch, results } : last;
+    if (answerBytes(result) > ANSWER_BYTES_MAX) return { result: answerTooLong(), writes: false };
+    return { result, writes: !hasFailed && (isOtherBranch ? request.failure : points).some(isWrite) };
+  }
+
+  *#prepare(
+    attempt: Attempt,
+    request: Spanning,
+    guards: readonly Guard[],
+    parts: Map<Shard, Point[]>,
+  ): Task<Round | Result> {
+    const { txn, number, shards, shardOf, asked, requester } = attempt;
+    const { electionTimeoutMs } = this.#options.timing ?? DEFAULT_TIMING;
+    const footprint = footprintOf(request);
+    const [locks, ownGuards] = [new Map<Shard, OfKey[]>(), new Map<Shard, Guard[]>()];
+    if (footprint !== 'all') for (const key of footprint) addTo(locks, shardOf(key.key), key);
+    for (const guard of guards) addTo(ownGuards, shardOf(guard.key), guard);
+    const home = shards[shards.length - 1];
+    const common = {
+      type: 'txn-prepare',
+      txn,
+      home: home.first,
+      epoch: home.epoch,
+      patienceMs: Math.ceil(
+        electionTimeoutMs * (1 + shards.length / 64) * 2 ** Math.min(number + 1, PATIENCE_DOUBLINGS_MAX),
+      ),
+      waits: number > 0,
+      ...(footprint === 'all' && !isPoint(request) && { write: request }),
+    } as const;
+    const calls = shards.map((shard, at): Call & { target: Shard } => {
+      const own = {
+        locks: locks.get(shard) ?? null,
+        guards: ownGuards.get(shard) ?? [],
+        points: parts.get(shard) ?? [],
+      };
+      const prepare: RequestOf<'txn-prepare'> = { ...common, ...own, end: shard.end };
+      return { target: shard, run: [prepare], requester: number === 0 || at === 0 ? requester : null };
+    });
+    const all: Round = new Map();
+    for (const batch of number === 0 ? [calls] : calls.map((one) => [one])) {
+      for (const { target } of batch) asked.add(target);
+      const round = yield* collect(batch);
+      if (!(round instanceof Map)) return round;
+      for (const [shard, prepared] of round) all.set(shard, prepared);
+    }
+    return all;
+  }
+}
+
+type Round = Map<Shard, Extract<Result, { type: 'transaction' }>>;
+
+/** Sends a round of requests that execute commands under locks. Returns why the attempt fails if one did not. */
+function* collect(calls: readonly (Call & { readonly target: Shard })[]): Task<Round | Result> {
+  const round: Round = new Map();
+  let failure: Result | null = null;
+  for (const [at, [result]] of (yield calls).entries()) {
+    const shard = calls[at].target;
+    if (result.type === 'transaction') round.set(shard, result);
+    else if (result.type === 'count') shard.epoch = Math.max(shard.epoch, result.count);
+    // Without a commit nothing takes effect, so an unknown outcome of this step is not one of the transaction.
+    if (result.type === 'error' && result.code !== 'unknown' && !hasReason(result, 'locked'))
+      failure = result;
+    else if (result.type !== 'transaction') failure ??= AGAIN;
+  }
+  return failure ?? round;
+}
+
+function resultsOf(round: Round): Map<Shard, readonly Result[]> {
+  return new Map([...round].map(([shard, { results }]) => [shard, results]));
+}
+
+/** Tells the shards the outcome. @param home The home if it has committed. It forgets the decision once all know it. */
+export function* finish(txn: string, shards: readonly Shard[], home: Shard | null): Task<void> {
+  const results = yield shards.map((target) => ({
+    target,
+    run: [{ type: 'txn-finish', txn, commits: home !== null }],
+  }));
+  if (home !== null && shards.length > 0 && results.every(([result]) => result.type === 'ok'))
+    yield* call(home, { type: 'txn-forget', txn });
+}

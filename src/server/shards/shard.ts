@@ -1,0 +1,104 @@
+/** One shard as a node sees it: its replica here, if any, and its leader's last report. The shard's router uses it as its replica. */
+import type { Caller, Run, RunDone } from '../../kv/run.ts';
+import { isShard, type ShardState } from '../../kv/shard/shard_state.ts';
+import type { GroupId } from '../../log/entry.ts';
+import { isVoter } from '../../raft/configuration.ts';
+import type { NodeId } from '../../raft/message.ts';
+import { NOT_LEADER } from '../../replica/refusal.ts';
+import { makeRouter, type SharedParts } from '../host_group.ts';
+import type { HostedGroup } from '../hosted_group.ts';
+import { DEFAULT_TIMEOUTS } from '../node_options.ts';
+import type { Router } from '../routing/router.ts';
+import type { RoutedReplica } from '../routing/router_options.ts';
+import { LockQueue } from './lock_queue.ts';
+import { groupOfShard } from './shard_group.ts';
+import type { ShardReport } from './shard_report.ts';
+
+export class Shard implements RoutedReplica {
+  readonly first: number;
+  readonly group: GroupId;
+  readonly router: Router;
+  /** The end of its slots, as far as this node knows. The true end may be lower. */
+  end: number;
+  report: ShardReport | null = null;
+  /** The shard's epoch as a home of transactions, when this node last learned it. */
+  epoch = 0;
+  readonly #shared: SharedParts;
+  #hosted: HostedGroup | null = null;
+  #queue: LockQueue | null = null;
+  #lastLeader: NodeId | null = null;
+
+  constructor(first: number, end: number, shared: SharedParts) {
+    this.first = first;
+    this.end = end;
+    this.group = groupOfShard(first);
+    this.#shared = shared;
+    this.router = makeRouter(this.group, this, shared);
+  }
+
+  get hosted(): HostedGroup | null {
+    return this.#hosted;
+  }
+
+  /** The replica that this replaces must be stopped. */
+  host(hosted: HostedGroup | null): void {
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#shared.options;
+    const queue = this.#queue;
+    this.#hosted = hosted;
+    this.#queue = hosted && new LockQueue(hosted, clock, timeouts.noLeaderMs);
+    queue?.review();
+    this.noticeLeader();
+  }
+
+  /** The replica's state. Null while there is no replica, it is empty, or it still holds its parent's state. */
+  get state(): ShardState | null {
+    const state = this.#hosted?.stateMachine.shard ?? null;
+    return state?.first === this.first && isShard(state) ? state : null;
+  }
+
+  get isLeader(): boolean {
+    return this.#hosted?.replica.isLeader === true;
+  }
+
+  get isAlone(): boolean {
+    return this.#hosted?.replica.isAlone === true;
+  }
+
+  get leader(): NodeId | null {
+    const { report } = this;
+    const { options, peers } = this.#shared;
+    const replica = this.#hosted?.replica;
+    if (replica?.isLeader === true) return options.id;
+    const isReported = report !== null && report.state !== 'retired' && peers.isUp(report.leader);
+    if (isReported && report.term > (replica?.raft.term ?? 0)) return report.leader;
+    return replica?.leader ?? (isReported && !this.isCurrent ? report.leader : null);
+  }
+
+  /** This node has a voting replica with the shard's own state. */
+  get isCurrent(): boolean {
+    const replica = this.#hosted?.replica;
+    if (replica === undefined || this.state === null || replica.maintenance.snapshots.isBusy) return false;
+    return isVoter(replica.raft.configuration, replica.raft.id);
+  }
+
+  get servesReads(): boolean {
+    return this.isCurrent && this.#hosted?.replica.servesReads === true;
+  }
+
+  execute(run: Run, done: RunDone, caller: Caller | null = null): void {
+    if (this.#queue === null) done({ results: [], refusal: NOT_LEADER });
+    else this.#queue.execute(run, done, caller);
+  }
+
+  reviewWaiting(): void {
+    this.#queue?.review();
+  }
+
+  /** Tells the router if the leader has changed. */
+  noticeLeader(): void {
+    const { leader } = this;
+    if (leader === this.#lastLeader) return;
+    this.#lastLeader = leader;
+    this.router.onLeaderChange();
+  }
+}

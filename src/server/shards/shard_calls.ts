@@ -1,0 +1,117 @@
+/**
+ * Runs work that spans several shards. The work is a generator: it yields the runs to send in parallel, or a pause, and is
+ * resumed with their results.
+ */
+import { toError } from '../../base/errors.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
+import type { Request } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import type { Run } from '../../kv/run.ts';
+import { formatSlots } from '../../kv/slots.ts';
+import type { Router } from '../routing/router.ts';
+import { NO_LEADER, type Requester } from '../routing/router_job.ts';
+import { Shard } from './shard.ts';
+
+/** A shard, or the first group. */
+export type Target = Shard | { readonly router: Router };
+
+export interface Call {
+  readonly target: Target;
+  readonly run: Run;
+  readonly requester?: Requester | null;
+}
+
+/** A call's results are those of its whole run, or end with the first error. */
+export type Task<T> = Generator<
+  readonly Call[] | { readonly pauseMs: number },
+  T,
+  readonly (readonly Result[])[]
+>;
+
+export class ShardCalls {
+  readonly #clock: Clock;
+  readonly #onFailure: (error: Error) => void;
+  readonly #pauses = new Map<Timer, () => void>();
+  isStopped = false;
+
+  constructor(clock: Clock, onFailure: (error: Error) => void) {
+    this.#clock = clock;
+    this.#onFailure = onFailure;
+  }
+
+  /** `done` is called once, possibly before this returns. */
+  start<T>(
+    task: Task<T>,
+    done: (value: T) => void = () => {},
+    input: readonly (readonly Result[])[] = [],
+  ): void {
+    let next: ReturnType<Task<T>['next']>;
+    try {
+      next = task.next(input);
+    } catch (error) {
+      this.#onFailure(toError(error));
+      return;
+    }
+    if (next.done === true) done(next.value);
+    else if ('pauseMs' in next.value) this.pause(next.value.pauseMs, () => this.start(task, done));
+    else sendAll(next.value, (results) => this.start(task, done, results));
+  }
+
+  /** Once stopped, it resumes at once. The routers then refuse every run, which ends the work. */
+  pause(ms: number, resume: () => void): void {
+    if (this.isStopped) {
+      resume();
+      return;
+    }
+    const timer = this.#clock.after(ms, () => {
+      this.#pauses.delete(timer);
+      resume();
+    });
+    this.#pauses.set(timer, resume);
+  }
+
+  /** Call it after the routers have stopped. */
+  stop(): void {
+    this.isStopped = true;
+    for (const [timer, resume] of this.#pauses) {
+      timer.cancel();
+      resume();
+    }
+    this.#pauses.clear();
+  }
+}
+
+/** Sends one request, and returns its result. */
+export function* call(target: Target, request: Request): Task<Result> {
+  return (yield [{ target, run: [request] }])[0][0];
+}
+
+export function isError(result: Result): boolean {
+  return result.type === 'error' || result.type === 'script-error';
+}
+
+/** Makes the error of a shard without a leader say which shard it is. */
+export function withShardName(target: Target, result: Result): Result {
+  if (result !== NO_LEADER || !(target instanceof Shard)) return result;
+  return errorResult('unavailable', `no leader in shard ${target.first} (slots ${formatSlots(target)})`);
+}
+
+function sendAll(calls: readonly Call[], done: (results: Result[][]) => void): void {
+  const all = calls.map((): Result[] => []);
+  let left = calls.length;
+  const send = ({ target, run, requester = null }: Call, results: Result[]): void =>
+    target.router.route(
+      run.slice(results.length),
+      (more) => {
+        for (const result of more) results.push(withShardName(target, result));
+        const failed = results.findIndex(isError);
+        if (failed >= 0) results.length = failed + 1;
+        if (failed < 0 && results.length < run.length) send({ target, run, requester }, results);
+        else if (--left === 0) done(all);
+      },
+      'nearest',
+      requester,
+    );
+  if (left === 0) done(all);
+  for (const [at, one] of calls.entries()) send(one, all[at]);
+}

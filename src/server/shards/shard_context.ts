@@ -1,0 +1,21 @@
+/** What the background parts of sharding see of their node. `shards.ts` provides it. */
+import type { HostedGroup } from '../hosted_group.ts';
+import type { NodeOptions } from '../node_options.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { NodeState } from './placement.ts';
+import type { SessionProofs } from './session_proofs.ts';
+import type { ShardCalls } from './shard_calls.ts';
+import type { ShardMap } from './shard_map.ts';
+import type { ShardSettings } from './shard_settings.ts';
+
+export interface ShardContext {
+  readonly options: NodeOptions;
+  readonly peers: Peers;
+  readonly first: HostedGroup;
+  readonly map: ShardMap;
+  readonly calls: ShardCalls;
+  readonly settings: ShardSettings;
+  readonly sessions: SessionProofs;
+  /** The members of the cluster. */
+  nodes(): NodeState[];
+}

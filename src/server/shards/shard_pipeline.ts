@@ -1,0 +1,199 @@
+/**
+ * Routes one connection's runs in a cluster that may be split. Each shard gets its requests as one run, in order, and the
+ * shards work in parallel. A request over several shards waits for those before it, and those after it wait for it.
+ *
+ * As with a router, the caller gets the results of a prefix and sends the rest again. The results that other shards have
+ * given beyond that prefix are kept for then.
+ */
+import { isOnceWrite, isPoint, isWrite } from '../../kv/operation.ts';
+import { isEvaluated, type Request } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { type Run, valueBytes } from '../../kv/run.ts';
+import { crossSlot } from '../../kv/shard/division.ts';
+import { footprintOf, hasReason } from '../../kv/shard/footprint.ts';
+import type { Once } from '../../kv/shard/shard_sessions.ts';
+import { DEFAULT_TIMEOUTS } from '../node_options.ts';
+import { type Done, isStaleRead, type Requester } from '../routing/router_job.ts';
+import { reportsRevision } from '../session/pending_run.ts';
+import { Shard } from './shard.ts';
+import { call, type Target, type Task, withShardName } from './shard_calls.ts';
+import { readFor } from './shard_reads.ts';
+import type { Shards } from './shards.ts';
+import { addTo } from './transaction_plan.ts';
+
+/** The pause before a request is sent again whose shard this node does not know yet. */
+const RETRY_MS = 5;
+/** While the kept results have more bytes than this, only the shard of the first request goes on. */
+const KEPT_BYTES_MAX = 8 * 1024 * 1024;
+const SCRIPT_SPANS_SHARDS = crossSlot(
+  'the keys of a script, or of a transaction with a script or a scan, must lie in one shard',
+);
+const NO_RUN: Run = [];
+
+export class ShardPipeline {
+  readonly #shards: Shards;
+  #run = NO_RUN;
+  #done: Done = () => {};
+  #requester: Requester = { waitingSinceMs: 0, hasGivenUp: false };
+  /** The results so far, at the positions of their requests. */
+  #results: (Result | undefined)[] = [];
+  /** When the first request was first refused for a reason that soon passes. */
+  #refusedAtMs: number | null = null;
+
+  constructor(shards: Shards) {
+    this.#shards = shards;
+  }
+
+  /** Like `Router.route`, one run at a time. */
+  route(run: Run, done: Done, requester: Requester): void {
+    if (run.length !== this.#run.length || run[0] !== this.#run[0]) this.#results.length = 0;
+    this.#run = run;
+    this.#done = done;
+    this.#requester = requester;
+    if (this.#shards.map.isSplit) this.#advance();
+    else this.#shards.first.router.route(run, this.#onUnsplit, 'nearest', requester);
+  }
+
+  readonly #onUnsplit: Done = (results) => {
+    if (!results.some(isMisrouted)) {
+      this.#run = NO_RUN;
+      this.#done(results);
+      return;
+    }
+    this.#shards.map.learn(0);
+    this.#results = results.map((result) => (isMisrouted(result) ? undefined : result));
+    this.#advance();
+  };
+
+  #advance(): void {
+    if (this.#results[0] !== undefined) {
+      this.#answer();
+      return;
+    }
+    const parts = this.#divide();
+    if (parts.size === 0) {
+      this.#shards.calls.start(this.#span(this.#run[0]), (result) => {
+        this.#take(0, result);
+        this.#afterRound(result);
+      });
+      return;
+    }
+    let left = parts.size;
+    let first: Result | undefined;
+    for (const [target, part] of parts) {
+      const onResults: Done = (results) => {
+        for (let at = 0; at < results.length; at++)
+          this.#take(part[at].at, withShardName(target, results[at]));
+        if (part[0].at === 0) [first] = results;
+        if (--left === 0) this.#afterRound(first);
+      };
+      target.router.route(
+        part.map(({ request }) => request),
+        onResults,
+        'nearest',
+        this.#requester,
+      );
+    }
+  }
+
+  /** The unanswered requests of each shard, up to the first request that needs more than one. */
+  #divide(): Map<Target, { readonly at: number; readonly request: Request }[]> {
+    const parts = new Map<Target, { readonly at: number; readonly request: Request }[]>();
+    const keptBytes = this.#results.reduce(
+      (sum: number, result) => sum + (result ? valueBytes(result) : 0),
+      0,
+    );
+    for (let at = 0; at < this.#run.length; at++) {
+      if (this.#results[at] !== undefined) continue;
+      const target = this.#targetOf(this.#run[at]);
+      const request = target instanceof Shard ? this.#requestFor(target, this.#run[at]) : this.#run[at];
+      if (target === null || request === null) break;
+      if (keptBytes <= KEPT_BYTES_MAX || at === 0 || parts.has(target)) addTo(parts, target, { at, request });
+    }
+    return parts;
+  }
+
+  /** Null if the request needs several shards, or work of this node. */
+  #targetOf(request: Request): Target | null {
+    const { map, first } = this.#shards;
+    if (request.type === 'session-close' || request.type === 'member-remove') return null;
+    const footprint = footprintOf(request);
+    if (footprint === 'all') return isEvaluated(request) && map.all.length === 1 ? map.all[0] : null;
+    if (footprint.length === 0) return isEvaluated(request) ? map.all[0] : first;
+    const shard = map.ofKey(footprint[0].key);
+    for (let at = 1; at < footprint.length; at++) if (map.ofKey(footprint[at].key) !== shard) return null;
+    return shard;
+  }
+
+  #requestFor(shard: Shard, request: Request): Request | null {
+    if (!isWrite(request)) return reportsRevision(request.terms) ? null : readFor(shard, request);
+    if (request.type !== 'session-write') return request;
+    const once = this.#shards.sessions.proveLocally(request);
+    return once && { type: 'shard-session-write', ...once, write: request.write };
+  }
+
+  *#span(request: Request): Task<Result> {
+    const { first, sessions, reads, transactions } = this.#shards;
+    if (request.type === 'session-close') sessions.doubt(request.session);
+    if (request.type === 'member-remove' && this.#shards.needsDraining(request.id))
+      return errorResult(
+        'invalid',
+        `node ${request.id} still has replicas of shards: drain it first (MEMBER DRAIN ${request.id})`,
+      );
+    if (request.type === 'session-close' || request.type === 'member-remove')
+      return yield* call(first, request);
+    if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;
+    if (!isWrite(request)) {
+      // WATCH needs no common moment, since EXEC checks all its revisions under locks.
+      const needsLocks = isPoint(request) && !isStaleRead(request) && request.type !== 'revisions';
+      return yield* needsLocks
+        ? transactions.execute(request, null, this.#requester)
+        : reads.execute(request, this.#requester);
+    }
+    if (isOnceWrite(request)) return yield* transactions.execute(request, null, this.#requester);
+    if (request.type !== 'session-write')
+      return errorResult('invalid', `'${request.type}' cannot write several shards`);
+    const proof: Once | Result = yield* sessions.prove(request);
+    if ('type' in proof) return proof;
+    const target = this.#targetOf(request);
+    if (target === null) return yield* transactions.execute(request.write, proof, this.#requester);
+    return yield* call(target, { type: 'shard-session-write', ...proof, write: request.write });
+  }
+
+  #take(at: number, result: Result): void {
+    const request = this.#run[at];
+    if (result.type !== 'error') this.#results[at] = result;
+    else if (result.reason === 'session-unproven' && request.type === 'session-write')
+      this.#shards.sessions.doubt(request.session);
+    else if (!isMisrouted(result) && !(hasReason(result, 'locked') && isStaleRead(request)))
+      this.#results[at] = result;
+  }
+
+  /** @param first What the first request was answered, which may be a refusal that calls for another attempt. */
+  #afterRound(first: Result | undefined): void {
+    const { options, calls } = this.#shards;
+    if (this.#results[0] === undefined) {
+      const nowMs = options.clock.monotonicMs();
+      this.#refusedAtMs ??= nowMs;
+      const isLate = nowMs >= this.#refusedAtMs + (options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs;
+      if (!isLate && !calls.isStopped) {
+        calls.pause(RETRY_MS, () => this.#advance());
+        return;
+      }
+      this.#results[0] = first;
+    }
+    this.#answer();
+  }
+
+  #answer(): void {
+    let count = 0;
+    while (this.#results[count] !== undefined) count++;
+    this.#run = this.#run.slice(count);
+    this.#refusedAtMs = null;
+    this.#done(this.#results.splice(0, count) as Result[]);
+  }
+}
+
+function isMisrouted(result: Result): boolean {
+  return hasReason(result, 'wrong-shard');
+}

@@ -1,0 +1,206 @@
+/**
+ * Reads that ask several shards without locks: scans, feeds, WATCH and stale reads. Each shard shows one moment.
+ *
+ * A `shard-mark` follows each shard's read. It tells how far that shard's slots reached afterwards, which exposes a split
+ * that this node's map lacks, and gives the index for positions.
+ */
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { answerTooLong } from '../../kv/answers.ts';
+import { isPoint, keysOf, operationOf } from '../../kv/operation.ts';
+import type { LongRead, PointRead, Read, ReadTerms, RequestOf } from '../../kv/request.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { answerBytes } from '../../kv/run.ts';
+import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
+import { WRONG_SHARD } from '../../kv/shard/footprint.ts';
+import { formatPosition, indexIn, type Mark, type Position } from '../../kv/shard/position.ts';
+import { SLOTS } from '../../kv/slots.ts';
+import type { Requester } from '../routing/router_job.ts';
+import type { Shard } from './shard.ts';
+import { isError, type Task } from './shard_calls.ts';
+import type { ShardMap } from './shard_map.ts';
+import { divide } from './transaction_plan.ts';
+
+/** This many shards are read at once, which bounds the memory of their answers. */
+const PARALLEL_MAX = 16;
+const FEED_PAGE_BYTES = ANSWER_BYTES_MAX / 4;
+const NOT_A_POSITION = errorResult(
+  'invalid',
+  'the cluster has several shards: feed from $, or from a position that FEED has answered',
+);
+const DROPPED = errorResult(
+  'invalid',
+  'changes after this position are not kept any more, since the bucket was dropped: read the keys anew and feed from there',
+);
+
+/** A read of one shard, and the slots that this node takes the shard to have. */
+interface Part {
+  readonly shard: Shard;
+  readonly end: number;
+  readonly read: Read;
+}
+
+interface Answered {
+  readonly result: Result;
+  readonly mark: Mark;
+  readonly rootIndex: number;
+}
+
+/** The read as this shard can serve it here. A bound that its replica cannot check makes it linearizable, which meets any. */
+export function readFor(shard: Shard, read: Read): Read {
+  const { terms, ...plain } = read;
+  if (terms?.consistency !== 'stale') return read;
+  const { minPosition, minRevision, maxAgeMs } = terms;
+  const index =
+    minPosition === undefined ? (minRevision > 0 ? 'narrower' : 'none') : indexIn(minPosition, shard);
+  // A replica that has not applied a known split would answer for the slots of both halves.
+  if (index === 'narrower' || !shard.isCurrent || shard.state?.end !== shard.end) return plain;
+  const own: ReadTerms = {
+    consistency: 'stale',
+    maxAgeMs,
+    minRevision: index === 'none' ? 0 : index,
+    answer: 'plain',
+  };
+  return { ...plain, terms: own };
+}
+
+export class ShardReads {
+  readonly #map: ShardMap;
+  /** Feeds start at each shard in turn, so that a busy one does not fill every page. */
+  #turn = 0;
+
+  constructor(map: ShardMap) {
+    this.#map = map;
+  }
+
+  /** A `wrong-shard` result means that the map was outdated. */
+  *execute(read: Read, requester: Requester): Task<Result> {
+    if (read.type === 'feed') return yield* this.#feed(read, requester);
+    const marks: Mark[] = [];
+    const result = yield* isPoint(read) || 'key' in read
+      ? this.#readKeys(read, marks, requester)
+      : this.#scan(read, marks, requester);
+    const { terms } = read;
+    if (isError(result) || terms?.consistency !== 'stale' || terms.answer === 'plain') return result;
+    return { type: 'list', items: [positionResult(marks), result] };
+  }
+
+  *#readKeys(read: Read, marks: Mark[], requester: Requester): Task<Result> {
+    const shardOf = (key: Uint8Array): Shard => this.#map.ofKey(key);
+    const division = isPoint(read)
+      ? divide(read, shardOf)
+      : { parts: [read], join: ([one]: readonly Result[]) => one };
+    const parts = division.parts.map((part) =>
+      partOf(shardOf(keysOf(part as PointRead)[0].key), part as Read),
+    );
+    const results: Result[] = [];
+    const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
+      results.push(result);
+      marks.push(mark);
+      return answerBytes({ type: 'list', items: results }) > ANSWER_BYTES_MAX ? answerTooLong() : null;
+    });
+    return failure ?? ('join' in division ? division.join(results) : WRONG_SHARD);
+  }
+
+  *#scan(read: LongRead & Read, marks: Mark[], requester: Requester): Task<Result> {
+    const { merge, finish, label } = operationOf(read);
+    if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
+    // Merges results of equally many shards, so that each item is copied only log(shards) times.
+    const stack: Result[] = [];
+    const mergeLast = (): Result => {
+      const [one, other] = stack.splice(-2);
+      stack.push(isError(other) ? other : merge(read, one, other));
+      return stack[stack.length - 1];
+    };
+    const parts = this.#map.all.map((shard) => partOf(shard, read));
+    const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
+      stack.push(result);
+      for (let count = marks.push(mark); count % 2 === 0; count /= 2) mergeLast();
+      return stack.find(isError) ?? null;
+    });
+    if (failure !== null) return failure;
+    while (stack.length > 1) mergeLast();
+    return isError(stack[0]) ? stack[0] : finish(read, stack[0]);
+  }
+
+  *#feed(read: RequestOf<'feed'> & Read, requester: Requester): Task<Result> {
+    const { position: given, ...plain } = read;
+    const position = given ?? (read.since === null ? null : [{ first: 0, end: SLOTS, index: read.since }]);
+    const { all } = this.#map;
+    const marks = new Map<number, Mark>();
+    const parts: Part[] = [];
+    for (const shard of all) {
+      const index = position === null ? null : indexIn(position, shard);
+      if (index === 'none') return NOT_A_POSITION;
+      if (index === 'narrower') return WRONG_SHARD;
+      marks.set(shard.first, { first: shard.first, end: shard.end, index: index ?? 0 });
+      parts.push(partOf(shard, { ...plain, since: index }));
+    }
+    const start = this.#turn++ % parts.length;
+    const changes: Result[] = [];
+    let bytes = 0;
+    const failure = yield* this.#ask(
+      [...parts.slice(start), ...parts.slice(0, start)],
+      requester,
+      ({ result, mark, rootIndex }) => {
+        // Only before the first split did a revision mean the same in all shards.
+        if (given === undefined && (read.since ?? 0) > rootIndex) return NOT_A_POSITION;
+        const [through, page] = itemsOf(result);
+        // Each shard lists a drop at its own place, and a reader could not tell which of the other shards' changes it covers.
+        if (
+          itemsOf(page).some(
+            (change) => fromUtf8(bytesOf(itemsOf(change)[1]) ?? new Uint8Array(0)) === 'drop',
+          )
+        )
+          return DROPPED;
+        marks.set(mark.first, { ...mark, index: countOf(through) });
+        for (const change of itemsOf(page)) changes.push(change);
+        bytes += answerBytes(page);
+        return changes.length >= read.limit || bytes >= FEED_PAGE_BYTES ? 'enough' : null;
+      },
+    );
+    return (
+      failure ?? {
+        type: 'list',
+        items: [positionResult([...marks.values()]), { type: 'list', items: changes }],
+      }
+    );
+  }
+
+  /** Passes the answers to `take` in order, until it returns something. Returns the first error, or null. */
+  *#ask(
+    parts: readonly Part[],
+    requester: Requester,
+    take: (answered: Answered) => Result | 'enough' | null,
+  ): Task<Result | null> {
+    for (let from = 0; from < parts.length; from += PARALLEL_MAX) {
+      const batch = parts.slice(from, from + PARALLEL_MAX);
+      const answers = yield batch.map(({ shard, read }) => ({
+        target: shard,
+        run: [read, { type: 'shard-mark', ...(read.terms && { terms: read.terms }) }],
+        requester: from === 0 ? requester : null,
+      }));
+      for (const [at, results] of answers.entries()) {
+        const error = results.find(isError);
+        if (error !== undefined) return error;
+        const [end, index, rootIndex] = itemsOf(results[1]).map(countOf);
+        const { shard, end: expected } = batch[at];
+        if (end !== expected) {
+          this.#map.learnEnd(end);
+          return WRONG_SHARD;
+        }
+        const taken = take({ result: results[0], mark: { first: shard.first, end, index }, rootIndex });
+        if (taken !== null) return taken === 'enough' ? null : taken;
+      }
+    }
+    return null;
+  }
+}
+
+function partOf(shard: Shard, read: Read): Part {
+  return { shard, end: shard.end, read: readFor(shard, read) };
+}
+
+function positionResult(marks: Position): Result {
+  return { type: 'value', value: utf8(formatPosition(marks.toSorted((a, b) => a.first - b.first))) };
+}

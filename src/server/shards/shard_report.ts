@@ -1,0 +1,76 @@
+/**
+ * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports]` in a snapshot frame. Each node
+ * of a sharded cluster sends a pulse to every peer several times per election timeout, with the reports that have changed.
+ */
+import * as field from '../../kv/field_codecs.ts';
+import { SLOTS, type SlotRange } from '../../kv/slots.ts';
+import type { Index, Term } from '../../log/entry.ts';
+import type { NodeId } from '../../raft/message.ts';
+
+export interface ShardReport extends SlotRange {
+  readonly term: Term;
+  /** The sender. It has `retired` once it no longer leads. */
+  readonly leader: NodeId;
+  readonly state: 'awake' | 'asleep' | 'retired';
+  /** The end of the leader's log. While it is awake, a new index alone causes no new report. */
+  readonly lastIndex: Index;
+  readonly voters: readonly NodeId[];
+  readonly learners: readonly NodeId[];
+  /** The members of a change in progress that are neither, and whether there is such a change. */
+  readonly leaving: readonly NodeId[];
+  readonly isChanging: boolean;
+  /** Keys of other shards remain from a split. */
+  readonly isSweeping: boolean;
+  /** The estimated table bytes of the shard's own keys, and the slot that halves them. */
+  readonly bytes: number;
+  readonly middle: number;
+}
+
+export interface Pulse {
+  readonly zone: string;
+  readonly reports: readonly ShardReport[];
+}
+
+const PULSE_TYPE = 33;
+const nodes = field.list(field.number);
+const FIELDS = field.fieldList({
+  first: field.number,
+  end: field.number,
+  term: field.number,
+  leader: field.number,
+  state: field.oneOf('awake', 'asleep', 'retired'),
+  lastIndex: field.number,
+  voters: nodes,
+  learners: nodes,
+  leaving: nodes,
+  isChanging: field.flag,
+  isSweeping: field.flag,
+  bytes: field.number,
+  middle: field.number,
+} satisfies field.FieldCodecs<ShardReport>);
+
+export function encodePulse({ zone, reports }: Pulse): unknown[] {
+  return [PULSE_TYPE, zone, reports.map((report) => field.encodeFields({ ...report, type: '' }, FIELDS))];
+}
+
+/**
+ * @returns null for any other message.
+ * @throws EnvelopeError `FORMAT`
+ */
+export function decodePulse([type, zone, encoded]: readonly unknown[]): Pulse | null {
+  if (type !== PULSE_TYPE) return null;
+  const reports = field
+    .decodeList(encoded)
+    .map((raw) => field.decodeFields('', FIELDS, field.decodeList(raw)) as ShardReport);
+  if (reports.some(({ first, end }) => first < 0 || end <= first || end > SLOTS))
+    throw field.malformed('a shard has no slots');
+  return { zone: field.decodeText(zone), reports };
+}
+
+export function isEmptyPulse([type, , reports]: readonly unknown[]): boolean {
+  return type === PULSE_TYPE && Array.isArray(reports) && reports.length === 0;
+}
+
+export function membersIn({ voters, learners, leaving }: ShardReport): NodeId[] {
+  return [...voters, ...learners, ...leaving];
+}

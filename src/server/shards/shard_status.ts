@@ -1,0 +1,87 @@
+/** The shards as this node knows them, for SHARD LIST, SHARD STATUS, INFO and the metrics. */
+import type { NodeId } from '../../raft/message.ts';
+import { planPlacement } from './placement.ts';
+import type { Shard } from './shard.ts';
+import type { ShardContext } from './shard_context.ts';
+
+export const SHARD_STATES = ['no-leader', 'moving', 'degraded', 'sweeping', 'idle', 'active'] as const;
+
+export interface ShardRow {
+  readonly shard: Shard;
+  readonly leader: NodeId | null;
+  readonly voters: readonly NodeId[];
+  readonly learners: readonly NodeId[];
+  readonly bytes: number;
+  /** The first that applies. `degraded`: a voter is unreachable. `sweeping`: it still deletes the other half of a split. */
+  readonly state: (typeof SHARD_STATES)[number];
+}
+
+export function shardRows(shards: ShardContext): ShardRow[] {
+  const up = shards.nodes().flatMap(({ id, health }) => (health === 'up' ? [id] : []));
+  return shards.map.all.map((shard) => {
+    const { report, leader, hosted } = shard;
+    const { voters = [], learners = [] } = report ?? hosted?.replica.raft.configuration ?? {};
+    const conditions = {
+      'no-leader': leader === null,
+      moving: learners.length > 0 || report?.isChanging === true,
+      degraded: !voters.every((id) => up.includes(id)),
+      sweeping: report?.isSweeping === true,
+      idle: report?.state === 'asleep',
+      active: true,
+    };
+    return {
+      shard,
+      leader,
+      voters,
+      learners,
+      bytes: report?.bytes ?? 0,
+      state: SHARD_STATES.find((state) => conditions[state]) ?? 'active',
+    };
+  });
+}
+
+/** The fields of INFO. A cluster that was never split has none. */
+export function shardInfo({ map }: ShardContext): Record<string, string | number> {
+  if (!map.isSplit) return {};
+  return {
+    shards: map.all.length,
+    shards_hosted: map.all.filter(({ hosted }) => hosted !== null).length,
+    shards_led: map.all.filter(({ isLeader }) => isLeader).length,
+    shards_without_leader:
+      map.all.flatMap(({ first, leader }) => (leader === null ? [first] : [])).join(' ') || 'none',
+  };
+}
+
+/** The settings, the work that is left, and a line for each node. */
+export function shardStatus(shards: ShardContext): Record<string, string | number> {
+  const { map, settings } = shards;
+  const { replicas, splitBytes, deadMs, splits, moves, draining, isRebalancing } = settings.current;
+  const [rows, nodes] = [shardRows(shards), shards.nodes()];
+  const reports = map.all.flatMap(({ report }) => report ?? []);
+  const plan = planPlacement(nodes, reports, settings.current, () => true);
+  const hasWishes = splits.length + moves.length > 0 || isRebalancing;
+  const isSettled =
+    !hasWishes &&
+    plan.isSettled &&
+    plan.steps.length === 0 &&
+    rows.every(({ shard, leader }) => leader !== null && shard.report?.end === shard.end);
+  const lines = nodes.map(({ id, zone, health }) => {
+    const held = rows.filter(({ voters, learners }) => voters.includes(id) || learners.includes(id)).length;
+    const state = health === 'up' && draining.includes(id) ? (held === 0 ? 'drained' : 'draining') : health;
+    return [
+      `node_${id}`,
+      `state=${state},replicas=${held},leaders=${rows.filter(({ leader }) => leader === id).length},zone=${zone}`,
+    ];
+  });
+  return {
+    shards: rows.length,
+    replicas,
+    split_bytes: splitBytes,
+    dead_ms: deadMs,
+    splits_left: splits.filter((slot) => !map.isSplit || map.ofSlot(slot).first !== slot).length,
+    moves_left: moves.length,
+    rebalancing: isRebalancing ? 'yes' : 'no',
+    settled: isSettled ? 'yes' : 'no',
+    ...Object.fromEntries(lines),
+  };
+}

@@ -1,0 +1,166 @@
+/**
+ * The background work that a node does for its shards, once per pulse: it resolves abandoned transactions, forgets ended
+ * sessions, keeps all memtables within one budget, and wakes sleeping replicas that have work.
+ */
+
+import { CorruptionError, DiskError } from '../../base/errors.ts';
+import { sometimes } from '../../base/rare.ts';
+import { keyAfter, keysIn } from '../../kv/collections.ts';
+import { sessionOfKey, sessionRange } from '../../kv/key_space.ts';
+import type { ShardState } from '../../kv/shard/shard_state.ts';
+import { DEFAULTS } from '../../lsm/store_options.ts';
+import { DEFAULT_TIMING } from '../../raft/core.ts';
+import { DEFAULT_SNAPSHOT_LIMITS } from '../../replica/transfer/snapshots.ts';
+import type { HostedGroup } from '../hosted_group.ts';
+import { finish } from './cross_shard.ts';
+import type { Shard } from './shard.ts';
+import { call, type Task } from './shard_calls.ts';
+import type { ShardContext } from './shard_context.ts';
+
+/** Each pulse checks at most this many sessions, of one shard. */
+const SESSIONS_MAX = 256;
+/** A sleeping replica gets a turn once in this many pulses, for work that nothing announces. */
+const SLEEP_PULSES = 50;
+/** The home repeats a decision after this many election timeouts, in case the coordinator has died. */
+const DECISION_TIMEOUTS = 2;
+/** A shard that is about to split flushes above this share of a memtable, so that the split's own flush is short. */
+const BEFORE_SPLIT_SHARE = 1 / 32;
+
+export class ShardUpkeep {
+  readonly #shards: ShardContext;
+  /** When each open transaction of a shard that this node leads is next looked into. Infinite while that is in progress. */
+  #dueAtMs = new Map<string, number>();
+  /** The replicas with a flush or a tick of this class in progress. */
+  readonly #busy = new WeakSet<HostedGroup>();
+  readonly #sessionCursors = new WeakMap<Shard, Uint8Array>();
+  #pulses = 0;
+
+  constructor(shards: ShardContext) {
+    this.#shards = shards;
+  }
+
+  review(nowMs: number): void {
+    const { all } = this.#shards.map;
+    const dueAtMs = this.#dueAtMs;
+    this.#dueAtMs = new Map();
+    this.#pulses++;
+    for (const [at, shard] of all.entries()) {
+      const { hosted, state } = shard;
+      if (hosted === null) continue;
+      shard.reviewWaiting();
+      if (hosted.replica.isAsleep && ((this.#pulses + at) % SLEEP_PULSES === 0 || hasWork(hosted)))
+        hosted.replica.review();
+      this.#unpinLog(shard, hosted);
+      if (state === null || !shard.isLeader) continue;
+      this.#resolve(shard, state, dueAtMs, nowMs);
+      if (this.#pulses % all.length === at) this.#forgetSessions(shard, hosted);
+    }
+    this.#flushBeforeSplits();
+  }
+
+  /** Flushes the fullest memtable while all together hold more than one group's would. */
+  limitMemtables(): void {
+    const { memtableBytes, immutableMemtablesMax } = { ...DEFAULTS, ...this.#shards.options.store };
+    let [total, fullest] = [0, null as HostedGroup | null];
+    for (const { hosted } of this.#shards.map.all) {
+      if (hosted === null) continue;
+      total += hosted.store.unflushedBytes;
+      if (!this.#busy.has(hosted) && hosted.store.unflushedBytes > (fullest?.store.unflushedBytes ?? 0))
+        fullest = hosted;
+    }
+    if (fullest !== null && total > memtableBytes * immutableMemtablesMax) this.#flush(fullest);
+  }
+
+  #flushBeforeSplits(): void {
+    const { map, first, settings, options } = this.#shards;
+    const bytesMax = BEFORE_SPLIT_SHARE * (options.store?.memtableBytes ?? DEFAULTS.memtableBytes);
+    for (const slot of settings.current.splits) {
+      const hosted = map.isSplit ? map.ofSlot(slot).hosted : first;
+      if (hosted !== null && hosted.store.unflushedBytes > bytesMax) this.#flush(hosted);
+    }
+  }
+
+  #flush(hosted: HostedGroup): void {
+    if (this.#busy.has(hosted) || hosted.replica.isInstalling) return;
+    this.#busy.add(hosted);
+    hosted.store.flush(() => this.#busy.delete(hosted));
+  }
+
+  /** An idle shard's last entry keeps this node's log from shrinking. Its leader's own log may be short, so ask for a tick. */
+  #unpinLog(shard: Shard, hosted: HostedGroup): void {
+    const { replica, log } = hosted;
+    const { logBytesMax } = { ...DEFAULT_SNAPSHOT_LIMITS, ...this.#shards.options.snapshots };
+    if (log.storedBytes <= logBytesMax) return;
+    if (replica.isAsleep) replica.review();
+    if (this.#busy.has(hosted) || shard.isLeader || !replica.maintenance.retention.pinsLog) return;
+    this.#busy.add(hosted);
+    shard.router.route([{ type: 'tick' }], () => this.#busy.delete(hosted));
+  }
+
+  #resolve(
+    shard: Shard,
+    { intents, decisions }: ShardState,
+    known: ReadonlyMap<string, number>,
+    nowMs: number,
+  ): void {
+    const { map, calls, options } = this.#shards;
+    const whenDue = (txn: string, afterMs: number, task: () => Task<void>): void => {
+      const name = `${shard.first} ${txn}`;
+      const dueAtMs = known.get(name) ?? nowMs + afterMs;
+      this.#dueAtMs.set(name, nowMs < dueAtMs ? dueAtMs : Number.POSITIVE_INFINITY);
+      if (nowMs >= dueAtMs) calls.start(task(), () => this.#dueAtMs.set(name, 0));
+    };
+    for (const [txn, { home, epoch, patienceMs }] of intents)
+      whenDue(txn, patienceMs, () => inquire(shard, map.learn(home), txn, epoch));
+    const decisionMs = DECISION_TIMEOUTS * (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
+    for (const [txn, others] of decisions)
+      whenDue(txn, decisionMs, () =>
+        finish(
+          txn,
+          others.map((first) => map.learn(first)),
+          shard,
+        ),
+      );
+  }
+
+  #forgetSessions(shard: Shard, { store, replica }: HostedGroup): void {
+    const { sessions, first } = this.#shards;
+    if (replica.isInstalling || replica.maintenance.refusal !== null) return;
+    let keys: Uint8Array[];
+    try {
+      keys = keysIn(
+        store,
+        { ...sessionRange, gte: this.#sessionCursors.get(shard) ?? sessionRange.gte },
+        SESSIONS_MAX,
+      );
+    } catch (error) {
+      if (error instanceof CorruptionError) store.noteDamage(error);
+      else if (!(error instanceof DiskError)) throw error;
+      return;
+    }
+    this.#sessionCursors.set(
+      shard,
+      keys.length < SESSIONS_MAX ? sessionRange.gte : keyAfter(keys[keys.length - 1]),
+    );
+    const ended = keys
+      .flatMap((key) => sessionOfKey(key) ?? [])
+      .filter((session) => sessions.hasEnded(session));
+    if (ended.length === 0) return;
+    sometimes('a shard forgets ended sessions');
+    shard.router.route(
+      [{ type: 'sessions-forget', sessions: ended, closedIndex: first.store.appliedIndex }],
+      () => {},
+    );
+  }
+}
+
+function hasWork({ replica, store }: HostedGroup): boolean {
+  return replica.hasTimedWork || store.quarantined.length > 0;
+}
+
+/** Asks the home for its decision, which aborts an undecided transaction, and follows it. */
+function* inquire(shard: Shard, home: Shard, txn: string, epoch: number): Task<void> {
+  sometimes('a shard asks about an abandoned transaction');
+  const answer = yield* call(home, { type: 'txn-inquire', txn, epoch });
+  if (answer.type === 'flag') yield* call(shard, { type: 'txn-finish', txn, commits: answer.value });
+}

@@ -1,0 +1,221 @@
+/**
+ * Everything that a node does for sharding, and the parts that do it. See docs/sharding.md. In a cluster that was never split
+ * it sets no timer and sends nothing.
+ */
+
+import { toError } from '../../base/errors.ts';
+import type { Timer } from '../../io/clock.ts';
+import type { Entry, GroupId } from '../../log/entry.ts';
+import { DEFAULT_TIMING } from '../../raft/core.ts';
+import type { NodeId } from '../../raft/message.ts';
+import type { TimedMessage } from '../../replica/message_codec.ts';
+import type { ShardHooks } from '../../replica/replica_options.ts';
+import type { SharedParts } from '../host_group.ts';
+import type { GroupParts, HostedGroup } from '../hosted_group.ts';
+import type { NodeOptions } from '../node_options.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { Router } from '../routing/router.ts';
+import { Balancer } from './balancer.ts';
+import { CrossShard } from './cross_shard.ts';
+import type { NodeState } from './placement.ts';
+import { SessionProofs } from './session_proofs.ts';
+import { Shard } from './shard.ts';
+import { ShardCalls } from './shard_calls.ts';
+import type { ShardContext } from './shard_context.ts';
+import { ShardGossip } from './shard_gossip.ts';
+import { shardOfGroup } from './shard_group.ts';
+import { ShardMap } from './shard_map.ts';
+import { ShardReads } from './shard_reads.ts';
+import { ShardReplicas } from './shard_replicas.ts';
+import { membersIn } from './shard_report.ts';
+import { ShardSettings } from './shard_settings.ts';
+import { ShardUpkeep } from './shard_upkeep.ts';
+
+export interface ShardsOptions {
+  readonly shared: SharedParts;
+  /** The node's groups and routers. Shards add theirs. */
+  readonly groups: Map<GroupId, HostedGroup>;
+  readonly routers: Map<GroupId, Router>;
+  readonly onMembersChange: () => void;
+}
+
+const PULSES_PER_TIMEOUT = 4;
+/** The memtables' budget is checked once in this many turns of shards. */
+const BUDGET_TURNS = 16;
+
+export class Shards implements ShardContext {
+  readonly options: NodeOptions;
+  readonly peers: Peers;
+  readonly first: HostedGroup;
+  readonly map: ShardMap;
+  readonly calls: ShardCalls;
+  readonly settings: ShardSettings;
+  readonly sessions: SessionProofs;
+  readonly transactions: CrossShard;
+  readonly reads: ShardReads;
+  readonly gossip: ShardGossip;
+  readonly #parts: ShardsOptions;
+  readonly #replicas: ShardReplicas;
+  readonly #upkeep: ShardUpkeep;
+  readonly #balancer: Balancer;
+  readonly #startedAtMs: number;
+  #timer: Timer | null = null;
+  #turns = 0;
+  #isDraining = false;
+
+  constructor(parts: ShardsOptions) {
+    const { shared, groups, routers } = parts;
+    const { options } = shared;
+    this.#parts = parts;
+    this.options = options;
+    this.peers = shared.peers;
+    this.first = shared.first();
+    this.#startedAtMs = options.clock.monotonicMs();
+    this.map = new ShardMap((first, end) => {
+      const shard = new Shard(first, end, shared);
+      routers.set(shard.group, shard.router);
+      if (this.calls.isStopped) shard.router.stop();
+      this.#planPulse();
+      return shard;
+    });
+    this.calls = new ShardCalls(options.clock, shared.onFailure);
+    this.settings = new ShardSettings(this.first);
+    this.sessions = new SessionProofs(this.first, options.clock);
+    this.transactions = new CrossShard(options, this.map, this.calls);
+    this.reads = new ShardReads(this.map);
+    this.gossip = new ShardGossip(this);
+    this.#upkeep = new ShardUpkeep(this);
+    this.#balancer = new Balancer(this);
+    this.#replicas = new ShardReplicas({
+      shared,
+      groups,
+      map: this.map,
+      hooksOf: (shard) => this.#hooksOf(shard),
+      onHosted: (shard, { replica }) => {
+        replica.onLeaderChange = () => {
+          shard.noticeLeader();
+          shard.router.onLeaderChange();
+        };
+        replica.onMembersChange = parts.onMembersChange;
+        parts.onMembersChange();
+      },
+    });
+  }
+
+  /** Starts the replicas that the node found on its disk. */
+  open(found: readonly GroupParts[]): void {
+    const shards = found.map(({ group }) => this.map.learn(shardOfGroup(group) ?? 0));
+    for (const [at, shard] of shards.entries()) this.#replicas.host(shard, found[at]);
+    this.onSystemChange();
+  }
+
+  /** The first group may have new settings, or may have been split. */
+  onSystemChange(): void {
+    this.settings.load();
+    if (this.first.stateMachine.shard !== null) this.map.learn(0);
+    if (this.settings.revision > 0) this.#planPulse();
+  }
+
+  prepareSplit(parent: HostedGroup, entry: Entry, at: number): boolean {
+    return this.#replicas.prepareSplit(parent, entry, at);
+  }
+
+  /** A peer addresses this group, so if it is a shard, that shard exists. */
+  learnGroup(group: GroupId): Shard | null {
+    const first = shardOfGroup(group);
+    return first === null ? null : this.map.learn(first);
+  }
+
+  /** Takes a Raft message for a group that this node does not host. */
+  onStrayMessage(group: GroupId, from: NodeId, message: TimedMessage): void {
+    const shard = this.learnGroup(group);
+    if (shard !== null && !this.#isDraining) this.#replicas.onStrayMessage(shard, from, message);
+  }
+
+  nodes(): NodeState[] {
+    const { clock, id: self, timing = DEFAULT_TIMING } = this.options;
+    const { deadMs } = this.settings.current;
+    const sinceStartMs = clock.monotonicMs() - this.#startedAtMs;
+    return this.first.replica.raft.configuration.members.map(({ id }) => {
+      const silentMs = id === self ? 0 : this.peers.watch.silentMs(id);
+      const zone = this.gossip.zones.get(id);
+      const isUp =
+        id === self || (zone !== undefined && this.peers.isUp(id) && silentMs < 2 * timing.electionTimeoutMs);
+      const isDead = deadMs > 0 && Math.min(silentMs, sinceStartMs) > deadMs;
+      return { id, zone: zone ?? '', health: isUp ? 'up' : isDead ? 'dead' : 'down' };
+    });
+  }
+
+  /** Whether the node runs and still has replicas, which would be lost if it were removed and stopped. */
+  needsDraining(id: NodeId): boolean {
+    const isUp = id === this.options.id || this.peers.isUp(id);
+    return isUp && this.map.all.some(({ report }) => report === null || membersIn(report).includes(id));
+  }
+
+  /** The node is shutting down: it takes no more replicas or steps. */
+  drain(): void {
+    this.#isDraining = true;
+  }
+
+  /** Call it after the routers and replicas have stopped. */
+  stop(): void {
+    this.#timer?.cancel();
+    this.#replicas.stop();
+    for (const shard of this.map.all) shard.reviewWaiting();
+    this.calls.stop();
+  }
+
+  #hooksOf(shard: Shard): ShardHooks {
+    return {
+      heardAtMs: (peer) => this.peers.watch.heardAtMs(peer),
+      sleepsAt: (leader, term, index) => {
+        const { report } = shard;
+        const isSame = report?.leader === leader && report.term === term && report.lastIndex === index;
+        return isSame && report.state === 'asleep' && this.peers.isUp(leader);
+      },
+      afterTurn: () => {
+        const end = shard.state?.end ?? shard.end;
+        if (end < shard.end) this.map.learn(end);
+        shard.reviewWaiting();
+        this.gossip.onTurn(shard);
+        if (++this.#turns % BUDGET_TURNS === 0) this.#upkeep.limitMemtables();
+      },
+    };
+  }
+
+  #planPulse(): void {
+    const { clock, timing = DEFAULT_TIMING } = this.options;
+    if (this.calls.isStopped) return;
+    // At the end of the turn: after a pause of the process, timers fire before the peers' pulses are read.
+    this.#timer ??= clock.after(timing.electionTimeoutMs / PULSES_PER_TIMEOUT, () =>
+      clock.later(this.#onPulse),
+    );
+  }
+
+  readonly #onPulse = (): void => {
+    this.#timer = null;
+    if (this.calls.isStopped) return;
+    try {
+      const nowMs = this.options.clock.monotonicMs();
+      for (const shard of this.map.all) this.#review(shard, nowMs);
+      this.gossip.pulse();
+      this.#upkeep.review(nowMs);
+      if (!this.#isDraining) this.#balancer.review(nowMs);
+      this.#planPulse();
+    } catch (error) {
+      this.#parts.shared.onFailure(toError(error));
+    }
+  };
+
+  #review(shard: Shard, nowMs: number): void {
+    const { electionTimeoutMs } = this.options.timing ?? DEFAULT_TIMING;
+    shard.noticeLeader();
+    if (shard.hosted === null) return;
+    const { replica } = shard.hosted;
+    const { leader } = replica.raft;
+    if (replica.isAsleep && !replica.isLeader && leader !== null) {
+      if (nowMs - this.peers.watch.heardAtMs(leader) >= electionTimeoutMs) replica.review();
+    } else this.#replicas.fitJournal(shard);
+    if (this.gossip.hasLeft(shard) && !this.#isDraining) this.#replicas.remove(shard);
+  }
+}
