@@ -2,14 +2,22 @@
  * Empties a node's directory. A crash may interrupt this at any step, so the identity files are durably removed first.
  * Otherwise a node that lost its vote but kept its identity would be admitted again, and could vote twice.
  */
-import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
-import { DIRECTORIES, INCOMPLETE, isStoreFile, isSystemEntry, LIST } from '../embedded/backup/paths.ts';
+import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import {
+  DIRECTORIES,
+  INCOMPLETE,
+  isStoreFile,
+  isSystemEntry,
+  LIST,
+  shardOfPath,
+} from '../embedded/backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
 const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change', 'probe.tmp'] as const;
 /** Matches a node's numbered files: the identities of known peers, and the checkpoints of vector indexes. */
 const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
+const SHARD_PARTS = /^((vote-[ab]|snapshot|mend|odd)(\.new)?|tables\.(new|old))$/;
 
 type Remove = (path: string) => void;
 
@@ -19,6 +27,8 @@ export function clearDirectory(directory: string, remove: Remove = removeAll): v
   syncDirectoryNow(directory);
   for (const part of DIRECTORIES)
     if (existsSync(`${directory}/${part}`)) empty(`${directory}/${part}`, part, remove);
+  for (const name of readdirSync(directory))
+    if (shardOfPath(name) !== null) clearShard(`${directory}/${name}`, remove);
   // Remove the backup's file list only if it is a file. A directory named `BACKUP` (or `backup`, on a case-insensitive file
   // system) belongs to the user.
   if (lstatSync(`${directory}/${LIST}`, { throwIfNoEntry: false })?.isFile()) remove(`${directory}/${LIST}`);
@@ -30,6 +40,14 @@ export function clearDirectory(directory: string, remove: Remove = removeAll): v
   remove(`${directory}/${INCOMPLETE}`);
 }
 
+function clearShard(directory: string, remove: Remove): void {
+  if (!statSync(directory, { throwIfNoEntry: false })?.isDirectory()) return;
+  if (existsSync(`${directory}/tables`)) empty(`${directory}/tables`, 'tables', remove);
+  for (const name of readdirSync(directory))
+    if (SHARD_PARTS.test(name) || NUMBERED.test(name)) remove(`${directory}/${name}`);
+  removeIfEmpty(directory);
+}
+
 /**
  * A mount point or a symbolic link is emptied but not removed. A link's target may also hold unrelated files, which are
  * kept.
@@ -38,6 +56,10 @@ function empty(directory: string, part: (typeof DIRECTORIES)[number], remove: Re
   const isLink = lstatSync(directory).isSymbolicLink();
   for (const name of readdirSync(directory))
     if (isLink ? isStoreFile(part, name) : !isSystemEntry(name)) remove(`${directory}/${name}`);
+  removeIfEmpty(directory);
+}
+
+function removeIfEmpty(directory: string): void {
   syncDirectoryNow(directory);
   try {
     rmdirSync(directory);

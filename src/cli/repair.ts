@@ -7,7 +7,7 @@ import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
 import type { KeySpan, Loss } from '../tools/inspect/loss.ts';
-import { isNodeDirectory, type Repair, repairStore } from '../tools/inspect/repair.ts';
+import { assertNoShards, isNodeDirectory, type Repair, repairStore } from '../tools/inspect/repair.ts';
 import { UsageError } from './args.ts';
 import { type Input, withInput } from './backup_input.ts';
 import { describeKey } from './describe.ts';
@@ -51,6 +51,7 @@ async function repairInput(
   const disk = offlineDisk();
   const { to } = command;
   assertStore(disk, directory);
+  assertNoShards(disk, directory);
   const isNode = isNodeDirectory(disk, directory);
   if (isNode && command.as === '') throw nodeError(directory);
   const unlock = lockToRead(directory);

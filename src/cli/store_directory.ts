@@ -1,7 +1,8 @@
 /** Helpers for the commands that work on a stopped store's directory. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
+import { basename, dirname, resolve } from 'node:path';
 import { EnvelopeError } from '../base/errors.ts';
-import { assertComplete } from '../embedded/backup/paths.ts';
+import { assertComplete, shardOfPath } from '../embedded/backup/paths.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { isStore } from '../tools/inspect/verify.ts';
 
@@ -16,6 +17,9 @@ export function assertStore(disk: NodeDisk, directory: string): void {
   if (!statSync(directory).isDirectory())
     throw new EnvelopeError('USAGE', `${directory} is a file, not a store's directory`);
   assertComplete(disk, directory);
+  const path = resolve(directory);
+  if (shardOfPath(basename(path)) !== null && !existsSync(`${path}/log`) && isStore(disk, dirname(path)))
+    throw new EnvelopeError('USAGE', `${directory} is one shard, without its log: name ${dirname(path)}`);
   if (isStore(disk, directory)) return;
   const nodes = readdirSync(directory).filter((name) => /^node-\d+$/.test(name));
   const hint =

@@ -3,7 +3,7 @@
  * Only one process at a time can open a directory.
  */
 
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkDirectory, checkFields, checkObject, checkSignalAndProgress } from '../base/arguments.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
@@ -22,7 +22,7 @@ import { DEFAULT_BUCKET } from '../kv/request.ts';
 import type { ReadSnapshot } from '../lsm/read_snapshot.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { VectorThreads } from '../threads/vector_threads.ts';
-import { assertComplete } from './backup/paths.ts';
+import { assertComplete, shardOfPath } from './backup/paths.ts';
 import { Batch } from './batch.ts';
 import { Bucket, type BucketReader, type WriteOptions } from './bucket.ts';
 import { bucketNames } from './bucket_names.ts';
@@ -125,11 +125,16 @@ function holdsStore(directory: string): boolean {
 }
 
 /**
- * Rejects a cluster node's directory. Entries appended locally would be mistaken for the replicated ones of the same index
+ * Rejects a directory with shards, and a cluster node's. Entries appended locally would be mistaken for the replicated ones of the same index
  * and term.
  * @throws EnvelopeError `NODE`
  */
 function assertNoNode(directory: string): void {
+  const names = holdsStore(directory) ? attempt('readdir', directory, () => readdirSync(directory)) : [];
+  if (names.some((name) => shardOfPath(name) !== null && existsSync(join(directory, name, 'tables')))) {
+    const advice = 'only a server opens them; envelopedb restore --as server makes one of a backup';
+    throw new EnvelopeError('NODE', `${directory} has shards: ${advice}`);
+  }
   if (!['vote-a', 'vote-b'].some((name) => existsSync(join(directory, name)))) return;
   throw new EnvelopeError(
     'NODE',

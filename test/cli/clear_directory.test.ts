@@ -6,15 +6,16 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { clearDirectory } from '../../src/cli/clear_directory.ts';
 
 const FILES = ['vote-a', 'vote-b', 'founder.json', 'identity.json', 'identity-2', 'identity-3.new', 'odd'];
+const SHARD_FILES = ['shard-0/vote-a', 'shard-0/snapshot', 'shard-0/vectors-3', 'shard-8192/vote-b'];
 let directory = '';
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'envelopedb-clear-'));
-  for (const part of ['log', 'tables']) {
-    mkdirSync(join(directory, part));
+  for (const part of ['log', 'tables', 'shard-0/tables', 'shard-0/tables.old', 'shard-8192/tables.new']) {
+    mkdirSync(join(directory, part), { recursive: true });
     writeFileSync(join(directory, part, 'content'), '');
   }
-  for (const name of [...FILES, 'of-somebody-else']) writeFileSync(join(directory, name), '');
+  for (const name of [...FILES, ...SHARD_FILES, 'of-somebody-else']) writeFileSync(join(directory, name), '');
 });
 
 afterEach(() => rmSync(directory, { recursive: true, force: true }));

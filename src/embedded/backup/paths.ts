@@ -10,9 +10,11 @@ export const LIST = 'BACKUP';
 export const INCOMPLETE = 'INCOMPLETE-COPY';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|identity-\d+|(identity|founder)\.json|BACKUP)$/;
+const SHARD = /^shard-(0|[1-9]\d{0,4})$/;
+const IN_SHARD = /^(vote-[ab]|snapshot|mend|odd)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
 /** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
-const TRANSIENT = /^(LOCK.*|(spare|probe)\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|.*\.new)$/;
+const TRANSIENT = /^(LOCK.*|(spare|probe)\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|tables\.old|.*\.new)$/;
 
 /** Entries that file systems and desktops create in otherwise empty directories. */
 const SYSTEM_ENTRY = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;
@@ -43,21 +45,57 @@ export interface StoreFiles {
   readonly unknown: readonly string[];
 }
 
-/** @throws DiskError */
+/** Includes the files of shards. @throws DiskError */
 export function storeFiles(disk: Disk, directory: string): StoreFiles {
   const files: string[] = [];
   const unknown: string[] = [];
+  const add = (prefix: string, name: string, known: RegExp): void => {
+    if (known.test(name)) files.push(prefix + name);
+    else if (!TRANSIENT.test(name)) unknown.push(prefix + name);
+  };
+  const addAll = (path: string, known: RegExp): void => {
+    for (const name of disk.list(`${directory}/${path}`)) add(`${path}/`, name, known);
+  };
   for (const name of disk.list(directory)) {
-    if (TOP.test(name)) {
-      if (name !== LIST) files.push(name);
-    } else if (name === 'log' || name === 'tables') {
+    if (name === 'log' || name === 'tables') addAll(name, WITHIN[name]);
+    else if (SHARD.test(name) && isDirectory(disk, `${directory}/${name}`)) {
       for (const inner of disk.list(`${directory}/${name}`)) {
-        if (WITHIN[name].test(inner)) files.push(`${name}/${inner}`);
-        else if (!TRANSIENT.test(inner)) unknown.push(`${name}/${inner}`);
+        if (inner === 'tables') addAll(`${name}/tables`, WITHIN.tables);
+        else add(`${name}/`, inner, IN_SHARD);
       }
-    } else if (!TRANSIENT.test(name)) unknown.push(name);
+    } else if (name !== LIST) add('', name, TOP);
   }
   return { files: files.sort(), unknown };
+}
+
+/** The shard that a path relative to a store's directory belongs to, or null. A shard is named by its first slot. */
+export function shardOfPath(path: string): number | null {
+  const first = SHARD.exec(path.split('/')[0])?.[1];
+  return first === undefined ? null : Number(first);
+}
+
+/** The shards that have a directory in a store's, in slot order. That of a removed replica has no `tables`. @throws DiskError */
+export function shardsWithDirectory(disk: Disk, directory: string): number[] {
+  return disk
+    .list(directory)
+    .flatMap((name) => shardOfPath(name) ?? [])
+    .filter((shard) => isDirectory(disk, shardDirectory(directory, shard)))
+    .sort((a, b) => a - b);
+}
+
+/** @param shard Null for the first group, which uses the store's directory itself. */
+export function shardDirectory(directory: string, shard: number | null): string {
+  return shard === null ? directory : `${directory}/shard-${shard}`;
+}
+
+/** Removes a directory with all that is in it. @throws DiskError */
+export function removeTree(disk: Disk, directory: string): void {
+  for (const name of disk.list(directory)) {
+    const path = `${directory}/${name}`;
+    if (isDirectory(disk, path)) removeTree(disk, path);
+    else disk.remove(path);
+  }
+  disk.removeDirectory(directory);
 }
 
 /** The parent directory; `.` for a path without a slash. */

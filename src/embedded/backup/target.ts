@@ -17,6 +17,9 @@ import {
   isSystemEntry,
   LIST,
   parentOf,
+  removeTree,
+  shardDirectory,
+  shardsWithDirectory,
   storeFiles,
   withoutSlash,
 } from './paths.ts';
@@ -111,6 +114,10 @@ export class Target {
       const directory = `${this.partial}/${name}`;
       yield (done) => disk.syncDirectory(directory, done);
     }
+    for (const shard of this.#shardDirectories()) {
+      if (disk.exists(`${shard}/tables`)) yield (done) => disk.syncDirectory(`${shard}/tables`, done);
+      yield (done) => disk.syncDirectory(shard, done);
+    }
     yield (done) => disk.syncDirectory(this.partial, done);
     if (this.isInPlace) disk.remove(this.#marker);
     else disk.renameDirectory(this.partial, this.path);
@@ -195,8 +202,13 @@ export class Target {
     });
     const list = this.#disk.exists(`${this.partial}/${LIST}`) ? [LIST] : [];
     for (const name of new Set([...files, ...passing, ...list]))
-      if (leftovers === 'remove' || !/^tables\/table-\d+$/.test(name))
+      if (leftovers === 'remove' || !/^(shard-\d+\/)?tables\/table-\d+$/.test(name))
         this.#disk.remove(`${this.partial}/${name}`);
+    if (leftovers === 'remove') for (const shard of this.#shardDirectories()) removeTree(this.#disk, shard);
+  }
+
+  #shardDirectories(): string[] {
+    return shardsWithDirectory(this.#disk, this.partial).map((shard) => shardDirectory(this.partial, shard));
   }
 }
 

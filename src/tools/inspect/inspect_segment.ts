@@ -5,6 +5,7 @@ import { lastNonZero } from '../../codec/zeros.ts';
 import { BatchReader, EditKind } from '../../kv/batch.ts';
 import { storeKey } from '../../kv/key_space.ts';
 import type { Write } from '../../kv/request.ts';
+import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import { decodeWrite } from '../../kv/write_codec.ts';
 import { EntryKind } from '../../log/entry.ts';
 import { RECORD_ALIGNMENT_BYTES, RECORD_HEADER_BYTES, RecordKind } from '../../log/record.ts';
@@ -63,12 +64,14 @@ function* describeRecord(
   options: InspectOptions,
 ): Generator<Item> {
   const { recordKind, entryKind, group, index, term, payloadBytes, version } = reader;
+  const shard = shardOfGroup(group);
+  const owner: Fields = shard === null ? { group } : { group, shard };
   if (recordKind === RecordKind.Marker) {
     yield record('marker', offset, { durableSegment: term, durableBelow: index });
-  } else if (recordKind === RecordKind.Reset) yield record('reset', offset, { group, index, term });
+  } else if (recordKind === RecordKind.Reset) yield record('reset', offset, { ...owner, index, term });
   else if (recordKind === RecordKind.Entry) {
     const kind = KIND_NAMES[entryKind] ?? `unknown-${entryKind}`;
-    const identity: Fields = { group, index, term, kind, payloadBytes };
+    const identity: Fields = { ...owner, index, term, kind, payloadBytes };
     if (!isIntact) {
       yield damageAt(offset, 'the payload does not match its checksum, or is cut off', identity);
       return;

@@ -11,6 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { CorruptionError, DiskError, EnvelopeError } from '../../base/errors.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { writeLog } from '../../embedded/backup/log_writing.ts';
+import { shardsWithDirectory } from '../../embedded/backup/paths.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -77,6 +78,16 @@ export function isNodeDirectory(disk: Disk, directory: string): boolean {
   );
 }
 
+/** A repair merges one group's tables and entries, so it would lose the keys of shards. @throws EnvelopeError `USAGE` */
+export function assertNoShards(disk: Disk, directory: string): void {
+  if (shardsWithDirectory(disk, directory).length === 0) return;
+  throw new EnvelopeError(
+    'USAGE',
+    `${directory} has shards, which repair cannot rebuild. If other nodes have replicas of them, start this node and let ` +
+      'them repair it, or replace it (docs/operations.md). Otherwise restore a backup (docs/backups.md)',
+  );
+}
+
 /**
  * Builds the repaired store in a temporary directory and renames it into place. On an error nothing is left behind.
  * @throws EnvelopeError `USAGE`, `EXISTS`, `LOG_FORMAT`, `FORMAT` (a later version wrote it); DiskError
@@ -88,6 +99,7 @@ export function* repairStore(
   options: RepairOptions,
 ): Steps<Repair> {
   if (!isStore(disk, directory)) throw new EnvelopeError('USAGE', `${directory} holds no store`);
+  assertNoShards(disk, directory);
   try {
     yield* target.begin();
     const repair = yield* new StoreRepairer(disk, directory, target.partial, options).run();

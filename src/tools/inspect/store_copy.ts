@@ -6,7 +6,7 @@
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import { type CopiedFile, copyFile } from '../../embedded/backup/file_copy.ts';
 import { type FileList, readList, writeList } from '../../embedded/backup/file_list.ts';
-import { storeFiles } from '../../embedded/backup/paths.ts';
+import { parentOf, shardOfPath, storeFiles } from '../../embedded/backup/paths.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -75,6 +75,7 @@ function* fill(
   let bytes = 0;
   for (const name of files) {
     const path = `${directory}/${name}`;
+    if (shardOfPath(name) !== null) disk.makeDirectory(parentOf(`${target.partial}/${name}`));
     const copied = yield* copyFile(disk, path, `${target.partial}/${name}`, (more) => {
       bytes += more;
       onProgress('copying', bytes, totalBytes);

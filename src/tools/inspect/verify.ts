@@ -1,15 +1,24 @@
 /**
  * Checks every byte of a stopped store: the log, the manifest, all tables, the votes, and the other files of a node or a
- * backup. It also checks that the tables and the log fit together. It changes nothing, and continues after damage, so one
+ * backup, with those of its shards. It also checks that the tables and the log fit together. It changes nothing, and continues after damage, so one
  * run reports it all.
  *
  * Torn tails left by a crash are not damage: the next start truncates them.
  */
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
-import { isSystemEntry, LIST, storeFiles } from '../../embedded/backup/paths.ts';
+import {
+  isSystemEntry,
+  LIST,
+  parentOf,
+  shardDirectory,
+  shardsWithDirectory,
+  storeFiles,
+} from '../../embedded/backup/paths.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
+import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import type { Index } from '../../log/entry.ts';
 import { assertLogContinuesTables, assertNoLog, holdsLog } from '../../log/log_presence.ts';
 import { recoverLog } from '../../log/recovery.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
@@ -19,6 +28,7 @@ import { damageInVotes } from '../../replica/hard_state_file.ts';
 import { causeOf } from './item.ts';
 import { sizeOf } from './read_around.ts';
 import { missingFiles } from './verify_list.ts';
+import { hasVotes, mismatchedShards } from './verify_shards.ts';
 import { checkSmallFile } from './verify_small.ts';
 
 export interface Damage {
@@ -80,7 +90,10 @@ class Verifier {
   readonly #leftovers: string[] = [];
   readonly #unknown: string[] = [];
   /** The last log index that the tables cover. Null if the manifest is damaged. */
-  #flushedIndex: number | null = null;
+  #flushedIndex: Index | null = null;
+  /** The same for each shard that has tables here. */
+  readonly #replicas = new Map<number, Index | null>();
+  #tables = 0;
   #bytes = 0;
   #totalBytes = 0;
 
@@ -98,17 +111,23 @@ class Verifier {
   *run(): Generator<null, Verification, void> {
     const directory = this.#directory;
     const logBytes = this.#sizeOf(`${directory}/log`);
-    this.#totalBytes = logBytes + this.#sizeOf(`${directory}/tables`);
-    const tables = yield* this.#verifyTables(`${directory}/tables`);
+    const shards = shardsWithDirectory(this.#disk, directory);
+    const places = [null, ...shards].map((shard) => shardDirectory(directory, shard));
+    this.#totalBytes = places.reduce((sum, place) => sum + this.#sizeOf(`${place}/tables`), logBytes);
+    this.#flushedIndex = yield* this.#verifyTables(`${directory}/tables`);
+    for (const shard of shards) {
+      const tables = `${shardDirectory(directory, shard)}/tables`;
+      if (this.#disk.exists(tables)) this.#replicas.set(shard, yield* this.#verifyTables(tables));
+    }
     const logRecords = this.#verifyLog(`${directory}/log`);
     this.#advance(logBytes);
     this.#verifyOthers();
-    for (const { path, offset, what } of damageInVotes(this.#disk, directory)) {
+    for (const { path, offset, what } of places.flatMap((place) => damageInVotes(this.#disk, place))) {
       this.#damage.push({ path, offset, what, keys: null });
     }
     return {
       damage: this.#damage,
-      tables,
+      tables: this.#tables,
       logRecords,
       bytes: this.#bytes,
       leftovers: this.#leftovers,
@@ -123,9 +142,12 @@ class Verifier {
     }
     try {
       const { records, groups } = recoverLog(this.#disk, directory);
-      const [group] = groups.values();
-      if (groups.size === 1 && this.#flushedIndex !== null && !this.#isNode()) {
-        const { firstIndex } = group;
+      for (const error of mismatchedShards(this.#disk, this.#directory, this.#replicas, groups))
+        this.#note(error, null);
+      const own = [...groups.values()].filter(({ group }) => shardOfGroup(group) === null);
+      // A node may be installing a snapshot, so a gap between its tables and its log is not damage.
+      if (own.length === 1 && this.#flushedIndex !== null && !hasVotes(this.#disk, this.#directory)) {
+        const [{ firstIndex }] = own;
         this.#guard(null, () =>
           assertLogContinuesTables(this.#directory, this.#flushedIndex ?? 0, firstIndex),
         );
@@ -152,20 +174,16 @@ class Verifier {
     }
   }
 
-  /** A node may be installing a snapshot, so a gap between its tables and its log is not damage. */
-  #isNode(): boolean {
-    return ['vote-a', 'vote-b'].some((name) => this.#disk.exists(`${this.#directory}/${name}`));
-  }
-
   #verifyOthers(): void {
     const directory = this.#directory;
     const { files, unknown } = storeFiles(this.#disk, directory);
     this.#unknown.push(...unknown.map((name) => `${directory}/${name}`));
-    const others = files.filter((name) => !name.includes('/') && !name.startsWith('vote-'));
+    const others = files.filter((name) => !/(^|\/)(log\/|tables\/|vote-)/.test(name));
     for (const name of this.#disk.exists(`${directory}/${LIST}`) ? [...others, LIST] : others) {
-      const finding = checkSmallFile(this.#disk, directory, name);
+      const path = `${directory}/${name}`;
+      const finding = checkSmallFile(this.#disk, parentOf(path), path.slice(path.lastIndexOf('/') + 1));
       if (finding?.type === 'damage') this.#note(finding.error, null);
-      else if (finding?.type === 'unfinished') this.#leftovers.push(`${directory}/${name}`);
+      else if (finding?.type === 'unfinished') this.#leftovers.push(path);
     }
     // A missing file may already have been reported by another check.
     const reported = new Set(this.#damage.map(({ path }) => path));
@@ -173,17 +191,14 @@ class Verifier {
       if (!reported.has(error.path)) this.#note(error, null);
   }
 
-  *#verifyTables(directory: string): Generator<null, number, void> {
-    if (!this.#disk.exists(directory)) {
-      this.#flushedIndex = 0;
-      return 0;
-    }
+  /** Returns the last log index that the tables cover, or null if the manifest is damaged. */
+  *#verifyTables(directory: string): Generator<null, Index | null, void> {
+    if (!this.#disk.exists(directory)) return 0;
     const there = tablesIn(this.#disk.list(directory));
     let known: readonly TableEntry[] | null = null;
+    let flushedIndex: Index | null = null;
     this.#guard(null, () => {
-      const { tables, flushedIndex } = readState(this.#disk, directory);
-      known = tables;
-      this.#flushedIndex = flushedIndex;
+      ({ tables: known, flushedIndex } = readState(this.#disk, directory));
     });
     // Without a readable manifest, check every table in the directory.
     const listed = new Map((known ?? ([] as TableEntry[])).map((entry) => [entry.number, entry]));
@@ -194,7 +209,8 @@ class Verifier {
     for (const number of numbers) {
       yield* this.#verifyTable(tablePath(directory, number), number, listed.get(number));
     }
-    return numbers.length;
+    this.#tables += numbers.length;
+    return flushedIndex;
   }
 
   *#verifyTable(path: string, number: number, entry: TableEntry | undefined): Generator<null, void, void> {

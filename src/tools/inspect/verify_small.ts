@@ -32,7 +32,7 @@ export type Finding =
 
 /**
  * Returns null if the file is intact.
- * @param name A top-level file other than the vote files.
+ * @param name A file directly in a store's or a shard's directory, other than the vote files.
  * @throws DiskError
  */
 export function checkSmallFile(disk: Disk, directory: string, name: string): Finding | null {
