@@ -298,8 +298,9 @@ export class Phases {
   /** Reads every key again and waits for the replicas to converge, within the time bound. */
   #readAll(after: string): void {
     const keys = this.#world.history.keys();
-    let unfinished = 1;
-    this.#world.clients[0].readAll(keys, () => {
+    const [reader] = this.#world.clients;
+    let unfinished = reader === undefined ? 0 : 1;
+    reader?.readAll(keys, () => {
       unfinished--;
       // Writes have ended, so the watchers can finish.
       for (const watcher of this.#world.watchers) {

@@ -133,7 +133,6 @@ export class Node {
       shared,
       groups: this.#groups,
       routers: this.#routers,
-      onMembersChange: () => this.#onMembersChange(),
     });
     this.#shards = shards;
     peers.onLinkUp = (peer) => shards.gossip.onPeerReset(peer);

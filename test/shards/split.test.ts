@@ -220,6 +220,17 @@ describe('idle shards', () => {
     expectAllKeys(rig);
   });
 
+  it('elect new leaders when the old one restarts faster than anybody notices', () => {
+    const rig = filled();
+    rig.operate('SHARD SPLIT INTO 6');
+    rig.run(3000);
+    rig.kill(3);
+    rig.boot(3);
+    rig.run(2000);
+    const led = rig.machines.flatMap(({ id }) => rig.shardsOf(id).map.all.filter(({ isLeader }) => isLeader));
+    expect(led).toHaveLength(6);
+  });
+
   it('do not keep the log from shrinking', () => {
     const rig = filled(4, { snapshots: { logBytesMax: 1 << 18 } });
     rig.operate('SHARD SET REPLICAS 2', 'SHARD SPLIT INTO 8');

@@ -49,7 +49,7 @@ export function describeReplicas(machines: readonly Machine[]): string {
   return `${nodes.join('; ')}; ${compareReplicas(machines) ?? 'all hold the same'}`;
 }
 
-function firstDifference(a: Node, b: Node): string | null {
+export function firstDifference(a: Pick<Node, 'store'>, b: Pick<Node, 'store'>): string | null {
   const left = a.store.iterator();
   const right = b.store.iterator();
   try {

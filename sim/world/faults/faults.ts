@@ -56,6 +56,7 @@ export type OperatorCommand =
   | 'MERGE'
   | 'FLUSH'
   | 'MEMBER LIST'
+  | `${'SHARD' | 'MEMBER DRAIN'} ${string}`
   | `MEMBER ${'TRANSFER' | 'PROMOTE'} ${number}`;
 
 /** One direction of a link, as two node numbers. */

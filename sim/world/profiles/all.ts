@@ -3,6 +3,7 @@
 import type { SimRandom } from '../../env/random.ts';
 import { DIRECTED_PROFILES } from '../directed/all.ts';
 import type { WorldOptions } from '../options.ts';
+import { SHARDS } from '../shards/profile.ts';
 import { CATCH_UP } from './catch_up.ts';
 import { CLIENT_LIBRARY } from './client_library.ts';
 import { COMMANDS } from './commands.ts';
@@ -20,6 +21,7 @@ export const PROFILES: readonly Profile[] = [
   PAUSED_LEADER,
   CATCH_UP,
   COMMANDS,
+  SHARDS,
   ...DIRECTED_PROFILES,
 ];
 

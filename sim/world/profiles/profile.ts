@@ -30,6 +30,8 @@ export interface Actor {
   onCalm(): void;
   /** Called once the cluster has recovered. Makes the last checks and closes the actor's connections. */
   finish?(): void;
+  /** Called once the nodes are back from the blackout. */
+  afterBlackout?(): void;
 }
 
 /** Calls `step` at an interval, until the returned function is called. */

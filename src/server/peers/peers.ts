@@ -16,6 +16,7 @@ import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
 import type { Router } from '../routing/router.ts';
 import type { OutdatedMember, Response } from '../routing/run_frames.ts';
 import { SecretExchange } from '../security.ts';
+import { shardOfGroup } from '../shards/shard_group.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
@@ -213,7 +214,9 @@ export class Peers {
   /** The other members of the committed configuration and of all later ones. */
   #known(): readonly Member[] {
     const known = new Map<NodeId, Member>();
-    for (const { replica } of this.#groups.values()) {
+    for (const { replica, group } of this.#groups.values()) {
+      // A node that has left the first group is cut off from its shards too, since not all nodes could reach it there.
+      if (shardOfGroup(group) !== null) continue;
       for (const { members } of replica.raft.configurations) {
         for (const member of members) if (member.id !== this.#options.id) known.set(member.id, member);
       }

@@ -1,7 +1,6 @@
 /** Works towards the settings: splits shards, and moves replicas and leaders. It runs on the leader of the first group. */
 import { sometimes } from '../../base/rare.ts';
 import type { Request } from '../../kv/request.ts';
-import { SHARDS_REVISION } from '../../kv/shard/shard_state.ts';
 import { memberOf } from '../../raft/configuration.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import { type NodeState, type Plan, planPlacement, replicasWanted, type Step } from './placement.ts';
@@ -31,13 +30,13 @@ export class Balancer {
   }
 
   review(nowMs: number): void {
-    const { first, settings, map, peers, options } = this.#shards;
+    const { first, settings, map, options } = this.#shards;
     if (!first.replica.isLeader || first.replica.lag > 0) return;
     if (this.#known.revision !== settings.revision)
       this.#known = { revision: settings.revision, sinceMs: nowMs };
     // The pause lets every replica flush first.
     const maySplit = nowMs >= this.#known.sinceMs + (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
-    if (maySplit && (map.isSplit || peers.commonRevision() >= SHARDS_REVISION)) this.#split(nowMs);
+    if (maySplit) this.#split(nowMs);
     const nodes = this.#shards.nodes();
     const reports = map.all.flatMap(({ report }) => report ?? []);
     const isComplete = map.isSplit && map.all.every(({ report, end }) => report?.end === end);

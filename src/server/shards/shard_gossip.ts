@@ -26,6 +26,8 @@ export class ShardGossip {
   /** The shards whose leader has had a turn since their last report. */
   readonly #stirred = new Set<Shard>();
   #pulses = 0;
+  /** See `Pulse.process`. This node draws its own when it first needs it. */
+  readonly #processes = new Map<NodeId, number>();
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
@@ -61,9 +63,11 @@ export class ShardGossip {
     const { map, peers, options } = this.#shards;
     for (const shard of this.#stirred) this.#update(shard);
     this.#stirred.clear();
+    const process = this.#processes.get(options.id) ?? options.random.below(2 ** 32);
+    this.#processes.set(options.id, process);
     const pulseOf = (shards: Iterable<Shard>): unknown[] => {
       const reports = [...shards].flatMap(({ report }) => (report?.leader === options.id ? [report] : []));
-      return encodePulse({ zone: options.zone ?? '', reports });
+      return encodePulse({ zone: options.zone ?? '', reports, process });
     };
     const changes = pulseOf(this.#changed);
     // An empty pulse may overtake bulk data, and so keeps sleeping followers from waking.
@@ -78,17 +82,25 @@ export class ShardGossip {
     }
   }
 
-  onPulse(from: NodeId, { zone, reports }: Pulse): void {
+  onPulse(from: NodeId, { zone, reports, process }: Pulse): void {
     const { map } = this.#shards;
     this.zones.set(from, zone);
-    for (const report of reports) {
-      const shard = map.learn(report.first);
-      map.learnEnd(report.end);
-      if (report.term < (shard.report?.term ?? 0)) continue;
-      shard.report = report;
-      shard.noticeLeader();
-      shard.hosted?.replica.review();
+    if (this.#processes.get(from) !== process) {
+      this.#processes.set(from, process);
+      for (const { report } of map.all)
+        if (report?.leader === from) this.#take({ ...report, state: 'retired' });
     }
+    for (const report of reports) this.#take(report);
+  }
+
+  #take(report: ShardReport): void {
+    const { map } = this.#shards;
+    const shard = map.learn(report.first);
+    map.learnEnd(report.end);
+    if (report.term < (shard.report?.term ?? 0)) return;
+    shard.report = report;
+    shard.noticeLeader();
+    shard.hosted?.replica.review();
   }
 
   /**

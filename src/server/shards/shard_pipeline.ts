@@ -135,11 +135,8 @@ export class ShardPipeline {
   *#span(request: Request): Task<Result> {
     const { first, sessions, reads, transactions } = this.#shards;
     if (request.type === 'session-close') sessions.doubt(request.session);
-    if (request.type === 'member-remove' && this.#shards.needsDraining(request.id))
-      return errorResult(
-        'invalid',
-        `node ${request.id} still has replicas of shards: drain it first (MEMBER DRAIN ${request.id})`,
-      );
+    const refusal = request.type === 'member-remove' ? this.#shards.refusalToRemove(request.id) : null;
+    if (refusal !== null) return errorResult('invalid', refusal);
     if (request.type === 'session-close' || request.type === 'member-remove')
       return yield* call(first, request);
     if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;

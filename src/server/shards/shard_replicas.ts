@@ -31,8 +31,6 @@ export interface ShardReplicasOptions {
   readonly groups: Map<GroupId, HostedGroup>;
   readonly map: ShardMap;
   readonly hooksOf: (shard: Shard) => ShardHooks;
-  /** Called when a replica has been added. */
-  readonly onHosted: (shard: Shard, hosted: HostedGroup) => void;
 }
 
 interface Fork {
@@ -69,13 +67,16 @@ export class ShardReplicas {
 
   /** Starts a replica from its opened files. */
   host(shard: Shard, parts: GroupParts): HostedGroup {
-    const { shared, groups, hooksOf, onHosted } = this.#options;
+    const { shared, groups, hooksOf } = this.#options;
     this.#journalLimits.set(shard, { ...DEFAULT_JOURNAL_LIMITS });
     const journalLimits = this.fitJournal(shard);
     const hosted = hostGroup(parts, shared, { router: shard.router, hooks: hooksOf(shard), journalLimits });
     groups.set(shard.group, hosted);
     shard.host(hosted);
-    onHosted(shard, hosted);
+    hosted.replica.onLeaderChange = () => {
+      shard.noticeLeader();
+      shard.router.onLeaderChange();
+    };
     return hosted;
   }
 

@@ -1,5 +1,5 @@
 /**
- * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports]` in a snapshot frame. Each node
+ * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports, process]` in a snapshot frame. Each node
  * of a sharded cluster sends a pulse to every peer several times per election timeout, with the reports that have changed.
  */
 import * as field from '../../kv/field_codecs.ts';
@@ -29,6 +29,8 @@ export interface ShardReport extends SlotRange {
 export interface Pulse {
   readonly zone: string;
   readonly reports: readonly ShardReport[];
+  /** A random number for each start of the sender. A new one voids its earlier reports. */
+  readonly process: number;
 }
 
 const PULSE_TYPE = 33;
@@ -49,22 +51,27 @@ const FIELDS = field.fieldList({
   middle: field.number,
 } satisfies field.FieldCodecs<ShardReport>);
 
-export function encodePulse({ zone, reports }: Pulse): unknown[] {
-  return [PULSE_TYPE, zone, reports.map((report) => field.encodeFields({ ...report, type: '' }, FIELDS))];
+export function encodePulse({ zone, reports, process }: Pulse): unknown[] {
+  return [
+    PULSE_TYPE,
+    zone,
+    reports.map((report) => field.encodeFields({ ...report, type: '' }, FIELDS)),
+    process,
+  ];
 }
 
 /**
  * @returns null for any other message.
  * @throws EnvelopeError `FORMAT`
  */
-export function decodePulse([type, zone, encoded]: readonly unknown[]): Pulse | null {
+export function decodePulse([type, zone, encoded, process]: readonly unknown[]): Pulse | null {
   if (type !== PULSE_TYPE) return null;
   const reports = field
     .decodeList(encoded)
     .map((raw) => field.decodeFields('', FIELDS, field.decodeList(raw)) as ShardReport);
   if (reports.some(({ first, end }) => first < 0 || end <= first || end > SLOTS))
     throw field.malformed('a shard has no slots');
-  return { zone: field.decodeText(zone), reports };
+  return { zone: field.decodeText(zone), reports, process: field.decodeNumber(process) };
 }
 
 export function isEmptyPulse([type, , reports]: readonly unknown[]): boolean {

@@ -8,6 +8,7 @@ import type { Timer } from '../../io/clock.ts';
 import type { Entry, GroupId } from '../../log/entry.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
+import { isMajority } from '../../raft/quorum.ts';
 import type { TimedMessage } from '../../replica/message_codec.ts';
 import type { ShardHooks } from '../../replica/replica_options.ts';
 import type { SharedParts } from '../host_group.ts';
@@ -36,7 +37,6 @@ export interface ShardsOptions {
   /** The node's groups and routers. Shards add theirs. */
   readonly groups: Map<GroupId, HostedGroup>;
   readonly routers: Map<GroupId, Router>;
-  readonly onMembersChange: () => void;
 }
 
 const PULSES_PER_TIMEOUT = 4;
@@ -91,14 +91,6 @@ export class Shards implements ShardContext {
       groups,
       map: this.map,
       hooksOf: (shard) => this.#hooksOf(shard),
-      onHosted: (shard, { replica }) => {
-        replica.onLeaderChange = () => {
-          shard.noticeLeader();
-          shard.router.onLeaderChange();
-        };
-        replica.onMembersChange = parts.onMembersChange;
-        parts.onMembersChange();
-      },
     });
   }
 
@@ -146,10 +138,19 @@ export class Shards implements ShardContext {
     });
   }
 
-  /** Whether the node runs and still has replicas, which would be lost if it were removed and stopped. */
-  needsDraining(id: NodeId): boolean {
+  /** Why the node must not be removed from the cluster yet, or null. */
+  refusalToRemove(id: NodeId): string | null {
     const isUp = id === this.options.id || this.peers.isUp(id);
-    return isUp && this.map.all.some(({ report }) => report === null || membersIn(report).includes(id));
+    const staying = this.nodes().flatMap((node) => (node.id === id ? [] : [node.id]));
+    if (staying.length === this.nodes().length) return null;
+    for (const { first, report } of this.map.all) {
+      if (report === null) return `the members of shard ${first} are not known, since it has no leader`;
+      if (!membersIn(report).includes(id)) continue;
+      if (isUp) return `node ${id} still has replicas of shards: drain it first (MEMBER DRAIN ${id})`;
+      if (!isMajority(report.voters, (voter) => staying.includes(voter)))
+        return `shard ${first} would lose its majority without node ${id}`;
+    }
+    return null;
   }
 
   /** The node is shutting down: it takes no more replicas or steps. */
@@ -171,7 +172,12 @@ export class Shards implements ShardContext {
       sleepsAt: (leader, term, index) => {
         const { report } = shard;
         const isSame = report?.leader === leader && report.term === term && report.lastIndex === index;
-        return isSame && report.state === 'asleep' && this.peers.isUp(leader);
+        return (
+          isSame &&
+          report.state === 'asleep' &&
+          report.voters.includes(this.options.id) &&
+          this.peers.isUp(leader)
+        );
       },
       afterTurn: () => {
         const end = shard.state?.end ?? shard.end;

@@ -1,0 +1,167 @@
+/**
+ * Three to nine nodes under the general world's faults, while an operator splits shards, moves replicas, and adds, drains and
+ * removes nodes. The clients' history must be strictly serializable. After the faults, and again after the blackout, all
+ * work must finish and every key must be readable.
+ */
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { SLOTS, slotOf } from '../../../src/kv/slots.ts';
+import { checkAppends } from '../../check/append_history.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { answerOfReply } from '../../spec/answer.ts';
+import { LineClient } from '../clients/line_client.ts';
+import type { FaultAction, OperatorCommand } from '../faults/faults.ts';
+import { type Actor, type Profile, repeat } from '../profiles/profile.ts';
+import type { WorldState } from '../state.ts';
+import { ShardSafety, unfinishedWork } from './shard_checks.ts';
+import { KEYS, ShardClient, type ShardHistory, TOKEN_KEYS } from './shard_client.ts';
+
+const CLIENTS = 5;
+const SHARDS_MAX = 7;
+const STEP_MS = 4;
+const SETTLE_TIMEOUTS = 300;
+const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
+
+export const SHARDS: Profile = {
+  name: 'shards',
+  permille: 250,
+  stormMs: 12_000,
+  options(general, random) {
+    const nodes = random.pick([3, 3, 4, 4, 5, 7]);
+    // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
+    const mayDamage = nodes <= 4 && random.chance(400);
+    const faults = {
+      ...general.faults,
+      memberChangeEveryMs: 0,
+      sickDiskEveryMs: 0,
+      ...(!mayDamage && NO_DAMAGE),
+    };
+    const quiet = { clients: 0, watchers: 0, explorers: 0, powerCutPermille: 0 };
+    return {
+      ...general,
+      ...quiet,
+      nodes,
+      spares: mayDamage ? 0 : random.below(3),
+      faults,
+      damage: 'recoverable',
+    };
+  },
+  start: (world) => new ShardedCluster(world),
+};
+
+class ShardedCluster implements Actor {
+  readonly #world: WorldState;
+  readonly #random: SimRandom;
+  readonly #history: ShardHistory = { transactions: [], tokenSinceUs: Number.POSITIVE_INFINITY };
+  readonly #clients: readonly ShardClient[];
+  readonly #stopStorm: readonly (() => void)[];
+  readonly #stopChecks: () => void;
+
+  constructor(world: WorldState) {
+    this.#world = world;
+    this.#random = world.random.fork('shards');
+    world.invariants.areValuesUnique = false;
+    this.#clients = Array.from(
+      { length: CLIENTS },
+      (_none, at) => new ShardClient(world, `client${at + 1}`, this.#history),
+    );
+    const safety = new ShardSafety(world);
+    this.#stopChecks = repeat(world, 5 * STEP_MS, () => safety.check());
+    this.#stopStorm = [
+      repeat(world, STEP_MS, (nowMs) => {
+        for (const client of this.#clients) client.step(nowMs);
+      }),
+      // A scenario lists the operator's commands among its faults.
+      repeat(world, this.#random.pick([200, 500]), () => world.isScripted || this.#operate()),
+    ];
+  }
+
+  onCalm(): void {
+    for (const stop of this.#stopStorm) stop();
+    for (const client of this.#clients) client.leave();
+  }
+
+  finish(): void {
+    this.#settleAndCheck('the faults');
+  }
+
+  afterBlackout(): void {
+    this.#settleAndCheck('the blackout');
+    this.#stopChecks();
+  }
+
+  #operate(): void {
+    const [world, random] = [this.#world, this.#random];
+    const members = world.members.committed.members.map(({ id }) => id);
+    const [node, other] = [random.pick(members), random.pick(members)];
+    const shards = world.machine(node).node?.internals.shards;
+    if (shards === undefined) return;
+    const { all } = shards.map;
+    const { replicas, draining } = shards.settings.current;
+    const send = (text: OperatorCommand): void => world.inject({ kind: 'command', node, text });
+    const choice = random.below(100);
+    const spare = world.members.nextSpare();
+    if (replicas === 0) send('SHARD SET REPLICAS 3');
+    else if (all.length < 2 || (choice < 30 && all.length < SHARDS_MAX)) {
+      // A split at a key's own slot tests the border.
+      const slot = random.chance(500)
+        ? slotOf(utf8(random.pick(KEYS))) + random.below(2)
+        : random.between(1, SLOTS - 1);
+      send(`SHARD SPLIT AT ${slot}`);
+    } else if (choice < 65) {
+      const { first, report } = random.pick(all);
+      send(`SHARD MOVE ${first} ${random.pick(report?.voters ?? members)} ${other}`);
+    } else if (choice < 75) send(`MEMBER DRAIN ${other}`);
+    else if (choice < 85 && draining.length > 0) {
+      const subject = random.pick(draining);
+      const isEmpty = world.machine(subject).node?.groups.size === 1;
+      if (isEmpty && random.chance(500)) world.inject({ kind: 'member', node, change: 'remove', subject });
+      else send(`MEMBER DRAIN ${subject} CANCEL`);
+    } else if (choice < 95 && spare !== null) {
+      const actions: FaultAction[] = [
+        { kind: 'member', node, change: 'add', subject: spare },
+        { kind: 'boot', node: spare },
+      ];
+      for (const action of actions) world.inject(action);
+    } else send(random.pick([`SHARD SET DEAD-MS ${random.pick([0, 1000])}`, 'SHARD REBALANCE'] as const));
+  }
+
+  #settleAndCheck(after: string): void {
+    const world = this.#world;
+    const { electionTimeoutMs } = world.options.timing;
+    const network = world.attachOutside(`reader after ${after}`);
+    let problem: string | null = null;
+    for (let timeouts = 0; timeouts < SETTLE_TIMEOUTS && !world.failed; timeouts++) {
+      world.advance(electionTimeoutMs);
+      problem = unfinishedWork(world);
+      if (problem !== null) continue;
+      const reader = new LineClient(
+        network,
+        this.#random.pick(world.inService()).host,
+        `MGET ${[...KEYS, ...TOKEN_KEYS].join(' ')}\r\n`,
+      );
+      for (
+        let ms = 0;
+        reader.answers.length === 0 && !reader.isClosed && ms < 20_000 && !world.failed;
+        ms += 10
+      )
+        world.advance(10);
+      reader.leave();
+      const values = reader.answers.length > 0 ? answerOfReply(reader.answers[0]) : null;
+      if (Array.isArray(values)) {
+        this.#check(values);
+        return;
+      }
+      problem = `a read was answered ${values}`;
+    }
+    world.fail('liveness', `${SETTLE_TIMEOUTS} election timeouts after ${after}, ${problem}`);
+  }
+
+  #check(values: readonly (string | null)[]): void {
+    const { transactions, tokenSinceUs } = this.#history;
+    const problem = checkAppends(transactions, new Map(KEYS.map((key, at) => [key, values[at] ?? ''])));
+    if (problem !== null) this.#world.fail('strict serializability', problem);
+    const tokens = values.slice(KEYS.length).filter((value) => value !== null).length;
+    if (tokens > 1 || (tokens === 0 && Number.isFinite(tokenSinceUs)))
+      this.#world.fail('wrong answer', `RENAME has left ${tokens} tokens`);
+  }
+}
