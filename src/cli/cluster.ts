@@ -1,5 +1,5 @@
 /**
- * `envelopedb cluster`: runs three nodes on this machine as separate processes. It prints the leader, passes the logs
+ * `envelopedb cluster`: runs several nodes on this machine as separate processes. It prints the leader, passes the logs
  * through, and stops the nodes gracefully at Ctrl-C.
  *
  * Either all nodes start or none does. Each node stops when its pipe to this process closes, so none outlives it for long
@@ -12,13 +12,19 @@ import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { Values } from './args.ts';
 import type { ClusterNodeCommand } from './cluster_node.ts';
+import { claimClusterSize } from './cluster_size.ts';
 import { loggerOf } from './host.ts';
 import { receiveSignals, requestStop, setStopper } from './stop_request.ts';
 import { stopperOf } from './stopping.ts';
 
 export interface ClusterCommand {
-  /** The first node's port. The other nodes use the next two. */
+  /** The first node's port. The other nodes use the next ones. */
   readonly port: number;
+  readonly nodes: number;
+  /** 1: the cluster is left as it is. */
+  readonly shards: number;
+  /** 0: the default. */
+  readonly replicas: number;
   readonly data: string;
   readonly flags: Values;
   readonly clear: boolean;
@@ -26,15 +32,15 @@ export interface ClusterCommand {
 }
 
 const HOST = '127.0.0.1';
-export const NODES = 3;
 
 export async function runCluster(command: ClusterCommand): Promise<void> {
-  const ports = Array.from({ length: NODES }, (_, place) => command.port + place);
+  const ports = Array.from({ length: command.nodes }, (_, place) => command.port + place);
   const logger = loggerOf(command);
   setStopper(stopperOf(null, logger));
   process.on('SIGHUP', requestStop);
   await receiveSignals();
   await assertPortsFree(ports);
+  claimClusterSize(command);
   const children = ports.map((port) => startNode(port, ports, command));
   let isStopping = false;
   const stop = (): void => {
@@ -62,7 +68,8 @@ export async function runCluster(command: ClusterCommand): Promise<void> {
     });
   }
   const started = Promise.all([
-    Promise.any(children.map((child) => message(child, 2))),
+    // The first node splits the cluster before its second message.
+    Promise.any((command.shards > 1 ? [children[0]] : children).map((child) => message(child, 2))),
     ...children.map((child) => message(child, 1)),
   ]);
   const [leader] = await Promise.race([started, Promise.all(children.map(ended))]);
@@ -85,7 +92,7 @@ async function assertPortsFree(ports: readonly number[]): Promise<void> {
   throw new EnvelopeError(
     'EADDRINUSE',
     `${which} in use on ${HOST}, so no node was started. End what listens there, or choose the first of ` +
-      `${NODES} other ports: envelopedb cluster --port 9101 (npm start -- --port 9101)`,
+      `${ports.length} other ports: envelopedb cluster --port 9101 (npm start -- --port 9101)`,
   );
 }
 
@@ -99,11 +106,21 @@ function isPortInUse(port: number): Promise<boolean> {
 }
 
 function startNode(port: number, ports: readonly number[], command: ClusterCommand): ChildProcess {
-  const { data, clear, logLevel } = command;
+  const { data, clear, logLevel, shards, replicas } = command;
+  const split = shards > 1 && port === command.port ? { shards, replicas } : null;
   const firstAdminPort = Number(command.flags['admin-port']);
   const flags = { ...command.flags, 'admin-port': firstAdminPort && firstAdminPort + port - command.port };
   const peers = ports.map((peer) => `${HOST}:${peer}`).join(',');
-  const node: ClusterNodeCommand = { port: String(port), host: HOST, peers, data, clear, logLevel, flags };
+  const node: ClusterNodeCommand = {
+    port: String(port),
+    host: HOST,
+    peers,
+    data,
+    clear,
+    logLevel,
+    flags,
+    split,
+  };
   const entry = fileURLToPath(new URL(`cluster_node${import.meta.url.slice(-3)}`, import.meta.url));
   return fork(entry, [JSON.stringify(node)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -112,13 +129,16 @@ function startNode(port: number, ports: readonly number[], command: ClusterComma
   });
 }
 
-function greeting(leader: string, ports: readonly number[], { data, flags }: ClusterCommand): string {
+function greeting(leader: string, ports: readonly number[], { data, flags, shards }: ClusterCommand): string {
   const authority = flags['tls-ca'] || flags['tls-cert'];
   const needsCertificate = flags['tls-clients'] === 'certificate';
   const access = `${authority && ` --tls-ca ${authority}`}${needsCertificate ? ' --tls-cert FILE --tls-key FILE' : ''}`;
   const tools = [
     `  envelopedb cli ${HOST}:${ports[0]}${access}    # a prompt`,
     `  envelopedb top ${HOST}:${ports[0]}${access}    # watch the cluster`,
+    ...(shards > 1
+      ? [`  envelopedb shard list --node ${HOST}:${ports[0]}${access}    # where the shards are`]
+      : []),
     ...(process.env.npm_lifecycle_script?.includes('src/cli/main.ts')
       ? ['  (in a clone, write npm run envelopedb -- in place of envelopedb)']
       : []),

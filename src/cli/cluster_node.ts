@@ -3,13 +3,17 @@
  * its parent closes. The system closes that channel however the parent ends.
  */
 import { setTimeout as pause } from 'node:timers/promises';
+import type { WantedShards } from './cluster_split.ts';
 import type { NodeCommand } from './node.ts';
 import { catchStopSignals, requestStop } from './stop_request.ts';
 
 export type ClusterNodeCommand = Pick<
   NodeCommand,
   'port' | 'host' | 'peers' | 'data' | 'clear' | 'logLevel' | 'flags'
->;
+> & {
+  /** Null unless this node is to split the cluster. */
+  readonly split: WantedShards | null;
+};
 
 const POLL_MS = 20;
 
@@ -25,6 +29,10 @@ try {
   // The channel may close while a message is sent.
   const report = (message: string | number): unknown => process.send?.(message, () => {});
   report('listening');
+  if (command.split !== null) {
+    const { splitCluster } = await import('./cluster_split.ts');
+    await splitCluster(node, command.split);
+  }
   while (node.replica.leader === null) await pause(POLL_MS);
   report(node.status().leader_address);
 } catch (error) {

@@ -2,15 +2,19 @@
 
 import { parseHost } from '../base/address.ts';
 import type { LogLevel } from '../io/logger.ts';
+import { MEMBERS_MAX } from '../raft/configuration.ts';
+import { SHARDS_MAX } from '../server/handlers/shard_commands.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
-import { NODES, runCluster } from './cluster.ts';
+import { type ClusterCommand, runCluster } from './cluster.ts';
+import { DEFAULT_NODES } from './cluster_size.ts';
 import { given, givenPath } from './given.ts';
 import { startNode } from './host.ts';
 import { hostOptionsOf, type NodeCommand, runNode } from './node.ts';
-import { type OptionSpec, port, textOption } from './options.ts';
+import { count, type OptionSpec, port, textOption } from './options.ts';
 import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS, securityOf } from './security_flags.ts';
 import { SETTINGS, tuningOf } from './settings.ts';
 
+const PORT_MAX = 65_535;
 const CONFIG: OptionSpec = textOption(
   'FILE',
   'A TOML file with these options; variables such as ENVELOPEDB_LOG_LEVEL win over it, and flags over both',
@@ -32,19 +36,31 @@ function nodeCommandOf(values: Values): NodeCommand {
   return { ...commonOptionsOf(values), port, host, peers, join, listen };
 }
 
+function clusterCommandOf(values: Values): ClusterCommand {
+  const [port, nodes, shards, replicas] = ['port', 'nodes', 'shards', 'replicas'].map((name) =>
+    Number(values[name]),
+  );
+  if (port + nodes - 1 > PORT_MAX)
+    throw new UsageError(`${nodes} nodes from port ${port} on would pass port ${PORT_MAX}`);
+  if (replicas > 0 && shards === 1) throw new UsageError('--replicas needs --shards');
+  if (replicas > nodes) throw new UsageError(`--replicas ${replicas} is more than the ${nodes} nodes`);
+  return { ...commonOptionsOf(values), port, nodes, shards, replicas };
+}
+
 /** Validates the options as far as possible without starting a node. */
 export function checkNode({ name }: Subcommand, values: Values): void {
   tuningOf(values);
   securityOf(values);
   for (const host of ['host', 'admin-host'])
     if (host in values) given(`--${host}`, parseHost(String(values[host])));
+  if (name === 'cluster') clusterCommandOf(values);
   if (name === 'node' && values.port !== 0) hostOptionsOf(nodeCommandOf(values));
 }
 
 export const NODE_COMMANDS: readonly Subcommand[] = [
   {
     name: 'cluster',
-    summary: 'Run a 3-node cluster on this machine',
+    summary: 'Run a cluster on this machine, of 3 nodes by default',
     usage: 'envelopedb cluster [options]',
     positionals: [],
     options: {
@@ -52,17 +68,25 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       port: port(
         9001,
         1,
-        65_535 - NODES + 1,
-        'Port of the first node; the others take the next two. Each keeps its data by its port',
+        PORT_MAX - DEFAULT_NODES + 1,
+        'Port of the first node; the others take the next ones. Each keeps its data by its port',
       ),
-      clear: { type: 'flag', description: 'Wipe the data of all three nodes first' },
+      nodes: count(DEFAULT_NODES, 1, MEMBERS_MAX, 'Nodes to run; the same at every start'),
+      shards: count(1, 1, SHARDS_MAX, 'Split the keys until there are this many shards; 1: do not split'),
+      replicas: count(
+        0,
+        0,
+        MEMBERS_MAX - 1,
+        'Voters of each shard; 0: as before, at first 3 or all nodes if there are fewer',
+      ),
+      clear: { type: 'flag', description: 'Wipe the data of all nodes first' },
       data: textOption('DIR', 'Where the nodes keep their data', './data'),
       ...SERVING_FLAGS,
       ...PEER_FLAGS,
       ...SETTINGS,
     },
     run: async (values) => {
-      await runCluster({ ...commonOptionsOf(values), port: Number(values.port) });
+      await runCluster(clusterCommandOf(values));
     },
   },
   {
@@ -93,6 +117,10 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       join: textOption(
         'HOST:PORT',
         'Join the running group of the node at this address, as a new member with an empty data directory; --peers is not needed then',
+      ),
+      zone: textOption(
+        'NAME',
+        'Nodes that fail together, such as those of one machine, share a zone; the replicas of a shard avoid that',
       ),
       clear: { type: 'flag', description: "Wipe this node's data first" },
       ...SERVING_FLAGS,

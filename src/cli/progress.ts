@@ -2,6 +2,7 @@
 
 export interface ProgressOutput {
   readonly isTTY?: boolean;
+  readonly columns?: number;
   write(text: string): unknown;
 }
 
@@ -15,6 +16,7 @@ export class Progress {
   #label = '';
   #beganMs = 0;
   #shownMs = 0;
+  #notedMs = Number.NEGATIVE_INFINITY;
   #isDrawn = false;
 
   /** @param nowMs A monotonic clock. */
@@ -48,6 +50,19 @@ export class Progress {
     this.#output.write(`\r\x1b[K${label} [${bar}] ${percent}, ${amount}${rest}`);
     this.#isDrawn = true;
   };
+
+  /** Shows a line of text, for work whose total is not known. Elsewhere than on a terminal, the first comes at once. */
+  note(text: string): void {
+    const now = this.#nowMs();
+    if (this.#output.isTTY === true) {
+      // A line that wraps could not be erased.
+      this.#output.write(`\r\x1b[K${text.slice(0, (this.#output.columns || 80) - 1)}`);
+      this.#isDrawn = true;
+    } else if (now - this.#notedMs >= LINE_MS) {
+      this.#notedMs = now;
+      this.#output.write(`${text}\n`);
+    }
+  }
 
   /** Erases the bar. */
   end(): void {

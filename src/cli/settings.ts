@@ -187,6 +187,13 @@ export function diskOptionsOf(values: Values): NodeDiskOptions {
   return { reads: values['read-tables'] === 'pieces' ? 'pread' : 'auto' };
 }
 
+/** A zone appears in the lines of SHARD STATUS and in tables, so it is one word. */
+function zoneOf(text: string): string {
+  const zone = text.trim();
+  if (/^[\w.:/-]{1,255}$/.test(zone)) return zone;
+  throw new UsageError(`zone takes up to 255 letters, digits and the characters . : / - _, not '${zone}'`);
+}
+
 /** @throws UsageError if settings conflict. */
 export function tuningOf(given: Values): Partial<NodeOptions> {
   const values = { ...defaultsOf(SETTINGS), ...given };
@@ -200,6 +207,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     );
   const [keyBytes, valueBytes] = [number('key-bytes-max'), number('value-bytes-max')];
   const tuning: Partial<NodeOptions> = {
+    ...(values.zone ? { zone: zoneOf(String(values.zone)) } : {}),
     // Nodes may have different election timeouts, but the default is the minimum for all of them.
     timing: { heartbeatMs, electionTimeoutMs, electionTimeoutMsMin: DEFAULT_TIMING.electionTimeoutMs },
     timeouts: { noLeaderMs: number('no-leader-timeout-ms'), answerMs: number('answer-timeout-ms') },

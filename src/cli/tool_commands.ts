@@ -1,6 +1,6 @@
-/** The commands that change a cluster's members and users, and those that work on data directories. */
+/** The commands that change a cluster's members, shards and users, and those that work on data directories. */
 
-import { type Subcommand, UsageError } from './args.ts';
+import { type Subcommand, UsageError, type Values } from './args.ts';
 import { runBackup } from './backup.ts';
 import { givenPath } from './given.ts';
 import { runInspect } from './inspect.ts';
@@ -9,30 +9,68 @@ import { bytes, choiceOption, count, textOption } from './options.ts';
 import { runReaddress } from './readdress.ts';
 import { runRepair } from './repair.ts';
 import { accessOf, LOGIN_FLAGS, readOptionFile, TLS_FLAGS } from './security_flags.ts';
+import { runDrain, runShard, type ShardOptions } from './shard.ts';
 import { runUser } from './user.ts';
 import { runVerify } from './verify.ts';
+
+const CLUSTER_FLAGS = {
+  node: textOption('HOST:PORT', 'Any node of the cluster', '127.0.0.1:9001'),
+  ...TLS_FLAGS,
+  ...LOGIN_FLAGS,
+};
+
+function shardOptionsOf(values: Values): ShardOptions {
+  return { node: String(values.node), access: accessOf(values), waits: values['no-wait'] !== true };
+}
 
 export const TOOL_COMMANDS: readonly Subcommand[] = [
   {
     name: 'member',
     summary: 'List or change the members of a running cluster',
-    usage: 'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID [options]',
+    usage: 'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID|drain ID [options]',
     positionals: [
       {
         name: 'ACTION',
-        description: 'list, add, remove, promote (a learner, at once), transfer (leadership)',
+        description:
+          'list, add, remove, promote (a learner, at once), transfer (leadership), drain (move its shards to other nodes)',
       },
       { name: 'WHICH', description: 'The address of a new node, or the number of a member', optional: true },
     ],
     options: {
-      node: textOption('HOST:PORT', 'Any node of the cluster', '127.0.0.1:9001'),
-      ...TLS_FLAGS,
-      ...LOGIN_FLAGS,
+      ...CLUSTER_FLAGS,
+      cancel: { type: 'flag', description: 'With drain: let the node have replicas again' },
+      'no-wait': { type: 'flag', description: 'With drain: return once the cluster has recorded the change' },
     },
     run: async (values, [action, which = null]) => {
-      process.stdout.write(
-        await runMember({ action, which, node: String(values.node), access: accessOf(values) }),
-      );
+      const options = { ...shardOptionsOf(values), cancels: values.cancel === true };
+      if (action === 'drain') {
+        if (which === null) throw new UsageError('member drain: ID is missing');
+        process.stdout.write(await runDrain(which, options));
+      } else if (options.cancels || !options.waits)
+        throw new UsageError('only drain takes --cancel and --no-wait');
+      else process.stdout.write(await runMember({ action, which, ...options }));
+    },
+  },
+  {
+    name: 'shard',
+    summary: 'List, split or move the shards of a running cluster',
+    usage: 'envelopedb shard ACTION [ARGUMENT...] [options]',
+    positionals: [
+      {
+        name: 'ACTION',
+        description:
+          'list; status; split into COUNT, split at SLOT, split SHARD (in halves); move SHARD FROM TO; rebalance; set replicas N, set split-bytes BYTES, set dead-ms MS',
+      },
+      { name: 'WHAT', description: 'A shard is named by its first slot', optional: true },
+      { name: 'VALUE', description: 'A count, a slot, a setting, or the node to move from', optional: true },
+      { name: 'TO', description: 'The node to move to', optional: true },
+    ],
+    options: {
+      ...CLUSTER_FLAGS,
+      'no-wait': { type: 'flag', description: 'Return once the cluster has recorded the change' },
+    },
+    run: async (values, words) => {
+      process.stdout.write(await runShard(words, shardOptionsOf(values)));
     },
   },
   {

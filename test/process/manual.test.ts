@@ -13,9 +13,9 @@ if (!hasTools)
   process.stderr.write("left out: the commands of the operator's pages; needs curl and redis-cli\n");
 
 function blocksOf(page: string, kind: string): string[] {
-  return [
-    ...readFileSync(`docs/${page}.md`, 'utf8').matchAll(new RegExp(`\`\`\`${kind}\n(.*?)\n\`\`\``, 'gs')),
-  ].map(([, text]) => text);
+  // shard_manual.test.ts runs the section on shards.
+  const manual = readFileSync(`docs/${page}.md`, 'utf8').replace(/^## Shards\n.*?(?=^## )/ms, '');
+  return [...manual.matchAll(new RegExp(`\`\`\`${kind}\n(.*?)\n\`\`\``, 'gs'))].map(([, text]) => text);
 }
 
 it.skipIf(!hasTools)(

@@ -74,7 +74,7 @@ function editing(edit: Edit): TaskHandler {
 }
 
 /** A node of an earlier version would stop at the first entry of a split. */
-function tooOld({ peers, map, first, options }: Shards): string | null {
+export function tooOld({ peers, map, first, options }: Shards): string | null {
   if (map.isSplit) return null;
   for (const { id } of first.replica.raft.configuration.members) {
     const revision = id === options.id ? SHARDS_REVISION : peers.lastRevisionOf(id);
@@ -92,8 +92,7 @@ function split(
   settings: Settings,
   { map, first }: Shards,
 ): ReturnType<Edit> {
-  const known = map.all.map((shard) => shard.first);
-  const starts = [...new Set([0, ...known, ...settings.splits])].sort((a, b) => a - b);
+  const starts = plannedStarts(settings, map);
   let added: number[];
   if (argument === undefined) {
     const at = starts.indexOf(integerIn(word, 0, SLOTS) ?? -1);
@@ -113,10 +112,22 @@ function split(
     if (count < starts.length) return `there are ${starts.length} shards already, and shards never merge`;
     added = evenSplits(starts, count);
   } else return 'syntax error: SHARD SPLIT takes INTO count, AT slot, or a shard';
-  const all = new Set([...starts, ...added]);
-  if (all.size > SHARDS_MAX) return `a cluster has at most ${SHARDS_MAX} shards (max shards)`;
+  if (new Set([...starts, ...added]).size > SHARDS_MAX)
+    return `a cluster has at most ${SHARDS_MAX} shards (max shards)`;
   const replicas = settings.replicas || first.replica.raft.configuration.voters.length;
-  return { splits: [...all].filter((slot) => !known.includes(slot)).sort((a, b) => a - b), replicas };
+  return { splits: pendingSplits([...starts, ...added], map), replicas };
+}
+
+/** The first slots of all shards, once the pending splits are done. */
+export function plannedStarts({ splits }: Settings, map: Shards['map']): number[] {
+  return [...new Set([0, ...map.all.map(({ first }) => first), ...splits])].sort((a, b) => a - b);
+}
+
+/** The slots at which no shard begins yet. */
+export function pendingSplits(starts: readonly number[], map: Shards['map']): number[] {
+  return [...new Set(starts)]
+    .filter((slot) => !map.isSplit || map.ofSlot(slot).first !== slot)
+    .sort((a, b) => a - b);
 }
 
 /** The slots at which to split so that there are `count` shards, and the widest is as narrow as it can be. */

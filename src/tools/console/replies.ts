@@ -23,3 +23,8 @@ export function fieldsOf(reply: ClientReply): Map<string, string> {
   const texts = itemsOf(reply).map((item) => (item.type === 'integer' ? String(item.value) : textOf(item)));
   return new Map(texts.flatMap((name, at) => (at % 2 === 0 ? [[name, texts[at + 1] ?? '']] : [])));
 }
+
+/** The `name:value` lines of INFO or SHARD STATUS. */
+export function infoFieldsOf(text: string): Map<string, string> {
+  return new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name, value]) => [name, value]));
+}

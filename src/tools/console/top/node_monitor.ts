@@ -2,7 +2,7 @@
 import type { Address } from '../../../base/address.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
-import { textOf } from '../replies.ts';
+import { infoFieldsOf, textOf } from '../replies.ts';
 import { CommandQueue } from './link.ts';
 import { Poll } from './poll.ts';
 import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';
@@ -74,7 +74,7 @@ export class NodeMonitor {
 
   async #read(): Promise<void> {
     const text = textOf(await this.statusQueue.ask(['INFO', ...SECTIONS]));
-    const info = new Map([...text.matchAll(/^(\w+):(.*)$/gm)].map(([, name, value]) => [name, value]));
+    const info = infoFieldsOf(text);
     const cluster = info.get('cluster') ?? '';
     this.id ||= info.get('node') ?? '';
     this.cluster ||= cluster;
