@@ -12,6 +12,11 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.instance }} knows no leader' }
+      - alert: EnvelopeDBShardWithoutLeader
+        expr: envelopedb_shards{state="no-leader"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: '{{ $labels.instance }} knows no leader for {{ $value }} shards' }
       - alert: EnvelopeDBNotReady
         expr: envelopedb_not_ready{reason!~"no leader|disk full|disk hung|disk slow"} == 1
         for: 10m
@@ -23,7 +28,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.instance }} does not reach node {{ $labels.peer }}' }
       - alert: EnvelopeDBFrequentElections
-        expr: increase(envelopedb_leader_changes_total[15m]) > 4
+        expr: increase(envelopedb_leader_changes_total[15m]) > 4 * (1 + envelopedb_shards_hosted)
         for: 5m
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.instance }} keeps changing leaders' }

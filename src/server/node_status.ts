@@ -10,7 +10,7 @@ import type { FrontDoor } from './front/front_door.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import { describeProblem, type LoggedProblem } from './peers/ongoing_problems.ts';
 import type { Peers } from './peers/peers.ts';
-import { shardInfo } from './shards/shard_status.ts';
+import { hostedGroups, shardInfo } from './shards/shard_status.ts';
 
 type Status = Record<string, string | number>;
 
@@ -49,6 +49,10 @@ function withProblem(status: Status, problem: LoggedProblem | null): Status {
   return { ...status, problems, [`problem_${problems}`]: describeProblem(problem) };
 }
 
+function sum<Item>(items: readonly Item[], figure: (item: Item) => number): number {
+  return items.reduce((total, item) => total + figure(item), 0);
+}
+
 export function nodeStatus(
   { node, memory }: FrontDoor,
   peers: Peers,
@@ -57,8 +61,17 @@ export function nodeStatus(
 ): Status {
   const { replica, log, store } = node.first;
   const { raft } = replica;
-  const { tableRepair, comparison, repair } = replica.maintenance;
-  const { tableBytes, scrubbedBytes, scrubs } = store.statistics();
+  const groups = hostedGroups(node.shards);
+  const statistics = groups.map((group) => group.store.statistics());
+  const maintenances = groups.map((group) => group.replica.maintenance);
+  const tableRepairs = maintenances.map(({ tableRepair }) => tableRepair);
+  // Fields that cannot be summed describe the first group that has the problem.
+  const { comparison } =
+    maintenances.find((one) => (one.comparison?.divergedIndex ?? 0) > 0) ?? replica.maintenance;
+  const damaged = groups.find((group) => group.log.damagedCount > 0) ?? node.first;
+  const outOfSpace = groups
+    .map((group) => group.log.outOfSpace ?? group.store.outOfSpace)
+    .find((error) => error !== null);
   const { configuration } = raft;
   const leader = raft.leader === null ? undefined : memberOf(configuration, raft.leader);
   const space = node.options.diskSpace?.();
@@ -79,25 +92,25 @@ export function nodeStatus(
     log_bytes: log.storedBytes,
     durable_index: log.durableIndex,
     flushed_index: store.flushedIndex,
-    out_of_space: (log.outOfSpace ?? store.outOfSpace)?.message ?? 'no',
+    out_of_space: outOfSpace?.message ?? 'no',
     disk: disk.status.state,
     disk_wait_ms: Math.round(disk.waitMs),
-    table_bytes: tableBytes,
-    damaged_tables: store.quarantined.length,
-    mending: tableRepair.phase,
-    mending_bytes: tableRepair.fetchedBytes,
-    mended_tables: tableRepair.repaired,
-    rebuilt: tableRepair.rebuilt,
-    scrubbed_bytes: scrubbedBytes,
-    scrubs,
+    table_bytes: sum(statistics, ({ tableBytes }) => tableBytes),
+    damaged_tables: sum(groups, (group) => group.store.quarantined.length),
+    mending: tableRepairs.find(({ phase }) => phase !== 'idle')?.phase ?? 'idle',
+    mending_bytes: sum(tableRepairs, ({ fetchedBytes }) => fetchedBytes),
+    mended_tables: sum(tableRepairs, ({ repaired }) => repaired),
+    rebuilt: sum(tableRepairs, ({ rebuilt }) => rebuilt),
+    scrubbed_bytes: sum(statistics, ({ scrubbedBytes }) => scrubbedBytes),
+    scrubs: Math.min(...statistics.map(({ scrubs }) => scrubs)),
     compared_index: comparison?.comparedIndex ?? 0,
     diverged_index: comparison?.divergedIndex ?? 0,
     diverged_with: comparison?.divergedWith.join(' ') || 'none',
-    odd_one_out: repair.phase,
+    odd_one_out: maintenances.find(({ repair }) => repair.phase !== 'none')?.repair.phase ?? 'none',
     clock_ahead_ms: replica.clockAheadMs,
     connections: node.connections.size,
     ...withProblem(peers.watch.status(), disk.problem),
-    ...describeRefetch(raft.refetchStatus, log),
+    ...describeRefetch(damaged.replica.raft.refetchStatus, damaged.log),
     addresses: configuration.members.map(({ id, address }) => `${id}=${describeStored(address)}`).join(' '),
     ready: notReady.join(', ') || 'yes',
     ...(space && { disk_free_bytes: space.freeBytes, disk_total_bytes: space.totalBytes }),

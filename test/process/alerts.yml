@@ -15,10 +15,18 @@ tests:
       - { series: 'envelopedb_not_ready{instance="ill", reason="disk hung"}', values: 0x14 1x5 }
       - { series: 'envelopedb_not_ready{instance="well", reason="disk slow"}', values: 0x20 }
       - { series: 'envelopedb_not_ready{instance="ill", reason="disk slow"}', values: 0x10 1x3 0x5 }
+      - { series: 'envelopedb_shards{instance="well", state="no-leader"}', values: 0x20 }
+      - { series: 'envelopedb_shards{instance="ill", state="no-leader"}', values: 0 2x19 }
+      - { series: 'envelopedb_shards_hosted{instance="well"}', values: 16x20 }
+      - { series: 'envelopedb_shards_hosted{instance="ill"}', values: 0x20 }
+      - { series: 'envelopedb_leader_changes_total{instance="well"}', values: 0+1x20 }
+      - { series: 'envelopedb_leader_changes_total{instance="ill"}', values: 0+1x20 }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 15m
         exp_samples:
+          - { labels: '{alertname="EnvelopeDBShardWithoutLeader", instance="ill"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBFrequentElections", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBNoLeader", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBDiskFilling", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBCertificateExpires", instance="ill"}', value: 1 }

@@ -1,8 +1,10 @@
 /** Collects metric families in the form that the Prometheus client renders. The node keeps plain counts; they are read at a scrape. */
-import { BOUNDS_MS, Histogram } from '../../base/histogram.ts';
+import { BOUNDS_MS, type Histogram } from '../../base/histogram.ts';
 
 type Labels = Readonly<Record<string, string | number>>;
 type Series<Value> = Value | readonly (readonly [Labels, Value])[];
+
+export type Distribution = Pick<Histogram, 'count' | 'sumMs' | 'cumulative'>;
 
 interface Sample {
   readonly labels: Labels;
@@ -31,9 +33,9 @@ export class Families {
     this.#add('counter', name, help, samplesOf(series));
   }
 
-  histogram(name: `${string}_seconds`, help: string, series: Series<Histogram>): void {
+  histogram(name: `${string}_seconds`, help: string, series: Series<Distribution>): void {
     const bounds = [...BOUNDS_MS.map((ms) => ms / 1000), '+Inf'];
-    const samples = (series instanceof Histogram ? [[{}, series] as const] : series).flatMap(
+    const samples = ('cumulative' in series ? [[{}, series] as const] : series).flatMap(
       ([labels, histogram]) => [
         ...histogram.cumulative().map((value, at) => ({
           metricName: `${this.#prefix}${name}_bucket`,

@@ -1,14 +1,15 @@
-/** The metrics that /metrics exposes. */
+/** The metrics that /metrics exposes. They are sums over the node's groups, so that no label grows with the shards. */
 
 import { AggregatorRegistry, Registry } from 'prom-client';
 import type { PageCache } from '../../io/node/page_cache.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
-import type { StoreStatistics } from '../../lsm/store_options.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import type { Node } from '../node.ts';
 import { NOT_READY } from '../node_status.ts';
+import { hostedGroups, SHARD_STATES, shardRows } from '../shards/shard_status.ts';
 import { by, Families } from './families.ts';
+import { GroupTotals } from './group_totals.ts';
 import { ProcessMetrics } from './process_metrics.ts';
 
 export interface MetricSources {
@@ -24,6 +25,7 @@ const ERROR_CODES = ['rejected', 'unavailable', 'overloaded', 'unknown', 'corrup
 export class Metrics {
   static readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #process = new ProcessMetrics();
+  readonly #totals = new GroupTotals();
   readonly #sources: MetricSources;
   readonly #tls: NodeTls | undefined;
 
@@ -34,20 +36,23 @@ export class Metrics {
 
   async render(node: Node): Promise<string> {
     const out = new Families('envelopedb_');
-    const statistics = node.store.statistics();
+    const totals = this.#totals;
+    totals.read(hostedGroups(node.internals.shards));
     out.gauge('build_info', 'Always 1', [
       [{ version: this.#sources.version, node: node.replica.raft.id }, 1],
     ]);
     clients(out, node.internals.door);
-    consensus(out, node, this.#sources);
-    health(out, node, this.#sources);
+    consensus(out, node, totals, this.#sources);
+    shards(out, node);
+    health(out, node, totals, this.#sources);
     out.gauge(
       'tls_expires_in_seconds',
       'Until the certificate in use, or an authority that it depends on, expires; infinite without TLS',
       Math.floor(((this.#tls?.expiresAtMs ?? Number.POSITIVE_INFINITY) - Date.now()) / 1000),
     );
-    tables(out, node, statistics);
-    memory(out, node.internals.door, statistics, this.#sources);
+    tables(out, totals);
+    memory(out, node.internals.door, totals, this.#sources);
+    totals.release();
     return await AggregatorRegistry.aggregate([out.all, this.#process.collect()]).metrics();
   }
 }
@@ -91,8 +96,13 @@ function clients(out: Families, door: FrontDoor): void {
   out.gauge('backups', 'Backups being read', door.backups.size);
 }
 
-function consensus(out: Families, { replica, groupLog, internals }: Node, { events }: MetricSources): void {
-  const { raft, counts } = replica;
+function consensus(
+  out: Families,
+  { replica, groupLog, internals }: Node,
+  totals: GroupTotals,
+  { events }: MetricSources,
+): void {
+  const { raft } = replica;
   const { voters, learners, members } = raft.configuration;
   out.gauge('has_leader', 'Whether this node knows a leader', Number(raft.leader !== null));
   out.gauge('is_leader', 'Whether this node leads', Number(replica.isLeader));
@@ -109,13 +119,21 @@ function consensus(out: Families, { replica, groupLog, internals }: Node, { even
   );
   out.gauge('commit_index', 'The last entry that is committed here', raft.commitIndex);
   out.gauge('applied_index', 'The last entry that is applied here', replica.appliedIndex);
-  out.counter('proposals_total', 'Writes that this node has proposed as leader', counts.proposals);
+  out.counter(
+    'proposals_total',
+    'Writes that this node has proposed as leader',
+    totals.counter('proposals', (group) => group.replica.counts.proposals),
+  );
   out.histogram(
     'commit_duration_seconds',
     'From proposing a write until it is committed and next to be applied',
-    counts.commits,
+    totals.histogram('commits', (group) => group.replica.counts.commits),
   );
-  out.histogram('apply_duration_seconds', 'Applying one batch of entries', counts.applies);
+  out.histogram(
+    'apply_duration_seconds',
+    'Applying one batch of entries',
+    totals.histogram('applies', (group) => group.replica.counts.applies),
+  );
   out.histogram(
     'log_sync_duration_seconds',
     'From writing a batch to the log until it is durable',
@@ -125,7 +143,7 @@ function consensus(out: Families, { replica, groupLog, internals }: Node, { even
   out.gauge(
     'follower_lag_entries',
     'Entries of the leader that a follower has not confirmed',
-    [...raft.followers].map(([peer, { matchIndex }]) => [{ peer }, groupLog.lastIndex - matchIndex]),
+    followerLags(totals),
   );
   out.gauge(
     'peer_up',
@@ -141,30 +159,66 @@ function consensus(out: Families, { replica, groupLog, internals }: Node, { even
   );
 }
 
-function health(out: Families, node: Node, { events }: MetricSources): void {
+function followerLags({ groups }: GroupTotals): [{ peer: number }, number][] {
+  const lags = new Map<number, number>();
+  for (const [{ replica, log }] of groups) {
+    for (const [peer, { matchIndex }] of replica.raft.followers)
+      lags.set(peer, (lags.get(peer) ?? 0) + log.lastIndex - matchIndex);
+  }
+  return [...lags].map(([peer, lag]) => [{ peer }, lag]);
+}
+
+function shards(out: Families, { internals }: Node): void {
+  const rows = shardRows(internals.shards);
+  out.gauge(
+    'shards',
+    'Shards of the whole cluster, as this node sees them',
+    SHARD_STATES.map((state) => [{ state }, rows.filter((row) => row.state === state).length]),
+  );
+  out.gauge(
+    'shards_hosted',
+    'Shards with a replica on this node',
+    rows.filter(({ shard }) => shard.hosted !== null).length,
+  );
+  out.gauge('shards_led', 'Shards that this node leads', rows.filter(({ shard }) => shard.isLeader).length);
+  out.gauge(
+    'shard_bytes_max',
+    'Estimated size of the largest shard',
+    Math.max(0, ...rows.map(({ bytes }) => bytes)),
+  );
+}
+
+function health(out: Families, node: Node, totals: GroupTotals, { events }: MetricSources): void {
   const { clockAheadMs } = node.replica;
-  const { tableRepair, comparison } = node.replica.maintenance;
   const reasons = node.whyNotReady();
   out.gauge(
     'not_ready',
     'The reasons that /readyz gives',
     NOT_READY.map((reason) => [{ reason }, Number(reasons.includes(reason))]),
   );
-  out.gauge('damaged_tables', 'Tables that wait for repair', node.store.quarantined.length);
-  out.gauge('damaged_entries', 'Log entries that wait for repair', node.groupLog.damagedCount);
+  out.gauge(
+    'damaged_tables',
+    'Tables that wait for repair',
+    totals.sum(({ store }) => store.quarantined.length),
+  );
+  out.gauge(
+    'damaged_entries',
+    'Log entries that wait for repair',
+    totals.sum(({ log }) => log.damagedCount),
+  );
   out.counter(
     'repairs_total',
     'Repairs from other nodes',
     by('kind', {
-      table: tableRepair.repaired,
-      state: tableRepair.rebuilt,
+      table: totals.counter('repaired', ({ replica }) => replica.maintenance.tableRepair.repaired),
+      state: totals.counter('rebuilt', ({ replica }) => replica.maintenance.tableRepair.rebuilt),
       log: events.get('log-whole') ?? 0,
     }),
   );
   out.gauge(
     'diverged',
     'Whether this replica has differed from another since its start',
-    Number((comparison?.divergedIndex ?? 0) > 0),
+    totals.any(({ replica }) => (replica.maintenance.comparison?.divergedIndex ?? 0) > 0),
   );
   out.gauge('clock_ahead_seconds', 'The wall clock minus the time by which keys expire', clockAheadMs / 1000);
   out.counter(
@@ -182,55 +236,76 @@ function health(out: Families, node: Node, { events }: MetricSources): void {
   out.gauge('disk_size_bytes', 'Size of the file system of the data directory', space?.totalBytes ?? []);
 }
 
-function tables(out: Families, { store }: Node, statistics: StoreStatistics): void {
-  const { levels, flushedBytes, mergedBytes, filterNegatives, filterTruePositives, filterFalsePositives } =
-    statistics;
-  out.gauge(
-    'level_tables',
-    'Tables in a level',
-    levels.map(({ level, tables }) => [{ level }, tables]),
+function tables(out: Families, totals: GroupTotals): void {
+  const levels = new Set(
+    totals.groups.flatMap(([, statistics]) => statistics.levels.map(({ level }) => level)),
   );
+  const byLevel = (field: 'tables' | 'bytes') =>
+    [...levels].map(
+      (level) =>
+        [
+          { level },
+          totals.sum(
+            (_group, statistics) => statistics.levels.find((one) => one.level === level)?.[field] ?? 0,
+          ),
+        ] as const,
+    );
+  out.gauge('level_tables', 'Tables in a level', byLevel('tables'));
+  out.gauge('level_bytes', 'Size of a level', byLevel('bytes'));
   out.gauge(
-    'level_bytes',
-    'Size of a level',
-    levels.map(({ level, bytes }) => [{ level }, bytes]),
+    'value_tables',
+    'Tables of large values, which belong to no level',
+    totals.storeGauge('valueTables'),
   );
-  out.gauge('value_tables', 'Tables of large values, which belong to no level', statistics.valueTables);
-  out.gauge('value_table_bytes', 'Size of the tables of large values', statistics.valueTableBytes);
-  out.counter('flushes_total', 'Memtables flushed', statistics.flushes);
-  out.counter('compactions_total', 'Compactions that wrote tables', statistics.merges);
-  out.counter('applied_bytes_total', 'Keys and values written to memtables', statistics.writtenBytes);
+  out.gauge('value_table_bytes', 'Size of the tables of large values', totals.storeGauge('valueTableBytes'));
+  out.counter('flushes_total', 'Memtables flushed', totals.storeCounter('flushes'));
+  out.counter('compactions_total', 'Compactions that wrote tables', totals.storeCounter('merges'));
+  out.counter(
+    'applied_bytes_total',
+    'Keys and values written to memtables',
+    totals.storeCounter('writtenBytes'),
+  );
   out.counter(
     'table_written_bytes_total',
     'Tables written',
-    by('cause', { flush: flushedBytes, compaction: mergedBytes }),
+    by('cause', {
+      flush: totals.storeCounter('flushedBytes'),
+      compaction: totals.storeCounter('mergedBytes'),
+    }),
   );
-  out.gauge('compaction_debt_bytes', 'Bytes by which levels exceed their target sizes', statistics.debtBytes);
-  out.gauge('write_stalled', 'Whether writes wait for a flush or a compaction', Number(!store.writable));
-  out.counter('write_stalls_total', 'Write stalls', store.stalls);
+  out.gauge(
+    'compaction_debt_bytes',
+    'Bytes by which levels exceed their target sizes',
+    totals.storeGauge('debtBytes'),
+  );
+  out.gauge(
+    'write_stalled',
+    'Whether writes wait for a flush or a compaction',
+    totals.any(({ store }) => !store.writable),
+  );
+  out.counter(
+    'write_stalls_total',
+    'Write stalls',
+    totals.counter('stalls', ({ store }) => store.stalls),
+  );
   out.counter(
     'filter_lookups_total',
     'Answers of Bloom filters',
     by('result', {
-      negative: filterNegatives,
-      true_positive: filterTruePositives,
-      false_positive: filterFalsePositives,
+      negative: totals.storeCounter('filterNegatives'),
+      true_positive: totals.storeCounter('filterTruePositives'),
+      false_positive: totals.storeCounter('filterFalsePositives'),
     }),
   );
-  out.counter('scrubbed_bytes_total', 'Table bytes checked for damage', statistics.scrubbedBytes);
+  out.counter('scrubbed_bytes_total', 'Table bytes checked for damage', totals.storeCounter('scrubbedBytes'));
 }
 
-function memory(
-  out: Families,
-  door: FrontDoor,
-  statistics: StoreStatistics,
-  { pageCache }: MetricSources,
-): void {
+function memory(out: Families, door: FrontDoor, totals: GroupTotals, { pageCache }: MetricSources): void {
   const pages = pageCache?.statistics();
   const plan = memoryPlan(door.node.options);
   const used = {
-    memtables: statistics.memtableBytes,
-    block_cache: statistics.blockCacheBytes,
+    memtables: totals.storeGauge('memtableBytes'),
+    block_cache: totals.storeGauge('blockCacheBytes'),
     cursors: door.cursors.bytes,
     scripts: door.scripts.bytes,
     clients: door.memory.recount(),
@@ -241,22 +316,29 @@ function memory(
     by('budget', { ...plan, ...(pages && { page_cache: pages.budgetBytes }) }),
   );
   out.gauge('memory_used_bytes', 'Use of the shares whose size varies', by('budget', used));
-  const vectors = door.node.first.replica.maintenance.vectors.totals;
-  out.gauge('vector_memory_bytes', 'Vector indexes, which no budget bounds', vectors.memoryBytes);
-  out.gauge('vector_pending_changes', 'Changes that vector indexes have yet to build', vectors.pending);
+  out.gauge(
+    'vector_memory_bytes',
+    'Vector indexes, which no budget bounds',
+    totals.sum(({ replica }) => replica.maintenance.vectors.totals.memoryBytes),
+  );
+  out.gauge(
+    'vector_pending_changes',
+    'Changes that vector indexes have yet to build',
+    totals.sum(({ replica }) => replica.maintenance.vectors.totals.pending),
+  );
   out.gauge(
     'table_memory_bytes',
     'Indexes and filters of tables, which no budget bounds',
-    statistics.indexBytes + statistics.filterBytes,
+    totals.storeGauge('indexBytes') + totals.storeGauge('filterBytes'),
   );
   out.counter(
     'cache_hits_total',
     'Lookups that a cache answered',
-    by('cache', { block: statistics.blockCacheHits, page: pages?.hits ?? 0 }),
+    by('cache', { block: totals.storeCounter('blockCacheHits'), page: pages?.hits ?? 0 }),
   );
   out.counter(
     'cache_misses_total',
     'Lookups that a cache missed',
-    by('cache', { block: statistics.blockCacheMisses, page: pages?.misses ?? 0 }),
+    by('cache', { block: totals.storeCounter('blockCacheMisses'), page: pages?.misses ?? 0 }),
   );
 }

@@ -14,6 +14,7 @@ import type { HostedGroup } from '../hosted_group.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
+import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
 import { BackupSource } from './backup_source.ts';
 import { ClientMemory, type MemoryHolder } from './client_memory.ts';
@@ -96,7 +97,7 @@ export class FrontDoor {
     this.accessLog = new AccessLog(clock, options.logger);
     this.httpRefusals = new HttpRefusals(options);
     this.cursors = new CursorTable(options.random);
-    this.keyCounts = new KeyCounts(first.replica, clock);
+    this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(memoryPlan(options).clients, () => this.clients.values(), options);
     this.backups = new BackupSource(options);

@@ -1,6 +1,10 @@
-/** Key counts for INFO. Counting reads every key, so it runs on demand, in the background, and at most 1 % of the time. */
+/**
+ * Key counts for INFO. Counting reads every key, so it runs on demand, in the background, and at most 1 % of the time. With
+ * shards it covers the replicas on this node, one after another.
+ */
 import type { Clock } from '../../io/clock.ts';
 import { DEFAULT_MAX_AGE_MS, type Read } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
 import type { Replica } from '../../replica/replica.ts';
 
 const PAUSE_MS_MIN = 500;
@@ -10,15 +14,19 @@ const CENSUS: Read = {
   terms: { consistency: 'stale', maxAgeMs: DEFAULT_MAX_AGE_MS, minRevision: 0, answer: 'plain' },
 };
 
+type Counts = Map<string, { readonly keys: number; readonly expiring: number }>;
+type Readable = Pick<Replica, 'read'>;
+
 export class KeyCounts {
   /** The latest counts, by bucket. */
-  readonly counted = new Map<string, { readonly keys: number; readonly expiring: number }>();
-  readonly #replica: Pick<Replica, 'read'>;
+  counted: Counts = new Map();
+  readonly #replicas: () => readonly Readable[];
   readonly #clock: Clock;
   #dueAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(replica: Pick<Replica, 'read'>, clock: Clock) {
-    this.#replica = replica;
+  /** @param replicas Returns the replicas that hold keys. */
+  constructor(replicas: () => readonly Readable[], clock: Clock) {
+    this.#replicas = replicas;
     this.#clock = clock;
   }
 
@@ -26,16 +34,37 @@ export class KeyCounts {
     const startedAtMs = this.#clock.monotonicMs();
     if (startedAtMs < this.#dueAtMs) return;
     this.#dueAtMs = Number.POSITIVE_INFINITY;
-    this.#replica.read([CENSUS], ({ results: [result] }) => {
+    this.#count(this.#replicas(), new Map(), (counts) => {
       const nowMs = this.#clock.monotonicMs();
       this.#dueAtMs = nowMs + Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (nowMs - startedAtMs));
-      if (result?.type !== 'list') return;
-      this.counted.clear();
-      for (const row of result.items) {
-        const [name, keys, expiring] = row.type === 'list' ? row.items : [];
-        if (name.type === 'word' && keys.type === 'count' && expiring.type === 'count')
-          this.counted.set(name.word, { keys: keys.count, expiring: expiring.count });
-      }
+      this.counted = counts ?? this.counted;
     });
+  }
+
+  /** @param done Gets null if a replica could not count. */
+  #count(
+    [replica, ...rest]: readonly Readable[],
+    counts: Counts,
+    done: (counts: Counts | null) => void,
+  ): void {
+    if (replica === undefined) {
+      done(counts);
+      return;
+    }
+    replica.read([CENSUS], ({ results: [result] }) => {
+      if (result?.type !== 'list') return done(null);
+      add(counts, result.items);
+      if (rest.length === 0) done(counts);
+      else this.#clock.later(() => this.#count(rest, counts, done));
+    });
+  }
+}
+
+function add(counts: Counts, rows: readonly Result[]): void {
+  for (const row of rows) {
+    const [name, keys, expiring] = row.type === 'list' ? row.items : [];
+    if (name.type !== 'word' || keys.type !== 'count' || expiring.type !== 'count') continue;
+    const before = counts.get(name.word) ?? { keys: 0, expiring: 0 };
+    counts.set(name.word, { keys: before.keys + keys.count, expiring: before.expiring + expiring.count });
   }
 }

@@ -1,5 +1,7 @@
 /** The shards as this node knows them, for SHARD LIST, SHARD STATUS, INFO and the metrics. */
 import type { NodeId } from '../../raft/message.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { HostedGroup } from '../hosted_group.ts';
 import { planPlacement } from './placement.ts';
 import type { Shard } from './shard.ts';
 import type { ShardContext } from './shard_context.ts';
@@ -38,6 +40,17 @@ export function shardRows(shards: ShardContext): ShardRow[] {
       state: SHARD_STATES.find((state) => conditions[state]) ?? 'active',
     };
   });
+}
+
+/** The replicas on this node that have the keys of group 1 or of its shards. */
+export function replicasWithKeys({ map, first }: ShardContext): Replica[] {
+  if (!map.isSplit) return [first.replica];
+  return map.all.flatMap(({ hosted, isCurrent }) => (hosted !== null && isCurrent ? [hosted.replica] : []));
+}
+
+/** Group 1, and the replicas of shards on this node. */
+export function hostedGroups({ map, first }: ShardContext): HostedGroup[] {
+  return [first, ...map.all.flatMap(({ hosted }) => hosted ?? [])];
 }
 
 /** The fields of INFO. A cluster that was never split has none. */

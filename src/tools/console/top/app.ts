@@ -11,6 +11,7 @@ import { KeysScreen } from './keys_screen.ts';
 import { fitCells, type Line, paragraph, type Size, type Span, span } from './layout.ts';
 import { MembersScreen } from './members_screen.ts';
 import type { Screen, Ui } from './screen.ts';
+import { ShardsScreen } from './shards_screen.ts';
 import { SlowScreen } from './slow_screen.ts';
 import { VectorsScreen } from './vectors_screen.ts';
 
@@ -26,12 +27,14 @@ const FRAME_MS = 20;
 const MESSAGE_ROWS_MAX = 4;
 /** In a narrower terminal only the open tab shows its title. */
 const TITLES_WIDTH_MIN = 80;
+/** Seven titles need this width to keep their margins. */
+const MARGINS_WIDTH_MIN = 92;
 const COMMON_KEYS = '  ? help  q quit';
 
 export class App implements Ui, DisplayEvents {
   readonly #cluster: ClusterMonitor;
   readonly #display: Display;
-  readonly #screens: readonly Screen[];
+  readonly #allScreens: readonly Screen[];
   #screen: Screen;
   /** While open, the help page covers the screen and receives its keys. */
   #helpPage: HelpPage | null = null;
@@ -43,14 +46,20 @@ export class App implements Ui, DisplayEvents {
     this.#cluster = cluster;
     this.#display = display;
     this.#screen = new HealthScreen(cluster);
-    this.#screens = [
+    this.#allScreens = [
       this.#screen,
       new KeysScreen(cluster, this),
       new FeedScreen(cluster, this),
       new MembersScreen(cluster, this),
       new SlowScreen(cluster, this),
       new VectorsScreen(cluster),
+      new ShardsScreen(cluster),
     ];
+  }
+
+  /** The last screen appears with the first split. */
+  get #screens(): readonly Screen[] {
+    return this.#cluster.hasShards ? this.#allScreens : this.#allScreens.slice(0, -1);
   }
 
   onTick(): void {
@@ -70,7 +79,7 @@ export class App implements Ui, DisplayEvents {
     else if (/^\d$/.test(key)) this.#open(Number(key) - 1);
     else if (this.#helpPage !== null) {
       if (!this.#helpPage.scroll(key)) this.#helpPage = null;
-    } else if (key === '?') this.#helpPage = new HelpPage(this.#screen);
+    } else if (key === '?') this.#helpPage = new HelpPage(this.#screen, this.#cluster.screenKeys);
     else void this.#follow(this.#screen.onKey(key));
     this.redraw();
   }
@@ -140,10 +149,12 @@ export class App implements Ui, DisplayEvents {
   }
 
   #tabs(): Span[] {
-    const isWide = this.#display.size.width >= TITLES_WIDTH_MIN;
+    const { width } = this.#display.size;
+    const isWide = width >= TITLES_WIDTH_MIN;
+    const margin = this.#cluster.hasShards && width < MARGINS_WIDTH_MIN ? '' : ' ';
     return this.#screens.map((screen, at) => {
       if (screen === this.#screen) return span(` ${at + 1} ${screen.title} `, 'selected');
-      return span(isWide ? ` ${at + 1} ${screen.title} ` : ` ${at + 1} `);
+      return span(isWide ? ` ${at + 1} ${screen.title}${margin}` : ` ${at + 1} `);
     });
   }
 
@@ -154,7 +165,8 @@ export class App implements Ui, DisplayEvents {
     const total = nodes[0].membership === '-' ? nodes[0].number('nodes') || 1 : nodes.length;
     const tabs = this.#tabs();
     const room = tabs.reduce((rest, { text }) => rest - text.length, width);
-    const summary = `${up}/${total} up, ${leader === undefined ? 'no leader seen' : `leader ${leader.id}`}`;
+    const noLeader = this.#cluster.hasShards ? 'no leader' : 'no leader seen';
+    const summary = `${up}/${total} up, ${leader === undefined ? noLeader : `leader ${leader.id}`}`;
     return [...tabs, span(summary.padStart(room), up === total && leader !== undefined ? 'good' : 'bad')];
   }
 

@@ -21,6 +21,7 @@ export class ClusterMonitor {
   /** The nodes' views of the membership when it was last listed. */
   #listedViews = '';
   #isListWanted = false;
+  #hasShards = false;
 
   constructor(address: Address, access: AccessOptions) {
     this.#access = access;
@@ -32,6 +33,17 @@ export class ClusterMonitor {
   get leader(): NodeMonitor | undefined {
     const leaders = this.nodes.filter((node) => node.field('role') === 'leader');
     return leaders.sort((a, b) => b.number('term') - a.number('term'))[0];
+  }
+
+  /** Stays true while no node answers, since a split cannot be undone. */
+  get hasShards(): boolean {
+    this.#hasShards ||= this.nodes.some((node) => node.number('shards') > 0);
+    return this.#hasShards;
+  }
+
+  /** The digits that choose a screen. */
+  get screenKeys(): string {
+    return this.hasShards ? '1-7' : '1-6';
   }
 
   lagOf(node: NodeMonitor): number {

@@ -15,7 +15,7 @@ type Row = readonly (string | Span)[];
 interface Feed {
   readonly bucket: string;
   readonly prefix: string;
-  /** The revision to continue after; `$` is the present. */
+  /** The revision to continue after, or with shards an opaque position; `$` is the present. */
   since: string;
   rows: Row[];
 }
@@ -67,7 +67,8 @@ export class FeedScreen implements Screen {
 
   render({ width, height }: Size): Line[] {
     const { bucket, prefix, since, rows } = this.#feed;
-    const state = this.#isPaused ? 'paused' : since === '$' ? 'starting' : `live at revision ${since}`;
+    const live = /^\d+$/.test(since) ? `live at revision ${since}` : 'live';
+    const state = this.#isPaused ? 'paused' : since === '$' ? 'starting' : live;
     return [
       [
         span(`Bucket ${bucket}${prefix && `, prefix ${prefix}`}: `),
@@ -82,20 +83,24 @@ export class FeedScreen implements Screen {
     const ask = this.#cluster.inBucket(feed.bucket);
     const filter = feed.prefix === '' ? [] : ['PREFIX', feed.prefix];
     try {
-      const [revision, list] = itemsOf(
+      const [position, list] = itemsOf(
         await ask('FEED', feed.since, ...filter, 'LIMIT', String(PAGE_CHANGES)),
       );
       const changes = itemsOf(list).slice(-ROWS_MAX);
-      feed.since = String(numberOf(revision));
+      feed.since = positionOf(position);
       feed.rows = [...changes.map(rowOf).reverse(), ...feed.rows].slice(0, ROWS_MAX);
       if (changes.length < PAGE_CHANGES) return;
     } catch (error) {
-      // After these two errors the feed cannot continue from this revision. They have no error code, so match their text.
-      if (!/not kept|max answer bytes/.test(toError(error).message)) throw error;
+      // After these errors the feed cannot continue from this revision. They have no error code, so match their text.
+      if (!/not kept|max answer bytes|has several shards/.test(toError(error).message)) throw error;
     }
-    feed.since = String(numberOf(itemsOf(await ask('FEED', '$', ...filter))[0]));
+    feed.since = positionOf(itemsOf(await ask('FEED', '$', ...filter))[0]);
     feed.rows.unshift(GAP);
   }
+}
+
+function positionOf(reply: ClientReply | undefined): string {
+  return textOf(reply) || String(numberOf(reply));
 }
 
 function rowOf(change: ClientReply): Row {

@@ -49,11 +49,11 @@ const HEALTHY = {
   damaged_entries: '0',
   diverged_with: 'none',
   odd_one_out: 'none',
+  shards_without_leader: 'none',
 };
 
 export class HealthScreen implements Screen {
   readonly title = 'Health';
-  readonly help = '↑↓ node  1-6/Tab screen';
   readonly guide: Guide = [
     ['charts', 'Requests of all nodes, and the latency of the slowest'],
     ['LAG', 'Committed log entries that the node has not applied'],
@@ -68,6 +68,10 @@ export class HealthScreen implements Screen {
 
   constructor(cluster: ClusterMonitor) {
     this.#cluster = cluster;
+  }
+
+  get help(): string {
+    return `↑↓ node  ${this.#cluster.screenKeys}/Tab screen`;
   }
 
   onKey(key: string): void {

@@ -5,7 +5,6 @@ import type { Guide, Screen } from './screen.ts';
 import { stepOf } from './selection.ts';
 
 const EVERYWHERE: Guide = [
-  ['1-6 Tab', 'Choose a screen; so does a click on its name'],
   ['↑↓ j k', 'Move; so do Page Up, Page Down, Home, End and the wheel'],
   ['y Enter', 'Confirm a change to the cluster or its data'],
   ['Ctrl-L', 'Draw the screen again'],
@@ -16,10 +15,12 @@ const TERM_CELLS = 12;
 
 export class HelpPage {
   readonly #screen: Screen;
+  readonly #everywhere: Guide;
   #top = 0;
   #height = 1;
 
-  constructor(screen: Screen) {
+  constructor(screen: Screen, screenKeys: string) {
+    this.#everywhere = [[`${screenKeys} Tab`, 'Choose a screen; so does a click on its name'], ...EVERYWHERE];
     this.#screen = screen;
   }
 
@@ -32,7 +33,7 @@ export class HelpPage {
 
   render({ width, height }: Size): Line[] {
     const { title, guide } = this.#screen;
-    const lines = [...section(title, guide, width), [], ...section('Every screen', EVERYWHERE, width)];
+    const lines = [...section(title, guide, width), [], ...section('Every screen', this.#everywhere, width)];
     this.#height = height;
     this.#top = Math.max(0, Math.min(this.#top, lines.length - height));
     return lines.slice(this.#top);
