@@ -183,6 +183,18 @@ export class ProcessCluster {
     }
   }
 
+  /** Waits until the running nodes have heard each other's versions, which the first split needs. */
+  async allConnected(): Promise<void> {
+    for (const port of this.ports.filter((one) => this.isRunning(one))) {
+      const client = await this.connect(port);
+      // Without shards this is refused either way, but an unknown version is reported first.
+      await eventually('the versions of all nodes', START_MS, async () => {
+        const reply = await client.command('SHARD', 'REBALANCE');
+        return (reply.type === 'error' && reply.text.includes('the cluster has no shards')) || null;
+      }).finally(() => client.close());
+    }
+  }
+
   async stop(): Promise<void> {
     for (const port of this.#children.keys()) if (this.isRunning(port)) await this.end(port, 'SIGKILL');
     rmSync(this.directory, { recursive: true, force: true });

@@ -2,6 +2,8 @@
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Client, ClientError } from '../../src/client/client.ts';
+import { reasonOf } from '../../src/client/error_reason.ts';
+import { itemsOf } from '../../src/tools/console/replies.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 /** A built checkout of the earlier version from which the cluster is upgraded. */
@@ -29,6 +31,8 @@ class Writer {
   /** Operations with an unknown outcome. A clean shutdown must leave none. */
   readonly failures: string[] = [];
   longestMs = 0;
+  /** A split takes several syncs. On a busy disk, writes wait so long for it that they are refused. */
+  acceptsRefusals = false;
   #stopped = false;
   readonly #cluster: ProcessCluster;
   readonly #name: string;
@@ -56,7 +60,8 @@ class Writer {
           if (!(error instanceof ClientError)) throw error;
           // If the write was not sent, or the node says that it was not executed, retry it at another node.
           const isOpen = error.code !== 'CLOSED' && !error.message.includes('the node is stopping');
-          if (isOpen) this.failures.push(`${n}: ${error.message}`);
+          const isRefused = this.acceptsRefusals && reasonOf(error.message) === 'unavailable';
+          if (isOpen && !isRefused) this.failures.push(`${n}: ${error.message}`);
           client.close();
           client = await this.#reconnect();
         }
@@ -160,7 +165,10 @@ describe('a rolling restart', () => {
       const writers = running.ports.map((port) => new Writer(running, `w${port}`, port));
       const first = await running.connect(running.ports[0]);
       const knowsVectors = (await first.command('VCARD', 'recent')).type !== 'error';
+      const knowsShards = (await first.command('SHARD', 'LIST')).type !== 'error';
       first.close();
+      const split = (port: number) =>
+        running.run('shard', 'split', 'into', '4', '--node', `127.0.0.1:${port}`);
       const done = writers.map((writer) => writer.run());
       for (const port of running.ports) {
         expect(await running.end(port, 'SIGTERM')).toBe(0);
@@ -180,6 +188,20 @@ describe('a rolling restart', () => {
         expect(reply).toMatchObject(
           isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'integer' },
         );
+        if (!knowsShards && port !== running.ports[2]) {
+          // The reason is another until this node has heard the versions of both peers.
+          await expect
+            .poll(() => split(port), { timeout: 20_000 })
+            .toMatch(/node \d runs an earlier version that has no shards/);
+          expect(await split(running.ports[2])).toContain('upgrade all nodes first');
+        }
+      }
+      if (!knowsShards) {
+        await running.allConnected();
+        for (const writer of writers) writer.acceptsRefusals = true;
+        const before = writers.map((writer) => writer.acknowledged);
+        expect(await split(running.ports[0])).toContain('4 shards, settled');
+        for (const [at, writer] of writers.entries()) expect(writer.acknowledged).toBeGreaterThan(before[at]);
       }
       for (const writer of writers) writer.stop();
       await Promise.all(done);
@@ -190,11 +212,12 @@ describe('a rolling restart', () => {
       const client = await running.connect(running.ports[0] ?? 0);
       for (const [at, writer] of writers.entries()) {
         const last = writer.acknowledged - 1;
+        expect(itemsOf(await client.command('KEYS', `w${running.ports[at]}:*`))).toHaveLength(last + 1);
         const value = await client.get(`w${running.ports[at]}:${last}`);
         expect(value === null ? null : new TextDecoder().decode(value)).toBe(String(last));
       }
       client.close();
     },
-    90_000,
+    180_000,
   );
 });
