@@ -15,6 +15,7 @@ import { benchReads } from './reads.ts';
 import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
+import { benchShards } from './shards/main.ts';
 import { benchVectors } from './vectors/main.ts';
 
 const BENCHES: Readonly<
@@ -26,6 +27,7 @@ const BENCHES: Readonly<
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
   counts: { what: 'system calls, hand-offs, messages and bytes per operation', run: benchCounts },
   scale: { what: 'how cost grows with keys, values, connections and nodes', run: benchScale },
+  shards: { what: 'the cost of shards; splits, moves, failover; 3 to 100 simulated nodes', run: benchShards },
   queue: { what: 'the embedded store as a queue, beside classic-level', run: benchQueue },
   reads: { what: 'reads by a round of messages, by lease, and stale', run: benchReads },
   failover: { what: 'how long writes wait when the leader is killed', run: benchFailover },

@@ -1,4 +1,5 @@
 /** `npm run sim -- model`: bounded model checking of the consensus core. */
+
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { BOUND_MAX, type Bounds, DEFAULT_BOUNDS, KINDS } from '../model_check/bounds.ts';
@@ -28,6 +29,7 @@ import { type Progress, type SearchResult, type Strategy, search } from '../mode
 import { begin, STARTS, type StartingPoint } from '../model_check/start.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 import { count, expectWritable, readInput, refuse, UsageError } from './arguments.ts';
+import { COMMIT_HELP, commitModelCommand } from './commit_model.ts';
 import { ProgressLine } from './progress_line.ts';
 
 const HELP = `Usage: npm run sim -- model [options]
@@ -65,10 +67,12 @@ The search
   --save FILE        write the path to a violation there
   --path FILE        play such a path instead of a search
 
+${COMMIT_HELP}
 Exit code: 0 when no violation was found, 1 when one was (with --scoreboard: when a bug was not found), 2 for wrong usage.
 `;
 
 export async function modelCommand(args: readonly string[]): Promise<number> {
+  if (args.includes('--commit') && !args.includes('--help')) return commitModelCommand(args);
   const { values } = parseArgs({
     args: [...args],
     options: {

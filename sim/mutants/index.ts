@@ -9,6 +9,7 @@ import { LSM_MUTANTS } from './planted/lsm.ts';
 import { RAFT_MUTANTS } from './planted/raft.ts';
 import { REPLICA_MUTANTS } from './planted/replica.ts';
 import { SERVER_MUTANTS } from './planted/server.ts';
+import { SHARD_MUTANTS } from './planted/shards.ts';
 import { TOOLS_MUTANTS } from './planted/tools.ts';
 import { VECTOR_MUTANTS } from './planted/vector.ts';
 
@@ -21,6 +22,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LARGE_VALUE_MUTANTS,
   ...KV_MUTANTS,
   ...SERVER_MUTANTS,
+  ...SHARD_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...VECTOR_MUTANTS,
   ...TOOLS_MUTANTS,

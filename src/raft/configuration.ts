@@ -42,6 +42,8 @@ const Role = { Voter: 1, Outgoing: 2, Learner: 4 } as const;
 const ADDRESS_BYTES_MAX = 300;
 /** Limit on voters and learners together. */
 export const MEMBERS_MAX = 31;
+/** The limit in a cluster with shards, whose first group has every node and little to do. Earlier versions cannot decode it. */
+export const NODES_MAX = 128;
 
 /** The initial configuration, in which all members vote. It is empty on a node that waits to join a group. */
 export function foundingConfiguration(members: readonly Member[]): Configuration {
@@ -116,7 +118,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   if (version !== VERSION) throw malformed(`version ${version} is not known`);
   const lastId = reader.read();
   const count = reader.read();
-  if (lastId < 0 || count < 0 || count > MEMBERS_MAX) throw malformed(`${count} members`);
+  if (lastId < 0 || count < 0 || count > NODES_MAX) throw malformed(`${count} members`);
   const members: Member[] = [];
   const voters: NodeId[] = [];
   const outgoing: NodeId[] = [];

@@ -13,7 +13,13 @@ import type { NodeId } from './message.ts';
 
 export type MembershipChange =
   /** Adds a learner, which the leader promotes once it has caught up. `identity` 0 matches any data directory. Default id: the next. */
-  | { readonly type: 'add'; readonly address: string; readonly identity: number; readonly id?: NodeId }
+  | {
+      readonly type: 'add';
+      readonly address: string;
+      readonly identity: number;
+      readonly id?: NodeId;
+      readonly membersMax?: number;
+    }
   /** The change is invalid if it would leave fewer than `votersMin` voters. */
   | { readonly type: 'remove'; readonly id: NodeId; readonly votersMin?: number }
   /** A learner becomes a voter, even if it has not caught up. */
@@ -30,9 +36,7 @@ export type ChangeOutcome =
 export function planChange(before: Configuration, change: MembershipChange): ChangeOutcome {
   switch (change.type) {
     case 'add':
-      return change.id === undefined
-        ? added(before, change.address, change.identity)
-        : addedAs(before, { ...change, id: change.id });
+      return change.id === undefined ? added(before, change) : addedAs(before, { ...change, id: change.id });
     case 'remove':
       return removed(before, change.id, change.votersMin);
     case 'promote':
@@ -55,7 +59,10 @@ export function lastStepOf({ lastId, members, voters, learners }: Configuration)
   return configurationOf(lastId, members, { voters, outgoing: [], learners });
 }
 
-function added(before: Configuration, address: string, identity: number): ChangeOutcome {
+type Addition = Extract<MembershipChange, { type: 'add' }>;
+
+function added(before: Configuration, change: Addition): ChangeOutcome {
+  const { address, identity } = change;
   const { lastId, members, learners } = before;
   const there = members.find((member) => isSameStored(member.address, address));
   if (there !== undefined) {
@@ -69,14 +76,17 @@ function added(before: Configuration, address: string, identity: number): Change
     const why = `${address} is node ${id} already, with another data directory: remove node ${id} first`;
     return { type: 'invalid', why };
   }
-  return addedAs(before, { id: lastId + 1, address, identity });
+  return addedAs(before, { ...change, id: lastId + 1 });
 }
 
-function addedAs(before: Configuration, { id, address, identity }: Member): ChangeOutcome {
+function addedAs(
+  before: Configuration,
+  { id, address, identity, membersMax = MEMBERS_MAX }: Addition & Member,
+): ChangeOutcome {
   const { lastId, members, voters, learners } = before;
   if (memberOf(before, id) !== undefined) return { type: 'none', id };
-  if (members.length >= MEMBERS_MAX) {
-    return { type: 'invalid', why: `a group has at most ${MEMBERS_MAX} members` };
+  if (members.length >= membersMax) {
+    return { type: 'invalid', why: `a group has at most ${membersMax} members` };
   }
   const roles = { voters, outgoing: [], learners: [...learners, id] };
   return {

@@ -1,4 +1,5 @@
 /** Executes the MEMBER commands on the leader: lists members, changes the membership and transfers leadership. */
+
 import { describeStored } from '../base/address.ts';
 import { unreachable } from '../base/assert.ts';
 import { rarely } from '../base/rare.ts';
@@ -7,7 +8,7 @@ import type { Clock } from '../io/clock.ts';
 import { type Administration, isMembershipChange } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
-import { decodeConfiguration, isJoint } from '../raft/configuration.ts';
+import { decodeConfiguration, isJoint, NODES_MAX } from '../raft/configuration.ts';
 import type { ChangeAnswer, Refusal } from '../raft/leader.ts';
 import type { MembershipChange } from '../raft/membership_change.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -19,7 +20,7 @@ import type { Done, ReplicaOptions } from './replica_options.ts';
 import type { ReplicaReads } from './replica_reads.ts';
 
 export interface AdministratorOptions
-  extends Pick<ReplicaOptions, 'id' | 'answerTimeoutMs' | 'proposalBytesMax' | 'flow'> {
+  extends Pick<ReplicaOptions, 'id' | 'answerTimeoutMs' | 'proposalBytesMax' | 'flow' | 'stateMachine'> {
   readonly raft: Pick<Raft, 'configuration' | 'role' | 'leader' | 'term' | 'changeMembership' | 'diskAdvice'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly maintenance: Pick<Maintenance, 'canApplyNothing' | 'lacksSpace'>;
@@ -74,7 +75,10 @@ export class Administrator {
         done(this.#transferTo(request.id));
         return;
       case 'member-add':
-        this.#change({ ...request, type: 'add' }, done);
+        this.#change(
+          { ...request, type: 'add', ...(this.#options.stateMachine.shard && { membersMax: NODES_MAX }) },
+          done,
+        );
         return;
       case 'member-remove':
         this.#change({ ...request, type: 'remove' }, done);

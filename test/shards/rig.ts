@@ -137,11 +137,11 @@ export class ShardRig extends ServerRig {
   }
 
   /** Adds a node to the cluster, as `envelopedb node --join` does. */
-  addNode(): number {
+  addNode(waitMs = 2000): number {
     const id = this.machines.length + 1;
     expect(this.client().ask(`MEMBER ADD node${id}:9000 ${id}`)).toBe(id);
     this.join(id);
-    this.run(2000);
+    this.run(waitMs);
     return id;
   }
 }

@@ -277,8 +277,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'number-given-twice',
     what: 'a new member gets the id of a removed member',
     file: 'src/raft/membership_change.ts',
-    find: '{ id: lastId + 1, address, identity }',
-    replace: '{ id: 1 + Math.max(...members.map((member) => member.id)), address, identity }',
+    find: '{ ...change, id: lastId + 1 }',
+    replace: '{ ...change, id: 1 + Math.max(...members.map((member) => member.id)) }',
   },
   {
     name: 'change-before-the-last-is-committed',

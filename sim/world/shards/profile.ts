@@ -96,18 +96,19 @@ class ShardedCluster implements Actor {
     const shards = world.machine(node).node?.internals.shards;
     if (shards === undefined) return;
     const { all } = shards.map;
-    const { replicas, draining } = shards.settings.current;
+    const { replicas, draining, splits } = shards.settings.current;
     const send = (text: OperatorCommand): void => world.inject({ kind: 'command', node, text });
     const choice = random.below(100);
     const spare = world.members.nextSpare();
     if (replicas === 0) send('SHARD SET REPLICAS 3');
-    else if (all.length < 2 || (choice < 30 && all.length < SHARDS_MAX)) {
+    else if (all.length + splits.length < 2 || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
       // A split at a key's own slot tests the border.
       const slot = random.chance(500)
         ? slotOf(utf8(random.pick(KEYS))) + random.below(2)
         : random.between(1, SLOTS - 1);
       send(`SHARD SPLIT AT ${slot}`);
-    } else if (choice < 65) {
+    } else if (all.length === 0) return;
+    else if (choice < 65) {
       const { first, report } = random.pick(all);
       send(`SHARD MOVE ${first} ${random.pick(report?.voters ?? members)} ${other}`);
     } else if (choice < 75) send(`MEMBER DRAIN ${other}`);

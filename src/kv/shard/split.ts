@@ -96,7 +96,8 @@ function boundsOf({ gte, lt }: { gte: Uint8Array; lt: Uint8Array }): [Uint8Array
 }
 
 function wholeState(rootIndex: number): ShardState {
-  const record = { first: 0, end: SLOTS, rootIndex, sweepFrom: null, epoch: 0, sessionsIndex: 0 };
+  // The first group may have forgotten sessions up to here, and their answers with them.
+  const record = { first: 0, end: SLOTS, rootIndex, sweepFrom: null, epoch: 0, sessionsIndex: rootIndex };
   return { ...record, intents: new Map(), decisions: new Map() };
 }
 

@@ -159,7 +159,7 @@ function hasWork({ replica, store }: HostedGroup): boolean {
 }
 
 /** Asks the home for its decision, which aborts an undecided transaction, and follows it. */
-function* inquire(shard: Shard, home: Shard, txn: string, epoch: number): Task<void> {
+export function* inquire(shard: Shard, home: Shard, txn: string, epoch: number): Task<void> {
   sometimes('a shard asks about an abandoned transaction');
   const answer = yield* call(home, { type: 'txn-inquire', txn, epoch });
   if (answer.type === 'flag') yield* call(shard, { type: 'txn-finish', txn, commits: answer.value });

@@ -1,0 +1,126 @@
+/** Planted bugs in splits, moves and transactions over several shards. */
+import type { Mutant } from '../mutant.ts';
+
+export const SHARD_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'stale-map-trusted',
+    what: 'a shard executes requests for keys that it has given away',
+    file: 'src/kv/shard/footprint.ts',
+    find: '  for (const { key } of footprint) if (!hasKey(state, key)) return WRONG_SHARD;\n',
+    replace: '',
+  },
+  {
+    name: 'parent-serves-reads',
+    what: 'a shard answers reads of keys that it has given away',
+    file: 'src/kv/state_machine.ts',
+    find: '    if (refusal !== null) return refusal;\n    const result = this.#guarded(',
+    replace:
+      "    if (refusal?.type === 'error' && refusal.reason === 'locked') return refusal;\n    const result = this.#guarded(",
+  },
+  {
+    name: 'split-before-fork',
+    what: 'a replica applies a split before the new shard is on its disk',
+    file: 'src/server/shards/shard_replicas.ts',
+    find: 'configuration });\n    return false;',
+    replace: 'configuration });\n    return true;',
+  },
+  {
+    name: 'missed-split-stays-missing',
+    what: 'a replica that skipped a split by a snapshot never gets the new shard',
+    file: 'src/server/shards/shard_replicas.ts',
+    find: '    this.#create(shard, null);',
+    replace:
+      '    if (shard.report?.learners.includes(this.#options.shared.options.id)) this.#create(shard, null);',
+  },
+  {
+    name: 'decided-twice',
+    what: 'a home reports a transaction as aborted, and may still commit it',
+    file: 'src/kv/shard/intents.ts',
+    find: '      if (shard.intents.has(txn)) release(keys, txn);\n      else if',
+    replace: '      if',
+  },
+  {
+    name: 'commit-reported-as-abort',
+    what: 'a home that is asked about a committed transaction says that it was aborted',
+    file: 'src/kv/shard/intents.ts',
+    find: "      if (shard.decisions.has(txn)) return { type: 'flag', value: true };\n",
+    replace: '',
+  },
+  {
+    name: 'abandoned-intent-stays',
+    what: 'nobody resolves the intent of a dead coordinator',
+    file: 'src/server/shards/shard_upkeep.ts',
+    find: "  if (answer.type === 'flag') yield*",
+    replace: "  if (answer.type === 'flag' && answer.value) yield*",
+  },
+  {
+    name: 'decision-forgotten-early',
+    what: 'a home forgets its decision although a shard has not confirmed it',
+    file: 'src/server/shards/cross_shard.ts',
+    find: " && results.every(([result]) => result.type === 'ok')",
+    replace: ' && results.length > 0',
+  },
+  {
+    name: 'split-under-an-intent',
+    what: 'a shard splits while a transaction holds some of its keys',
+    file: 'src/kv/shard/footprint.ts',
+    find: 'return state.intents.size > 0 ? LOCKED : null;',
+    replace: "return state.intents.size > 0 && request.type !== 'shard-split' ? LOCKED : null;",
+  },
+  {
+    name: 'read-past-a-lock',
+    what: 'a read ignores the locks of a committed transaction',
+    file: 'src/kv/shard/footprint.ts',
+    find: '  if (state.intents.size === 0) return null;',
+    replace: "  if (state.intents.size === 0 || request.type === 'get-many') return null;",
+  },
+  {
+    name: 'scan-past-a-lock',
+    what: 'a scan ignores the locks of a committed transaction',
+    file: 'src/kv/shard/footprint.ts',
+    find: 'return state.intents.size > 0 ? LOCKED : null;',
+    replace: "return state.intents.size > 0 && request.type !== 'range' ? LOCKED : null;",
+  },
+  {
+    name: 'scan-shows-both-halves',
+    what: 'a scan lists the keys that a split has left behind',
+    file: 'src/kv/long_reads.ts',
+    find: '      if (shard !== null && !hasKey(shard, keyInStoreKey(key))) continue;\n',
+    replace: '',
+  },
+  {
+    name: 'scan-misses-a-new-shard',
+    what: 'a scan trusts a map that lacks the latest split',
+    file: 'src/server/shards/shard_reads.ts',
+    find: 'if (end !== expected) {',
+    replace: 'if (end > expected) {',
+  },
+  {
+    name: 'border-slot-in-both-halves',
+    what: 'the slot at which a shard splits stays in the parent too',
+    file: 'src/kv/slots.ts',
+    find: 'slot >= first && slot < end',
+    replace: 'slot >= first && slot <= end',
+  },
+  {
+    name: 'session-commits-again',
+    what: "a session's retry of a transaction over shards is executed again",
+    file: 'src/server/shards/cross_shard.ts',
+    find: '      ...(once && { once }),\n',
+    replace: '',
+  },
+  {
+    name: 'proposed-lock-overlooked',
+    what: 'a leader proposes the later writes of a pipeline behind one that a pending lock will refuse',
+    file: 'src/replica/shard_admission.ts',
+    find: '      else intents.set(txn, locks);\n',
+    replace: '',
+  },
+  {
+    name: 'sleeps-on-a-restarted-leader',
+    what: 'followers sleep on the report of a leader that has since restarted',
+    file: 'src/server/shards/shard_gossip.ts',
+    find: 'if (report?.leader === from) this.#take',
+    replace: 'if (report?.leader === -from) this.#take',
+  },
+];

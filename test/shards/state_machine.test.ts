@@ -1,0 +1,118 @@
+/** The rules that a shard's state machine keeps by itself, whatever its callers do. */
+import { describe, expect, it } from 'vitest';
+import { checkCommit } from '../../sim/model_check/commit.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { Draft } from '../../src/kv/draft.ts';
+import type { Write } from '../../src/kv/request.ts';
+import { formatPosition, indexIn, parsePosition } from '../../src/kv/shard/position.ts';
+import { StateMachine } from '../../src/kv/state_machine.ts';
+
+const KEY = { bucket: 'default', key: utf8('k') };
+const APPEND = { type: 'append', ...KEY, value: utf8('x') } as const;
+const PREPARE = {
+  type: 'txn-prepare',
+  txn: 't',
+  home: 0,
+  epoch: 0,
+  patienceMs: 1,
+  waits: false,
+  locks: [KEY],
+  end: 16_384,
+  guards: [],
+  points: [APPEND],
+} as const;
+
+function newMachine() {
+  const empty = { peek: () => null, iterator: () => ({ nextWithin: () => 'end', records: 0, close() {} }) };
+  const machine = new StateMachine(new Draft(empty as never));
+  const apply = (write: Write, timeMs = 1) =>
+    machine.applyWrite(machine.appliedIndex + 1, { timeMs, write }, 'wanted');
+  return { machine, apply };
+}
+
+describe('a shard', () => {
+  it('does not take a session that ended before the first split for a new one', () => {
+    const { apply } = newMachine();
+    apply({ type: 'session-open', idleMs: 1000 });
+    apply({ type: 'session-write', session: 1, number: 1, write: APPEND });
+    apply({ type: 'tick' }, 5000);
+    apply({ type: 'shard-adopt', first: 0 });
+    // A lagging node still sees the session as open.
+    expect(
+      apply({ type: 'shard-session-write', session: 1, number: 1, openIndex: 2, write: APPEND }),
+    ).toMatchObject({ reason: 'session-unproven' });
+  });
+
+  it('never prepares a transaction that it has reported as aborted', () => {
+    const { apply } = newMachine();
+    apply({ type: 'shard-adopt', first: 0 });
+    expect(apply({ type: 'txn-inquire', txn: 't', epoch: 0 })).toEqual({ type: 'flag', value: false });
+    expect(apply(PREPARE)).toEqual({ type: 'count', count: 1 });
+    expect(apply({ type: 'txn-commit', txn: 't', others: [], result: { type: 'ok' } })).toEqual({
+      type: 'nothing',
+    });
+  });
+
+  it('executes a committed write as it was prepared, although its key has expired since', () => {
+    const { machine, apply } = newMachine();
+    apply({ type: 'shard-adopt', first: 0 });
+    apply({
+      type: 'set-if',
+      ...KEY,
+      value: utf8('old'),
+      condition: { type: 'always' },
+      expiry: { type: 'at', ms: 100 },
+      answer: 'status',
+    });
+    expect(apply({ ...PREPARE, points: [APPEND, { type: 'persist', ...KEY }] }, 50)).toMatchObject({
+      results: [{ count: 4 }, { count: 1 }],
+    });
+    apply({ type: 'tick' }, 200);
+    expect(apply(APPEND, 200)).toMatchObject({ reason: 'locked' });
+    apply({ type: 'txn-finish', txn: 't', commits: true }, 300);
+    expect(machine.read({ type: 'get', ...KEY }, 0)).toEqual({ type: 'value', value: utf8('oldx') });
+  });
+});
+
+describe('a position', () => {
+  it('gives its index to the parts of a range, and none to a wider one', () => {
+    const text = '0-99@7,200-16383@9';
+    const position = parsePosition(text) ?? [];
+    expect(formatPosition(position)).toBe(text);
+    const ranges = [
+      [0, 50],
+      [300, 400],
+      [100, 200],
+      [0, 150],
+    ];
+    expect(ranges.map(([first, end]) => indexIn(position, { first, end }))).toEqual([
+      7,
+      9,
+      'none',
+      'narrower',
+    ]);
+  });
+
+  it.each([
+    '',
+    '5',
+    '0-16384@1',
+    '9-3@1',
+    '0-5@1,5-9@1',
+    '0-5@',
+    '0-5@-1',
+    '0-5@1,',
+    ' 0-5@1',
+  ])('is not %j', (text) => {
+    expect(parsePosition(text)).toBeNull();
+  });
+});
+
+it.each([
+  { transactions: 1, faults: 1, suspicions: 1 },
+  { transactions: 2, faults: 0, suspicions: 0 },
+])('the commit over several shards holds in every order of events: %j', (bounds) => {
+  const { violation, endings } = checkCommit(bounds);
+  expect(violation).toBeNull();
+  expect(endings[bounds.transactions]).toBeGreaterThan(0);
+}, 60_000);
