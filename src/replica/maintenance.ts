@@ -334,9 +334,9 @@ export class Maintenance {
    */
   #configurationInstalled(index: Index, term: Term): Configuration | null {
     const { isAlone, replica } = this.#options;
-    const { stateMachine, founders, store } = replica;
+    const { store } = replica;
     try {
-      const configuration = configurationOf(stateMachine, founders);
+      const configuration = configurationOf(replica);
       this.#reinstalled = 0;
       return configuration;
     } catch (error) {

@@ -85,7 +85,7 @@ export class Replica {
     const { log, store, hardState, clock, stateMachine, timing } = options;
     this.#options = options;
     checkLogContinuesTables(log, store);
-    const known = configurationIfReadable(stateMachine, options.founders, store);
+    const known = configurationIfReadable(options);
     const raft = new Raft({
       ...options,
       voters: options.founders.voters,

@@ -25,6 +25,8 @@ import type { SnapshotLimits } from './transfer/snapshots.ts';
 
 /** What a shard's replica needs from its node. */
 export interface ShardHooks {
+  /** The shard's first slot. */
+  readonly first: number;
   /** When data last arrived from the peer's node. */
   readonly heardAtMs: (peer: NodeId) => number;
   /** Whether that node reports that it leads in this term, and sleeps with its log ending at this index. */

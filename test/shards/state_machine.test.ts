@@ -1,4 +1,5 @@
 /** The rules that a shard's state machine keeps by itself, whatever its callers do. */
+
 import { describe, expect, it } from 'vitest';
 import { checkCommit } from '../../sim/model_check/commit.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -6,6 +7,8 @@ import { Draft } from '../../src/kv/draft.ts';
 import type { Write } from '../../src/kv/request.ts';
 import { formatPosition, indexIn, parsePosition } from '../../src/kv/shard/position.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
+import { encodeConfiguration, foundingConfiguration } from '../../src/raft/configuration.ts';
+import { configurationOf } from '../../src/replica/known_configuration.ts';
 
 const KEY = { bucket: 'default', key: utf8('k') };
 const APPEND = { type: 'append', ...KEY, value: utf8('x') } as const;
@@ -24,10 +27,11 @@ const PREPARE = {
 
 function newMachine() {
   const empty = { peek: () => null, iterator: () => ({ nextWithin: () => 'end', records: 0, close() {} }) };
-  const machine = new StateMachine(new Draft(empty as never));
+  const store = new Draft(empty as never);
+  const machine = new StateMachine(store);
   const apply = (write: Write, timeMs = 1) =>
     machine.applyWrite(machine.appliedIndex + 1, { timeMs, write }, 'wanted');
-  return { machine, apply };
+  return { machine, apply, store };
 }
 
 describe('a shard', () => {
@@ -41,6 +45,17 @@ describe('a shard', () => {
     expect(
       apply({ type: 'shard-session-write', session: 1, number: 1, openIndex: 2, write: APPEND }),
     ).toMatchObject({ reason: 'session-unproven' });
+  });
+
+  it("does not take its parent's members for its own", () => {
+    const { machine, apply, store } = newMachine();
+    const [founders, parents] = [[], [{ id: 1, address: 'a:1', identity: 0 }]].map(foundingConfiguration);
+    const sources = { stateMachine: machine, store: store as never, founders, shard: { first: 5 } };
+    apply({ type: 'shard-adopt', first: 0 });
+    machine.applyConfiguration(2, encodeConfiguration(parents));
+    expect(configurationOf(sources)).toEqual(founders);
+    apply({ type: 'shard-adopt', first: 5 });
+    expect(configurationOf(sources)).toEqual(parents);
   });
 
   it('never prepares a transaction that it has reported as aborted', () => {

@@ -23,7 +23,7 @@ const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, 
 
 export const SHARDS: Profile = {
   name: 'shards',
-  permille: 250,
+  permille: 150,
   stormMs: 12_000,
   options(general, random) {
     const nodes = random.pick([3, 3, 4, 4, 5, 7]);

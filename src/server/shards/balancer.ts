@@ -138,7 +138,11 @@ export class Balancer {
     const moves = settings.moves.filter(({ shard, from, to }) => {
       const isPossible =
         nodes.some(({ id, health }) => id === to && health !== 'dead') && !settings.draining.includes(to);
-      return isPossible && (!map.isSplit || map.ofSlot(shard).report?.voters.includes(from) !== false);
+      const { voters = [from] } = (map.isSplit && map.ofSlot(shard).report) || {};
+      // If the new replica has only filled a gap, the old one must stay.
+      return (
+        isPossible && voters.includes(from) && !(voters.includes(to) && voters.length <= settings.replicas)
+      );
     });
     if (moves.length < settings.moves.length) return { moves };
     if (!settings.draining.every(isMember)) return { draining: settings.draining.filter(isMember) };

@@ -93,7 +93,7 @@ export class ShardReplicas {
     const child = map.learn(at);
     if (this.#changing.has(child)) return false;
     if (child.hosted !== null || this.#removed.has(child)) return true;
-    const configuration = configurationOf(parent.stateMachine, foundersOf(parent.group, shared.options));
+    const configuration = configurationOf({ ...parent, founders: foundersOf(parent.group, shared.options) });
     // A node that joined later replays splits that it took no part in.
     if (memberOf(configuration, shared.options.id) === undefined) return true;
     this.#create(child, { parent, entry, configuration });

@@ -168,6 +168,7 @@ export class Shards implements ShardContext {
 
   #hooksOf(shard: Shard): ShardHooks {
     return {
+      first: shard.first,
       heardAtMs: (peer) => this.peers.watch.heardAtMs(peer),
       sleepsAt: (leader, term, index) => {
         const { report } = shard;
