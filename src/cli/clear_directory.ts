@@ -9,12 +9,22 @@ import {
   isStoreFile,
   isSystemEntry,
   LIST,
+  SHARDS_FILE,
   shardOfPath,
 } from '../embedded/backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
-const PARTS = ['vote-a', 'vote-b', 'snapshot', 'mend', 'odd', 'user-change', 'probe.tmp'] as const;
+const PARTS = [
+  'vote-a',
+  'vote-b',
+  'snapshot',
+  'mend',
+  'odd',
+  'user-change',
+  'probe.tmp',
+  SHARDS_FILE,
+] as const;
 /** Matches a node's numbered files: the identities of known peers, and the checkpoints of vector indexes. */
 const NUMBERED = /^(identity|vectors)-\d+(\.new)?$/;
 const SHARD_PARTS = /^((vote-[ab]|snapshot|mend|odd)(\.new)?|tables\.(new|old))$/;

@@ -86,10 +86,14 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
     },
   };
   try {
-    const { index, tables, bytes, fetchedBytes } = await runCopy(disk, { source: base, path }, (target) =>
-      fetchBackup(target, options),
+    const { index, shards, tables, bytes, fetchedBytes } = await runCopy(
+      disk,
+      { source: base, path },
+      (target) => fetchBackup(target, options),
     );
-    return `complete at revision ${index}, every checksum holds (${tables} tables, ${describeBytes(bytes)}; ${describeBytes(fetchedBytes)} fetched)\n`;
+    const extent =
+      shards === 0 ? `at revision ${index}` : `with ${shards} ${shards === 1 ? 'shard' : 'shards'}`;
+    return `complete ${extent}, every checksum holds (${tables} tables, ${describeBytes(bytes)}; ${describeBytes(fetchedBytes)} fetched)\n`;
   } finally {
     progress.end();
   }

@@ -125,8 +125,8 @@ function holdsStore(directory: string): boolean {
 }
 
 /**
- * Rejects a directory with shards, and a cluster node's. Entries appended locally would be mistaken for the replicated ones of the same index
- * and term.
+ * Rejects a directory with shards, whose keys would be missing, and a cluster node's: entries appended locally would be
+ * mistaken for the replicated ones of the same index and term.
  * @throws EnvelopeError `NODE`
  */
 function assertNoNode(directory: string): void {

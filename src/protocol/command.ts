@@ -84,7 +84,7 @@ export type TaskName =
   | 'flush'
   | 'member|drain'
   | `shard|${'status' | 'split' | 'move' | 'rebalance' | 'set'}`
-  | `backup|${'open' | 'read' | 'digest'}`
+  | `backup|${'open' | 'shards' | 'hold' | 'lock' | 'unlock' | 'read' | 'digest'}`
   | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users'}`;
 
 /** How to reply with a result. `deleted`: the text dialect replies OK instead of a count. `page`: the reply has a SCAN cursor. */

@@ -174,11 +174,18 @@ export const NODE_COMMANDS = commandsOnly({
   FLUSH: { group: 'server', help: ['', 'Flushes the memtable of this node'], ...task('flush', ADMIN) },
   BACKUP: {
     group: 'server',
-    help: ['OPEN|READ|DIGEST [argument...]', 'The tables of this node, for envelopedb backup'],
+    help: [
+      'OPEN|SHARDS|HOLD|LOCK|UNLOCK|READ|DIGEST [argument...]',
+      'The tables of this node, for envelopedb backup',
+    ],
     ...family('admin', {
       OPEN: task('backup|open', ADMIN),
-      READ: task('backup|read', ADMIN, 3),
-      DIGEST: task('backup|digest', ADMIN, 3),
+      SHARDS: task('backup|shards', ADMIN),
+      HOLD: task('backup|hold', ADMIN, 0, ANY),
+      LOCK: task('backup|lock', ADMIN, 1),
+      UNLOCK: task('backup|unlock', ADMIN),
+      READ: task('backup|read', ADMIN, 3, 4),
+      DIGEST: task('backup|digest', ADMIN, 3, 4),
     }),
   },
   TIME: {

@@ -1,5 +1,8 @@
 /** Runs the steps of a tool on a machine of a simulated cluster. */
 import { SimClock } from '../../sim/env/clock.ts';
+import { SimDisk } from '../../sim/env/disk.ts';
+import { SimProcess } from '../../sim/env/process.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { runSteps, type Steps } from '../../src/embedded/backup/steps.ts';
 import type { Clock } from '../../src/io/clock.ts';
@@ -8,6 +11,17 @@ import { nodeSecrets } from '../../src/io/node/secrets.ts';
 import type { ServerRig, TestMachine } from '../server/rig.ts';
 
 export const QUIET = { secrets: nodeSecrets, compressions: [], onProgress: () => {}, onRetry: () => {} };
+
+/** A machine beside the cluster. */
+export function toolMachine({ scheduler, trace }: ServerRig): Pick<TestMachine, 'disk' | 'process'> {
+  const disk = new SimDisk({
+    scheduler,
+    random: new SimRandom('tool'),
+    trace,
+    faults: { poisonViews: true },
+  });
+  return { disk, process: new SimProcess('tool', scheduler) };
+}
 
 /** Returns the task's result, or throws its error. @param meanwhile Called once per millisecond. */
 export function runTool<T>(

@@ -30,11 +30,15 @@ export interface LogWritingOptions {
   readonly logger: Logger;
 }
 
-/** Writes and syncs the log, and returns its size in bytes. The caller must sync the parent directory. */
+/**
+ * Writes and syncs the log, and returns its size in bytes. The caller must sync the parent directory.
+ * @param others Further groups, which get no entries, each with the last index that its tables cover.
+ */
 export function* writeLog(
   { disk, clock, logger }: LogWritingOptions,
   directory: string,
   { group, term, flushedIndex, lastIndex, entry }: LogPart,
+  others: ReadonlyMap<GroupId, Index> = new Map(),
 ): Steps<number> {
   // The cache is small because nothing reads this log.
   const options = { disk, clock, logger, directory, preallocate: 'never', cacheBytes: CACHE_BYTES } as const;
@@ -46,6 +50,7 @@ export function* writeLog(
   try {
     const entries = log.group(group);
     if (flushedIndex > 0) entries.reset(flushedIndex, term);
+    for (const [other, index] of others) log.group(other).reset(index, term);
     let bytes = 0;
     for (let index = flushedIndex + 1; index <= lastIndex; index++) {
       const next = entry(index);

@@ -6,10 +6,12 @@ import type { Disk } from '../../io/disk.ts';
 export const DIRECTORIES = ['log', 'tables'] as const;
 /** A backup's list of files: see `file_list.ts`. */
 export const LIST = 'BACKUP';
+/** In a backup of a running cluster with shards: see `shards_file.ts`. */
+export const SHARDS_FILE = 'shards.json';
 /** An empty file that marks an unfinished copy: see `target.ts`. */
 export const INCOMPLETE = 'INCOMPLETE-COPY';
 
-const TOP = /^(vote-[ab]|snapshot|mend|odd|identity-\d+|(identity|founder)\.json|BACKUP)$/;
+const TOP = /^(vote-[ab]|snapshot|mend|odd|identity-\d+|(identity|founder|shards)\.json|BACKUP)$/;
 const SHARD = /^shard-(0|[1-9]\d{0,4})$/;
 const IN_SHARD = /^(vote-[ab]|snapshot|mend|odd)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;

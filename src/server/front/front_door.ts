@@ -100,7 +100,7 @@ export class FrontDoor {
     this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(memoryPlan(options).clients, () => this.clients.values(), options);
-    this.backups = new BackupSource(options);
+    this.backups = new BackupSource(options, node.shards);
     this.feedWaits = new FeedWaits(clock, node.shards.map);
     this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });
     this.startedAtMs = clock.monotonicMs();

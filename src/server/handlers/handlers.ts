@@ -63,6 +63,10 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   hello,
   auth,
   'backup|open': (_none, client, { backups }, done) => backups.open(client, done),
+  'backup|shards': (_none, client, { backups }, done) => done(backups.shards(client)),
+  'backup|hold': (args, client, { backups }, done) => backups.hold(client, args, done),
+  'backup|lock': (args, client, { backups }, done) => backups.lock(client, args, done),
+  'backup|unlock': (_none, client, { backups }, done) => backups.unlock(client, done),
   'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
   'backup|digest': (args, client, { backups }, done) => done(backups.read(client, args, 'digest')),
   'script|load': ([word], _client, { scripts, scriptChecks }, done) => {

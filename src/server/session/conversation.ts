@@ -132,7 +132,8 @@ export class Conversation {
   /** Whether this node's copy of the users is recent enough to check the command's rights. */
   hasFreshUsersFor(command: ClientCommand): boolean {
     const { users, node } = this.#door;
-    if (command.verb === 'task') return !/^(acl\||shard\||member\||backup\|open)/.test(command.name);
+    if (command.verb === 'task')
+      return !/^(acl\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);
     // While no user exists, other groups and shards do not depend on the first group.
     if (users.revision === 0 && this.#client.group !== node.first) return true;
     if (

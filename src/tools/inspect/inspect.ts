@@ -7,7 +7,7 @@
  */
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
-import { LIST } from '../../embedded/backup/paths.ts';
+import { LIST, SHARDS_FILE } from '../../embedded/backup/paths.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { inspectSegment } from './inspect_segment.ts';
@@ -99,7 +99,7 @@ function kindByName(name: string): Kind | null {
   if (name === 'CURRENT' || name === 'CURRENT.new') return { type: 'current' };
   if (/^vote-[ab](\.new)?$/.test(name)) return { type: 'votes' };
   if (name === LIST) return { type: 'list' };
-  if (name === 'identity.json' || name === 'founder.json') return { type: 'json' };
+  if (['identity.json', 'founder.json', SHARDS_FILE].includes(name)) return { type: 'json' };
   if (name === 'odd') return { type: 'odd' };
   return name === 'snapshot' || name === 'mend' ? { type: 'snapshot' } : null;
 }

@@ -19,9 +19,15 @@ export function* writeManifest(
   );
 }
 
-export function* writeVotes(disk: Disk, directory: string, node: number, vote: number | null): Steps<void> {
+export function* writeVotes(
+  disk: Disk,
+  directory: string,
+  node: number,
+  vote: number | null,
+  group = GROUP,
+): Steps<void> {
   const file = yield* resultOf<HardStateFile>(
-    (done) => HardStateFile.open({ disk, directory, group: GROUP, node }, done),
+    (done) => HardStateFile.open({ disk, directory, group, node }, done),
     (opened) => opened.close(),
   );
   try {

@@ -6,7 +6,7 @@
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import { type CopiedFile, copyFile } from '../../embedded/backup/file_copy.ts';
 import { type FileList, readList, writeList } from '../../embedded/backup/file_list.ts';
-import { parentOf, shardOfPath, storeFiles } from '../../embedded/backup/paths.ts';
+import { parentOf, SHARDS_FILE, shardOfPath, storeFiles } from '../../embedded/backup/paths.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -21,6 +21,8 @@ export interface StoreCopyOptions {
   readonly compressions: readonly Compression[];
   /** Reports bytes copied or checked so far, and their total. */
   readonly onProgress: (what: 'copying' | 'checking', bytes: number, of: number) => void;
+  /** Selects the shards to copy. Default: all. A backup of a running cluster's shards is only restored with it. */
+  readonly hasShard?: (shard: number) => boolean;
   /** May modify the copy after it is checked and before it is renamed into place. */
   readonly finish?: () => Steps<void>;
 }
@@ -49,6 +51,17 @@ export function* copyStore(
   options: StoreCopyOptions,
 ): Steps<StoreCopy> {
   if (!isStore(disk, directory)) throw new EnvelopeError('USAGE', `${directory} holds no store`);
+  if (
+    options.purpose === 'restore' &&
+    options.hasShard === undefined &&
+    disk.exists(`${directory}/${SHARDS_FILE}`)
+  ) {
+    const advice = 'restore it with --peers or --as server';
+    throw new EnvelopeError(
+      'USAGE',
+      `${directory} has shards, which an embedded store cannot have: ${advice}`,
+    );
+  }
   try {
     yield* target.begin();
     const copy = yield* fill(disk, directory, target, options);
@@ -65,11 +78,15 @@ function* fill(
   disk: Disk,
   directory: string,
   target: Target,
-  { purpose, compressions, onProgress }: StoreCopyOptions,
+  { purpose, compressions, onProgress, hasShard = () => true }: StoreCopyOptions,
 ): Steps<StoreCopy> {
-  const { files, unknown } = storeFiles(disk, directory);
+  const { files: all, unknown } = storeFiles(disk, directory);
   const known = purpose === 'restore' ? readList(disk, directory) : null;
-  if (known !== null) assertNames(known, files, directory);
+  if (known !== null) assertNames(known, all, directory);
+  const files = all.filter((name) => {
+    const shard = shardOfPath(name);
+    return shard === null || hasShard(shard);
+  });
   const totalBytes = files.reduce((sum, name) => sum + sizeOf(disk, `${directory}/${name}`), 0);
   const list = new Map<string, CopiedFile>();
   let bytes = 0;

@@ -8,7 +8,8 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { FRAME_HEADER_BYTES } from '../../codec/frame.ts';
 import { readList } from '../../embedded/backup/file_list.ts';
-import { LIST } from '../../embedded/backup/paths.ts';
+import { LIST, SHARDS_FILE } from '../../embedded/backup/paths.ts';
+import { readShardsFile } from '../../embedded/backup/shards_file.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { FrameKind } from '../../replica/transfer/snapshot_file.ts';
@@ -41,8 +42,9 @@ export function checkSmallFile(disk: Disk, directory: string, name: string): Fin
     const member = /^identity-(\d+)$/.exec(name)?.[1];
     if (member !== undefined) return checkIdentity(file, Number(member));
     if (name === 'odd') return checkDiverged(file);
+    if (name === SHARDS_FILE) return checkReadable(() => readShardsFile(disk, directory));
     if (name.endsWith('.json')) return checkJson(file, name);
-    return name === LIST ? checkList(disk, directory) : null;
+    return name === LIST ? checkReadable(() => readList(disk, directory)) : null;
   });
 }
 
@@ -72,9 +74,9 @@ function checkJson(file: ReadFile, name: string): Finding | null {
   return damage(file, 0, `it does not hold the whole numbers ${fields.join(', ')} as JSON`);
 }
 
-function checkList(disk: Disk, directory: string): Finding | null {
+function checkReadable(read: () => unknown): Finding | null {
   try {
-    readList(disk, directory);
+    read();
     return null;
   } catch (error) {
     if (error instanceof CorruptionError) return { type: 'damage', error };

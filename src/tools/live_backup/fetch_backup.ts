@@ -1,5 +1,5 @@
 /**
- * Backs up a running cluster: fetches the tables that one node holds at one index, and builds a store from them.
+ * Backs up a running cluster: fetches the tables that it holds of one moment, and builds a store from them.
  *
  * Resumed and incremental backups work alike: a local table is reused if its digests match the node's. Its number alone
  * proves nothing, since other nodes use the same numbers. Each attempt takes a fresh state, so the node keeps nothing
@@ -10,9 +10,17 @@ import { formatAddress } from '../../base/address.ts';
 import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
 import { copyFile } from '../../embedded/backup/file_copy.ts';
 import { listStore } from '../../embedded/backup/file_list.ts';
-import { isSystemEntry } from '../../embedded/backup/paths.ts';
+import {
+  isSystemEntry,
+  removeTree,
+  SHARDS_FILE,
+  shardDirectory,
+  shardOfPath,
+  shardsWithDirectory,
+} from '../../embedded/backup/paths.ts';
+import { encodeShardsFile } from '../../embedded/backup/shards_file.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
-import { type Offer, type OfferedTable, PIECE_BYTES_MAX } from '../../embedded/backup/table_transfer.ts';
+import { type OfferedTable, PIECE_BYTES_MAX } from '../../embedded/backup/table_transfer.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -20,8 +28,9 @@ import type { Disk } from '../../io/disk.ts';
 import type { Index } from '../../log/entry.ts';
 import { tablePath } from '../../lsm/store_files.ts';
 import { verify } from '../inspect/verify.ts';
-import { isRetryable, type RemoteOptions, RemoteTables } from './remote_tables.ts';
-import { writeStore } from './store_writing.ts';
+import { type HeldGroup, type Moment, RemoteCluster } from './remote_cluster.ts';
+import { isRetryable, type RemoteOptions } from './remote_tables.ts';
+import { writeFile, writeStore } from './store_writing.ts';
 
 const ATTEMPTS_MAX = 10;
 const RETRY_MS = 1000;
@@ -40,7 +49,10 @@ export interface FetchOptions extends RemoteOptions {
 }
 
 export interface Fetched {
+  /** That of the first group. */
   readonly index: Index;
+  /** 0 if the cluster was never split. */
+  readonly shards: number;
   readonly tables: number;
   readonly bytes: number;
   /** Bytes of tables that crossed the network. */
@@ -55,7 +67,7 @@ export function fetchBackup(target: Target, options: FetchOptions): Steps<Fetche
 class BackupFetcher {
   readonly #target: Target;
   readonly #options: FetchOptions;
-  readonly #remote: RemoteTables;
+  readonly #remote: RemoteCluster;
   #totalBytes = 0;
   #doneBytes = 0;
   #fetchedBytes = 0;
@@ -63,44 +75,63 @@ class BackupFetcher {
   constructor(target: Target, options: FetchOptions) {
     this.#target = target;
     this.#options = options;
-    this.#remote = new RemoteTables(options);
+    this.#remote = new RemoteCluster(options);
   }
 
   *run(): Steps<Fetched> {
-    const { disk, compressions, onProgress, from } = this.#options;
+    const { disk } = this.#options;
     const { partial } = this.#target;
     yield* this.#target.begin('keep-tables');
-    const { index, tables } = yield* this.#takeTables();
-    yield* writeStore(this.#options, partial, index, tables);
+    const { groups, sharding } = yield* this.#takeTables();
+    yield* writeStore(this.#options, partial, groups);
+    if (sharding !== null)
+      yield* writeFile(disk, `${partial}/${SHARDS_FILE}`, (file) => file.append(encodeShardsFile(sharding)));
+    this.#verify(groups);
+    yield* listStore(disk, partial);
+    yield* this.#target.commit();
+    return {
+      index: groups[0].index,
+      shards: groups.length - 1,
+      tables: groups.flatMap(({ tables }) => tables).length,
+      bytes: this.#totalBytes,
+      fetchedBytes: this.#fetchedBytes,
+    };
+  }
+
+  #verify(groups: readonly HeldGroup[]): void {
+    const { disk, compressions, onProgress } = this.#options;
+    const { partial } = this.#target;
     const [damage] = verify(disk, partial, {
       compressions,
       onProgress: (bytes, of) => onProgress('checking', bytes, of),
     }).damage;
-    if (damage !== undefined)
-      throw new CorruptionError(
-        damage.path,
-        damage.offset,
-        `${damage.what}; it may be damaged at ${formatAddress(from)}: back up another node`,
-      );
-    yield* listStore(disk, partial);
-    yield* this.#target.commit();
-    return { index, tables: tables.length, bytes: this.#totalBytes, fetchedBytes: this.#fetchedBytes };
+    if (damage === undefined) return;
+    const damaged = shardOfPath(damage.path.slice(partial.length + 1));
+    const { node } = groups.find(({ shard }) => shard === damaged) ?? groups[0];
+    throw new CorruptionError(
+      damage.path,
+      damage.offset,
+      `${damage.what}; it may be damaged at ${formatAddress(node.address)}: back up another node`,
+    );
   }
 
-  *#takeTables(): Steps<Offer> {
+  *#takeTables(): Steps<Moment> {
     for (let attempt = 1; ; attempt++) {
       try {
-        const offer = yield* this.#remote.open();
-        this.#dropOthers(offer);
-        this.#totalBytes = offer.tables.reduce((sum, { bytes }) => sum + bytes, 0);
+        const moment = yield* this.#remote.open();
+        const { groups } = moment;
+        this.#dropOthers(groups);
+        this.#totalBytes = groups.flatMap(({ tables }) => tables).reduce((sum, { bytes }) => sum + bytes, 0);
         this.#doneBytes = 0;
-        // Fetch the oldest tables first, since a retry is most likely to reuse them.
-        for (const table of offer.tables.toReversed()) {
-          yield* this.#take(table);
-          this.#doneBytes += table.bytes;
-          this.#reportProgress(0);
+        for (const group of groups) {
+          // Fetch the oldest tables first, since a retry is most likely to reuse them.
+          for (const table of group.tables.toReversed()) {
+            yield* this.#take(group, table);
+            this.#doneBytes += table.bytes;
+            this.#reportProgress(0);
+          }
         }
-        return offer;
+        return moment;
       } catch (error) {
         if (!isRetryable(error) || attempt === ATTEMPTS_MAX) throw error;
         this.#options.onRetry(toError(error));
@@ -111,42 +142,52 @@ class BackupFetcher {
     }
   }
 
-  #dropOthers({ tables }: Offer): void {
+  /** Leaves one directory of tables for each group, with only the tables that it has now. */
+  #dropOthers(groups: readonly HeldGroup[]): void {
     const { disk } = this.#options;
-    const directory = `${this.#target.partial}/tables`;
-    const wanted = new Set(tables.map(({ number }) => tablePath(directory, number)));
-    for (const name of disk.list(directory))
-      if (!wanted.has(`${directory}/${name}`) && !isSystemEntry(name)) disk.remove(`${directory}/${name}`);
+    const { partial } = this.#target;
+    for (const found of shardsWithDirectory(disk, partial))
+      if (!groups.some(({ shard }) => shard === found)) removeTree(disk, shardDirectory(partial, found));
+    for (const { shard, tables } of groups) {
+      const directory = tablesOf(partial, shard);
+      if (!disk.exists(directory)) disk.makeDirectory(directory);
+      const wanted = new Set(tables.map(({ number }) => tablePath(directory, number)));
+      for (const name of disk.list(directory))
+        if (!wanted.has(`${directory}/${name}`) && !isSystemEntry(name)) disk.remove(`${directory}/${name}`);
+    }
   }
 
   /** A table is renamed only after it is synced, so a table found under its final name is durable. */
-  *#take(table: OfferedTable): Steps<void> {
+  *#take(group: HeldGroup, table: OfferedTable): Steps<void> {
     const { disk, base } = this.#options;
-    const path = tablePath(`${this.#target.partial}/tables`, table.number);
-    if (yield* this.#isAt(path, table)) return;
-    const earlier = base === null ? null : tablePath(`${base}/tables`, table.number);
+    const path = tablePath(tablesOf(this.#target.partial, group.shard), table.number);
+    if (yield* this.#isAt(path, group, table)) return;
+    const earlier = base === null ? null : tablePath(tablesOf(base, group.shard), table.number);
     if (disk.exists(path)) disk.remove(path);
-    if (earlier !== null && (yield* this.#isAt(earlier, table)))
+    if (earlier !== null && (yield* this.#isAt(earlier, group, table)))
       yield* linkOrCopy(disk, earlier, `${path}.new`);
-    else yield* this.#fetch(table, `${path}.new`);
+    else yield* this.#fetch(group, table, `${path}.new`);
     disk.rename(`${path}.new`, path);
   }
 
-  *#isAt(path: string, { number, bytes }: OfferedTable): Steps<boolean> {
+  *#isAt(path: string, { node, shard }: HeldGroup, { number: table, bytes }: OfferedTable): Steps<boolean> {
     const { disk } = this.#options;
     if (!disk.exists(path)) return false;
     const file = disk.open(path);
     try {
       let isSame = file.size === bytes;
-      for (let at = 0; isSame && at < bytes; at += PIECE_BYTES_MAX)
-        isSame = yield* this.#remote.has(number, at, file.view(at, Math.min(PIECE_BYTES_MAX, bytes - at)));
+      for (let at = 0; isSame && at < bytes; at += PIECE_BYTES_MAX) {
+        yield* this.#remote.renew();
+        const piece = file.view(at, Math.min(PIECE_BYTES_MAX, bytes - at));
+        isSame = yield* node.has({ shard, table, offset: at }, piece);
+      }
       return isSame;
     } finally {
       file.close();
     }
   }
 
-  *#fetch({ number, bytes }: OfferedTable, path: string): Steps<void> {
+  *#fetch({ node, shard }: HeldGroup, { number: table, bytes }: OfferedTable, path: string): Steps<void> {
     const { disk, clock, bytesPerSecond } = this.#options;
     const pieceBytes = Math.min(PIECE_BYTES_MAX, Math.ceil(bytesPerSecond / PIECES_PER_SECOND_MIN));
     const file = disk.create(path);
@@ -154,7 +195,8 @@ class BackupFetcher {
       while (file.position < bytes) {
         const length = Math.min(pieceBytes, bytes - file.position);
         const dueMs = clock.monotonicMs() + (1000 * length) / bytesPerSecond;
-        file.append(yield* this.#remote.read(number, file.position, length));
+        yield* this.#remote.renew();
+        file.append(yield* node.read({ shard, table, offset: file.position }, length));
         this.#fetchedBytes += length;
         this.#reportProgress(file.position);
         yield* this.#pause(dueMs - clock.monotonicMs());
@@ -172,6 +214,10 @@ class BackupFetcher {
   #reportProgress(moreBytes: number): void {
     this.#options.onProgress('fetching', this.#doneBytes + moreBytes, this.#totalBytes);
   }
+}
+
+function tablesOf(directory: string, shard: number | null): string {
+  return `${shardDirectory(directory, shard)}/tables`;
 }
 
 function* linkOrCopy(disk: Disk, from: string, to: string): Steps<void> {

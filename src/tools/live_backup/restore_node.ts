@@ -4,6 +4,8 @@
  * The backup may contain the old cluster's members. One extra table, at the next index, replaces them with the new ones. The
  * new cluster id is derived from the backup and the addresses. So the new nodes refuse a peer that belongs to the old
  * cluster, was restored from another backup, or has no data. Such a peer's log could otherwise appear to match.
+ *
+ * Each shard gets such a table too, which also deletes the backup's own lock. A node copies only the shards placed on it.
  */
 
 import { type Address, storedAddress } from '../../base/address.ts';
@@ -11,23 +13,44 @@ import { EnvelopeError } from '../../base/errors.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { piecesOf } from '../../embedded/backup/file_copy.ts';
 import { readList } from '../../embedded/backup/file_list.ts';
+import { SHARDS_FILE, shardDirectory, shardsWithDirectory } from '../../embedded/backup/paths.ts';
+import { readShardsFile } from '../../embedded/backup/shards_file.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
 import type { Target } from '../../embedded/backup/target.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { AppendFile, Disk } from '../../io/disk.ts';
+import type { Disk } from '../../io/disk.ts';
 import type { Secrets } from '../../io/secrets.ts';
-import { configurationKey } from '../../kv/key_space.ts';
+import { configurationKey, Owner, storeKey } from '../../kv/key_space.ts';
+import { SYSTEM_BUCKET } from '../../kv/request.ts';
+import { groupOfShard } from '../../kv/shard/shard_group.ts';
+import { transactionKey } from '../../kv/shard/shard_state.ts';
+import { encodeStored, NEVER } from '../../kv/stored_value.ts';
+import type { Index } from '../../log/entry.ts';
 import { recoverLog } from '../../log/recovery.ts';
 import { RecordKind } from '../../lsm/record.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { openTable } from '../../lsm/table_reader.ts';
 import { TableWriter } from '../../lsm/table_writer.ts';
-import { encodeConfiguration, foundingConfiguration, MEMBERS_MAX } from '../../raft/configuration.ts';
+import {
+  encodeConfiguration,
+  foundingConfiguration,
+  MEMBERS_MAX,
+  type Member,
+} from '../../raft/configuration.ts';
 import { GROUP, writeVotes } from '../inspect/new_store.ts';
 import { isNodeDirectory } from '../inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../inspect/store_copy.ts';
-import { writeStore } from './store_writing.ts';
+import { placeShards, restoredSettings } from './restored_shards.ts';
+import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
+
+/** The key of `server/shards/shard_settings.ts`. */
+const SETTINGS_KEY = storeKey(SYSTEM_BUCKET, utf8('shards'));
+/** A shard always records its members. A standalone server never dials itself, so its address here is not used. */
+const STANDALONE: Member = { id: 1, address: 'localhost:1', identity: 0 };
+
+/** Records in key order. A null value deletes the key. */
+type Records = readonly (readonly [key: Uint8Array, value: Uint8Array | null])[];
 
 export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 'onProgress'> {
   readonly disk: Disk;
@@ -50,25 +73,57 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
     member?.peers.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })) ?? [];
   if (members.length > MEMBERS_MAX)
     throw new EnvelopeError('USAGE', `a cluster has at most ${MEMBERS_MAX} members`);
-  const configuration = member && encodeConfiguration(foundingConfiguration(members));
+  const node = member?.node ?? 1;
+  const sharding = readShardsFile(disk, backup);
+  const settings = sharding && restoredSettings(sharding, members.length);
+  const all = shardsWithDirectory(disk, backup);
+  const placed = placeShards(all, member === null ? [STANDALONE] : members, settings?.replicas ?? 1);
+  const own = new Map([...placed].filter(([, voters]) => voters.some(({ id }) => id === node)));
+  const firstRecords = (index: Index): Records => [
+    [configurationKey, member && configurationOf(members)],
+    ...(settings === null
+      ? []
+      : [[SETTINGS_KEY, encodeStored(utf8(JSON.stringify(settings)), index, NEVER).slice()] as const]),
+  ];
   function* finish(): Steps<void> {
-    yield* replaceMembers(options, partial, configuration);
-    yield* writeVotes(disk, partial, member?.node ?? 1, null);
+    assertHasNoEntries(disk, partial);
+    const groups = [yield* addTable(disk, partial, null, firstRecords)];
+    for (const [shard, voters] of own) {
+      const records: Records = [
+        [configurationKey, configurationOf(voters)],
+        ...unlocking(sharding?.id ?? ''),
+      ];
+      groups.push(yield* addTable(disk, partial, shard, () => records));
+      yield* writeVotes(disk, shardDirectory(partial, shard), node, null, groupOfShard(shard));
+    }
+    yield* writeStore(options, partial, groups);
+    yield* writeVotes(disk, partial, node, null);
+    if (sharding !== null) disk.remove(`${partial}/${SHARDS_FILE}`);
     if (member === null) return;
     const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]));
-    const cluster = yield* clusterNumber(options, `${partial}/tables`);
-    const identity = JSON.stringify({ identity: member.identity, node: member.node, cluster, addresses });
+    const cluster = yield* clusterNumber(options, `${partial}/tables`, sharding?.id ?? '');
+    const identity = JSON.stringify({ identity: member.identity, node, cluster, addresses });
     yield* writeFile(disk, `${partial}/identity.json`, (file) => file.append(utf8(`${identity}\n`)));
   }
-  return yield* copyStore(disk, backup, target, { ...options, purpose: 'restore', finish });
+  const hasShard = (shard: number): boolean => own.has(shard);
+  return yield* copyStore(disk, backup, target, { ...options, purpose: 'restore', hasShard, finish });
+}
+
+function configurationOf(members: readonly Member[]): Uint8Array {
+  return encodeConfiguration(foundingConfiguration(members));
+}
+
+function unlocking(txn: string): Records {
+  return [Owner.Intent, Owner.IntentWrites].map((owner) => [transactionKey(owner, txn), null]);
 }
 
 /**
  * Hashes the tables, which hold the data, the index and the new addresses. The CRCs in the backup's list would not work:
  * each block ends with its own CRC, so a CRC over the whole file does not depend on the block's contents.
+ * @param id Stands for the shards, which differ from node to node.
  */
-function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string): Steps<number> {
-  let digest = '';
+function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string, id: string): Steps<number> {
+  let digest = id;
   for (const { number } of readState(disk, directory).tables) {
     const file = disk.open(tablePath(directory, number));
     try {
@@ -82,41 +137,39 @@ function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string): S
   return Number.parseInt(digest.slice(0, 8), 16);
 }
 
-function* replaceMembers(
-  options: RestoreOptions,
-  directory: string,
-  configuration: Uint8Array | null,
-): Steps<void> {
-  const { disk } = options;
-  const { flushedIndex, nextFile: number, tables } = readState(disk, `${directory}/tables`);
+/** Only a backup of a running cluster has all of its state in tables. */
+function assertHasNoEntries(disk: Disk, directory: string): void {
+  const { flushedIndex } = readState(disk, `${directory}/tables`);
   if ((recoverLog(disk, `${directory}/log`).groups.get(GROUP)?.lastIndex ?? 0) > flushedIndex)
     throw notClusterBackupError();
+}
+
+/** Writes a table at the group's next index. Returns all of the group's tables. */
+function* addTable(
+  disk: Disk,
+  store: string,
+  shard: number | null,
+  recordsAt: (index: Index) => Records,
+): Steps<GroupTables> {
+  const directory = `${shardDirectory(store, shard)}/tables`;
+  const { flushedIndex, nextFile: number, tables } = readState(disk, directory);
   const index = flushedIndex + 1;
-  const path = tablePath(`${directory}/tables`, number);
+  const path = tablePath(directory, number);
   yield* writeFile(disk, path, (file) => {
     const writer = new TableWriter(file, number, { ...DEFAULTS, compression: null });
-    writer.add(
-      configurationKey,
-      index,
-      configuration === null ? RecordKind.Tombstone : RecordKind.Put,
-      configuration ?? new Uint8Array(0),
-    );
+    for (const [key, value] of recordsAt(index))
+      writer.add(
+        key,
+        index,
+        value === null ? RecordKind.Tombstone : RecordKind.Put,
+        value ?? new Uint8Array(0),
+      );
     Array.from(writer.finish());
   });
   const table = openTable(disk, path, number);
   const { low, end } = table;
   table.close();
-  yield* writeStore(options, directory, index, [...tables, { number, level: 0, run: number, low, end }]);
-}
-
-function* writeFile(disk: Disk, path: string, fill: (file: AppendFile) => void): Steps<void> {
-  const file = disk.create(path);
-  try {
-    fill(file);
-    yield (done) => file.sync(done);
-  } finally {
-    file.close();
-  }
+  return { shard, index, tables: [...tables, { number, level: 0, run: number, low, end }] };
 }
 
 function notClusterBackupError(): Error {

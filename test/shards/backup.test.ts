@@ -1,0 +1,270 @@
+/** Backups of a running cluster with shards, and their restore. */
+import { describe, expect, it } from 'vitest';
+import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { encodeAnswer } from '../../src/embedded/backup/table_transfer.ts';
+import { Target } from '../../src/embedded/backup/target.ts';
+import type { Network } from '../../src/io/network.ts';
+import { replyOf } from '../../src/protocol/reply.ts';
+import { copyStore } from '../../src/tools/inspect/store_copy.ts';
+import { verify } from '../../src/tools/inspect/verify.ts';
+import { type FetchOptions, fetchBackup } from '../../src/tools/live_backup/fetch_backup.ts';
+import { restoreNode } from '../../src/tools/live_backup/restore_node.ts';
+import { runs } from '../long.ts';
+import { keyIn, type ShardClient, ShardRig } from './rig.ts';
+import { QUIET, runTool, toolMachine } from './tool_rig.ts';
+
+const KEYS = Array.from({ length: 100 }, (_none, at) => `key${at}`);
+const ACCOUNTS = Array.from({ length: 12 }, (_none, at) => keyIn(at % 4, 4, `account${at}:`));
+
+function split(nodes: number, ...commands: string[]): ShardRig {
+  const rig = new ShardRig(nodes);
+  rig.client().pipeline(...KEYS.map((key) => `SET ${key} v-${key}`));
+  rig.operate('SHARD SPLIT INTO 4');
+  rig.operate(...commands);
+  return rig;
+}
+
+function expectAllKeys(client: ShardClient): void {
+  expect(client.pipeline(...KEYS.map((key) => `GET ${key}`))).toEqual(KEYS.map((key) => `v-${key}`));
+}
+
+/** A machine that backs up a cluster through its node 1. */
+class Backups {
+  readonly machine: ReturnType<typeof toolMachine>;
+  readonly network: Network;
+  readonly retries: string[] = [];
+  readonly #rig: ShardRig;
+
+  constructor(rig: ShardRig) {
+    this.#rig = rig;
+    this.machine = toolMachine(rig);
+    this.network = rig.network.attach(this.machine.process, 'tool');
+  }
+
+  take(path: string, options: Partial<FetchOptions> = {}, meanwhile = (): void => {}) {
+    const all = {
+      ...QUIET,
+      network: this.network,
+      from: { host: 'node1', port: 9000 },
+      base: null,
+      bytesPerSecond: 1 << 26,
+      onRetry: ({ message }: Error) => this.retries.push(message),
+      ...options,
+    };
+    const fetched = runTool(
+      this.#rig,
+      this.machine,
+      (seams) => fetchBackup(new Target(seams.disk, path), { ...all, ...seams }),
+      meanwhile,
+    );
+    this.machine.disk.crash();
+    return fetched;
+  }
+
+  /** Starts a new cluster, or a standalone server. */
+  restore(path: string, nodes: number | 'server'): ShardRig {
+    const rig = new ShardRig(nodes === 'server' ? 1 : nodes);
+    const peers = rig.machines.map(({ id }) => ({ host: `node${id}`, port: 9000 }));
+    for (const { id } of rig.machines) rig.crash(id);
+    for (const machine of rig.machines) {
+      const { id, disk, process } = machine;
+      for (const file of this.machine.disk.files().filter((name) => name.startsWith(`${path}/`))) {
+        const files = disk.attach(process);
+        files.makeDirectory(file.slice(0, file.lastIndexOf('/')));
+        const copy = files.create(file);
+        copy.append(this.machine.disk.readRaw(file));
+        copy.close();
+      }
+      const member = nodes === 'server' ? null : { peers, node: id, identity: id };
+      runTool(rig, machine, (seams) =>
+        restoreNode(path, new Target(seams.disk, '/restored'), { ...QUIET, ...seams, member }),
+      );
+      rig.crash(id);
+      expect(verify(disk.attach(process), '/restored')).toMatchObject({ damage: [], unknown: [] });
+    }
+    for (const { id, disk } of rig.machines) {
+      const place = nodes !== 'server' && {
+        members: [],
+        listen: peers[id - 1],
+        cluster: JSON.parse(fromUtf8(disk.readRaw('/restored/identity.json'))).cluster,
+      };
+      rig.bootWith(id, { directory: '/restored', ...place });
+    }
+    rig.leader();
+    rig.settle();
+    return rig;
+  }
+}
+
+describe('a backup of shards', () => {
+  it.each([
+    { from: 1, to: 3, replicas: 3 },
+    { from: 3, to: 5, replicas: 3 },
+    { from: 3, to: 2, replicas: 2 },
+    { from: 3, to: 'server', replicas: 1 },
+  ] as const)('is restored from $from nodes to $to', ({ from, to, replicas }) => {
+    const backups = new Backups(split(from));
+    expect(backups.take('/backup')).toMatchObject({ shards: 4 });
+    const restored = backups.restore('/backup', to);
+    for (const { id } of restored.machines) expectAllKeys(restored.client(id));
+    const client = restored.client();
+    expect(client.shards().map(({ voters }) => voters.length)).toEqual(Array(4).fill(replicas));
+    restored.operate('SHARD SPLIT INTO 6');
+    expect(client.pipeline(`MSET ${ACCOUNTS.join(' 1 ')} 1`, 'DBSIZE')).toEqual(['OK', 112]);
+  });
+
+  it('keeps users, sessions and settings, but no work for the old nodes', () => {
+    const rig = split(4, 'SHARD SET REPLICAS 3', 'SHARD SET DEAD-MS 77000', 'MEMBER DRAIN 1');
+    const client = rig.client();
+    const session = client.ask('SESSION OPEN');
+    const increment = `SESSION DO ${session} 1 INCR n`;
+    expect(client.pipeline(increment, 'ACL SETUSER ann on nopass +@all ~*')).toEqual([1, 'OK']);
+    const backups = new Backups(rig);
+    backups.take('/backup');
+    const restored = backups.restore('/backup', 3).client();
+    expect(restored.pipeline(increment, `SESSION DO ${session} 2 INCR n`)).toEqual([1, 2]);
+    expect(restored.ask('ACL USERS')).toContain('ann');
+    expect(restored.fields('SHARD STATUS')).toMatchObject({ dead_ms: '77000' });
+    expect(restored.shards().map(({ voters }) => voters)).toEqual(Array(4).fill([1, 2, 3]));
+  });
+
+  it('holds no half of a transfer, and fails none', () => {
+    const rig = split(4, 'SHARD SET REPLICAS 2');
+    rig.client().ask(`MSET ${ACCOUNTS.join(' 100 ')} 100`);
+    const tellers = [1, 2, 3, 4].map((id) => rig.client(id));
+    let transfers = 0;
+    const transfer = (teller: ShardClient): void => {
+      const [from, to] = [transfers % 12, (transfers + 1 + (transfers % 7)) % 12].map((at) => ACCOUNTS[at]);
+      const amount = ++transfers;
+      teller.send(`TXN THEN 3 DECRBY ${from} ${amount} 3 INCRBY ${to} ${amount} 2 INCR transfers`);
+    };
+    let acknowledged = 0;
+    const work = (): void => {
+      for (const teller of tellers) {
+        const reply = teller.poll();
+        if (reply === undefined) continue;
+        expect(reply).not.toBeTypeOf('string');
+        acknowledged++;
+        transfer(teller);
+      }
+    };
+    tellers.forEach(transfer);
+    const backups = new Backups(rig);
+    for (let round = 0; round < runs(3); round++) {
+      const before = acknowledged;
+      backups.take(`/backup${round}`, {}, work);
+      expect(acknowledged).toBeGreaterThan(before);
+      const client = backups.restore(`/backup${round}`, 1).client();
+      const balances: string[] = client.ask(['MGET', ...ACCOUNTS]);
+      expect(balances.reduce((sum, balance) => sum + Number(balance), 0)).toBe(1200);
+      expect(Number(client.ask('GET transfers'))).toBeGreaterThanOrEqual(before);
+    }
+  });
+
+  it('completes while shards split and move', () => {
+    const rig = split(4);
+    const backups = new Backups(rig);
+    rig.client().pipeline('SHARD SPLIT INTO 8', 'SHARD SET REPLICAS 2');
+    backups.take('/backup', { bytesPerSecond: 10_000 });
+    expectAllKeys(backups.restore('/backup', 1).client());
+    rig.expectNoFailure();
+  });
+
+  it('takes another replica when a node dies', () => {
+    const rig = split(4, 'SHARD SET REPLICAS 3', 'MEMBER DRAIN 1');
+    const backups = new Backups(rig);
+    const onProgress = (): void => {
+      if (rig.machine(2).node !== null) rig.crash(2);
+    };
+    backups.take('/backup', { onProgress });
+    expect(backups.retries).not.toEqual([]);
+    expectAllKeys(backups.restore('/backup', 1).client());
+  });
+
+  it('keeps the tables of all nodes during a slow download', () => {
+    const rig = split(2, 'SHARD SET REPLICAS 1');
+    const backups = new Backups(rig);
+    const { bytes } = backups.take('/quick');
+    backups.take('/slow', { bytesPerSecond: Math.ceil(bytes / 250) });
+    expect(backups.retries).toEqual([]);
+  });
+
+  it('reuses the tables of its base', () => {
+    const rig = split(1);
+    rig.client().pipeline(...KEYS.map((key) => `SET ${key} ${'v'.repeat(1000)}`), 'MERGE');
+    const backups = new Backups(rig);
+    backups.take('/first');
+    const { bytes, fetchedBytes } = backups.take('/second', { base: '/first' });
+    expect(fetchedBytes).toBeLessThan(bytes / 4);
+  });
+
+  it('refuses the shards of another cluster at the address of a member', () => {
+    const rig = split(2, 'SHARD SET REPLICAS 1');
+    const backups = new Backups(rig);
+    const { backups: source } = rig.machine(2).node?.internals.door ?? expect.fail();
+    // A node of another cluster may have the same shards, but never this backup's lock.
+    source.hold = (_client, args, done) => {
+      const held = args.map((word) => ({ shard: Number(fromUtf8(word)), index: 9, tables: [], locks: [] }));
+      done(replyOf([QUIET.secrets.sha256(encodeAnswer(held)), encodeAnswer(held)]));
+    };
+    expect(() => backups.take('/backup')).toThrow('another cluster');
+  });
+
+  it('differs from every other, so that their nodes refuse each other', () => {
+    const backups = new Backups(split(1));
+    const clusters = ['/first', '/second'].map((path) => {
+      backups.take(path);
+      return backups.restore(path, 1).machine(1).node?.status().cluster;
+    });
+    expect(clusters[0]).not.toBe(clusters[1]);
+  });
+
+  it('does not become an embedded store', () => {
+    const rig = split(1);
+    const backups = new Backups(rig);
+    backups.take('/backup');
+    expect(() =>
+      runTool(rig, backups.machine, ({ disk }) =>
+        copyStore(disk, '/backup', new Target(disk, '/store'), { ...QUIET, purpose: 'restore' }),
+      ),
+    ).toThrow('--peers or --as server');
+  });
+});
+
+describe('BACKUP', () => {
+  it('OPEN refuses shards, so that an earlier tool cannot take the first group for all', () => {
+    expect(split(1).client().ask('BACKUP OPEN')).toMatch(/^-ERR the cluster has shards/);
+  });
+
+  it('LOCK holds up writes until its connection closes', () => {
+    const rig = split(3);
+    const [tool, writer] = [rig.client(), rig.client(2)];
+    tool.raw.ask('BACKUP SHARDS\nBACKUP LOCK 20000\n', 100);
+    writer.send('SET a 1');
+    rig.run(500);
+    expect(writer.poll()).toBeUndefined();
+    tool.raw.end();
+    expect(writer.next()).toBe('OK');
+  });
+
+  it('UNLOCK fails after the lock has run out', () => {
+    const rig = split(3);
+    const tool = rig.client();
+    tool.raw.ask('BACKUP SHARDS\nBACKUP LOCK 200\n', 100);
+    expect(rig.client(2).ask('SET a 1')).toBe('OK');
+    expect(tool.ask('BACKUP UNLOCK')).toMatch(/^-ERR .*ran out/);
+  });
+
+  it('refuses bad arguments, and users who may not read everything', () => {
+    const client = split(1).client();
+    const bad = ['BACKUP UNLOCK', 'BACKUP LOCK 0', 'BACKUP HOLD x', 'BACKUP HOLD 7', 'BACKUP READ 1 0 1 x'];
+    for (const command of bad) {
+      client.raw.ask('BACKUP SHARDS\n');
+      expect(client.ask(command), command).toMatch(/^-ERR/);
+    }
+    client.pipeline('ACL SETUSER ann on nopass +@all ~ann:*', 'AUTH ann x');
+    for (const command of ['BACKUP SHARDS', 'BACKUP HOLD 0', 'BACKUP LOCK 100'])
+      expect(client.ask(command), command).toMatch(/^-(NOPERM|ERR no backup)/);
+    expect(new ShardRig(1).client().ask('BACKUP SHARDS')).toMatch(/^-ERR the cluster has no shards/);
+  });
+});
