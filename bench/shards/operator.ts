@@ -38,7 +38,7 @@ export class Operator {
       await eventually(command, 10_000, () => ask(this.#port, command.split(' ')).catch(() => null));
     await eventually('a settled cluster', SETTLE_MS, async () => {
       await new Promise((resolve) => setTimeout(resolve, 100));
-      return (await ask(this.#port, ['SHARD', 'STATUS'])).includes('settled:yes') || null;
+      return (await ask(this.#port, ['SHARD', 'STATUS']).catch(String)).includes('settled:yes') || null;
     });
   }
 
