@@ -47,6 +47,8 @@ const HEADROOM = 0.25;
  */
 const LAZY_BYTES = 33 * 1024 * 1024;
 const LAZY_FROM_BYTES = 1024 * 1024;
+/** The filter and the cache begin at this share of their size, since a node may have hundreds of idle stores. */
+const SMALL_SHARE = 1 / 128;
 /** `addRange` scans the current log entry's nodes if they take at most this many words. Otherwise it scans the key range. */
 const SHORT_ENTRY_WORDS = size('memtable-short-entry-words', 4096, 16);
 const EMPTY = new Uint8Array(0);
@@ -80,8 +82,11 @@ export class Memtable implements NodeKeys {
   #end: number;
   #tail = HEAD;
   readonly #index = new NodeIndex(this);
-  readonly #filter: MemtableFilter;
-  readonly #newest: NodeCache;
+  #filter: MemtableFilter;
+  #newest: NodeCache;
+  readonly #capacityBytes: number;
+  /** The address at which the filter and the cache get their full size. */
+  #growsAt: number;
   #hasIndex = true;
   readonly #abbrevs = new KeyAbbreviator();
   readonly #samples: number[] = [];
@@ -100,8 +105,10 @@ export class Memtable implements NodeKeys {
 
   /** @param capacityBytes The expected size. The arena grows beyond it if needed. */
   constructor(capacityBytes: number) {
-    this.#filter = new MemtableFilter(capacityBytes);
-    this.#newest = new NodeCache(capacityBytes);
+    this.#capacityBytes = capacityBytes;
+    this.#filter = new MemtableFilter(capacityBytes * SMALL_SHARE);
+    this.#newest = new NodeCache(capacityBytes * SMALL_SHARE);
+    this.#growsAt = Math.ceil((capacityBytes * SMALL_SHARE) / WORD_BYTES);
     this.#firstBytes = arenaBytes(capacityBytes);
     const buffer = new SharedArrayBuffer(this.#firstBytes);
     this.#buffer = buffer;
@@ -196,6 +203,8 @@ export class Memtable implements NodeKeys {
       assert(false, 'entries are applied in order', { sequence, last: this.lastIndex });
     }
     this.#reserve(key.length + value.length);
+    if (this.#end > this.#growsAt) this.#growLookups();
+
     const abbrev = this.#abbrevs.of(key, 0, key.length);
     const hash = hashKey(key);
     this.#filter.add(hash);
@@ -389,6 +398,14 @@ export class Memtable implements NodeKeys {
     const start = (node + NODE_WORDS) * WORD_BYTES;
     return this.#abbrevs.of(this.#bytes, start, start + this.#words[node]);
   };
+
+  #growLookups(): void {
+    this.#growsAt = Number.POSITIVE_INFINITY;
+    this.#filter = new MemtableFilter(this.#capacityBytes);
+    this.#newest = new NodeCache(this.#capacityBytes);
+    for (let node = this.after(0); node !== 0; node = this.after(node))
+      this.#filter.add(hashKey(this.keyAt(node)));
+  }
 
   #fitAbbrevs(): void {
     this.#nextFit = this.entries + Math.ceil(this.entries / 4);
