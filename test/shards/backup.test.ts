@@ -91,6 +91,8 @@ class Backups {
       rig.bootWith(id, { directory: '/restored', ...place });
     }
     rig.leader();
+    // The backup's own lock must not hold up the first requests.
+    for (const { state } of rig.shardsOf(1).map.all) expect(state?.intents.size ?? 0).toBe(0);
     rig.settle();
     return rig;
   }
@@ -149,6 +151,15 @@ describe('a backup of shards', () => {
       }
     };
     tellers.forEach(transfer);
+    // The nodes hold their tables at different times, so only the lock makes those one moment.
+    for (const { id, node, clock } of rig.machines) {
+      const source = node?.internals.door.backups ?? expect.fail();
+      const hold = source.hold.bind(source);
+      source.hold = (client, args, done) => {
+        const copies = args.map((word) => word.slice());
+        clock.after(40 * id, () => hold(client, copies, done));
+      };
+    }
     const backups = new Backups(rig);
     for (let round = 0; round < runs(3); round++) {
       const before = acknowledged;
