@@ -2,6 +2,7 @@
  * A load for tests of shards: transfers between accounts in different slots, through sessions, and an audit of their sum.
  * Each teller books its acknowledged transfers, so a lost or repeated one shows in the balances.
  */
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { type Attempt, Link } from '../../src/client/link.ts';
 import { OnceClient } from '../../src/client/once_client.ts';
@@ -12,6 +13,8 @@ import { eventually } from './cluster.ts';
 
 const ACCOUNTS = Array.from({ length: 24 }, (_none, at) => `account:${at}`);
 const TIMEOUT_MS = 60_000;
+/** Leaves the nodes processor time for moving replicas. Correctness does not depend on it. */
+const PAUSE_MS = 25;
 
 /** Returns the replies to DECRBY and INCRBY, or the reply that came instead. */
 type Transfer = (from: string, to: string, amount: string) => Promise<readonly ClientReply[]>;
@@ -59,7 +62,7 @@ export class Bank {
     const before = [...this.#counts];
     await eventually('transfers and audits', TIMEOUT_MS, async () => {
       expect(this.#failures).toEqual([]);
-      return this.#counts.every((count, at) => count >= before[at] + 3) || null;
+      return this.#counts.every((count, at) => count >= before[at] + 2) || null;
     });
   }
 
@@ -125,6 +128,7 @@ export class Bank {
       while (this.#isOpen) {
         await operation(this.#counts[at]);
         this.#counts[at]++;
+        await pause(PAUSE_MS);
       }
     };
     const onFailure = (error: Error & { actual?: unknown }): void => {

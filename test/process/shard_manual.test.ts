@@ -8,7 +8,8 @@ import { eventually, ProcessCluster } from './cluster.ts';
 it('takes a cluster from 3 nodes and one group to 6 nodes and 16 shards, and back to 3 nodes', async () => {
   const section = /^## Shards\n(.*?)^## /ms.exec(readFileSync('docs/operations.md', 'utf8'))?.[1] ?? '';
   const lines = [...section.matchAll(/```sh\n(.*?)\n```/gs)].flatMap(([, block]) => block.split('\n'));
-  const cluster = await ProcessCluster.prepare([], 6);
+  // Six nodes on two cores would otherwise spend their time on elections.
+  const cluster = await ProcessCluster.prepare(['--election-timeout-ms', '1s'], 6);
   onTestFinished(() => cluster.stop());
   onTestFailed(() => console.error(cluster.log.replace(/^.* leader-(known|lost) .*\n/gm, '')));
   const founders = cluster.ports.slice(0, 3);
