@@ -39,10 +39,13 @@ export class PathSync {
     });
   }
 
-  /** Forgets which paths are durable. Call it after creating, renaming or removing a directory. */
-  forget(): void {
+  /**
+   * Forgets which paths are durable. Call it after creating, renaming or removing a directory.
+   * @param changed That directory's normalized path. Its ancestors stay durable.
+   */
+  forget(changed = ''): void {
     // Replace the set instead of clearing it, so that a running sync adds its paths to the old one.
-    this.#durable = new Set();
+    this.#durable = new Set([...this.#durable].filter((path) => changed.startsWith(`${path}/`)));
   }
 
   /**

@@ -55,6 +55,15 @@ describe('the sync of a path', () => {
     expect(device.answerAll()).toEqual(['/a', '/']);
   });
 
+  it('remembers only the ancestors of a directory that has changed', () => {
+    const device = new Device();
+    device.ask('/a/b/c');
+    device.answerAll();
+    device.sync.forget('/a/b');
+    device.ask('/a/b/c');
+    expect(device.answerAll()).toEqual(['/a/b/c', '/a/b', '/a']);
+  });
+
   it("reports no path as durable after an ancestor's sync has failed", () => {
     const device = new Device();
     device.ask('/a/b');

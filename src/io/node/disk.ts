@@ -76,7 +76,7 @@ export class NodeDisk implements Disk {
 
   makeDirectory(path: string): void {
     const made = attempt('makeDirectory', path, () => mkdirSync(path, { recursive: true }));
-    if (made !== undefined) this.#pathSync.forget();
+    if (made !== undefined) this.#pathSync.forget(resolve(made));
   }
 
   open(path: string, access: Access = 'in-order'): ReadFile {
@@ -139,12 +139,12 @@ export class NodeDisk implements Disk {
       this.removeDirectory(to);
     }
     attempt('renameDirectory', from, () => renamePath(from, to), `to ${to}: `);
-    this.#pathSync.forget();
+    for (const path of [from, to]) this.#pathSync.forget(resolve(path));
   }
 
   removeDirectory(path: string): void {
     attempt('removeDirectory', path, () => rmdirSync(path));
-    this.#pathSync.forget();
+    this.#pathSync.forget(resolve(path));
   }
 
   syncDirectory(path: string, done: Done): void {
