@@ -72,7 +72,10 @@ export const FAILURES = {
     'what this node holds differs from what a majority of the nodes holds, and is being rebuilt from one of them',
   ],
   'wrong-shard': ['unavailable', 'the key has moved to another shard'],
-  locked: ['unavailable', 'a transaction over several shards holds the key'],
+  locked: [
+    'unavailable',
+    'a transaction over several shards holds the key, or its shard is splitting or has a new leader',
+  ],
   'session-unproven': ['unavailable', 'the shard needs a later proof that the session is open'],
 } as const satisfies Record<string, readonly [ErrorCode, string]>;
 

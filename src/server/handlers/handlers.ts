@@ -36,10 +36,15 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   },
   time: (_none, _client, { clock }) => timeReply(clock.wallMs()),
   // A write is acknowledged only after a majority has it, so WAIT returns at once.
-  wait: (args, { group }) => {
+  wait: (args, { group }, { node }) => {
     if (args.some((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER) === null))
       return errorReply(NOT_AN_INTEGER.message);
-    return replyOf(Math.floor(group.replica.raft.configuration.voters.length / 2));
+    const { map, first } = node.shards;
+    const voters =
+      map.isSplit && group === first
+        ? map.all.map(({ report }) => report?.voters.length ?? 0)
+        : [group.replica.raft.configuration.voters.length];
+    return replyOf(Math.floor(Math.min(...voters) / 2));
   },
   // This synchronous version runs only inside MULTI. Elsewhere SCRIPT LOAD has an asynchronous handler.
   'script|load': ([source], _client, { scripts, scriptChecks }) => {

@@ -149,7 +149,9 @@ export class Conversation {
     if (request.type === 'member-list') return true;
     const terms =
       isWrite(request) || command.verb === 'watch' ? undefined : (request.terms ?? this.#client.terms);
-    return users.isTrusted(terms?.consistency === 'stale' ? 'stale-read' : 'request');
+    // A shard's data may be newer than this node's copy of the users.
+    const isStale = terms?.consistency === 'stale' && !node.shards.map.isSplit;
+    return users.isTrusted(isStale ? 'stale-read' : 'request');
   }
 
   replyTo(dialect: Dialect, command: ClientCommand, request: Request, answered: Result): Reply {

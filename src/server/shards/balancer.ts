@@ -11,7 +11,9 @@ import type { ShardReport } from './shard_report.ts';
 import type { Settings } from './shard_settings.ts';
 import { measureShard } from './shard_size.ts';
 
-/** Steps in progress at once. A split holds up its shard for a few syncs, and they share the disk. */
+/** Splits in progress at once. Each holds up its shard for a dozen syncs, and they share the disk. */
+const SPLITS_MAX = 3;
+/** Steps of any kind in progress at once. */
 const STEPS_MAX = 16;
 /** After a step, its shard is left alone until a report shows the effect, or for this many election timeouts. */
 const REPORT_TIMEOUTS = 4;
@@ -66,7 +68,8 @@ export class Balancer {
       const own = splits.filter((slot) => slot > shard.first && slot < shard.end);
       // Halving lets both halves go on in parallel.
       const isReady = own.length > 0 && this.#isFree(shard, nowMs) && shard.report?.isChanging === false;
-      if (isReady) this.#act(shard, { type: 'shard-split', at: own[own.length >> 1] }, nowMs);
+      if (isReady && this.#acting.size < SPLITS_MAX)
+        this.#act(shard, { type: 'shard-split', at: own[own.length >> 1] }, nowMs);
     }
   }
 

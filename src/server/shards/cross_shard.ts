@@ -6,16 +6,19 @@
  * by one in slot order, and wait. So no cycle of waits can form. The client is answered as soon as the home has committed,
  * since the other shards keep the keys locked until they have the writes.
  */
-import { sometimes } from '../../base/rare.ts';
+import { maybe, sometimes } from '../../base/rare.ts';
 import { answerTooLong } from '../../kv/answers.ts';
 import { isPoint, isWrite } from '../../kv/operation.ts';
 import {
   ANSWER_BYTES_MAX,
+  bytesOfFields,
   type Guard,
   type OfKey,
   type OnceWrite,
   type Point,
   type RequestOf,
+  TRANSACTION_VALUE_BYTES_MAX,
+  VALUE_BYTES_MAX,
 } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { answerBytes } from '../../kv/run.ts';
@@ -45,11 +48,25 @@ interface Attempt {
   readonly shardOf: ShardOf;
   /** The shards that may hold an intent. */
   readonly asked: Set<Shard>;
+  /** The bytes sent to each shard so far. They bound its entries and its intent. */
+  readonly sentBytes: Map<Shard, number>;
 }
 
 /** The attempt has written nothing and is to be repeated. */
 const AGAIN = errorResult('unavailable', 'a transaction over several shards could not get its locks in time');
 const PATIENCE_DOUBLINGS_MAX = 4;
+/** Each round executes the earlier rounds' writes again, so the cost grows with the square of their number. */
+const ROUNDS_MAX = 128;
+const TOO_MANY_ROUNDS = errorResult(
+  'invalid',
+  `a transaction has more than ${ROUNDS_MAX} commands that read in one shard and write in another`,
+);
+const TOO_LARGE = errorResult(
+  'invalid',
+  `a command over several shards sends one of them more than ${TRANSACTION_VALUE_BYTES_MAX} bytes of keys, locks and values`,
+);
+/** A request that answers values is prepared in this many shards at once, which bounds the memory of their answers. */
+const READS_PARALLEL_MAX = 16;
 
 export class CrossShard {
   readonly #options: NodeOptions;
@@ -75,6 +92,10 @@ export class CrossShard {
     }
   }
 
+  get #electionTimeoutMs(): number {
+    return (this.#options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
+  }
+
   #newAttempt(request: Spanning, number: number, requester: Requester): Attempt {
     const { id, random } = this.#options;
     this.#name ||= [id, random.below(2 ** 32), random.below(2 ** 32)]
@@ -95,6 +116,7 @@ export class CrossShard {
       shards,
       shardOf,
       asked: new Set(),
+      sentBytes: new Map(),
     };
   }
 
@@ -107,6 +129,7 @@ export class CrossShard {
       return failure ?? AGAIN;
     }
     const [home, others] = [shards[shards.length - 1], shards.slice(0, -1)];
+    if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(3 * this.#electionTimeoutMs) };
     // Even a transaction that writes nothing ends with this entry. It proves that all locks were held at the same time.
     const decided = yield* call(home, {
       type: 'txn-commit',
@@ -141,17 +164,18 @@ export class CrossShard {
     const isOtherBranch = isTransaction && branch === 'failure';
     if (isOtherBranch) plan = new TransactionPlan(request.failure, attempt.shardOf);
     else plan.take(resultsOf(round));
-    for (
-      let earlier: 'kept' | 'discarded' = isOtherBranch ? 'discarded' : 'kept';
-      !plan.isDone;
-      earlier = 'kept'
-    ) {
+    for (let rounds = 0; !plan.isDone; rounds++) {
+      if (rounds >= ROUNDS_MAX) return { failure: TOO_MANY_ROUNDS };
+      const earlier = isOtherBranch && rounds === 0 ? 'discarded' : 'kept';
       const parts = plan.nextRound();
       const shards = earlier === 'discarded' ? attempt.shards : [...parts.keys()];
       const run = (shard: Shard) => [
         { type: 'txn-continue', txn: attempt.txn, earlier, points: parts.get(shard) ?? [] } as const,
       ];
-      round = yield* collect(shards.map((shard) => ({ target: shard, run: run(shard) })));
+      round = yield* collect(
+        attempt,
+        shards.map((shard) => ({ target: shard, run: run(shard) })),
+      );
       if (!(round instanceof Map)) return { failure: round };
       plan.take(resultsOf(round));
     }
@@ -171,7 +195,6 @@ export class CrossShard {
     parts: Map<Shard, Point[]>,
   ): Task<Round | Result> {
     const { txn, number, shards, shardOf, asked, requester } = attempt;
-    const { electionTimeoutMs } = this.#options.timing ?? DEFAULT_TIMING;
     const footprint = footprintOf(request);
     const [locks, ownGuards] = [new Map<Shard, OfKey[]>(), new Map<Shard, Guard[]>()];
     if (footprint !== 'all') for (const key of footprint) addTo(locks, shardOf(key.key), key);
@@ -183,7 +206,9 @@ export class CrossShard {
       home: home.first,
       epoch: home.epoch,
       patienceMs: Math.ceil(
-        electionTimeoutMs * (1 + shards.length / 64) * 2 ** Math.min(number + 1, PATIENCE_DOUBLINGS_MAX),
+        this.#electionTimeoutMs *
+          (1 + shards.length / 64) *
+          2 ** Math.min(number + 1, PATIENCE_DOUBLINGS_MAX),
       ),
       waits: number > 0,
       ...(footprint === 'all' && !isPoint(request) && { write: request }),
@@ -198,11 +223,19 @@ export class CrossShard {
       return { target: shard, run: [prepare], requester: number === 0 || at === 0 ? requester : null };
     });
     const all: Round = new Map();
-    for (const batch of number === 0 ? [calls] : calls.map((one) => [one])) {
+    const answersValues = request.type === 'transaction' || !isWrite(request);
+    const parallel = number > 0 ? 1 : answersValues ? READS_PARALLEL_MAX : calls.length;
+    for (let from = 0, bytes = 0; from < calls.length; from += parallel) {
+      // The answer may be shorter than the shards' results: COPY reads a value and answers a number.
+      if (bytes > ANSWER_BYTES_MAX + VALUE_BYTES_MAX) return answerTooLong();
+      const batch = calls.slice(from, from + parallel);
       for (const { target } of batch) asked.add(target);
-      const round = yield* collect(batch);
+      const round = yield* collect(attempt, batch);
       if (!(round instanceof Map)) return round;
-      for (const [shard, prepared] of round) all.set(shard, prepared);
+      for (const [shard, prepared] of round) {
+        all.set(shard, prepared);
+        bytes += answerBytes(prepared);
+      }
     }
     return all;
   }
@@ -211,7 +244,15 @@ export class CrossShard {
 type Round = Map<Shard, Extract<Result, { type: 'transaction' }>>;
 
 /** Sends a round of requests that execute commands under locks. Returns why the attempt fails if one did not. */
-function* collect(calls: readonly (Call & { readonly target: Shard })[]): Task<Round | Result> {
+function* collect(
+  { sentBytes }: Attempt,
+  calls: readonly (Call & { readonly target: Shard })[],
+): Task<Round | Result> {
+  for (const { target, run } of calls) {
+    const bytes = (sentBytes.get(target) ?? 0) + bytesOfFields(run[0]);
+    if (bytes > TRANSACTION_VALUE_BYTES_MAX) return TOO_LARGE;
+    sentBytes.set(target, bytes);
+  }
   const round: Round = new Map();
   let failure: Result | null = null;
   for (const [at, [result]] of (yield calls).entries()) {
@@ -232,10 +273,11 @@ function resultsOf(round: Round): Map<Shard, readonly Result[]> {
 
 /** Tells the shards the outcome. @param home The home if it has committed. It forgets the decision once all know it. */
 export function* finish(txn: string, shards: readonly Shard[], home: Shard | null): Task<void> {
-  const results = yield shards.map((target) => ({
+  const results = yield shards.slice(maybe('unreached-shard') ? 1 : 0).map((target) => ({
     target,
     run: [{ type: 'txn-finish', txn, commits: home !== null }],
   }));
-  if (home !== null && shards.length > 0 && results.every(([result]) => result.type === 'ok'))
+  const confirmed = results.filter(([result]) => result.type === 'ok').length;
+  if (home !== null && shards.length > 0 && confirmed === shards.length)
     yield* call(home, { type: 'txn-forget', txn });
 }

@@ -4,6 +4,7 @@
  * A `shard-mark` follows each shard's read. It tells how far that shard's slots reached afterwards, which exposes a split
  * that this node's map lacks, and gives the index for positions.
  */
+import { maybe } from '../../base/rare.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { answerTooLong } from '../../kv/answers.ts';
 import { isPoint, keysOf, operationOf } from '../../kv/operation.ts';
@@ -12,7 +13,7 @@ import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { answerBytes } from '../../kv/run.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
-import { WRONG_SHARD } from '../../kv/shard/footprint.ts';
+import { footprintOf, WRONG_SHARD } from '../../kv/shard/footprint.ts';
 import { formatPosition, indexIn, type Mark, type Position } from '../../kv/shard/position.ts';
 import { SLOTS } from '../../kv/slots.ts';
 import type { Requester } from '../routing/router_job.ts';
@@ -24,6 +25,8 @@ import { divide } from './transaction_plan.ts';
 /** This many shards are read at once, which bounds the memory of their answers. */
 const PARALLEL_MAX = 16;
 const FEED_PAGE_BYTES = ANSWER_BYTES_MAX / 4;
+/** The simulator may delay a scan by this long, so that splits overtake it. */
+const SLOW_SCAN_MS = 300;
 const NOT_A_POSITION = errorResult(
   'invalid',
   'the cluster has several shards: feed from $, or from a position that FEED has answered',
@@ -55,6 +58,8 @@ export function readFor(shard: Shard, read: Read): Read {
     minPosition === undefined ? (minRevision > 0 ? 'narrower' : 'none') : indexIn(minPosition, shard);
   // A replica that has not applied a known split would answer for the slots of both halves.
   if (index === 'narrower' || !shard.isCurrent || shard.state?.end !== shard.end) return plain;
+  // A scan needs a moment without locks. Only the leader's queue makes sure that one comes.
+  if (shard.state.intents.size > 0 && footprintOf(read) === 'all') return plain;
   const own: ReadTerms = {
     consistency: 'stale',
     maxAgeMs,
@@ -113,6 +118,7 @@ export class ShardReads {
       return stack[stack.length - 1];
     };
     const parts = this.#map.all.map((shard) => partOf(shard, read));
+    if (maybe('slow-scan')) yield { pauseMs: SLOW_SCAN_MS };
     const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
       stack.push(result);
       for (let count = marks.push(mark); count % 2 === 0; count /= 2) mergeLast();
