@@ -34,10 +34,11 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'decided-twice',
-    what: 'a home reports a transaction as aborted, and may still commit it',
+    what: 'a home that has aborted a transaction tells its coordinator that it has committed',
     file: 'src/kv/shard/intents.ts',
-    find: '      if (shard.intents.has(txn)) release(keys, txn);\n      else if',
-    replace: '      if',
+    find: '  if (intent === undefined) return NOTHING;\n  let hasCommitted',
+    replace:
+      "  if (intent === undefined) return { type: 'list', items: [{ type: 'flag', value: true }, OK] };\n  let hasCommitted",
   },
   {
     name: 'commit-reported-as-abort',
@@ -57,8 +58,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'decision-forgotten-early',
     what: 'a home forgets its decision although a shard has not confirmed it',
     file: 'src/server/shards/cross_shard.ts',
-    find: " && results.every(([result]) => result.type === 'ok')",
-    replace: ' && results.length > 0',
+    find: ' && confirmed === shards.length',
+    replace: ' && confirmed >= 0',
   },
   {
     name: 'split-under-an-intent',

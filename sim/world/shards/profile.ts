@@ -43,6 +43,12 @@ export const SHARDS: Profile = {
       spares: mayDamage ? 0 : random.below(3),
       faults,
       damage: 'recoverable',
+      maybes: {
+        ...general.maybes,
+        'slow-coordinator': random.pick([0, 10, 40]),
+        'unreached-shard': random.pick([0, 20, 80]),
+        'slow-scan': random.pick([0, 800]),
+      },
     };
   },
   start: (world) => new ShardedCluster(world),

@@ -18,6 +18,8 @@ export const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', '{t}1', '{t}2'];
 export const TOKEN_KEYS = ['token1', 'token2', 'token3', 'token4'];
 const DROPPED_KEYS = ['x', 'y', 'z', 'w'];
 const PATIENCE_MS = 3000;
+/** This share of the batches is given up at the next step. */
+const IMPATIENT_PERMILLE = 60;
 /** With `ERRORS CODES`, these say that a command was not executed, or that its outcome is unknown. */
 const NOT_EXECUTED = /^!(UNAVAILABLE|OVERLOADED|CORRUPTION|INTERNAL) /;
 const UNKNOWN = /^!UNKNOWN /;
@@ -97,7 +99,7 @@ export class ShardClient {
       batch.unshift({ commands: [['ERRORS', 'CODES']], take: () => true });
     }
     this.#pending = batch;
-    this.#dueAtMs = nowMs + PATIENCE_MS;
+    this.#dueAtMs = nowMs + (this.#random.chance(IMPATIENT_PERMILLE) ? 0 : PATIENCE_MS);
     this.#line.send(batch.flatMap(({ commands }) => commands.map((words) => format(words, 'resp'))).join(''));
   }
 
