@@ -130,11 +130,7 @@ describe.skipIf(process.platform !== 'linux')('the real disk', () => {
       expect(first.slice(0, 3)).toEqual([`${root}/made/before`, `${root}/made`, root]);
       expect(await sync(`${root}/link/before`)).toEqual([`${root}/made/before`]);
       disk.makeDirectory(`${root}/made/new`);
-      expect((await sync(`${root}/made/new`)).slice(0, 3)).toEqual([
-        `${root}/made/new`,
-        `${root}/made`,
-        root,
-      ]);
+      expect(await sync(`${root}/made/new`)).toEqual([`${root}/made/new`, `${root}/made`]);
     } finally {
       cleanup();
     }
