@@ -14,7 +14,9 @@ import { measureShard } from './shard_size.ts';
 /** Splits in progress at once. Each holds up its shard for a dozen syncs, and they share the disk. */
 const SPLITS_MAX = 3;
 /** Steps of any kind in progress at once. */
-const STEPS_MAX = 16;
+const STEPS_MAX = 8;
+/** While there is nothing to do, the placement is reviewed once in this many election timeouts. */
+const REST_TIMEOUTS = 2;
 /** After a step, its shard is left alone until a report shows the effect, or for this many election timeouts. */
 const REPORT_TIMEOUTS = 4;
 
@@ -24,6 +26,7 @@ export class Balancer {
   readonly #acting = new Set<Target>();
   readonly #awaited = new Map<Shard, { readonly before: string; readonly untilMs: number }>();
   #isChangingSettings = false;
+  #restsUntilMs = 0;
   /** The settings' revision, and since when this leader has known it. */
   #known = { revision: -1, sinceMs: 0 };
 
@@ -34,10 +37,12 @@ export class Balancer {
   review(nowMs: number): void {
     const { first, settings, map, options } = this.#shards;
     if (!first.replica.isLeader || first.replica.lag > 0) return;
+    const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
     if (this.#known.revision !== settings.revision)
       this.#known = { revision: settings.revision, sinceMs: nowMs };
+    else if (nowMs < this.#restsUntilMs) return;
     // The pause lets every replica flush first.
-    const maySplit = nowMs >= this.#known.sinceMs + (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
+    const maySplit = nowMs >= this.#known.sinceMs + electionTimeoutMs;
     if (maySplit) this.#split(nowMs);
     const nodes = this.#shards.nodes();
     const reports = map.all.flatMap(({ report }) => report ?? []);
@@ -46,7 +51,15 @@ export class Balancer {
     const mayAct = ({ first: slot }: { first: number }): boolean =>
       !hasSplits && this.#isFree(map.ofSlot(slot), nowMs);
     const plan = planPlacement(nodes, reports, settings.current, mayAct);
-    for (const step of plan.steps) this.#take(step, nodes, nowMs);
+    // A transfer is answered before its election is over. Many at once would leave many shards without a leader.
+    const unfinished = [...this.#awaited].filter(
+      ([shard, { untilMs }]) => nowMs < untilMs && !this.#isFree(shard, nowMs),
+    );
+    for (const step of plan.steps.slice(0, Math.max(0, STEPS_MAX - unfinished.length)))
+      this.#take(step, nodes, nowMs);
+    const isAtRest =
+      plan.isSettled && isComplete && plan.steps.length === 0 && !settings.current.isRebalancing;
+    this.#restsUntilMs = isAtRest ? nowMs + REST_TIMEOUTS * electionTimeoutMs : 0;
     this.#reviewSettings(nodes, { ...plan, isSettled: plan.isSettled && isComplete });
   }
 

@@ -20,11 +20,15 @@ import type { ShardContext } from './shard_context.ts';
 /** Each pulse checks at most this many sessions, of one shard. */
 const SESSIONS_MAX = 256;
 /** A sleeping replica gets a turn once in this many pulses, for work that nothing announces. */
-const SLEEP_PULSES = 50;
+const SLEEP_PULSES = 200;
+/** Its tables are checked for reported damage once in this many pulses. */
+const DAMAGE_PULSES = 10;
 /** The home repeats a decision after this many election timeouts, in case the coordinator has died. */
 const DECISION_TIMEOUTS = 2;
 /** A shard that is about to split flushes above this share of a memtable, so that the split's own flush is short. */
 const BEFORE_SPLIT_SHARE = 1 / 32;
+/** The memtables' budget is checked whenever they have grown by this share of one memtable. */
+const BUDGET_CHECK_SHARE = 1 / 256;
 
 export class ShardUpkeep {
   readonly #shards: ShardContext;
@@ -34,6 +38,7 @@ export class ShardUpkeep {
   readonly #busy = new WeakSet<HostedGroup>();
   readonly #sessionCursors = new WeakMap<Shard, Uint8Array>();
   #pulses = 0;
+  #uncheckedBytes = 0;
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
@@ -48,8 +53,7 @@ export class ShardUpkeep {
       const { hosted, state } = shard;
       if (hosted === null) continue;
       shard.reviewWaiting();
-      if (hosted.replica.isAsleep && ((this.#pulses + at) % SLEEP_PULSES === 0 || hasWork(hosted)))
-        hosted.replica.review();
+      if (hosted.replica.isAsleep && needsTurn(hosted, this.#pulses + at)) hosted.replica.review();
       this.#unpinLog(shard, hosted);
       if (state === null || !shard.isLeader) continue;
       this.#resolve(shard, state, dueAtMs, nowMs);
@@ -59,8 +63,12 @@ export class ShardUpkeep {
   }
 
   /** Flushes the fullest memtable while all together hold more than one group's would. */
-  limitMemtables(): void {
-    const { memtableBytes, immutableMemtablesMax } = { ...DEFAULTS, ...this.#shards.options.store };
+  onWritten(bytes: number): void {
+    const { memtableBytes = DEFAULTS.memtableBytes, immutableMemtablesMax = DEFAULTS.immutableMemtablesMax } =
+      this.#shards.options.store ?? DEFAULTS;
+    this.#uncheckedBytes += bytes;
+    if (this.#uncheckedBytes < memtableBytes * BUDGET_CHECK_SHARE) return;
+    this.#uncheckedBytes = 0;
     let [total, fullest] = [0, null as HostedGroup | null];
     for (const { hosted } of this.#shards.map.all) {
       if (hosted === null) continue;
@@ -89,7 +97,7 @@ export class ShardUpkeep {
   /** An idle shard's last entry keeps this node's log from shrinking. Its leader's own log may be short, so ask for a tick. */
   #unpinLog(shard: Shard, hosted: HostedGroup): void {
     const { replica, log } = hosted;
-    const { logBytesMax } = { ...DEFAULT_SNAPSHOT_LIMITS, ...this.#shards.options.snapshots };
+    const logBytesMax = this.#shards.options.snapshots?.logBytesMax ?? DEFAULT_SNAPSHOT_LIMITS.logBytesMax;
     if (log.storedBytes <= logBytesMax) return;
     if (replica.isAsleep) replica.review();
     if (this.#busy.has(hosted) || shard.isLeader || !replica.maintenance.retention.pinsLog) return;
@@ -154,8 +162,9 @@ export class ShardUpkeep {
   }
 }
 
-function hasWork({ replica, store }: HostedGroup): boolean {
-  return replica.hasTimedWork || store.quarantined.length > 0;
+function needsTurn({ replica, store }: HostedGroup, pulse: number): boolean {
+  if (pulse % SLEEP_PULSES === 0 || replica.hasTimedWork) return true;
+  return pulse % DAMAGE_PULSES === 0 && store.quarantined.length > 0;
 }
 
 /** Asks the home for its decision, which aborts an undecided transaction, and follows it. */

@@ -40,8 +40,6 @@ export interface ShardsOptions {
 }
 
 const PULSES_PER_TIMEOUT = 4;
-/** The memtables' budget is checked once in this many turns of shards. */
-const BUDGET_TURNS = 16;
 
 export class Shards implements ShardContext {
   readonly options: NodeOptions;
@@ -60,7 +58,6 @@ export class Shards implements ShardContext {
   readonly #balancer: Balancer;
   readonly #startedAtMs: number;
   #timer: Timer | null = null;
-  #turns = 0;
   #isDraining = false;
 
   constructor(parts: ShardsOptions) {
@@ -167,6 +164,7 @@ export class Shards implements ShardContext {
   }
 
   #hooksOf(shard: Shard): ShardHooks {
+    let knownBytes = 0;
     return {
       first: shard.first,
       heardAtMs: (peer) => this.peers.watch.heardAtMs(peer),
@@ -185,7 +183,9 @@ export class Shards implements ShardContext {
         if (end < shard.end) this.map.learn(end);
         shard.reviewWaiting();
         this.gossip.onTurn(shard);
-        if (++this.#turns % BUDGET_TURNS === 0) this.#upkeep.limitMemtables();
+        const unflushedBytes = shard.hosted?.store.unflushedBytes ?? 0;
+        if (unflushedBytes > knownBytes) this.#upkeep.onWritten(unflushedBytes - knownBytes);
+        knownBytes = unflushedBytes;
       },
     };
   }
