@@ -10,7 +10,8 @@ import type { SimRandom } from '../../env/random.ts';
 import { answerOfReply } from '../../spec/answer.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { FaultAction, OperatorCommand } from '../faults/faults.ts';
-import { type Actor, type Profile, repeat } from '../profiles/profile.ts';
+import type { FaultMix } from '../options.ts';
+import { type Actor, type Profile, quietWorld, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { ShardSafety, unfinishedWork } from './shard_checks.ts';
 import { KEYS, ShardClient, type ShardHistory, TOKEN_KEYS } from './shard_client.ts';
@@ -30,22 +31,27 @@ export const SHARDS: Profile = {
     // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
     const mayDamage = nodes <= 4 && random.chance(400);
     const faults = {
-      ...general.faults,
+      ...thinned(general.faults, random),
       memberChangeEveryMs: 0,
       sickDiskEveryMs: 0,
       ...(!mayDamage && NO_DAMAGE),
     };
     const quiet = { clients: 0, watchers: 0, explorers: 0, powerCutPermille: 0 };
+    // Short timeouts leave time for many splits and transactions between the faults.
+    const { timing, tuning, surroundings } = quietWorld(general);
     return {
       ...general,
       ...quiet,
+      timing,
+      tuning,
+      surroundings,
       nodes,
       spares: mayDamage ? 0 : random.below(3),
       faults,
       damage: 'recoverable',
       maybes: {
         ...general.maybes,
-        'slow-coordinator': random.pick([0, 10, 40]),
+        'slow-coordinator': random.pick([0, 20, 60]),
         'unreached-shard': random.pick([0, 20, 80]),
         'slow-scan': random.pick([0, 800]),
       },
@@ -53,6 +59,15 @@ export const SHARDS: Profile = {
   },
   start: (world) => new ShardedCluster(world),
 };
+
+/** Keeps about half of the kinds of faults, at a third of their rate. The general mix leaves too little time with leaders. */
+function thinned(faults: FaultMix, random: SimRandom): FaultMix {
+  const thin = ([name, value]: [string, number]): [string, number] => {
+    if (random.chance(500)) return [name, 0];
+    return [name, name.endsWith('EveryMs') ? 3 * value : Math.floor(value / 3)];
+  };
+  return { ...faults, ...Object.fromEntries(Object.entries(faults).map(thin)) };
+}
 
 class ShardedCluster implements Actor {
   readonly #world: WorldState;
@@ -77,7 +92,7 @@ class ShardedCluster implements Actor {
         for (const client of this.#clients) client.step(nowMs);
       }),
       // A scenario lists the operator's commands among its faults.
-      repeat(world, this.#random.pick([200, 500]), () => world.isScripted || this.#operate()),
+      repeat(world, this.#random.pick([100, 300]), () => world.isScripted || this.#operate()),
     ];
   }
 
@@ -107,7 +122,7 @@ class ShardedCluster implements Actor {
     const choice = random.below(100);
     const spare = world.members.nextSpare();
     if (replicas === 0) send('SHARD SET REPLICAS 3');
-    else if (all.length + splits.length < 2 || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
+    else if (all.length + splits.length < 3 || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
       // A split at a key's own slot tests the border.
       const slot = random.chance(500)
         ? slotOf(utf8(random.pick(KEYS))) + random.below(2)
