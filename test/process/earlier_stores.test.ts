@@ -15,6 +15,7 @@ import { allowedTo } from '../fixtures/rights.ts';
 import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
+import { HELD as SHARDS } from '../fixtures/with_shards.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -92,6 +93,7 @@ it.each([
   ['with-vectors', '5dfb6a2', VECTORS],
   ['with-erased', '1f82e6c', ERASED],
   ['with-large-values', 'ebf14a3', LARGE],
+  ['with-shards', '7675c81', SHARDS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
