@@ -10,3 +10,8 @@ export interface Logger {
 }
 
 export const silentLogger: Logger = { log: () => {} };
+
+/** A logger that adds these fields to every event. */
+export function withFields(logger: Logger, added: LogFields): Logger {
+  return { log: (level, event, fields) => logger.log(level, event, { ...added, ...fields }) };
+}

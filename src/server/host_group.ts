@@ -1,7 +1,7 @@
 /** Assembles the state machine, the replica and the router of one group from its opened files. */
 
 import { storedAddress } from '../base/address.ts';
-import type { Logger } from '../io/logger.ts';
+import { withFields } from '../io/logger.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../kv/journal.ts';
 import { StateDigest } from '../kv/state_digest.ts';
@@ -64,7 +64,7 @@ export function hostGroup(
 ): HostedGroup {
   const { options, log, peers, encoder, diskMonitor, cursors, onFailure } = shared;
   const { id, members, clock, random } = options;
-  const logger = shard === null ? options.logger : loggerOfShard(options.logger, shard.hooks.first);
+  const logger = shard === null ? options.logger : withFields(options.logger, { shard: shard.hooks.first });
   const { group, store, hardState } = parts;
   const groupLog = log.group(group);
   const directory = directoryOf(options.directory, group);
@@ -157,8 +157,4 @@ export function makeRouter(group: GroupId, replica: RoutedReplica, { options, pe
     earliestMember: () => peers.earliestMember(),
     doubt: (peer) => peers.doubt(peer),
   });
-}
-
-function loggerOfShard(logger: Logger, shard: number): Logger {
-  return { log: (level, event, fields) => logger.log(level, event, { shard, ...fields }) };
 }

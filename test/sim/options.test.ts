@@ -1,4 +1,5 @@
 // Sizes are declared when their modules load.
+import { SHARDS } from '../../sim/world/shards/profile.ts';
 import '../../src/server/node.ts';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -77,7 +78,8 @@ describe('the options drawn from a seed', () => {
       for (const [, name] of readFileSync(`src/${path}`, 'utf8').matchAll(/\bmaybe\('([^']+)'\)/g))
         inSources.add(name);
     }
-    const widened = new Set(drawn.flatMap(({ maybes }) => Object.keys(maybes)));
+    const sharded = SHARDS.options(drawn[0], new SimRandom('1'));
+    const widened = new Set([...drawn, sharded].flatMap(({ maybes }) => Object.keys(maybes)));
     expect([...widened].sort()).toEqual([...inSources].sort());
   });
 

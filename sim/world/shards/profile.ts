@@ -52,7 +52,7 @@ export const SHARDS: Profile = {
       maybes: {
         ...general.maybes,
         'slow-coordinator': random.pick([0, 20, 60]),
-        'unreached-shard': random.pick([0, 20, 80]),
+        'unreached-shard': random.pick([0, 20, 80, 500]),
         'slow-scan': random.pick([0, 800]),
       },
     };
