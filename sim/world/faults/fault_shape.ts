@@ -76,7 +76,9 @@ function fieldProblem(value: unknown, field: Field, machines: number): string | 
     case 'drift':
       return isIntegerAtLeast(value, DRIFT_PPM_MIN + 1) ? null : `a whole number above ${DRIFT_PPM_MIN}`;
     case 'command':
-      return /^(MERGE|FLUSH|MEMBER LIST|MEMBER (TRANSFER|PROMOTE) \d+)$/.test(String(value))
+      return /^(MERGE|FLUSH|MEMBER LIST|MEMBER (TRANSFER|PROMOTE) \d+|(SHARD|MEMBER DRAIN) [A-Z0-9 -]+)$/.test(
+        String(value),
+      )
         ? null
         : "an operator's command";
     case 'routes':
