@@ -1,7 +1,7 @@
 /** A small check that the simulator still finds generated bugs. `npm run mutants -- --generated N` hunts any number. */
 import { expect, it, onTestFinished } from 'vitest';
 import { drawFromSources } from '../../../sim/mutants/generated/candidates.ts';
-import { Hunter } from '../../../sim/mutants/runner.ts';
+import { Hunter, MutantDoesNotRun } from '../../../sim/mutants/runner.ts';
 import { runs } from '../../long.ts';
 
 const BUGS = runs(20);
@@ -16,7 +16,12 @@ it('the simulator finds many generated bugs with a single seed', async () => {
   const left: string[] = [];
   let found = 0;
   for (const mutant of mutants) {
-    if ((await hunter.hunt(mutant, LIMITS)).found) found++;
+    // As in `npm run mutants`, a bug that keeps the program from starting counts as found.
+    const hunt = await hunter.hunt(mutant, LIMITS).catch((error) => {
+      if (error instanceof MutantDoesNotRun) return { found: true };
+      throw error;
+    });
+    if (hunt.found) found++;
     else left.push(mutant.name);
     if (found >= FOUND_MIN) break;
   }
