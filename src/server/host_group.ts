@@ -4,6 +4,7 @@ import { storedAddress } from '../base/address.ts';
 import { withFields } from '../io/logger.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../kv/journal.ts';
+import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import { StateDigest } from '../kv/state_digest.ts';
 import { StateMachine } from '../kv/state_machine.ts';
 import type { Entry, GroupId } from '../log/entry.ts';
@@ -28,7 +29,6 @@ import type { Peers } from './peers/peers.ts';
 import { Router } from './routing/router.ts';
 import type { RoutedReplica } from './routing/router_options.ts';
 import { RUNS_REVISION, upgradeRefusal } from './routing/run_frames.ts';
-import { shardOfGroup } from './shards/shard_group.ts';
 
 const WAITING_MAX = 10_000;
 const PROPOSAL_BYTES_MAX = 64 * 1024 * 1024;

@@ -11,6 +11,7 @@ import { assert } from '../base/assert.ts';
 import { type Outcome, toError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import type { Timer } from '../io/clock.ts';
+import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
@@ -33,7 +34,6 @@ import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.t
 import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
 import { Peers } from './peers/peers.ts';
 import type { Router } from './routing/router.ts';
-import { shardOfGroup } from './shards/shard_group.ts';
 import { Shards } from './shards/shards.ts';
 import { Shutdown } from './shutdown.ts';
 

@@ -3,6 +3,7 @@
 import { assert } from '../base/assert.ts';
 import { CorruptionError, type Outcome, toError } from '../base/errors.ts';
 import { assertComplete } from '../embedded/backup/paths.ts';
+import { groupOfShard, shardOfGroup } from '../kv/shard/shard_group.ts';
 import type { GroupId } from '../log/entry.ts';
 import { Log } from '../log/log.ts';
 import { holdsLog } from '../log/log_presence.ts';
@@ -13,7 +14,6 @@ import { HardStateFile } from '../replica/hard_state_file.ts';
 import type { GroupParts } from './hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, type Tuning } from './node_options.ts';
 import { hasReplica, removeLeftovers, shardsIn } from './shards/shard_files.ts';
-import { groupOfShard, shardOfGroup } from './shards/shard_group.ts';
 
 export interface NodeParts {
   readonly log: Log;

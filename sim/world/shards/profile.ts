@@ -1,5 +1,5 @@
 /**
- * Three to nine nodes under the general world's faults, while an operator splits shards, moves replicas, and adds, drains and
+ * Three to nine nodes under a sample of the general faults, while an operator splits shards, moves replicas, and adds, drains and
  * removes nodes. The clients' history must be strictly serializable. After the faults, and again after the blackout, all
  * work must finish and every key must be readable.
  */

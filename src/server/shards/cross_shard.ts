@@ -2,7 +2,7 @@
  * Coordinates a request over several shards by two-phase commit; `kv/shard/intents.ts` has the shards' side. The coordinator
  * keeps nothing on disk. If it dies, the shards finish or abort the transaction themselves (`shard_upkeep.ts`).
  *
- * The first attempt prepares all shards at once, and waits for no lock. After a conflict, the next attempts prepare them one
+ * The first attempt prepares the shards in parallel, and waits for no lock. After a conflict, the next attempts prepare them one
  * by one in slot order, and wait. So no cycle of waits can form. The client is answered as soon as the home has committed,
  * since the other shards keep the keys locked until they have the writes.
  */

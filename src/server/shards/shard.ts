@@ -1,5 +1,6 @@
 /** One shard as a node sees it: its replica here, if any, and its leader's last report. The shard's router uses it as its replica. */
 import type { Caller, Run, RunDone } from '../../kv/run.ts';
+import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { isShard, type ShardState } from '../../kv/shard/shard_state.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { isVoter } from '../../raft/configuration.ts';
@@ -11,7 +12,6 @@ import { DEFAULT_TIMEOUTS } from '../node_options.ts';
 import type { Router } from '../routing/router.ts';
 import type { RoutedReplica } from '../routing/router_options.ts';
 import { LockQueue } from './lock_queue.ts';
-import { groupOfShard } from './shard_group.ts';
 import type { ShardReport } from './shard_report.ts';
 
 export class Shard implements RoutedReplica {

@@ -5,6 +5,7 @@
 
 import { toError } from '../../base/errors.ts';
 import type { Timer } from '../../io/clock.ts';
+import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { Entry, GroupId } from '../../log/entry.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -24,7 +25,6 @@ import { Shard } from './shard.ts';
 import { ShardCalls } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
 import { ShardGossip } from './shard_gossip.ts';
-import { shardOfGroup } from './shard_group.ts';
 import { ShardMap } from './shard_map.ts';
 import { ShardReads } from './shard_reads.ts';
 import { ShardReplicas } from './shard_replicas.ts';

@@ -1,1 +1,0 @@
-export { groupOfShard, shardOfGroup } from '../../kv/shard/shard_group.ts';
